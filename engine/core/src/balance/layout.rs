@@ -1,4 +1,5 @@
-//! The assignment while it is planned, with brokers and racks numbered from 0.
+//! The assignment while it is planned, with brokers and racks numbered from 0. Partitions are
+//! numbered in their [`Order`], so that a sweep reads memory in sequence.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -20,8 +21,9 @@ pub(super) struct Node {
 
 #[derive(Debug)]
 pub(super) struct Layout<'a> {
-    pub(super) partitions: &'a [Partition],
-    goal: Goal,
+    partitions: &'a [Partition],
+    /// The position in the input and the size of each partition.
+    sources: Vec<(usize, u64)>,
     pub(super) nodes: Vec<Node>,
     pub(super) racks: usize,
     /// The nodes of each partition.
@@ -38,7 +40,11 @@ pub(super) struct Order {
 }
 
 impl<'a> Layout<'a> {
-    pub(super) fn new(brokers: &[Broker], partitions: &'a [Partition], goal: Goal) -> Layout<'a> {
+    pub(super) fn new(
+        brokers: &[Broker],
+        partitions: &'a [Partition],
+        goal: Goal,
+    ) -> (Layout<'a>, Order) {
         let brokers: BTreeMap<_, _> = brokers.iter().map(|broker| (broker.id, broker)).collect();
         let (mut racks, mut numbers, mut nodes) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
         for (&id, broker) in &brokers {
@@ -55,13 +61,23 @@ impl<'a> Layout<'a> {
                 nodes.len() - 1
             })
         };
-        let numbered = partitions.iter().map(|one| one.replicas.iter().map(&mut number).collect());
-        let replicas = numbered.collect();
-        Layout { partitions, goal, nodes, racks: racks.len().max(1), replicas }
+        let (sources, order) = sorted(partitions, |one| may_change(one, goal, &brokers));
+        let inputs = sources.iter().map(|(at, _)| &partitions[*at]);
+        let replicas = inputs.map(|one| one.replicas.iter().map(&mut number).collect()).collect();
+        (Layout { partitions, sources, nodes, racks: racks.len().max(1), replicas }, order)
     }
 
     pub(super) fn bytes(&self, partition: usize) -> i128 {
-        self.partitions[partition].bytes.min(LARGEST).into()
+        self.sources[partition].1.min(LARGEST).into()
+    }
+
+    /// A partition's position in the input.
+    pub(super) fn position(&self, partition: usize) -> usize {
+        self.sources[partition].0
+    }
+
+    pub(super) fn input(&self, partition: usize) -> &Partition {
+        &self.partitions[self.position(partition)]
     }
 
     /// The number of a partition's replicas that stay in a rack.
@@ -70,40 +86,11 @@ impl<'a> Layout<'a> {
         nodes.filter(|node| node.rack == rack && !node.is_leaving).count()
     }
 
-    fn may_change(&self, index: usize) -> bool {
-        let partition = &self.partitions[index];
-        let is_concerned = match self.goal {
-            Goal::Balance => self.replicas[index].iter().all(|node| !self.nodes[*node].is_leaving),
-            Goal::Evacuate(broker) => partition.replicas.contains(&broker),
-            Goal::Factor { topic, factor } => {
-                partition.topic == topic && partition.replicas.len() != factor
-            }
-        };
-        is_concerned && !partition.is_pinned && !partition.replicas.is_empty()
-    }
-
-    pub(super) fn order(&self) -> Order {
-        let mut topics: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-        let mut keys = Vec::new();
-        for index in (0..self.partitions.len()).filter(|index| self.may_change(*index)) {
-            let Partition { topic, bytes, .. } = self.partitions[index];
-            let siblings = topics.entry(topic).or_default();
-            keys.push((Reverse(bytes), siblings.len(), index));
-            siblings.push(index);
-        }
-        keys.sort_unstable();
-        let mut topics: Vec<_> = topics.into_values().filter(|topic| topic.len() > 1).collect();
-        for topic in &mut topics {
-            topic.sort_by_key(|index| Reverse(self.partitions[*index].bytes));
-        }
-        topics.sort_by_key(|topic| Reverse(self.partitions[topic[topic.len() / 2]].bytes));
-        Order { all: keys.into_iter().map(|(.., index)| index).collect(), topics }
-    }
-
     /// The differences from the input. The order of followers is none.
     pub(super) fn moves(&self) -> Vec<Move> {
         let mut moves = Vec::new();
-        for (partition, (before, after)) in self.partitions.iter().zip(&self.replicas).enumerate() {
+        for (&(partition, _), after) in self.sources.iter().zip(&self.replicas) {
+            let before = &self.partitions[partition];
             let ids = || after.iter().map(|node| self.nodes[*node].id);
             let is_same = after.len() == before.replicas.len()
                 && ids().next() == before.replicas.first().copied()
@@ -112,6 +99,46 @@ impl<'a> Layout<'a> {
                 moves.push(Move { partition, replicas: ids().collect() });
             }
         }
+        moves.sort_unstable_by_key(|one| one.partition);
         moves
     }
+}
+
+fn may_change(partition: &Partition, goal: Goal, brokers: &BTreeMap<BrokerId, &Broker>) -> bool {
+    let Partition { replicas, is_pinned, .. } = partition;
+    let is_concerned = match goal {
+        Goal::Balance => replicas.iter().all(|id| brokers.contains_key(id)),
+        Goal::Evacuate(broker) => replicas.contains(&broker),
+        Goal::Factor { topic, factor } => partition.topic == topic && replicas.len() != factor,
+    };
+    is_concerned && !is_pinned && !replicas.is_empty()
+}
+
+/// The positions and sizes of the partitions that may change, in their order, then of the others.
+fn sorted(
+    partitions: &[Partition],
+    may_change: impl Fn(&Partition) -> bool,
+) -> (Vec<(usize, u64)>, Order) {
+    let mut topics: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    let (mut keys, mut others) = (Vec::new(), Vec::new());
+    for (at, partition) in partitions.iter().enumerate() {
+        if may_change(partition) {
+            let siblings = topics.entry(partition.topic).or_default();
+            keys.push((Reverse(partition.bytes), siblings.len(), at));
+            siblings.push(at);
+        } else {
+            others.push((at, partition.bytes));
+        }
+    }
+    keys.sort_unstable();
+    let mut numbers = vec![0; partitions.len()];
+    keys.iter().enumerate().for_each(|(number, (.., at))| numbers[*at] = number);
+    let mut topics: Vec<_> = topics.into_values().filter(|topic| topic.len() > 1).collect();
+    for topic in &mut topics {
+        topic.iter_mut().for_each(|at| *at = numbers[*at]);
+        topic.sort_unstable();
+    }
+    topics.sort_by_cached_key(|topic| keys[topic[topic.len() / 2]].0);
+    let order = Order { all: (0..keys.len()).collect(), topics };
+    (keys.into_iter().map(|(bytes, _, at)| (at, bytes.0)).chain(others).collect(), order)
 }

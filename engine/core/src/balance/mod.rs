@@ -6,6 +6,7 @@
 
 mod layout;
 mod loads;
+mod ranking;
 mod required;
 mod spread;
 
@@ -86,8 +87,7 @@ pub fn plan(
     partitions: &[Partition],
     goal: Goal,
 ) -> Result<Vec<Move>, TooFewBrokers> {
-    let mut layout = Layout::new(brokers, partitions, goal);
-    let order = layout.order();
+    let (mut layout, order) = Layout::new(brokers, partitions, goal);
     match goal {
         Goal::Balance => {
             required::fix_racks(&mut layout, &order);

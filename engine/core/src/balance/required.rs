@@ -4,6 +4,51 @@
 use super::TooFewBrokers;
 use super::layout::{Layout, Order};
 use super::loads::{Loads, Subject};
+use super::ranking::{RACKS, Ranking};
+
+/// Chooses the brokers of new replicas. Partitions must come in the order of their sizes.
+struct Chooser {
+    loads: Loads,
+    /// By the cost of a partition of `size` bytes, a power of two.
+    ranking: Ranking,
+    size: i128,
+}
+
+impl Chooser {
+    fn new(layout: &Layout<'_>) -> Chooser {
+        let loads = Loads::new(layout, Subject::Replicas);
+        Chooser { ranking: Ranking::new(layout, |node| loads.cost(node, 1)), loads, size: 1 }
+    }
+
+    fn add(&mut self, layout: &Layout<'_>, node: usize, partition: usize) {
+        self.loads.add(node, layout.bytes(partition));
+        self.ranking.set(layout, node, self.loads.cost(node, self.size));
+    }
+
+    fn remove(&mut self, layout: &Layout<'_>, node: usize, partition: usize) {
+        self.loads.remove(node, layout.bytes(partition));
+        self.ranking.set(layout, node, self.loads.cost(node, self.size));
+    }
+
+    /// A little loaded free broker in the racks with the fewest replicas of the partition.
+    fn best_broker(&mut self, layout: &Layout<'_>, partition: usize) -> Option<usize> {
+        let (replicas, bytes) = (&layout.replicas[partition], layout.bytes(partition));
+        let size = 1 << bytes.max(1).ilog2();
+        if std::mem::replace(&mut self.size, size) != size {
+            self.ranking = Ranking::new(layout, |node| self.loads.cost(node, size));
+        }
+        let best_in = |rack: usize| {
+            let free = self.ranking.free_in(rack, replicas);
+            let best = free.map(|(_, node)| (self.loads.cost(node, bytes), node)).min()?;
+            Some((layout.in_rack(partition, rack), best))
+        };
+        let racks = || self.ranking.racks().map(|(_, rack)| rack);
+        let empty = racks().filter(|rack| layout.in_rack(partition, *rack) == 0).take(RACKS);
+        // Without an empty rack, there are no more racks than replicas.
+        let best = empty.filter_map(best_in).min().or_else(|| racks().filter_map(best_in).min());
+        best.map(|(_, (_, node))| node)
+    }
+}
 
 /// Replaces the replicas on leaving brokers, and sets the replication factor if one is given.
 pub(super) fn resize(
@@ -11,20 +56,21 @@ pub(super) fn resize(
     order: &Order,
     factor: Option<usize>,
 ) -> Result<(), TooFewBrokers> {
-    let mut loads = Loads::new(layout, Subject::Replicas);
+    let mut chooser = Chooser::new(layout);
     for &partition in &order.all {
         let factor = factor.unwrap_or(layout.replicas[partition].len());
-        let bytes = layout.bytes(partition);
         layout.replicas[partition].retain(|node| !layout.nodes[*node].is_leaving);
         while layout.replicas[partition].len() > factor {
-            let position = most_dispensable(layout, &loads, partition);
-            loads.remove(layout.replicas[partition].remove(position), bytes);
+            let position = most_dispensable(layout, &chooser.loads, partition);
+            let node = layout.replicas[partition].remove(position);
+            chooser.remove(layout, node, partition);
         }
         while layout.replicas[partition].len() < factor {
-            let node = best_broker(layout, &loads, partition);
-            let node = node.ok_or(TooFewBrokers { partition, factor })?;
+            let node = chooser.best_broker(layout, partition);
+            let node =
+                node.ok_or(TooFewBrokers { partition: layout.position(partition), factor })?;
             layout.replicas[partition].push(node);
-            loads.add(node, bytes);
+            chooser.add(layout, node, partition);
         }
     }
     Ok(())
@@ -32,39 +78,34 @@ pub(super) fn resize(
 
 /// Moves replicas until no rack has two more of a partition than a rack with a free broker.
 pub(super) fn fix_racks(layout: &mut Layout<'_>, order: &Order) {
-    let mut loads = Loads::new(layout, Subject::Replicas);
+    let mut chooser = Chooser::new(layout);
     for &partition in &order.all {
-        while let Some((position, to)) = rack_fix(layout, &loads, partition) {
+        while let Some((position, to)) = rack_fix(layout, &mut chooser, partition) {
             let from = std::mem::replace(&mut layout.replicas[partition][position], to);
-            loads.remove(from, layout.bytes(partition));
-            loads.add(to, layout.bytes(partition));
+            chooser.remove(layout, from, partition);
+            chooser.add(layout, to, partition);
         }
     }
 }
 
 /// The position of a replica in a crowded rack, and its new broker.
-fn rack_fix(layout: &Layout<'_>, loads: &Loads, partition: usize) -> Option<(usize, usize)> {
+fn rack_fix(
+    layout: &Layout<'_>,
+    chooser: &mut Chooser,
+    partition: usize,
+) -> Option<(usize, usize)> {
     let crowding = |node: usize| layout.in_rack(partition, layout.nodes[node].rack);
     let replicas = layout.replicas[partition].iter().copied().enumerate();
-    let (position, from) = replicas
-        .filter(|(_, node)| layout.nodes[*node].is_available)
-        .max_by_key(|(_, node)| (crowding(*node), loads.cost(*node, layout.bytes(partition))))?;
+    let (position, from) =
+        replicas.filter(|(_, node)| layout.nodes[*node].is_available).max_by_key(|(_, node)| {
+            (crowding(*node), chooser.loads.cost(*node, layout.bytes(partition)))
+        })?;
     let is_emptier = |rack: usize| layout.in_rack(partition, rack) + 1 < crowding(from);
-    // Most partitions end here, without a look at every broker.
     if crowding(from) < 2 || !(0..layout.racks).any(is_emptier) {
         return None;
     }
-    let to = best_broker(layout, loads, partition)?;
+    let to = chooser.best_broker(layout, partition)?;
     is_emptier(layout.nodes[to].rack).then_some((position, to))
-}
-
-/// The least loaded free broker in the racks with the fewest replicas of the partition.
-fn best_broker(layout: &Layout<'_>, loads: &Loads, partition: usize) -> Option<usize> {
-    let (replicas, bytes) = (&layout.replicas[partition], layout.bytes(partition));
-    let in_racks: Vec<_> = (0..layout.racks).map(|rack| layout.in_rack(partition, rack)).collect();
-    (0..layout.nodes.len())
-        .filter(|node| layout.nodes[*node].is_available && !replicas.contains(node))
-        .min_by_key(|node| (in_racks[layout.nodes[*node].rack], loads.cost(*node, bytes)))
 }
 
 /// The position of the replica to drop. One that is out of sync goes first, because a controller
@@ -74,7 +115,7 @@ fn most_dispensable(layout: &Layout<'_>, loads: &Loads, partition: usize) -> usi
     let key = |position: &usize| {
         let node = &layout.nodes[replicas[*position]];
         (
-            layout.partitions[partition].out_of_sync.contains(&node.id),
+            layout.input(partition).out_of_sync.contains(&node.id),
             layout.in_rack(partition, node.rack),
             !node.is_available,
             loads.cost(replicas[*position], layout.bytes(partition)),

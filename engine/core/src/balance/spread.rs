@@ -4,10 +4,9 @@
 //! bytes start with the largest partitions, which takes the fewest moves. Sweeps for counts start
 //! with the smallest, which copies the fewest bytes.
 
-use std::collections::BTreeSet;
-
 use super::layout::{Layout, Order};
 use super::loads::{Loads, Measure, Subject};
+use super::ranking::{RACKS, Ranking};
 
 /// Brokers are uneven if they differ by this percentage of the mean.
 const UNEVEN_PERCENT: i128 = 10;
@@ -29,8 +28,8 @@ struct Spreader<'a, 'b> {
     layout: &'a mut Layout<'b>,
     subject: Subject,
     loads: Loads,
-    /// The available brokers of each rack, by the measure of the current sweep.
-    ranking: Vec<BTreeSet<(i128, usize)>>,
+    /// By the measure of the current sweep.
+    ranking: Ranking,
     /// The least and the greatest load in the ranking when the sweep began.
     range: (i128, i128),
     /// Each broker's share of the current topic.
@@ -40,8 +39,14 @@ struct Spreader<'a, 'b> {
 /// Moves until no move is worthwhile.
 pub(super) fn even_out(layout: &mut Layout<'_>, order: &Order, subject: Subject) {
     let (loads, topic_counts) = (Loads::new(layout, subject), vec![0; layout.nodes.len()]);
-    let mut spreader =
-        Spreader { layout, subject, loads, ranking: Vec::new(), range: (0, 0), topic_counts };
+    let mut spreader = Spreader {
+        layout,
+        subject,
+        loads,
+        ranking: Ranking::default(),
+        range: (0, 0),
+        topic_counts,
+    };
     let mut is_uneven = false;
     let sweeps = [Measure::Bytes, Measure::Count].map(|measure| {
         let tolerance = spreader.loads.tolerance(measure, UNEVEN_PERCENT);
@@ -77,14 +82,8 @@ fn directed<T>(items: &[T], measure: Measure) -> impl Iterator<Item = &T> {
 impl Spreader<'_, '_> {
     /// Sorts the brokers for a sweep. Returns whether any two differ by more than its tolerance.
     fn rank(&mut self, sweep: Sweep) -> bool {
-        self.ranking = vec![BTreeSet::new(); self.layout.racks];
-        for (number, node) in self.layout.nodes.iter().enumerate() {
-            if node.is_available {
-                self.ranking[node.rack].insert((self.loads.get(number, sweep.measure), number));
-            }
-        }
-        let loads = || self.ranking.iter().flatten().map(|(load, _)| *load);
-        self.range = (loads().min().unwrap_or(0), loads().max().unwrap_or(0));
+        self.ranking = Ranking::new(self.layout, |node| self.loads.get(node, sweep.measure));
+        self.range = self.ranking.range();
         self.range.1 - self.range.0 > sweep.tolerance
     }
 
@@ -96,9 +95,10 @@ impl Spreader<'_, '_> {
         let groups =
             if sweep.spreads_topic { &order.topics[..] } else { std::slice::from_ref(&order.all) };
         let mut has_moved = false;
+        self.topic_counts.fill(0);
         for group in directed(groups, sweep.measure) {
             if sweep.spreads_topic {
-                self.count_topic(group);
+                self.count_topic(group, 1);
             }
             for &partition in directed(group, sweep.measure) {
                 while let Some((position, to)) = self.find(partition, sweep) {
@@ -106,15 +106,17 @@ impl Spreader<'_, '_> {
                     has_moved = true;
                 }
             }
+            if sweep.spreads_topic {
+                self.count_topic(group, -1);
+            }
         }
         has_moved
     }
 
-    fn count_topic(&mut self, partitions: &[usize]) {
-        self.topic_counts.fill(0);
+    fn count_topic(&mut self, partitions: &[usize], sign: i64) {
         for partition in partitions {
             for node in self.subject.of(&self.layout.replicas[*partition]) {
-                self.topic_counts[*node] += 1;
+                self.topic_counts[*node] += sign;
             }
         }
     }
@@ -140,22 +142,31 @@ impl Spreader<'_, '_> {
             (!sweep.spreads_topic || self.topic_counts[to] + 1 < self.topic_counts[from])
                 && self.loads.improves(from, to, bytes)
         };
+        let ranked = |to: usize| (self.loads.get(to, sweep.measure), to);
+        let fits = |&(load, to): &(i128, usize)| {
+            load <= ceiling && layout.nodes[to].is_available && is_better(to)
+        };
         if self.subject == Subject::Leaders {
-            let followers = replicas.iter().map(|to| (self.loads.get(*to, sweep.measure), *to));
-            let fits = |&(load, to): &(i128, usize)| {
-                load <= ceiling && layout.nodes[to].is_available && is_better(to)
-            };
-            return followers.filter(fits).min().map(|(_, to)| to);
+            return replicas.iter().copied().map(ranked).filter(fits).min().map(|(_, to)| to);
         }
         let own_rack = layout.nodes[from].rack;
         let crowding = layout.in_rack(partition, own_rack);
-        let racks = (0..layout.racks)
-            .filter(|rack| *rack == own_rack || layout.in_rack(partition, *rack) < crowding);
+        let is_open = |rack: usize| rack == own_rack || layout.in_rack(partition, rack) < crowding;
+        let racks = self.ranking.racks().take_while(|(load, _)| *load <= ceiling);
+        let mut racks = racks.map(|(_, rack)| rack).filter(|rack| is_open(*rack)).peekable();
+        racks.peek()?;
         let best_in = |rack: usize| {
-            let mut lighter = self.ranking[rack].iter().take_while(|(load, _)| *load <= ceiling);
-            lighter.find(|(_, to)| !replicas.contains(to) && is_better(*to))
+            self.ranking.free_in(rack, replicas).take_while(|(load, _)| *load <= ceiling).find(fits)
         };
-        racks.filter_map(best_in).min().map(|(_, to)| *to)
+        // The least loaded brokers by one measure may all be full by the other. So that they hide
+        // no other broker, each partition also has one candidate of its own.
+        let own_candidate = || {
+            let hash = (layout.position(partition) as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+            let to = ((hash >> 32) as usize + from) % layout.nodes.len();
+            let is_free = || !replicas.contains(&to) && is_open(layout.nodes[to].rack);
+            Some(ranked(to)).filter(|one| fits(one) && is_free())
+        };
+        racks.take(RACKS).filter_map(best_in).min().or_else(own_candidate).map(|(_, to)| to)
     }
 
     /// The greatest load of a broker to which a partition of this size may move from this one.
@@ -182,15 +193,11 @@ impl Spreader<'_, '_> {
             Some(follower) => replicas.swap(position, follower),
             None => replicas[position] = to,
         }
-        for node in [from, to] {
-            self.ranking[self.layout.nodes[node].rack]
-                .remove(&(self.loads.get(node, measure), node));
-        }
         self.loads.remove(from, bytes);
         self.loads.add(to, bytes);
-        for node in [from, to] {
-            self.ranking[self.layout.nodes[node].rack]
-                .insert((self.loads.get(node, measure), node));
+        // A new leader is one of the replicas, so its choice needs no ranking.
+        for node in [from, to].into_iter().filter(|_| self.subject == Subject::Replicas) {
+            self.ranking.set(self.layout, node, self.loads.get(node, measure));
         }
         self.topic_counts[from] -= 1;
         self.topic_counts[to] += 1;

@@ -196,6 +196,32 @@ fn a_new_broker_of_a_rack_shares_with_that_rack() {
     assert_eq!(sums(&after, 1, |_| 1), [3; 4]);
 }
 
+#[test]
+fn brokers_with_few_but_large_partitions_hide_no_other_broker() {
+    let sized = |bytes| move |one| Partition { bytes, ..one };
+    let mut before = Vec::from_iter(striped(0, 10, 1, 10).into_iter().map(sized(90_000 * GIB)));
+    for (id, count, bytes) in [(11, 900, 10 * GIB), (12, 100, 90 * GIB)] {
+        let one = Partition { replicas: vec![BrokerId(id)], bytes, ..Partition::default() };
+        before.extend(vec![one; count]);
+    }
+    // These lower the mean size, and with it the weight of counts.
+    let empty = Partition { replicas: vec![BrokerId(13)], is_pinned: true, ..Partition::default() };
+    before.extend(vec![empty; 20_000]);
+    let counts = sums(&planned(&brokers(&".".repeat(13)), &before, Goal::Balance), 1, |_| 1);
+    assert!(counts[..10] == [1; 10] && counts[11] > 130, "{counts:?}");
+}
+
+#[test]
+fn required_moves_spread_over_more_brokers_and_racks_than_one_choice_compares() {
+    for racks in [".".repeat(40), "abcdefghij".repeat(4)] {
+        let (brokers, goal) = (brokers(&racks), Goal::Factor { topic: 0, factor: 3 });
+        let after = planned(&brokers, &striped(0, 400, 1, 20), goal);
+        assert!(is_within(&sums(&after, 3, |_| 1), 10), "{racks}");
+        let wanted = if racks.contains('.') { 1 } else { 3 };
+        assert!(after.iter().all(|one| racks_of(&brokers, &one.replicas).len() == wanted));
+    }
+}
+
 /// Ninety brokers in three racks get ten more.
 fn grow_to_a_hundred_brokers(count: usize) {
     let brokers = brokers(&"abc".repeat(34)[..100]);
