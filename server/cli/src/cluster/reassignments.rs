@@ -7,7 +7,9 @@ use corelog_wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
 use corelog_wire::messages::elect_leaders::{ElectLeadersRequest, TopicPartitions};
-use corelog_wire::messages::list_partition_reassignments::ListPartitionReassignmentsRequest;
+use corelog_wire::messages::list_partition_reassignments::{
+    ListPartitionReassignmentsRequest, ListPartitionReassignmentsTopics,
+};
 use serde::Serialize;
 
 use crate::client::{Cluster, Connection, Partition, Topic, topics_at};
@@ -83,7 +85,33 @@ pub(super) struct Open(pub(super) Vec<Move>);
 
 impl Open {
     pub(super) fn list(node: &mut Connection) -> Result<Open, Failure> {
-        let request = ListPartitionReassignmentsRequest { timeout_ms: TIMEOUT_MS, topics: None };
+        Open::ask(node, None)
+    }
+
+    /// Those of these partitions, which costs the controller no look at the others.
+    pub(super) fn among(node: &mut Connection, moves: &[Move]) -> Result<Open, Failure> {
+        let mut open = Open::default();
+        for moves in moves.chunks(PARTITIONS_PER_REQUEST) {
+            let topics = by_topic(moves, |one| one.partition).into_iter();
+            let topics = topics.map(|(name, partition_indexes)| ListPartitionReassignmentsTopics {
+                name: name.into(),
+                partition_indexes,
+            });
+            open.0.extend(Open::ask(node, Some(topics.collect()))?.0);
+        }
+        Ok(Open::sorted(open.0))
+    }
+
+    fn sorted(mut moves: Vec<Move>) -> Open {
+        moves.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+        Open(moves)
+    }
+
+    fn ask(
+        node: &mut Connection,
+        topics: Option<Vec<ListPartitionReassignmentsTopics>>,
+    ) -> Result<Open, Failure> {
+        let request = ListPartitionReassignmentsRequest { timeout_ms: TIMEOUT_MS, topics };
         let response = node.call(&request)?;
         let what = || "reassignments cannot be listed".to_owned();
         check(response.error_code, response.error_message, what)?;
@@ -102,8 +130,7 @@ impl Open {
                 });
             }
         }
-        moves.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
-        Ok(Open(moves))
+        Ok(Open::sorted(moves))
     }
 
     /// Adds those of an earlier list that have ended, but are still in progress in these topics.

@@ -86,7 +86,8 @@ impl<'a> Mover<'a> {
                 is_complete &= self.start(batch)?;
             }
             thread::sleep(pause);
-            let open = self.cluster.persisting(|cluster| Open::list(cluster.any()?))?;
+            let open =
+                self.cluster.persisting(|cluster| Open::among(cluster.any()?, &self.in_flight))?;
             let before = self.done.len();
             let has_ended = |one: &mut Move| open.get(&one.topic, one.partition).is_none();
             self.done.extend(self.in_flight.extract_if(.., has_ended));
