@@ -6,6 +6,7 @@ mod ends;
 mod foreign;
 mod invariants;
 mod look;
+mod orphans;
 mod outcome;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -83,6 +84,7 @@ pub struct GroupCoordinator {
     image: Arc<Image>,
     groups: Groups,
     foreign: foreign::ForeignState,
+    orphans: orphans::Orphans,
     pending: PendingOffsets,
     timers: Timers,
     in_flight: VecDeque<InFlight>,
@@ -100,6 +102,7 @@ impl GroupCoordinator {
             image: Arc::default(),
             groups: BTreeMap::new(),
             foreign: foreign::ForeignState::default(),
+            orphans: orphans::Orphans::default(),
             pending: PendingOffsets::default(),
             timers: Timers::default(),
             in_flight: VecDeque::new(),
@@ -489,11 +492,5 @@ impl Group {
             // Of a group that has changed its protocol since.
             _ => {}
         }
-    }
-}
-
-impl Output {
-    fn reply(asker: Asker, reply: Reply) -> Output {
-        Output { replies: vec![(asker, reply)], ..Output::default() }
     }
 }

@@ -1,6 +1,7 @@
 //! What a group has committed.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use crate::group::record::Committed;
@@ -39,6 +40,20 @@ impl Offsets {
     pub(crate) fn all(&self) -> impl Iterator<Item = (&Arc<str>, i32, &Committed)> {
         self.0.iter().flat_map(|(topic, partitions)| {
             partitions.iter().map(move |(partition, committed)| (topic, *partition, committed))
+        })
+    }
+
+    /// The same from a topic's partition on.
+    pub(crate) fn all_from(
+        &self,
+        (name, index): (&str, i32),
+    ) -> impl Iterator<Item = (&Arc<str>, i32, &Committed)> {
+        let topics = self.0.range::<str, _>((Bound::Included(name), Bound::Unbounded));
+        topics.flat_map(move |(topic, partitions)| {
+            let first = if **topic == *name { index } else { i32::MIN };
+            partitions
+                .range(first..)
+                .map(move |(partition, committed)| (topic, *partition, committed))
         })
     }
 }

@@ -146,7 +146,14 @@ impl GroupCoordinator {
 
     /// Topics are no more: nor is, soon, what was committed for them.
     pub fn topics_deleted(&mut self, now: Now) {
-        self.timers.set(Timer::Orphans, now.instant);
+        self.orphans.want_sweep();
+        self.schedule_orphans(now);
+    }
+
+    fn schedule_orphans(&mut self, now: Now) {
+        if let Some(due) = self.orphans.due(now.instant) {
+            self.timers.set(Timer::Orphans, due);
+        }
     }
 
     /// Looks for what was committed for topics that are no more. What was committed for a later
@@ -154,21 +161,10 @@ impl GroupCoordinator {
     /// with the next look if there is much.
     pub(super) fn remove_orphans(&mut self, now: Now) -> Output {
         let coming = self.on_their_way(|_| true);
-        let offsets = self.groups.iter().flat_map(|(id, group)| {
-            group.offsets.all().map(move |(topic, index, committed)| (id, topic, index, committed))
-        });
-        let gone = offsets.filter(|(.., committed)| {
-            committed.topic.is_some_and(|topic| self.image.topic_by_id(topic).is_none())
-        });
-        let keys = gone.map(|(id, topic, index, _)| key(id, topic, index));
-        let records: Vec<Record> = keys
-            .filter(|key| !coming.contains(key))
-            .take(AT_ONCE)
-            .map(|key| Record::Offset(key, None))
-            .collect();
-        if records.len() == AT_ONCE {
-            self.timers.set(Timer::Orphans, now.instant.plus_ms(SOON_MS));
-        }
+        let keys = self.orphans.next_piece(&self.groups, &self.image, now.instant).into_iter();
+        let keys = keys.filter(|key| !coming.contains(key));
+        let records = keys.map(|key| Record::Offset(key, None)).collect();
+        self.schedule_orphans(now);
         self.submit(records, Vec::new(), Vec::new(), Undo::default())
     }
 }

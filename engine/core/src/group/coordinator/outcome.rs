@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::group::coordinator::{Group, Groups, end_kind, look};
+use crate::group::coordinator::{Group, Groups, Output, end_kind, look};
 use crate::group::name::{GroupId, MemberId};
 use crate::group::pending::PendingOffsets;
 use crate::group::protocol::classic::ClassicGroup;
 use crate::group::protocol::{Before, Kind, Then, Turn};
-use crate::group::request::{GroupError, JoinRefused, Refused, Reply};
+use crate::group::request::{Asker, GroupError, JoinRefused, Refused, Reply};
 
 /// What a durable batch brings about.
 pub(super) fn go_on(groups: &mut Groups, then: Then, turn: &mut Turn<'_>) {
@@ -140,5 +140,11 @@ impl Reply {
             // It waits for no batch.
             Reply::List(_) => self.clone(),
         }
+    }
+}
+
+impl Output {
+    pub(super) fn reply(asker: Asker, reply: Reply) -> Output {
+        Output { replies: vec![(asker, reply)], ..Output::default() }
     }
 }

@@ -322,6 +322,27 @@ fn with_a_topic_go_its_offsets_but_not_those_of_its_successor() {
 }
 
 #[test]
+fn deletions_during_a_sweep_share_the_next_one() {
+    let mut world = World::new();
+    for (name, partitions) in [("a", 1), ("b", 1), ("c", 1), ("m", 1_500), ("z", 1)] {
+        world.topics.create(name, 1);
+        let topic_id = Some(world.topics.id(name));
+        let offset = |index| CommitOffset { topic_id, ..commit(name, index, 1).offsets.remove(0) };
+        let offsets = (0..partitions).map(offset).collect();
+        world.commit(CommitRequest { offsets, ..commit(name, 0, 1) }).expect("committed");
+    }
+    // The deleted topic, the milliseconds that pass, and the topics that have offsets then.
+    for (name, ms, left) in [("z", 1, "abcz"), ("a", 20, "abc"), ("b", 20, "abc"), ("c", 999, "")] {
+        world.topics.delete(name);
+        world.coordinator.learn(world.topics.image());
+        world.coordinator.topics_deleted(world.now);
+        world.pass(ms);
+        let kept = ["a", "b", "c", "z"].into_iter().filter(|it| world.committed(it, 0).is_some());
+        assert_eq!(kept.collect::<String>(), left, "{name}");
+    }
+}
+
+#[test]
 fn offsets_of_a_topic_go_in_pieces() {
     let mut world = World::new();
     world.topics.create("t", 1);
