@@ -51,8 +51,6 @@ pub enum Job {
     Replay(Box<Replay>),
     /// The delta from the first image to the second.
     Compare(Arc<Image>, Arc<Image>),
-    /// Drops a replaced image.
-    Free(Arc<Image>),
 }
 
 /// What a job has come to.
@@ -76,8 +74,6 @@ pub enum Finished {
     Replayed(Result<Replayed, String>),
     /// To [`Job::Compare`].
     Compared(Arc<Delta>),
-    /// To [`Job::Free`].
-    Freed,
 }
 
 impl Job {
@@ -96,7 +92,6 @@ impl Job {
             }
             Job::Replay(replay) => Finished::Replayed(replay.run()),
             Job::Compare(old, new) => Finished::Compared(Delta::from_snapshot(&old, &new).into()),
-            Job::Free(_) => Finished::Freed,
         }
     }
 }

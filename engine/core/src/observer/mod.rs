@@ -15,11 +15,8 @@ mod download;
 mod fetcher;
 mod quorum;
 pub(crate) mod refetch;
-mod retired;
 pub(crate) mod retry;
 mod store;
-
-use std::sync::Arc;
 
 use crate::file::SnapshotId;
 use crate::id::{CallId, EffectId, Instant, Offset, ShardId};
@@ -37,7 +34,6 @@ use crate::metadata::image::Address;
 use crate::metadata::replay::{Input, Replay, Replayed};
 use crate::observer::buffer::Batch;
 use crate::observer::fetcher::Fetcher;
-use crate::observer::retired::Retired;
 use crate::observer::store::{Store, Update};
 use crate::partition::Partitions;
 use crate::publisher::Publisher;
@@ -63,9 +59,8 @@ pub(crate) struct Observer {
     /// changes, or a busy quorum would hold them back for ever.
     target: Option<Offset>,
     store: Store,
-    /// The job that compares images, the earlier of them, and the shards that get its delta.
-    comparing: Option<(EffectId, Arc<Image>, Vec<ShardId>)>,
-    retired: Retired,
+    /// The job that compares images, and the shards that get its delta.
+    comparing: Option<(EffectId, Vec<ShardId>)>,
     /// The end of the records that every shard has applied, or that change nothing.
     applied: Offset,
     /// The first high watermark of this start.
@@ -87,7 +82,6 @@ impl Observer {
             target: None,
             store,
             comparing: None,
-            retired: Retired::default(),
             applied: end.end,
             first_target: None,
             failure: None,
@@ -150,7 +144,7 @@ impl Observer {
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let fetch = self.fetcher.next_request().filter(|_| self.may_fetch());
-        let all = [fetch, self.store.next_deadline(), self.retired.next_deadline()];
+        let all = [fetch, self.store.next_deadline()];
         all.into_iter().flatten().min().filter(|_| self.is_running())
     }
 
@@ -166,7 +160,6 @@ impl Observer {
     pub(crate) fn awaits_effect(&self, id: EffectId) -> bool {
         self.replaying.as_ref().is_some_and(|(own, _)| *own == id)
             || self.comparing.as_ref().is_some_and(|(own, ..)| *own == id)
-            || self.retired.awaits(id)
             || self.store.awaits_effect(id)
     }
 
@@ -187,7 +180,6 @@ impl Observer {
         let stored = self.advance_store(partitions, cx);
         self.check(stored);
         self.compare(publisher, cx);
-        self.retired.advance(publisher.applied().version(), cx);
         let (applied, buffer) = (publisher.applied().version().cast_signed(), &self.fetcher.buffer);
         let is_current = Offset(applied) >= buffer.last_change();
         let end = if is_current { buffer.committed_end().end } else { Offset(applied) };
@@ -244,7 +236,7 @@ impl Observer {
             && let Some((old, shards)) = publisher.behind(new.version())
         {
             let id = cx.next_effect();
-            self.comparing = Some((id, old.clone(), shards));
+            self.comparing = Some((id, shards));
             cx.fx.jobs.push(RunJob { id, job: Job::Compare(old, new.clone()) });
         }
     }
@@ -276,15 +268,10 @@ impl Observer {
             Finished::Replayed(replayed) => self.on_replayed(replayed),
             Finished::Snapshot(encoded) => self.store.on_encoded(encoded, partitions, cx),
             Finished::Compared(delta) => {
-                let (_, old, shards) = self.comparing.take().expect("images are being compared");
-                self.retired.add(old, &delta, cx.now.instant);
+                let (_, shards) = self.comparing.take().expect("images are being compared");
                 if !self.is_stopped {
                     publisher.publish_to(shards, &delta, cx);
                 }
-                Ok(())
-            }
-            Finished::Freed => {
-                self.retired.on_freed();
                 Ok(())
             }
             other => panic!("the observer's job has ended with {other:?}"),

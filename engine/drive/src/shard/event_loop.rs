@@ -252,12 +252,15 @@ impl<S: Service> ShardLoop<S> {
     }
 
     fn wants_measures(&self) -> bool {
-        self.shard.wants_measures() || self.effect_handler.helpers.files.wants_measures()
+        self.shard.wants_measures()
+            || self.effect_handler.helpers.files.wants_measures()
+            || self.state.has_images_to_free()
     }
 
     fn measure(&mut self, now: Instant) {
         if now.ms_since(self.turn.measured) >= MEASURE_MS {
             self.turn.measured = now;
+            self.state.free_images();
             self.effect_handler.helpers.files.measure();
         }
     }

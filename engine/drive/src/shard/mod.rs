@@ -7,6 +7,7 @@ pub(crate) mod loads;
 pub(crate) mod outbox;
 mod records;
 pub(crate) mod replies;
+mod retired;
 pub(crate) mod shutdown;
 pub(crate) mod start;
 pub(crate) mod state;

@@ -22,6 +22,7 @@ use crate::runtime::tasks::Tasks;
 use crate::runtime::timers::Timers;
 use crate::shard::loads::Loads;
 use crate::shard::replies::Replies;
+use crate::shard::retired::Retired;
 use crate::storage::identity::Identity;
 use crate::threads::authentication::AuthThreads;
 use crate::threads::bulk::BulkThread;
@@ -40,6 +41,8 @@ pub(crate) struct ShardState {
     pub(super) replies: RefCell<Replies>,
     /// With the published image.
     pub(super) placement: RefCell<Placement>,
+    /// On shard 0, for all shards.
+    retired: Option<RefCell<Retired>>,
     pub(super) loads: Loads,
     pub(super) pressure: Cell<Pressure>,
     pub(super) waiting_for_disk: RefCell<Vec<Waker>>,
@@ -96,6 +99,7 @@ impl ShardState {
             inbox: RefCell::default(),
             replies: RefCell::default(),
             placement: RefCell::new(placement.with(own_copy(placement.image()))),
+            retired: (id == ShardId(0)).then(|| Retired::new(placement.image().clone()).into()),
             loads: setup.loads,
             pressure: Cell::new(Pressure::Open),
             waiting_for_disk: RefCell::default(),
@@ -137,8 +141,20 @@ impl ShardState {
         self.replies.borrow_mut().is_answered(ticket)
     }
 
-    pub(crate) fn publish(&self, image: &Image) {
+    pub(crate) fn publish(&self, image: &Arc<Image>) {
         self.placement.replace_with(|placement| placement.with(own_copy(image)));
+        if self.retired.as_ref().is_some_and(|all| all.borrow_mut().replace(image.clone())) {
+            self.free_images();
+        }
+    }
+
+    pub(crate) fn has_images_to_free(&self) -> bool {
+        self.retired.as_ref().is_some_and(|all| all.borrow().wants_round())
+    }
+
+    pub(crate) fn free_images(&self) {
+        let unused = self.retired.as_ref().map(|all| all.borrow_mut().next_round());
+        unused.into_iter().filter(|all| !all.is_empty()).for_each(|all| self.work.free(all));
     }
 
     /// Tells the other shards how busy this one is, if that is due.

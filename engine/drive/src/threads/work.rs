@@ -33,6 +33,11 @@ impl WorkThread {
         self.queue.push(move || mailbox.send(MailboxMessage::JobDone(id, job.run())));
     }
 
+    /// Drops a value there.
+    pub(crate) fn free(&self, value: impl Send + 'static) {
+        self.queue.push(move || drop(value));
+    }
+
     /// Calls a function there. It is not called if the future has been dropped by then; once called
     /// it runs to its end and keeps what it holds until then.
     pub(crate) fn call<T, F>(&self, function: F) -> impl Future<Output = T> + use<T, F>
