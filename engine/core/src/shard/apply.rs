@@ -14,11 +14,12 @@ use crate::metadata::record::BrokerId;
 use crate::metadata::{Delta, Image};
 use crate::placement::{Location, Placement};
 
-/// Partitions that are taken in, or let go of, in one step: about a millisecond's worth.
-const PIECE: usize = if cfg!(test) { 3 } else { 512 };
+/// Partitions that are taken in, or let go of, in one step: about a millisecond's worth if each
+/// is of another topic and has followers.
+const PIECE: usize = if cfg!(test) { 3 } else { 128 };
 
 /// Partitions that are looked at in one step, most of which may be other shards'.
-const LOOKS: usize = if cfg!(test) { 8 } else { 8 << 10 };
+const LOOKS: usize = if cfg!(test) { 8 } else { 1 << 10 };
 
 /// Changes that are not taken in whole.
 #[derive(Debug)]

@@ -78,7 +78,11 @@ async fn create(
     let mode = if request.validate_only { Mode::ValidateOnly } else { Mode::Apply };
     let mut refused = Vec::new();
     let mut topics = Vec::new();
-    let names = count_names(&request);
+    let mut names = BTreeMap::<Str, usize>::new();
+    for wanted in &request.topics {
+        broker.shard.yield_if_needed().await;
+        *names.entry(wanted.name.clone()).or_default() += 1;
+    }
     for wanted in request.topics {
         broker.shard.yield_if_needed().await;
         let (config, image) = (broker.live_config(), broker.image());
