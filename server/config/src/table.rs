@@ -1,6 +1,8 @@
 //! Finds settings in the table.
 
 use std::borrow::Cow;
+use std::collections::HashMap;
+use std::sync::LazyLock;
 
 use super::kafka_only;
 use super::patterns::is_among;
@@ -57,7 +59,17 @@ pub fn is_for_java_brokers(name: &str) -> bool {
 /// The broker setting of this name or alias.
 #[must_use]
 pub fn find_broker(name: &str) -> Option<&'static Setting> {
-    broker().find(|row| row.name == name || row.aliases.contains(&name))
+    // Describing one topic looks up a hundred names.
+    static BY_NAME: LazyLock<HashMap<&str, &Setting>> = LazyLock::new(|| {
+        let mut rows = HashMap::new();
+        for row in broker() {
+            for name in row.aliases.iter().chain([&row.name]) {
+                rows.entry(*name).or_insert(row);
+            }
+        }
+        rows
+    });
+    BY_NAME.get(name).copied()
 }
 
 /// The same, also with the prefix of a listener, and the name under which its value is kept.
