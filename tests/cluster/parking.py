@@ -1,8 +1,8 @@
 """Idle partitions, which broker 1 parks in its followers' fetch sessions.
 
-No metric shows parking, so these tests provide its conditions and wait: a lag of at least 6 s, 16
-or more idle partitions for each shard of a follower, and two sweeps. The constants that decide are
-in server/kafka/src/follower_session.rs.
+No metric shows parking, so these tests provide its conditions and wait: 16 or more idle
+partitions for each shard of a follower, and two seconds. The constants that decide are in
+server/kafka/src/fetch/follower_session.rs.
 """
 
 import contextlib

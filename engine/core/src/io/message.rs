@@ -94,6 +94,8 @@ pub enum Message {
     Forward(CallId, Box<Envelope>),
     /// The shard that says so has sent followers so many bytes of throttled replicas.
     LeaderThrottle(Spent),
+    /// A fetch of this follower has arrived on the sender.
+    FollowerPresent(BrokerId),
     /// Leaders propose ISR changes (to shard 0). A later one replaces an unsent one.
     AlterIsr(Vec<IsrChange>),
     /// The controller's decisions (from shard 0). Errors of whole requests are retried there.

@@ -294,6 +294,9 @@ pub enum Reader {
         /// The epoch of that broker's registration, or [`BrokerEpoch::NONE`].
         epoch: BrokerEpoch,
     },
+    /// Waits for news for this follower, without reading records or reporting progress. A part has
+    /// the high watermark and the leader's log start offset that the follower knows.
+    Parked(BrokerId),
 }
 
 /// A read of one partition.

@@ -25,6 +25,7 @@ impl Partitions {
         let has_moved = log.raise_high_watermark(partition.replica.high_watermark(&view));
         let (mut is_under_min_isr, mut resumes) = (false, partition.is_deferring);
         if let Replica::Leader(leader) = &mut partition.replica {
+            leader.note_growth(&self.replication.presence, &view);
             self.replication.timers.extend(leader.set_timer(&view).map(|at| (at, slot)));
             is_under_min_isr = leader.is_under_min_isr(&view);
             resumes = resumes && (is_under_min_isr || !leader.awaits_reconciliation(&view));

@@ -21,6 +21,7 @@ mod look;
 mod lookup;
 mod moving;
 mod pieces;
+pub(crate) mod presence;
 mod read;
 mod replica_read;
 mod returns;

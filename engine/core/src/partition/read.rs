@@ -295,7 +295,7 @@ impl Partitions {
     /// Wakes `call` when one of these partitions has more than it has just been told.
     fn watch(&mut self, call: OwnerCall, read: &ReadCall, results: &[Result<Fetched, ReadError>]) {
         let is_follower = self.replication.is_clustered()
-            && matches!(read.sender, request::Reader::Follower { .. });
+            && matches!(read.sender, request::Reader::Follower { .. } | request::Reader::Parked(_));
         if is_follower && read.follower_wakes != self.replication.follower_wakes {
             // It may have missed an append while it waited for the disk.
             self.wakes.insert(call);

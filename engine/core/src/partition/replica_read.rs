@@ -24,6 +24,13 @@ pub(super) struct Admitted {
     pub(super) is_repair: bool,
 }
 
+impl Admitted {
+    fn new(slot: LogSlot, epoch: LeaderEpoch, is_repair: bool) -> Admitted {
+        let charge = Charge::None;
+        Admitted { slot, epoch, preferred_replica: None, is_urgent: false, charge, is_repair }
+    }
+}
+
 /// How a read counts against the leader's replication throttle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Charge {
@@ -76,14 +83,7 @@ impl Partitions {
             ReadError::Offline if is_repair => ReadError::Damaged,
             error => error,
         };
-        let mut admitted = Admitted {
-            slot,
-            epoch,
-            preferred_replica: None,
-            is_urgent: false,
-            charge: Charge::None,
-            is_repair,
-        };
+        let mut admitted = Admitted::new(slot, epoch, is_repair);
         want.last_epoch.take_if(|last| *last < LeaderEpoch(0));
         let plan = match (sender, &self.all[&slot].replica) {
             (&Reader::Follower { id, epoch: broker_epoch }, Replica::Leader(_)) => {
@@ -92,6 +92,12 @@ impl Partitions {
                 self.plan_for_follower(fetch, want, &mut admitted, cx)?
             }
             (Reader::Follower { .. }, Replica::Sole(_)) => return Err(ReadError::UnknownEpoch),
+            (&Reader::Parked(id), Replica::Leader(leader)) => {
+                let view = self.replication.view(log, &self.placement, cx);
+                admitted.is_urgent = !leader.is_idle_for(id, part, &view);
+                Plan::Ready(Found::default())
+            }
+            (Reader::Parked(_), _) => return Err(ReadError::NotLeader),
             (Reader::AnyReplica { rack: Some(rack) }, Replica::Leader(leader))
                 if self.replication.selects_by_rack() =>
             {

@@ -19,7 +19,7 @@ use crate::log::{Log, ReadError, purge};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::partition::{PartitionNews, Partitions};
 use crate::placement::Placement;
-use crate::replica::{IsrReport, Leader, Replica, Role, View};
+use crate::replica::{IsrReport, Leader, Presence, Replica, Role, View};
 use crate::storage::LogSlot;
 
 /// Partitions whose roles, timers or ISR changes one step handles: less than a millisecond.
@@ -44,6 +44,7 @@ pub(super) struct Replication {
     pub(super) responses: VecDeque<(IsrChange, Result<CommittedIsr, PeerError>)>,
     pub(super) responses_due: Option<Instant>,
     report: IsrReport,
+    pub(super) presence: Presence,
     pub(super) throttle: Throttle,
     /// Bytes of throttled reads that the current call has started but not finished.
     pub(super) throttle_reserved: u64,
@@ -53,8 +54,10 @@ pub(super) struct Replication {
 
 impl Replication {
     pub(super) fn new(setup: &ShardSetup) -> Replication {
+        let settings = setup.limits.cluster.as_ref().map(|cluster| cluster.replication);
         Replication {
-            settings: setup.limits.cluster.as_ref().map(|cluster| cluster.replication),
+            settings,
+            presence: Presence::new(settings.unwrap_or_default().lag_time_ms),
             is_registered: false,
             sweep: None,
             timers: BTreeSet::new(),
@@ -272,6 +275,8 @@ impl Partitions {
         }
         let has_new_state = self.set_role(slot, (before, role), cx);
         match (before, role) {
+            // A parked follower may have lost its replica.
+            _ if before == role && has_new_state => self.wake_followers(slot),
             _ if before == role => self.reconsider_followers(slot),
             (Role::Leader { .. }, Role::Leader { .. }) => {
                 self.fail_coordinator(slot, cx);

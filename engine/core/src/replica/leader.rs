@@ -8,10 +8,12 @@ use std::iter::once;
 use crate::id::{BrokerEpoch, Instant, LeaderEpoch, Offset, TopicPartition};
 use crate::io::notice::replica::ReplicaNotice;
 use crate::io::peer::{CommittedIsr, IsrChange, PeerError};
+use crate::io::request::FetchPart;
 use crate::io::role::ReplicaCounts;
 use crate::log::ReadError;
 use crate::metadata::image::PartitionState;
 use crate::metadata::record::{BrokerId, LeaderRecovery};
+use crate::replica::presence::Presence;
 use crate::replica::progress::{FollowerFetch, Progress};
 use crate::replica::view::View;
 
@@ -222,6 +224,17 @@ impl Leader {
         let is_news = !follower.is_in_isr || follower.fetch() != Some(fetch);
         follower.record(fetch, view);
         is_news
+    }
+
+    /// Must follow every append, before any decision about lag.
+    pub(crate) fn note_growth(&mut self, presence: &Presence, view: &View<'_>) {
+        self.followers.iter_mut().for_each(|follower| follower.note_growth(presence, view));
+    }
+
+    /// Whether a fetch of a parked partition would tell neither side anything.
+    pub(crate) fn is_idle_for(&self, id: BrokerId, known: &FetchPart, view: &View<'_>) -> bool {
+        (view.start, view.high, view.end) == (known.log_start, known.offset, known.offset)
+            && self.follower(id).is_some_and(|one| one.is_in_isr && one.offset() == Some(view.end))
     }
 
     /// Whether a follower must get a response now, for a new log start offset or, if it

@@ -1,10 +1,12 @@
 //! The replication rules of one partition, as a pure machine.
 //!
 //! - `leader`: the high watermark and the ISR; `progress`: a leader's knowledge of one follower
+//! - `presence`: the time of each follower's last fetch, of any partition
 //! - `view`: the inputs of every decision
 //! - `report`: the log lines about ISR changes
 
 mod leader;
+mod presence;
 mod progress;
 mod report;
 #[cfg(test)]
@@ -16,6 +18,7 @@ use crate::metadata::record::BrokerId;
 
 pub use crate::io::role::{ReplicaCounts, Role};
 pub(crate) use leader::Leader;
+pub(crate) use presence::Presence;
 pub(crate) use progress::FollowerFetch;
 pub(crate) use report::IsrReport;
 pub(crate) use view::View;

@@ -2,6 +2,7 @@
 
 use crate::id::{BrokerEpoch, Instant, Offset};
 use crate::metadata::record::BrokerId;
+use crate::replica::presence::Presence;
 use crate::replica::view::View;
 
 /// The progress that a follower's fetch reports.
@@ -34,6 +35,8 @@ pub(super) struct Progress {
     /// When it may join the ISR again, if the controller has removed it over a broken link.
     held_until: Option<Instant>,
     last: Option<LastFetch>,
+    /// Whether it has fetched at the log end, and no record has been appended since.
+    is_at_end: bool,
     /// The last high watermark and log start offset that it was sent without delay.
     pub(super) sent_high: Offset,
     pub(super) sent_start: Offset,
@@ -48,6 +51,7 @@ impl Progress {
             caught_up_at: None,
             held_until: None,
             last: None,
+            is_at_end: false,
             sent_high: Offset::ZERO,
             sent_start: Offset::ZERO,
         }
@@ -77,6 +81,17 @@ impl Progress {
         let reached = if fetch.offset >= view.end { Some(view.now) } else { previous };
         self.caught_up_at = self.caught_up_at.max(reached);
         self.last = Some(LastFetch { fetch, at: view.now, leader_end: view.end });
+        self.is_at_end = fetch.offset >= view.end;
+    }
+
+    /// If the log has just grown past this follower, it was caught up at its broker's last fetch.
+    pub(super) fn note_growth(&mut self, presence: &Presence, view: &View<'_>) {
+        if self.is_at_end && self.offset() < Some(view.end) {
+            self.is_at_end = false;
+            if self.is_in_isr {
+                self.caught_up_at = self.caught_up_at.max(presence.last_fetch(self.id));
+            }
+        }
     }
 
     /// When it has lagged for too long, unless it catches up; `None` if it has the whole log.

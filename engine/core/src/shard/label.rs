@@ -142,6 +142,7 @@ impl Message {
             Message::Answer(_, answer) => Label::of(answer.kind()),
             Message::ToLender(_) | Message::FromLender(_) => Label::of("a loan of the key buffer"),
             Message::LeaderThrottle(_) => Label::of("the leaders' throttle"),
+            Message::FollowerPresent(_) => Label::of("a follower's presence"),
             Message::Returned(..) => Label::of("a batch that is to be retried"),
             Message::Wake(_) => Label::of("a fetch that is woken"),
             Message::Cancel(_) => Label::of("a call that nobody waits for"),

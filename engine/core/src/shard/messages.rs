@@ -3,6 +3,7 @@
 use crate::id::{CallId, ShardId};
 use crate::io::context::Context;
 use crate::io::message::{Answer, Call, Message, OwnerCall};
+use crate::partition::presence;
 use crate::shard::{Shard, disk_reports};
 
 impl Shard {
@@ -33,16 +34,16 @@ impl Shard {
             Message::ToLender(message) => storage.on_message_to_lender(from, message, cx),
             Message::FromLender(message) => storage.on_message_from_lender(message, cx),
             Message::LeaderThrottle(spent) => self.partitions.on_throttle_spent(from, spent, cx),
+            Message::FollowerPresent(id) => presence::on_message(&mut self.partitions, id, cx),
             Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
             Message::Disk(intake) => self.on_intake(from, intake, cx),
             Message::Weigh => disk_reports::weigh(from, storage, cx),
             Message::Weighed(topics) => self.disk_reports.on_weighed(topics, storage, cx),
             Message::Command(id, command) => {
-                let (controller, call) = (self.controller.as_mut(), OwnerCall { from, id });
-                if let Some(controller) = controller {
-                    controller.on_command(call, command, cx);
+                if let Some(controller) = &mut self.controller {
+                    controller.on_command(OwnerCall { from, id }, command, cx);
                 } else if let Some(channel) = &mut self.channel {
-                    channel.on_command(call, command, cx);
+                    channel.on_command(OwnerCall { from, id }, command, cx);
                 }
             }
             Message::Forward(id, envelope) => {

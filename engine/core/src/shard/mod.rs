@@ -45,7 +45,7 @@ use crate::io::setup::ShardSetup;
 use crate::lanes::Lanes;
 use crate::lifecycle::{Lifecycle, Watch};
 use crate::observer::Observer;
-use crate::partition::Partitions;
+use crate::partition::{Partitions, presence};
 use crate::publisher::Publisher;
 use crate::repair::Repairs;
 use crate::scrub::Scrubber;
@@ -166,6 +166,7 @@ impl Shard {
             Event::Request(ticket, Request::ClusterFacts) => shard.report_facts(ticket, cx),
             Event::Request(ticket, request) => {
                 assert!(!cx.is_fenced, "a request has come before the broker is registered");
+                presence::on_request(&mut shard.partitions, &request, cx);
                 shard.home.on_request(ticket, request, &shard.partitions, cx);
             }
             Event::Cancel(ticket) => shard.home.cancel(ticket, cx),

@@ -33,6 +33,9 @@ use crate::translate;
 /// In a fetch of more partitions, those without records do not count for the connection's shard.
 const MAX_COUNTED_IDLE: usize = 16;
 
+/// Changes of parked partitions after which a fetch is answered, so that they cannot starve it.
+const MAX_RESTARTS: u8 = 2;
+
 /// A response that waits for the engine's results.
 struct FetchDraft {
     response: FetchResponse,
@@ -74,18 +77,22 @@ impl Handler for FetchRequest {
         };
         let reader = fetch_reader(call.broker.is_clustered(), call.header.version, &self);
         let deadline = call.broker.shard.now().instant.plus_ms(self.max_wait_ms.max(0) as u64);
+        let mut restarts = 0;
         let (mut draft, fetch, (results, mut records_charge)) = loop {
             let (shard, (draft, parts)) = (&call.broker.shard, draft(&call, &self, &reader).await);
-            let waits = !draft.is_urgent && (!parts.is_empty() || context.has_parked());
+            let may_wait = !draft.is_urgent && restarts < MAX_RESTARTS;
+            let may_restart = may_wait && context.has_parked();
+            let waits = may_restart || may_wait && !parts.is_empty();
             let deadline = if waits { deadline } else { shard.instant() };
             let request = |parts: &_| draft.engine_request(&call, &self, deadline, allowed, parts);
             let fetch = FetchPortions::new(shard, parts, request).await;
             context.take(shard, mem::take(&mut self.topics)).await;
             let read = shard.read_records(async || fetch.read(shard).await);
-            match unless_woken(call.connection(), read).await {
+            match unless_woken(call.connection(), may_restart, read).await {
                 Some(read) => break (draft, fetch, read),
                 None => self.topics = Box::pin(context.after_wake(&mut call)).await,
             }
+            restarts += 1;
         };
         let mut records = draft.fill(&call, fetch.parts(), results).await;
         context.end(&call, &reader, &mut draft.response).await;
@@ -94,12 +101,8 @@ impl Handler for FetchRequest {
         let bytes = || records.iter().flatten().map(Piece::len).sum();
         call.client.throttle.fetched(bytes);
         draft.response.throttle_time_ms = call.throttle_time_ms();
-        let (shard, header, is_quick, charge) = (
-            &call.broker.shard,
-            call.header,
-            call.is_quick() && draft.aborted < ONE_STEP,
-            call.charge,
-        );
+        let is_quick = call.is_quick() && draft.aborted < ONE_STEP;
+        let (shard, header, charge) = (&call.broker.shard, call.header, call.charge);
         let finish = move || {
             let pieces = header.encode_with(&draft.response, &mut records)?;
             records_charge.settle_answer(&pieces);

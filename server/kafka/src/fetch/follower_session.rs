@@ -7,38 +7,45 @@
 
 use std::cell::RefCell;
 use std::future::poll_fn;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::rc::{Rc, Weak};
-use std::task::{Context, Poll};
+use std::task::Poll;
 
 use corelog_core::id::{Instant, Offset, PartitionIndex, TopicId, TopicPartition};
-use corelog_core::io::request::{Fetch, FetchPart, Fetched, Reader, Reply, Request};
-use corelog_core::log::{Isolation, ReadError};
-use corelog_drive::{PendingReply, ShardHandle};
+use corelog_core::io::request::{Fetch, FetchPart, Reader, Request};
+use corelog_core::log::Isolation;
+use corelog_core::metadata::record::BrokerId;
+use corelog_drive::PendingReply;
 
 use crate::broker::{AT_ONCE, Broker};
 use crate::fetch::fetch_portions::part;
+use crate::fetch::pending_set::PendingSet;
 use crate::fetch_sessions::{FetchSession, Idle, Place, SharedSession};
 
-/// Partitions of a group, at least and at most.
-const GROUP: (usize, usize) = (16, 256);
+/// Partitions of a group. A change of one has all of them read; a smaller session parks none.
+const GROUP: usize = 16;
 
-/// Milliseconds between two sweeps for idle partitions.
-const SWEEP_MS: u64 = 1_000;
+/// Each request is one sweep for idle partitions, and so is a pause of so many milliseconds.
+const SWEEP_MS: u64 = 32;
 
-/// A standing fetch is renewed so many times within `replica.lag.time.max.ms`, which tells the
-/// leader that the follower is still caught up.
-const RENEWALS: u64 = 6;
+/// Milliseconds after which idle partitions are parked although they do not fill a group.
+const REMAINDER_MS: u64 = 1_000;
+
+/// A standing fetch ends after one to two times so many milliseconds.
+const STANDING_MS: u64 = 3_600_000;
 
 /// Ends the session when it is dropped.
 pub(crate) struct FollowerSession {
     broker: Rc<Broker>,
     session: Weak<RefCell<FetchSession>>,
-    /// By ascending group.
-    standing: Vec<StandingFetch>,
-    /// The image's `topics_version` when the groups were parked.
-    topics_version: u64,
-    next_sweep: Instant,
+    /// The engine fetch of each parked group.
+    standing: PendingSet<PendingReply>,
+    /// The follower for which the groups were parked, with its broker epoch.
+    reader: Reader,
+    /// The only group that may not be full.
+    remainder: Option<Place>,
+    remainder_due: Instant,
+    swept_at: Instant,
 }
 
 /// The broker that serves a connection's request, and the connection's session.
@@ -48,98 +55,67 @@ pub(crate) struct Connection<'a> {
     pub(crate) session: &'a RefCell<Option<FollowerSession>>,
 }
 
-/// The engine fetch of a parked group.
-struct StandingFetch {
-    group: Place,
-    fetch: Fetch,
-    /// The leader's log start offsets that the follower knows.
-    log_starts: Vec<Offset>,
-    wait_ms: u64,
-    reply: PendingReply,
-}
-
 /// Ties a new session to the connection.
 pub(crate) fn begin(connection: Connection<'_>, id: i32) {
     let session = connection.broker.fetch_sessions.borrow().find(id);
     connection.session.replace(session.map(|one| FollowerSession::new(connection, &one)));
 }
 
-/// Unparks the groups that have no standing fetch, and cancels the fetches of unparked groups.
-/// After a change of partitions all are unparked, since the follower may have left an ISR.
+/// Unparks the groups that have changed, and cancels the fetches of unparked groups.
 pub(crate) async fn resume(connection: Connection<'_>, session: &SharedSession) {
-    let mut parked = session.borrow().parked();
     {
         let mut own = connection.session.borrow_mut();
         own.take_if(|own| !own.session.ptr_eq(&Rc::downgrade(session)));
         let own = own.get_or_insert_with(|| FollowerSession::new(connection, session));
-        let version = connection.broker.image().topics_version();
-        let is_current = std::mem::replace(&mut own.topics_version, version) == version;
-        own.standing.retain(|one| is_current && parked.binary_search(&one.group).is_ok());
-        parked.retain(|group| own.standing.binary_search_by_key(group, |one| one.group).is_err());
+        session.borrow_mut().take_named().into_iter().for_each(|group| own.standing.remove(group));
     }
-    for group in parked {
+    while connection.with(|own| own.unpark_next(&mut session.borrow_mut())) == Some(true) {
         connection.broker.shard.yield_if_needed().await;
-        session.borrow_mut().unpark(group);
     }
 }
 
-/// Awaits `read`; `None` if a parked partition changes first.
+/// Awaits `read`; `None` if it `may_restart` and a parked partition changes first.
 pub(crate) async fn unless_woken<T>(
     connection: Connection<'_>,
+    may_restart: bool,
     read: impl Future<Output = T>,
 ) -> Option<T> {
     let mut read = pin!(read);
     poll_fn(|cx| {
-        if connection.broker.serves_followers
-            && let Some(own) = &mut *connection.session.borrow_mut()
-        {
-            let before = own.standing.len();
-            own.standing.retain_mut(|one| one.stands(&connection.broker.shard, cx));
-            if own.standing.len() < before {
-                return Poll::Ready(None);
-            }
+        if may_restart && connection.with(|own| own.standing.has_ready(cx)) == Some(true) {
+            return Poll::Ready(None);
         }
         read.as_mut().poll(cx).map(Some)
     })
     .await
 }
 
-/// Parks the idle partitions of which the follower is an in-sync replica, if a sweep is due.
+/// Parks the idle partitions of which the follower is an in-sync replica.
 pub(crate) async fn park_idle(
     connection: Connection<'_>,
     session: &SharedSession,
     reader: &Reader,
 ) {
     let (shard, image) = (&connection.broker.shard, connection.broker.image());
-    let (Reader::Follower { id, .. }, Some(cluster)) = (reader, &connection.broker.config.cluster)
-    else {
-        return;
-    };
-    let (now, wait_ms) = (shard.instant(), cluster.replication.lag_time_ms / RENEWALS);
-    match &mut *connection.session.borrow_mut() {
-        Some(own) if own.next_sweep <= now && wait_ms >= SWEEP_MS => {
-            own.next_sweep = now.plus_ms(SWEEP_MS);
-        }
-        _ => return,
-    }
+    let Reader::Follower { id, .. } = reader else { return };
+    let begun = connection.with(|own| own.begin_sweep(&mut session.borrow_mut(), reader));
+    let Some((sweeps, least)) = begun.flatten() else { return };
     let is_in_sync =
         |one: &Idle| image.partition(partition_of(one)).is_some_and(|state| state.isr.contains(id));
     let (mut idle, mut from) = (Vec::new(), Some(0));
     while let Some(place) = from {
         shard.yield_if_needed().await;
-        let mut some = Vec::new();
-        from = session.borrow_mut().sweep(place, AT_ONCE, &mut some);
-        idle.extend(some.into_iter().filter(is_in_sync));
-    }
-    for some in idle.chunks(GROUP.1).filter(|some| some.len() >= GROUP.0) {
-        shard.yield_if_needed().await;
-        let group = session.borrow_mut().park(some);
-        // Groups that expire together would be one long turn.
-        let wait_ms = wait_ms - group.wrapping_mul(37) % (wait_ms / 4);
-        let standing = StandingFetch::submit(shard, group, some, reader, wait_ms);
-        if let Some(own) = &mut *connection.session.borrow_mut() {
-            own.standing.push(standing);
+        from = session.borrow_mut().sweep(place, AT_ONCE, sweeps, &mut idle);
+        let least = if from.is_some() { GROUP } else { least };
+        if idle.len() >= least {
+            idle.retain(is_in_sync);
         }
+        let count = idle.len() - idle.len() % least;
+        for some in idle[..count].chunks(GROUP) {
+            let group = session.borrow_mut().park(some);
+            connection.with(|own| own.watch(group, some, *id));
+        }
+        idle.drain(..count);
     }
 }
 
@@ -148,14 +124,77 @@ fn partition_of(idle: &Idle) -> TopicPartition {
     TopicPartition { topic: TopicId(idle.topic.0), index }
 }
 
+impl Connection<'_> {
+    fn with<T>(self, act: impl FnOnce(&mut FollowerSession) -> T) -> Option<T> {
+        self.session.borrow_mut().as_mut().map(act)
+    }
+}
+
 impl FollowerSession {
     fn new(connection: Connection<'_>, session: &SharedSession) -> FollowerSession {
         FollowerSession {
             broker: connection.broker.clone(),
             session: Rc::downgrade(session),
-            standing: Vec::new(),
-            topics_version: connection.broker.image().topics_version(),
-            next_sweep: connection.broker.shard.instant(),
+            standing: PendingSet::new(),
+            reader: Reader::default(),
+            remainder: None,
+            remainder_due: Instant::default(),
+            swept_at: connection.broker.shard.instant(),
+        }
+    }
+
+    /// Unparks a group that has changed or has no standing fetch. Returns whether there was one.
+    /// Groups without a fetch, such as those parked on another shard, are the oldest.
+    fn unpark_next(&mut self, session: &mut FetchSession) -> bool {
+        let unwatched = session.first_parked().filter(|group| !self.standing.contains(*group));
+        let Some(group) = unwatched.or_else(|| self.standing.pop_ready()) else { return false };
+        session.unpark(group);
+        true
+    }
+
+    /// Returns how many sweeps a request counts for, and the size of the smallest group to park.
+    fn begin_sweep(&mut self, session: &mut FetchSession, reader: &Reader) -> Option<(u8, usize)> {
+        if self.reader != *reader {
+            // The leaders must learn a new broker epoch, so the next request reads all partitions.
+            (self.reader, self.standing) = (reader.clone(), PendingSet::new());
+            self.remainder = None;
+        }
+        let now = self.broker.shard.instant();
+        let pause_ms = now.ms_since(std::mem::replace(&mut self.swept_at, now));
+        if session.len() < GROUP || session.unparked_len() == 0 {
+            return None;
+        }
+        let sweeps = u8::try_from(1 + pause_ms / SWEEP_MS).unwrap_or(u8::MAX);
+        if now < self.remainder_due {
+            return Some((sweeps, GROUP));
+        }
+        self.remainder_due = now.plus_ms(REMAINDER_MS);
+        if let Some(group) = self.remainder.take() {
+            self.standing.remove(group);
+            session.unpark(group);
+        }
+        Some((sweeps, 1))
+    }
+
+    /// Submits the standing fetch of a group.
+    fn watch(&mut self, group: Place, idle: &[Idle], follower: BrokerId) {
+        let known = |one: &Idle| FetchPart {
+            log_start: Offset(one.log_start),
+            ..part(partition_of(one), &one.wanted)
+        };
+        // Groups that expire together would be one long turn.
+        let wait_ms = STANDING_MS + group.wrapping_mul(1_009) % STANDING_MS;
+        let fetch = Fetch {
+            max_bytes: 1,
+            min_bytes: 1,
+            deadline: self.broker.shard.instant().plus_ms(wait_ms),
+            isolation: Isolation::ReadUncommitted,
+            parts: idle.iter().map(known).collect(),
+            reader: Reader::Parked(follower),
+        };
+        self.standing.insert(group, self.broker.shard.submit(Request::Fetch(fetch)));
+        if idle.len() < GROUP {
+            self.remainder = Some(group);
         }
     }
 }
@@ -166,51 +205,4 @@ impl Drop for FollowerSession {
             self.broker.fetch_sessions.borrow_mut().remove(session.borrow().id);
         }
     }
-}
-
-impl StandingFetch {
-    fn submit(
-        shard: &ShardHandle,
-        group: Place,
-        idle: &[Idle],
-        reader: &Reader,
-        wait_ms: u64,
-    ) -> StandingFetch {
-        let fetch = Fetch {
-            max_bytes: 1,
-            min_bytes: 1,
-            deadline: shard.instant().plus_ms(wait_ms),
-            isolation: Isolation::ReadUncommitted,
-            parts: idle.iter().map(|one| part(partition_of(one), &one.wanted)).collect(),
-            reader: reader.clone(),
-        };
-        let log_starts = idle.iter().map(|one| Offset(one.log_start)).collect();
-        let reply = shard.submit(Request::Fetch(fetch.clone()));
-        StandingFetch { group, fetch, log_starts, wait_ms, reply }
-    }
-
-    /// Whether the group is still idle. A fetch that has expired is renewed; this happens only
-    /// during a request, so the partitions of a silent follower are not reported as fetched.
-    fn stands(&mut self, shard: &ShardHandle, cx: &mut Context<'_>) -> bool {
-        while let Poll::Ready(reply) = Pin::new(&mut self.reply).poll(cx) {
-            let Reply::Fetch(results) = reply else { return false };
-            let mut parts = self.fetch.parts.iter().zip(&self.log_starts).zip(&results);
-            let is_idle = parts.all(|((part, start), result)| is_unchanged(part, *start, result));
-            if !is_idle || shard.instant() < self.fetch.deadline {
-                return false;
-            }
-            self.fetch.deadline = shard.instant().plus_ms(self.wait_ms);
-            self.reply = shard.submit(Request::Fetch(self.fetch.clone()));
-        }
-        true
-    }
-}
-
-/// Whether a follower at the high watermark, which knows this log start offset, lacks nothing.
-fn is_unchanged(part: &FetchPart, start: Offset, result: &Result<Fetched, ReadError>) -> bool {
-    result.as_ref().is_ok_and(|fetched| {
-        (fetched.high_watermark, fetched.log_start) == (part.offset, start)
-            && fetched.diverging.is_none()
-            && fetched.is_empty()
-    })
 }

@@ -2,3 +2,4 @@
 
 pub(crate) mod fetch_portions;
 pub(crate) mod follower_session;
+mod pending_set;

@@ -17,6 +17,10 @@ const PARTITION_BYTES: u64 =
 const TOPIC_BYTES: u64 =
     (size_of::<(u64, CachedTopic)>() + size_of::<((Uuid, Str), u64)>()) as u64 * 5 / 2 + 256;
 
+/// Sweeps without traffic after which a partition is parked. Reading it for so many requests costs
+/// about as much as waking its group.
+const IDLE_SWEEPS: u8 = 32;
+
 /// A place in the order of a session's partitions.
 pub(crate) type Place = u64;
 
@@ -31,8 +35,8 @@ struct CachedPartition {
     last_epoch: i32,
     /// A follower's own.
     follower_log_start: i64,
-    /// Whether it has changed since the previous sweep.
-    is_busy: bool,
+    /// Sweeps that remain until it counts as idle.
+    busy_for: u8,
     high_watermark: i64,
     log_start: i64,
 }
@@ -59,8 +63,11 @@ struct CachedTopic {
 #[derive(Default)]
 pub(super) struct Partitions {
     order: BTreeMap<Place, CachedPartition>,
-    /// Groups of partitions that are not in `order`. They share the place of their group.
-    parked: BTreeMap<Place, Vec<CachedPartition>>,
+    /// Groups of partitions that are not in `order`, each with the place that it returns to. In
+    /// `places` they share the place of their group.
+    parked: BTreeMap<Place, Vec<(Place, CachedPartition)>>,
+    /// Groups that the current request has unparked by naming a partition.
+    named: Vec<Place>,
     places: BTreeMap<(u64, i32), Place>,
     topics: BTreeMap<u64, CachedTopic>,
     /// By what requests call them: an id, or a name and no id.
@@ -76,7 +83,6 @@ impl CachedPartition {
         self.leader_epoch = wanted.current_leader_epoch;
         self.last_epoch = wanted.last_fetched_epoch;
         self.follower_log_start = wanted.log_start_offset;
-        self.is_busy = true;
     }
 
     /// Notes what there is to tell. Whether the client has to know of it (Kafka's
@@ -92,7 +98,9 @@ impl CachedPartition {
         // Once the error is gone the client is told of the partition again.
         self.high_watermark = if failed { -1 } else { data.high_watermark };
         self.log_start = data.log_start_offset;
-        self.is_busy |= news;
+        if has_records(data) || data.diverging_epoch.epoch >= 0 {
+            self.busy_for = IDLE_SWEEPS;
+        }
         news
     }
 
@@ -122,19 +130,25 @@ impl Partitions {
         self.order.len()
     }
 
-    pub(super) fn parked(&self) -> impl Iterator<Item = Place> {
-        self.parked.keys().copied()
+    pub(super) fn first_parked(&self) -> Option<Place> {
+        self.parked.keys().next().copied()
+    }
+
+    pub(super) fn take_named(&mut self) -> Vec<Place> {
+        mem::take(&mut self.named)
     }
 
     pub(super) fn sweep(
         &mut self,
         from: Place,
         most: usize,
+        sweeps: u8,
         idle: &mut Vec<Idle>,
     ) -> Option<Place> {
         let mut next = None;
         for (place, one) in self.order.range_mut(from..).take(most) {
-            if !mem::take(&mut one.is_busy) && one.offset == one.high_watermark {
+            one.busy_for = one.busy_for.saturating_sub(sweeps);
+            if one.busy_for == 0 && one.offset == one.high_watermark {
                 let (topic, log_start) = (self.topics[&one.topic].id, one.log_start);
                 idle.push(Idle { place: *place, topic, wanted: one.wanted(), log_start });
             }
@@ -146,24 +160,28 @@ impl Partitions {
     pub(super) fn park(&mut self, idle: &[Idle]) -> Place {
         let group = self.next;
         self.next += 1;
-        let parked: Vec<_> = idle.iter().filter_map(|one| self.order.remove(&one.place)).collect();
-        self.places.extend(parked.iter().map(|one| ((one.topic, one.index), group)));
+        let mut parked = Vec::with_capacity(idle.len());
+        parked.extend(idle.iter().filter_map(|one| self.order.remove_entry(&one.place)));
+        self.places.extend(parked.iter().map(|(_, one)| ((one.topic, one.index), group)));
         self.parked.insert(group, parked);
         group
     }
 
     pub(super) fn unpark(&mut self, group: Place) {
-        for partition in self.parked.remove(&group).unwrap_or_default() {
-            self.append(partition);
+        for (place, partition) in self.parked.remove(&group).unwrap_or_default() {
+            self.places.insert((partition.topic, partition.index), place);
+            self.order.insert(place, partition);
         }
     }
 
     /// Unparks the group of a partition that a request names.
     fn unpark_group_of(&mut self, topic: u64, index: i32) {
         if !self.parked.is_empty()
-            && let Some(place) = self.places.get(&(topic, index))
+            && let Some(&group) = self.places.get(&(topic, index))
+            && self.parked.contains_key(&group)
         {
-            self.unpark(*place);
+            self.named.push(group);
+            self.unpark(group);
         }
     }
 
@@ -182,6 +200,7 @@ impl Partitions {
             self.unpark_group_of(topic, wanted.partition);
             if let Some(known) = self.find(topic, wanted.partition) {
                 known.ask(wanted);
+                known.busy_for = IDLE_SWEEPS;
                 continue;
             }
             let mut fresh = CachedPartition {
@@ -192,7 +211,7 @@ impl Partitions {
                 leader_epoch: -1,
                 last_epoch: -1,
                 follower_log_start: -1,
-                is_busy: true,
+                busy_for: 0,
                 high_watermark: -1,
                 log_start: -1,
             };
@@ -300,8 +319,8 @@ impl Partitions {
 
     /// Frees so many partitions and topics. False when there are none left.
     pub(super) fn free(&mut self, most: usize) -> bool {
-        self.parked.clear();
         for _ in 0..most {
+            self.parked.pop_first();
             self.order.pop_first();
             self.places.pop_first();
             self.topics.pop_first();

@@ -101,23 +101,29 @@ impl FetchSession {
     }
 
     pub(crate) fn has_parked(&self) -> bool {
-        self.partitions.parked().next().is_some()
+        self.first_parked().is_some()
     }
 
-    /// The groups of parked partitions, in ascending order.
-    pub(crate) fn parked(&self) -> Vec<Place> {
-        self.partitions.parked().collect()
+    /// The oldest group of parked partitions.
+    pub(crate) fn first_parked(&self) -> Option<Place> {
+        self.partitions.first_parked()
     }
 
-    /// Adds those of the next `most` partitions to `idle` that have not changed since the previous
-    /// sweep, and that the client has read to the high watermark. Returns the place to continue at.
+    /// The groups that requests have unparked since the previous call, by naming a partition.
+    pub(crate) fn take_named(&mut self) -> Vec<Place> {
+        self.partitions.take_named()
+    }
+
+    /// Ages the next `most` partitions by so many sweeps. Adds those to `idle` that have had no
+    /// recent traffic and are read to the high watermark. Returns the place to continue at.
     pub(crate) fn sweep(
         &mut self,
         from: Place,
         most: usize,
+        sweeps: u8,
         idle: &mut Vec<Idle>,
     ) -> Option<Place> {
-        self.partitions.sweep(from, most, idle)
+        self.partitions.sweep(from, most, sweeps, idle)
     }
 
     /// Makes a group of partitions that requests do not read until one of them changes.

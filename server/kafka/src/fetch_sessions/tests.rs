@@ -313,7 +313,7 @@ fn idle_partitions_are_parked_until_a_request_names_one() {
         ("a busy one moves", |one| put(one, 0), &[0]),
         ("a parked one moves", |one| put(one, 2), &[0, 1, 2, 3]),
         ("a parked one leaves", |one| one.forget(Uuid::ZERO, &"t".into(), &[2]), &[0, 1, 3]),
-        ("its fetch ends", |one| one.unpark(one.parked()[0]), &[0, 1, 2, 3]),
+        ("its fetch ends", |one| one.unpark(one.first_parked().unwrap()), &[0, 1, 2, 3]),
     ];
     fn put(session: &mut super::FetchSession, index: i32) {
         session.put(Uuid::ZERO, &"t".into(), &[wanted(index)], &Image::default()).unwrap();
@@ -327,13 +327,15 @@ fn idle_partitions_are_parked_until_a_request_names_one() {
         });
         session.note(Uuid::ZERO, &"t".into(), &told);
         let mut idle = Vec::new();
-        session.sweep(0, 10, &mut idle);
-        assert!(idle.is_empty(), "all have changed since the previous sweep");
-        let rest = session.sweep(0, 2, &mut idle).unwrap();
-        session.sweep(rest, 2, &mut idle);
+        (0..4).for_each(|index| put(session, index));
+        session.sweep(0, 10, 31, &mut idle);
+        assert!(idle.is_empty(), "a recent request has named all");
+        let rest = session.sweep(0, 2, 1, &mut idle).unwrap();
+        session.sweep(rest, 2, 1, &mut idle);
         session.park(&idle);
         assert_eq!((session.len(), session.unparked_len()), (4, 1));
         change(session);
+        assert_eq!(session.take_named().len(), usize::from(name.contains("parked")), "{name}");
         let (_, topic) = session.wanted(1, 0, 10, &Image::default()).unwrap();
         let found: Vec<_> = topic.partitions.iter().map(|one| one.partition).collect();
         assert_eq!((&found[..], session.has_parked()), (read, read.len() == 1), "{name}");

@@ -1,0 +1,69 @@
+//! Partitions that a follower's requests do not read.
+
+use super::*;
+
+const ALL: &[i32] = &[1, 2, 3];
+
+/// Both followers have the whole log, and follower 2 has parked the partition.
+fn parked() -> (Cluster, Ticket) {
+    let mut cluster = Cluster::new(ALL, ALL);
+    (2..=3).for_each(|id| cluster.reach(id, 0));
+    let ticket = cluster.poll(Reader::Parked(BrokerId(2)), Cluster::part(0), 100 * LAG_MS);
+    (cluster, ticket)
+}
+
+#[test]
+fn only_news_for_its_follower_wakes_a_parked_partition() {
+    type Change = fn(&mut Cluster);
+    let rows: [(&str, Change, bool); 9] = [
+        ("time", |one| one.world.pass(3 * LAG_MS), false),
+        ("another follower leaves the ISR", |one| one.assign((1, 0), ALL, &[1, 2]), false),
+        ("a record", |one| _ = one.produce(batch(Acks::All, 10)), true),
+        ("it leaves the ISR", |one| one.assign((1, 0), ALL, &[1, 3]), true),
+        ("it is reassigned", |one| one.assign((1, 0), &[1, 3], &[1, 3]), true),
+        ("all followers are", |one| one.assign((1, 0), &[1], &[1]), true),
+        ("a new epoch", |one| one.assign((1, 1), ALL, ALL), true),
+        ("a new leader", |one| one.assign((3, 1), ALL, ALL), true),
+        ("deletion", |one| one.publish(&[Record::RemoveTopic(own().topic)]), true),
+    ];
+    for (name, change, is_woken) in rows {
+        let (mut cluster, ticket) = parked();
+        change(&mut cluster);
+        cluster.world.pass(1);
+        let result = cluster.polled(ticket);
+        assert_eq!(result.is_some(), is_woken, "{name}");
+        assert!(result.iter().flatten().all(Fetched::is_empty), "{name}");
+        assert!(cluster.proposals().is_empty(), "{name}");
+    }
+}
+
+#[test]
+fn lag_on_an_idle_partition_counts_from_the_followers_last_request() {
+    type Sign = fn(&mut Cluster);
+    let elsewhere: Sign = |cluster| {
+        let other = FetchPart { partition: partition(own().index.0 + 2), ..Cluster::part(0) };
+        cluster.read(follower(2), other).expect("a follower in range");
+    };
+    let rows: [(&str, Sign, bool); 3] = [
+        ("silent", |_| {}, false),
+        ("another partition", elsewhere, true),
+        ("another shard", |one| one.tell(Message::FollowerPresent(BrokerId(2))), true),
+    ];
+    for (name, sign, has_time) in rows {
+        let (mut cluster, _) = parked();
+        cluster.world.pass(3 * LAG_MS);
+        sign(&mut cluster);
+        cluster.reach(3, 0);
+        cluster.produce(batch(Acks::All, 10));
+        cluster.world.pass(1);
+        if has_time {
+            cluster.world.pass(LAG_MS - 10);
+            // Requests do not excuse a follower that lacks records.
+            sign(&mut cluster);
+            cluster.reach(3, 1);
+            assert!(cluster.proposals().is_empty(), "{name}");
+            cluster.world.pass(20);
+        }
+        assert_eq!(cluster.accept(), ids(&[1, 3]), "{name}");
+    }
+}
