@@ -167,6 +167,7 @@ pub(super) fn parse(s: &Settings) -> Option<ClusterSettings> {
         has_controlled_shutdown: s.bool("controlled.shutdown.enable"),
         directory_failure_timeout_ms: s.count("log.dir.failure.timeout.ms"),
         disk_hang_timeout_ms: s.count("disk.hang.timeout.ms"),
+        replica_memory: Some(s.count("replica.memory.bytes")),
         replication: ReplicationSettings {
             lag_time_ms: s.count("replica.lag.time.max.ms"),
             fetch_wait_ms: s.count32("replica.fetch.wait.max.ms"),

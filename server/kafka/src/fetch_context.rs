@@ -4,6 +4,7 @@ use std::mem;
 use std::rc::Rc;
 
 use corelog_core::io::request::{FetchPart, Fetched, Reader};
+use corelog_core::metadata::record::BrokerId;
 use corelog_drive::ShardHandle;
 use corelog_security::principal::Principal;
 use corelog_wire::error_code::ErrorCode;
@@ -44,7 +45,7 @@ pub(crate) fn session_limits(config: &Config, core: u16) -> SessionLimits {
 /// The same for the sessions of followers, which have a cache of their own. Each ends with its
 /// connection, so memory alone limits them.
 pub(crate) fn follower_session_limits(config: &Config, core: u16) -> SessionLimits {
-    SessionLimits { slots: usize::MAX, ..session_limits(config, core) }
+    SessionLimits { slots: usize::MAX, partitions: usize::MAX, ..session_limits(config, core) }
 }
 
 /// The session of a fetch that is being answered.
@@ -65,6 +66,10 @@ impl FetchContext {
         request: &mut FetchRequest,
     ) -> Result<FetchContext, ErrorCode> {
         let broker = call.broker.clone();
+        if broker.serves_followers {
+            let load = broker.image().replica_load(BrokerId(broker.id()));
+            broker.fetch_sessions.borrow().reserve(load);
+        }
         let epoch = request.session_epoch;
         if epoch == ANOTHER_SESSION || epoch == NO_SESSION {
             call.client.follower_session.take();

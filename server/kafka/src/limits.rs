@@ -32,6 +32,7 @@ pub(crate) enum Limit {
     Partitions,
     QuotaBuckets,
     QuotaName,
+    ReplicaMemory,
     RequestElements,
     ResponseMemory,
     SecurityMetadata,
@@ -58,6 +59,7 @@ impl Limit {
             Limit::Partitions => "partitions",
             Limit::QuotaBuckets => "quota-buckets",
             Limit::QuotaName => "quota-name",
+            Limit::ReplicaMemory => "replica-memory",
             Limit::RequestElements => "request-elements",
             Limit::ResponseMemory => "response-memory",
             Limit::SecurityMetadata => "security-metadata",
@@ -128,6 +130,9 @@ impl Limit {
             Outcome::Topics(results) => {
                 first(results.iter().map(|topic| &topic.result), |refusal| match refusal {
                     CreateRefusal::NoRoom { .. } => Some(Limit::Partitions),
+                    CreateRefusal::Placement(PlacementFault::NoMemory { .. }) => {
+                        Some(Limit::ReplicaMemory)
+                    }
                     CreateRefusal::Placement(PlacementFault::TooManyReplicas(_)) => {
                         Some(Limit::MetadataChange)
                     }
@@ -137,6 +142,9 @@ impl Limit {
             }
             Outcome::Grown(results) => first(results, |refusal| match refusal {
                 GrowRefusal::NoRoom { .. } => Some(Limit::Partitions),
+                GrowRefusal::Placement(PlacementFault::NoMemory { .. }) => {
+                    Some(Limit::ReplicaMemory)
+                }
                 GrowRefusal::TooMany(_)
                 | GrowRefusal::Placement(PlacementFault::TooManyReplicas(_)) => {
                     Some(Limit::MetadataChange)

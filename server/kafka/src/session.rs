@@ -33,7 +33,7 @@ use crate::client::{Client, FetchSessionKey, MovedClient};
 use crate::creations::Creations;
 use crate::fetch::follower_session;
 use crate::fetch_context::{follower_session_limits, session_limits};
-use crate::fetch_sessions::{MovedFetchSession, SessionCache, SessionCount};
+use crate::fetch_sessions::{MovedFetchSession, SessionCache, SessionCount, SessionMemory};
 use crate::forwarding::opaque;
 use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
@@ -63,6 +63,7 @@ pub(crate) struct Shared {
     controller_versions: Arc<ControllerVersions>,
     /// The sessions of clients.
     fetch_sessions: SessionCount,
+    follower_sessions: SessionMemory,
 }
 
 impl Shared {
@@ -103,11 +104,14 @@ impl BrokerService {
         let core = shard.identity().shards[usize::from(shard.shard().0)].core.0;
         let view = |payer: Payer| {
             let (shard, serves_followers) = (shard.paid_by(payer), payer == Payer::Followers);
-            let (limits, count) = match serves_followers {
-                true => (follower_session_limits(&config, core), SessionCount::default()),
-                false => (session_limits(&config, core), shared.fetch_sessions.clone()),
+            let cache = |limits| SessionCache::new(limits, shard.shard(), shard.shards());
+            let sessions = match serves_followers {
+                true => cache(follower_session_limits(&config, core))
+                    .pooling(shared.follower_sessions.clone()),
+                false => {
+                    cache(session_limits(&config, core)).sharing(shared.fetch_sessions.clone())
+                }
             };
-            let sessions = SessionCache::new(limits, shard.shard(), shard.shards()).sharing(count);
             Rc::new(Broker {
                 config: config.clone(),
                 live: live.clone(),

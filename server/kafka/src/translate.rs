@@ -339,7 +339,9 @@ fn placement(fault: &PlacementFault) -> ErrorCode {
         PlacementFault::TooFewBrokers { .. } | PlacementFault::NoActiveBroker => {
             ErrorCode::InvalidReplicationFactor
         }
-        PlacementFault::TooManyReplicas(_) => ErrorCode::PolicyViolation,
+        PlacementFault::TooManyReplicas(_) | PlacementFault::NoMemory { .. } => {
+            ErrorCode::PolicyViolation
+        }
     }
 }
 

@@ -60,6 +60,7 @@ const OURS: &[&str] = &[
     "declines_all",
     "unreachable_brokers",
     "stalled_brokers",
+    "replica_memory_bytes",
     "purged_offset",
     "include_findings",
     "core",

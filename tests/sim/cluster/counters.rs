@@ -51,6 +51,8 @@ pub enum Path {
     CatchUpFetch,
     /// A leader had evicted a fetch session.
     SessionEvicted,
+    /// A broker had no memory for a reassigned replica.
+    ReplicaRefused,
     /// An observer has installed a snapshot.
     SnapshotInstalled,
     /// A failover has truncated the quorum's log.

@@ -81,6 +81,8 @@ pub struct ClusterSettings {
     pub disk_hang_timeout_ms: u64,
     /// Whether this broker enforces ACLs. If not, it refuses to run in a cluster that has any.
     pub has_authorizer: bool,
+    /// `replica.memory.bytes`; `None` for no limit.
+    pub replica_memory: Option<u64>,
     /// Leaders and followers.
     pub replication: ReplicationSettings,
 }
@@ -127,6 +129,7 @@ impl ClusterSettings {
             directory_failure_timeout_ms: 30_000,
             disk_hang_timeout_ms: 10_000,
             has_authorizer: false,
+            replica_memory: None,
             replication: ReplicationSettings::default(),
         }
     }

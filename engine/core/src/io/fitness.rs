@@ -1,4 +1,5 @@
-//! The part of a heartbeat that tells Corelog's controllers which replicas should not lead.
+//! The part of a heartbeat that tells Corelog's controllers which replicas should not lead, and
+//! how many fit.
 
 use std::collections::BTreeSet;
 
@@ -16,4 +17,6 @@ pub struct Fitness {
     pub unreachable: BTreeSet<BrokerId>,
     /// The unreachable brokers for which its followers are waiting now.
     pub stalled: BTreeSet<BrokerId>,
+    /// Its `replica.memory.bytes`; `None` from Apache's brokers and earlier releases.
+    pub replica_memory: Option<u64>,
 }

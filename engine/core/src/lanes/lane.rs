@@ -57,6 +57,8 @@ pub(super) struct Lane {
     pub(super) waiting_since: Option<Instant>,
     /// Responses in a row that came early and brought nothing.
     pub(super) futile: u32,
+    /// Responses in a row that have granted no fetch session.
+    pub(super) sessionless: u32,
     /// Since when it has no partitions.
     pub(super) empty_since: Option<Instant>,
 }

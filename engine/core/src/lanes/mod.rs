@@ -26,6 +26,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use crate::finding::{Finding, Findings};
 use crate::id::{CallId, EffectId, Instant, ShardId, TopicPartition};
 use crate::io::cluster::{ClusterSettings, ReplicationSettings};
 use crate::io::context::Context;
@@ -48,6 +49,9 @@ const PIECE: usize = if cfg!(test) { 4 } else { 1_000 };
 
 /// Milliseconds of the first backoff. It doubles up to `replica.fetch.backoff.ms`.
 const FIRST_BACKOFF_MS: u64 = 10;
+
+/// Responses in a row without a fetch session that make a finding.
+const SESSIONLESS_RESPONSES: u32 = 3;
 
 /// The followers of a shard.
 #[derive(Debug)]
@@ -181,6 +185,25 @@ impl Lanes {
             max_lag: self.lags.last_key_value().map_or(0, |(lag, _)| *lag),
             unreachable_leaders: leaders.len() as u64,
             ..self.facts
+        }
+    }
+
+    /// Names the leaders that grant no fetch session.
+    pub(crate) fn add_findings(&self, findings: &mut Findings, shard: ShardId) {
+        let refused = self.lanes.iter().filter(|(_, lane)| {
+            lane.sessionless >= SESSIONLESS_RESPONSES && !lane.roster.is_empty()
+        });
+        for leader in BTreeSet::from_iter(refused.map(|(key, _)| key.leader.0)) {
+            let problem = format!(
+                "broker {leader} has no room for a fetch session of the followers on shard {}, so \
+                 every fetch reads all their partitions",
+                shard.0
+            );
+            let remedy = format!(
+                "raise memory.per.core on broker {leader}, or \
+                 max.incremental.fetch.session.cache.slots if it runs Apache Kafka"
+            );
+            findings.add(Finding::fault("fetch_session_refused", problem, remedy));
         }
     }
 

@@ -43,6 +43,8 @@ impl Lanes {
                 let is_futile = cx.now.instant.ms_since(sent) <= u64::from(wait_ms / 2)
                     && !lane.roster.has_later();
                 lane.session = lane.session.after_response(session);
+                lane.sessionless =
+                    if session == 0 { lane.sessionless.saturating_add(1) } else { 0 };
                 lane.activity = Activity::Reading(Reading { parts: parts.into_iter(), is_futile });
                 self.succeeded(key, cx);
                 self.read(key, partitions, cx);

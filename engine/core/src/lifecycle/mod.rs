@@ -112,6 +112,7 @@ pub(crate) struct Lifecycle {
     links: Links,
     /// The partitions that another replica should lead.
     declined: BTreeSet<TopicPartition>,
+    replica_memory: Option<u64>,
     directories: Directories,
     log_ends: LogEnds,
     request: Option<EffectId>,
@@ -135,6 +136,7 @@ impl Lifecycle {
             health: ShardHealth::new(settings, setup.shards),
             links: Links::new(settings),
             declined: BTreeSet::new(),
+            replica_memory: setup.limits.cluster.as_ref()?.replica_memory,
             directories: Directories::new(membership, lost, min_isr, recovered),
             log_ends: LogEnds::default(),
             request: None,
@@ -177,7 +179,13 @@ impl Lifecycle {
         if declines_all {
             declined.clear();
         }
-        Fitness { declined, declines_all, ..self.links.report() }
+        let replica_memory = self.replica_memory;
+        Fitness { declined, declines_all, replica_memory, ..self.links.report() }
+    }
+
+    /// `replica.memory.bytes`
+    pub(crate) fn replica_memory(&self) -> Option<u64> {
+        self.replica_memory
     }
 
     /// Why the process must end, once the leaderships have been handed over.

@@ -119,6 +119,10 @@ impl<'a> Creation<'a> {
             return Err(CreateRefusal::Id(topic.id));
         }
         let replicas = self.replicas(topic, &layout)?;
+        // Groups and transactions must work on a full cluster too.
+        if !name::is_internal(&topic.name) {
+            self.placer.reserve(&replicas).map_err(CreateRefusal::Placement)?;
+        }
         self.partitions += u64::from(layout.partitions);
         self.write(topic, &configs, replicas);
         Ok(Created {

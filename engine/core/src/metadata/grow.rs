@@ -62,6 +62,7 @@ fn grow(
         Some(assignments) => assignments.clone(),
         None => placer.place(topic.id, partitions, factor).map_err(GrowRefusal::Placement)?,
     };
+    placer.reserve(&replicas).map_err(GrowRefusal::Placement)?;
     let state = |(index, replicas)| placer.record(topic.id, PartitionIndex(index), replicas);
     Ok((present..all).zip(replicas).map(state).map(Record::Partition).collect())
 }

@@ -6,9 +6,11 @@ mod brokers;
 mod error;
 mod kept;
 mod other;
+mod partitions;
 mod pins;
 mod quotas;
 mod records;
+mod replica_loads;
 mod scram;
 mod tokens;
 mod topic;
@@ -20,9 +22,7 @@ use std::sync::Arc;
 
 use crate::id::{Offset, ProducerId, TopicId, TopicPartition};
 use crate::metadata::name;
-use crate::metadata::record::{
-    BrokerId, ConfigRecord, ConfigResource, DirectoryId, PartitionChange, PartitionRecord, Record,
-};
+use crate::metadata::record::{BrokerId, ConfigRecord, ConfigResource, DirectoryId, Record};
 use crate::sorted::Sorted;
 
 pub use acls::acl_record;
@@ -32,6 +32,8 @@ use kept::Kept;
 pub use pins::{CoreSet, PINNED_CORES, Pins};
 pub use quotas::{ClientQuotas, Quotas};
 pub(super) use records::History;
+pub use replica_loads::ReplicaLoad;
+use replica_loads::ReplicaLoads;
 pub use scram::StoredCredential;
 pub use tokens::{DelegationToken, HmacCache};
 pub use topic::{Configs, PartitionEpochs, PartitionState, Topic};
@@ -77,6 +79,7 @@ pub struct Image {
     pins: Pins,
     partitions: u64,
     directories: Arc<BTreeMap<DirectoryId, u64>>,
+    loads: ReplicaLoads,
     next_producer_id: ProducerId,
     kept: Kept,
     before_transaction: Option<Arc<Image>>,
@@ -337,56 +340,6 @@ impl Image {
         Ok(())
     }
 
-    fn replay_partition(&mut self, record: &PartitionRecord) -> Result<(), ReplayError> {
-        let (id, index) = (record.topic, record.index.0);
-        let topic = self.topic_mut(id).ok_or(ReplayError::UnknownTopicId(id))?;
-        if index > topic.partitions {
-            topic.early.insert(index, record.clone());
-            return Ok(());
-        }
-        let mut next = Some(record.clone());
-        while let Some((record, topic)) = next.zip(self.topic_mut(id)) {
-            let (is_new, from) =
-                (record.index.0 == topic.partitions, topic.directory(record.index));
-            let to = record.directories.first().copied();
-            topic.set_state(record);
-            next = topic.early.remove(&topic.partitions);
-            self.partitions += u64::from(is_new);
-            self.reassign(from, to);
-        }
-        Ok(())
-    }
-
-    /// Counts a partition for the directory that it is in now.
-    fn reassign(&mut self, from: Option<DirectoryId>, to: Option<DirectoryId>) {
-        if let Some(to) = to {
-            *Arc::make_mut(&mut self.directories).entry(to).or_default() += 1;
-        }
-        from.into_iter().for_each(|from| self.unassign(from));
-    }
-
-    fn unassign(&mut self, from: DirectoryId) {
-        let directories = Arc::make_mut(&mut self.directories);
-        match directories.get_mut(&from) {
-            Some(count @ 2..) => *count -= 1,
-            _ => _ = directories.remove(&from),
-        }
-    }
-
-    fn replay_change(&mut self, change: &PartitionChange) -> Result<(), ReplayError> {
-        let (id, index) = (change.topic, change.index.0);
-        let topic = self.topic_mut(id).ok_or(ReplayError::UnknownTopicId(id))?;
-        if index >= topic.partitions {
-            return Err(ReplayError::PartitionGap { id, index, partitions: topic.partitions });
-        }
-        let from = topic.directory(change.index);
-        topic.change(change);
-        if let Some(directories) = &change.directories {
-            self.reassign(from, directories.first().copied());
-        }
-        Ok(())
-    }
-
     fn replay_config(&mut self, record: &ConfigRecord) {
         match record.resource {
             ConfigResource::Topic => self.replay_topic_config(record),
@@ -440,6 +393,7 @@ impl Image {
         self.pins.set(id, None);
         self.partitions -= u64::from(topic.partitions);
         topic.partitions_from(0).for_each(|one| self.reassign(topic.directory(one.index), None));
+        topic.partitions_from(0).for_each(|one| self.loads.assign(&topic, one.index, &[]));
         Ok(())
     }
 

@@ -30,6 +30,9 @@ pub(crate) trait Placer {
         factor: u16,
     ) -> Result<Replicas, PlacementFault>;
 
+    /// Reserves the brokers' memory for new partitions: for all of them or for none.
+    fn reserve(&mut self, partitions: &[Vec<BrokerId>]) -> Result<(), PlacementFault>;
+
     /// The record of a new partition. At least one of its replicas is active.
     fn record(
         &self,
@@ -70,6 +73,10 @@ impl Placer for Broker {
 
     fn place(&mut self, _: TopicId, count: u32, _: u16) -> Result<Replicas, PlacementFault> {
         Ok(vec![vec![self.id]; count as usize])
+    }
+
+    fn reserve(&mut self, _: &[Vec<BrokerId>]) -> Result<(), PlacementFault> {
+        Ok(())
     }
 
     fn record(&self, topic: TopicId, index: PartitionIndex, _: Vec<BrokerId>) -> PartitionRecord {

@@ -28,6 +28,11 @@ impl Reports {
         report.is_some_and(|report| report.declines_all || report.declined.contains(&partition))
     }
 
+    /// A broker's `replica.memory.bytes`. It has no limit until it reports one.
+    pub(super) fn replica_memory(&self, broker: BrokerId) -> u64 {
+        self.by_broker.get(&broker).and_then(|one| one.replica_memory).unwrap_or(u64::MAX)
+    }
+
     /// True unless `from` has said otherwise.
     pub(super) fn reaches(&self, from: BrokerId, to: BrokerId) -> bool {
         from == to || self.by_broker.get(&from).is_none_or(|one| !one.unreachable.contains(&to))

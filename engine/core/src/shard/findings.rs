@@ -2,6 +2,7 @@
 
 use crate::finding::{Finding, Findings};
 use crate::io::context::Context;
+use crate::lifecycle::Lifecycle;
 use crate::shard::Shard;
 use crate::storage::tombstones;
 
@@ -13,6 +14,9 @@ impl Shard {
         self.watch.iter().for_each(|watch| watch.findings(&mut findings));
         self.repairs.add_findings(&mut findings, cx);
         self.lanes.revival().add_findings(&mut findings);
+        self.lanes.add_findings(&mut findings, cx.shard);
+        let limit = self.lifecycle.as_ref().and_then(Lifecycle::replica_memory);
+        limit.into_iter().for_each(|limit| check_replica_memory(limit, &mut findings, cx));
         if self.partitions.storage().is_offline() {
             findings.add(Finding::fault(
                 "shard_offline",
@@ -22,5 +26,22 @@ impl Shard {
         }
         self.scrubber.report(self.partitions.storage(), &mut findings, cx);
         findings
+    }
+}
+
+/// A note, since the replicas are served, and a fault would hold up a rolling upgrade.
+fn check_replica_memory(limit: u64, findings: &mut Findings, cx: &Context<'_>) {
+    let load = cx.placement.image().replica_load(cx.placement.broker());
+    if load.bytes() > limit {
+        let problem = format!(
+            "{} replicas and their followers' fetch sessions need {} KiB, and \
+             replica.memory.bytes is {} KiB",
+            load.replicas,
+            load.bytes() >> 10,
+            limit >> 10
+        );
+        let remedy = "raise replica.memory.bytes, whose default follows memory.per.core, move \
+                      replicas to other brokers, or delete topics";
+        findings.add(Finding::note("replica_memory_exceeded", problem, remedy));
     }
 }

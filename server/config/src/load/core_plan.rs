@@ -62,6 +62,8 @@ pub(super) fn resolve(
     if let Some(bytes) = machine.default_memory(with_default, assigned, shards) {
         settings.assign_default(MEMORY, bytes);
     }
+    let all = assigned + with_default as u64 * settings.count(MEMORY);
+    settings.assign_default("replica.memory.bytes", ((all >> 20) * 3 / 4) << 20);
     let notice = memory_warning(settings, &entries, (cores.len(), &own_memory), machine);
     settings.layout = Arc::new(CoreLayout {
         cores,

@@ -79,6 +79,12 @@ pub(crate) const CLUSTER: &[Setting] = &[
     row("replica.fetch.backoff.ms", int(0, INT_MAX).of(Unit::Millis))
         .default("1s")
         .doc("The longest pause of a follower after an error."),
+    row("replica.memory.bytes", long(1, LONG_MAX).of(Unit::Bytes)).default("384MiB").doc(
+        "The memory for the replicas of a cluster's broker, beside `memory.per.core`: 10 KiB for \
+         each, and 2 KiB of fetch sessions for each other replica of its partition. By default \
+         it is three quarters of the memory of all shards. Corelog's controllers refuse new \
+         replicas beyond it; assigned ones are served.",
+    ),
     millis("replica.socket.timeout.ms")
         .default("30s")
         .doc("A follower reconnects to a leader that has not responded within this time."),

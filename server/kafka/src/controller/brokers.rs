@@ -122,6 +122,7 @@ fn fitness(request: &BrokerHeartbeatRequest) -> Fitness {
         .flat_map(|topic| topic.partitions.iter().map(|index| partition(topic.topic_id, *index)));
     Fitness {
         declined: declined.collect(),
+        replica_memory: u64::try_from(request.replica_memory_bytes).ok(),
         declines_all: request.declines_all,
         unreachable: request.unreachable_brokers.iter().copied().map(BrokerId).collect(),
         stalled: request.stalled_brokers.iter().copied().map(BrokerId).collect(),

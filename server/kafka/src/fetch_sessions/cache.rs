@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use corelog_core::id::{Instant, ShardId};
+use corelog_core::metadata::image::ReplicaLoad;
 
 use super::count::{Counted, SessionCount};
 use super::memory::SessionMemory;
@@ -106,6 +107,16 @@ impl SessionCache {
         SessionCache { count, ..self }
     }
 
+    /// Pools the memory of an empty cache with other shards: a follower may connect to any.
+    pub(crate) fn pooling(self, memory: SessionMemory) -> SessionCache {
+        SessionCache { memory: memory.raised_by(self.limits.bytes), ..self }
+    }
+
+    /// Makes room for the sessions of all followers that the broker's replicas may have.
+    pub(crate) fn reserve(&self, load: ReplicaLoad) {
+        self.memory.reserve(load.followers as usize);
+    }
+
     fn has_slot(&self) -> bool {
         self.slots.len() < self.guaranteed || self.count.get() < self.limits.slots
     }
@@ -130,7 +141,7 @@ impl SessionCache {
         evicted: &mut Option<SharedSession>,
     ) -> Option<SharedSession> {
         let bytes = bytes_of(partitions, topics);
-        if partitions > self.limits.partitions || bytes > self.limits.bytes {
+        if partitions > self.limits.partitions {
             return None;
         }
         if !self.has_slot() || !self.memory.has_room(bytes) {

@@ -1,48 +1,74 @@
-//! Counts the memory of all fetch sessions of a shard.
+//! Counts the memory of fetch sessions: those of a shard's clients, or of a broker's followers.
 
-use std::cell::Cell;
-use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
-/// What sessions may take together, and what they take.
-pub(super) struct SessionMemory {
-    limit: u64,
-    used: Rc<Cell<u64>>,
+use super::partitions::bytes_of;
+
+/// What sessions may take together, and what they take. Clones share both.
+#[derive(Clone, Default)]
+pub(crate) struct SessionMemory(Arc<Counters>);
+
+#[derive(Default)]
+struct Counters {
+    /// The sum of the shards' own parts.
+    base: AtomicU64,
+    /// What the broker's replicas add.
+    reserved: AtomicU64,
+    used: AtomicU64,
 }
 
 /// What one session takes. It counts until this is dropped: a request may use a session that the
 /// cache has let go.
 pub(super) struct SessionCharge {
-    limit: u64,
-    used: Rc<Cell<u64>>,
+    memory: SessionMemory,
     own: u64,
 }
 
 impl SessionMemory {
     pub(super) fn new(limit: u64) -> SessionMemory {
-        SessionMemory { limit, used: Rc::default() }
+        SessionMemory::default().raised_by(limit)
+    }
+
+    pub(super) fn raised_by(self, bytes: u64) -> SessionMemory {
+        self.0.base.fetch_add(bytes, Relaxed);
+        self
+    }
+
+    /// Makes room for two sessions of so many follower replicas, each of a topic of its own. The
+    /// room does not shrink, since shards and followers learn of a deletion at different times.
+    pub(super) fn reserve(&self, followers: usize) {
+        let bytes = 2 * bytes_of(followers, followers);
+        if self.0.reserved.load(Relaxed) < bytes {
+            self.0.reserved.fetch_max(bytes, Relaxed);
+        }
     }
 
     pub(super) fn has_room(&self, bytes: u64) -> bool {
-        self.used.get().saturating_add(bytes) <= self.limit
+        let Counters { base, reserved, used } = &*self.0;
+        used.load(Relaxed).saturating_add(bytes) <= base.load(Relaxed) + reserved.load(Relaxed)
     }
 
     pub(super) fn charge(&self) -> SessionCharge {
-        SessionCharge { limit: self.limit, used: self.used.clone(), own: 0 }
+        SessionCharge { memory: self.clone(), own: 0 }
     }
 }
 
 impl SessionCharge {
-    /// Sets what the session takes. Whether all of them are within the limit then.
+    /// Sets what the session takes. Returns false if it has grown beyond the limit of all sessions.
     pub(super) fn settle(&mut self, bytes: u64) -> bool {
-        self.used.set(self.used.get() - self.own + bytes);
-        self.own = bytes;
-        self.used.get() <= self.limit
+        let before = std::mem::replace(&mut self.own, bytes);
+        if bytes != before {
+            self.memory.0.used.fetch_add(bytes.wrapping_sub(before), Relaxed);
+        }
+        bytes <= before || self.memory.has_room(0)
     }
 }
 
 impl Drop for SessionCharge {
     fn drop(&mut self) {
-        self.used.set(self.used.get() - self.own);
+        self.settle(0);
     }
 }
 

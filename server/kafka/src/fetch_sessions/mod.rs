@@ -17,5 +17,6 @@ mod tests;
 
 pub(crate) use cache::{MovedFetchSession, SessionCache, SessionLimits, SharedSession};
 pub(crate) use count::SessionCount;
+pub(crate) use memory::SessionMemory;
 pub(crate) use partitions::{Idle, Place};
 pub(crate) use session::{FetchSession, TooLarge, TopicNaming};

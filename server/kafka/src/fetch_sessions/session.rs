@@ -87,7 +87,8 @@ impl FetchSession {
         mut charge: SessionCharge,
     ) -> FetchSession {
         let DetachedSession { id, bytes, owner, naming, epoch, changing, partitions } = session;
-        assert!(charge.settle(bytes), "no room for a fetch session of {bytes} bytes");
+        // Another shard may have taken the room since. The excess ends with any session.
+        charge.settle(bytes);
         FetchSession { id, owner, naming, epoch, changing, partitions, most, charge }
     }
 

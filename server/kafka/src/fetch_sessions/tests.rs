@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use corelog_core::id::{Instant, ShardId, TopicId};
 use corelog_core::metadata::Image;
+use corelog_core::metadata::image::ReplicaLoad;
 use corelog_core::metadata::record::Record;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{
@@ -15,6 +16,7 @@ use corelog_wire::uuid::Uuid;
 
 use super::cache::{SessionCache, SessionLimits, SharedSession};
 use super::count::SessionCount;
+use super::memory::SessionMemory;
 use super::partitions::bytes_of;
 use super::session::TopicNaming::{Ids, Names};
 
@@ -349,4 +351,24 @@ fn a_session_keeps_a_followers_log_start_offset() {
     let sent = [FetchPartition { log_start_offset: 3, ..wanted(0) }];
     session.put(Uuid::ZERO, &"t".into(), &sent, &image).unwrap();
     assert_eq!(session.wanted(1, 0, 10, &image).unwrap().1.partitions, sent);
+}
+
+#[test]
+fn the_followers_of_all_replicas_fit_twice_on_any_shards() {
+    assert!(2 * bytes_of(1, 1) <= ReplicaLoad::FOLLOWER_BYTES);
+    for shards in [[0, 0, 0], [1, 1, 0], [0, 1, 1]] {
+        let (memory, limits) =
+            (SessionMemory::default(), SessionLimits { slots: 9, bytes: 0, ..LIMITS });
+        let mut caches = [(); 2].map(|()| cache(limits).pooling(memory.clone()));
+        caches[0].reserve(ReplicaLoad { replicas: 50, followers: 50 });
+        let granted = shards.map(|shard: usize| {
+            let session = caches[shard].create(Instant(0), Ids, (50, 50), 7, &mut None)?;
+            let (mut session, name, image) =
+                (session.borrow_mut(), Str::default(), Image::default());
+            (1..=50)
+                .try_for_each(|id| session.put(Uuid([id; 16]), &name, &[wanted(0)], &image))
+                .ok()
+        });
+        assert_eq!(granted, [Some(()), Some(()), None], "{shards:?}");
+    }
 }

@@ -18,6 +18,7 @@ messages! {
         32_021 => declines_all: bool [0..],
         32_022 => unreachable_brokers: Vec<i32> [0..],
         32_023 => stalled_brokers: Vec<i32> [0..],
+        32_024 => replica_memory_bytes: i64 [0..] = -1,
     }
 
     /// Corelog's own: a replica's log while its partition has no leader.

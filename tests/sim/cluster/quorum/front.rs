@@ -7,7 +7,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use corelog_core::id::{self, TopicId, TopicPartition};
 use corelog_core::io::peer::{
-    PeerError, PeerFailure, PeerRequest, PeerResponse, QuorumLeader, Register, SnapshotFetch,
+    Heartbeat, PeerError, PeerFailure, PeerRequest, PeerResponse, QuorumLeader, Register,
+    SnapshotFetch,
 };
 use corelog_core::metadata::command::{
     AlterConfigs, Alteration, Assignment, Clamp, Configured, CreateTopics, Defaults, Limits, Mode,
@@ -71,7 +72,9 @@ impl Quorum {
             PeerRequest::Register(request) => {
                 Request::Register(registration(from, *request).into())
             }
-            PeerRequest::Heartbeat(heartbeat) => Request::Heartbeat(from, heartbeat),
+            PeerRequest::Heartbeat(heartbeat) => {
+                Request::Heartbeat(from, with_memory(heartbeat, env))
+            }
             PeerRequest::AlterPartition(epoch, changes) => {
                 open.partitions.extend(changes.iter().map(|change| change.partition));
                 Request::AlterPartition(from, epoch, changes)
@@ -194,6 +197,11 @@ impl Quorum {
             let why = format!("K12: controller {node} responds {response:?} to {open:?} too early");
             return self.output.push(Output::Broken(why));
         }
+        if let Ok(Response::Reassign(results)) = &result
+            && let [Err(Refused { error: ControllerError::PolicyViolation, .. })] = results[..]
+        {
+            self.output.push(Output::Reached(Path::ReplicaRefused));
+        }
         let result = match (result, &open.envelope) {
             (Err(Refused { error: ControllerError::Peer(error), .. }), None)
             | (
@@ -239,6 +247,13 @@ impl Quorum {
             _ => true,
         }
     }
+}
+
+/// Some brokers report now and then that they have memory for only a few replicas.
+fn with_memory(mut heartbeat: Heartbeat, env: &Env) -> Heartbeat {
+    let is_short = heartbeat.epoch.0 % 8 == 0 && env.now / 500_000 % 4 == 3;
+    heartbeat.fitness.replica_memory = is_short.then_some(40 << 10);
+    heartbeat
 }
 
 fn registration(id: BrokerId, request: Register) -> BrokerRegistration {

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::metadata::record::BrokerId;
+
 /// Why a cluster cannot place new partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlacementFault {
@@ -16,6 +18,15 @@ pub enum PlacementFault {
     NoActiveBroker,
     /// `POLICY_VIOLATION`: one request places more replicas than this.
     TooManyReplicas(usize),
+    /// `POLICY_VIOLATION`: a broker has no memory for its new replicas.
+    NoMemory {
+        /// The broker.
+        broker: BrokerId,
+        /// Bytes for its present and new replicas.
+        needed: u64,
+        /// Its `replica.memory.bytes`.
+        limit: u64,
+    },
 }
 
 impl fmt::Display for PlacementFault {
@@ -29,6 +40,15 @@ impl fmt::Display for PlacementFault {
             PlacementFault::NoActiveBroker => {
                 write!(f, "all brokers are fenced, shutting down or cordoned; start a broker")
             }
+            PlacementFault::NoMemory { broker, needed, limit } => write!(
+                f,
+                "broker {} would need {} KiB for its replicas and their followers' fetch \
+                 sessions, and has {} KiB; raise its replica.memory.bytes, whose default follows \
+                 memory.per.core, add brokers, or delete topics",
+                broker.0,
+                needed >> 10,
+                limit >> 10
+            ),
             PlacementFault::TooManyReplicas(max) => {
                 write!(f, "one request places at most {max} replicas; split it into several")
             }

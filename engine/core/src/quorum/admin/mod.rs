@@ -73,10 +73,10 @@ fn records(
     voters: &VoterFeatures<'_>,
 ) -> Result<(Vec<Record>, Outcome), Refusal> {
     let image = draft.image();
+    let placer = || ClusterPlacer::new(image).limited_by(draft.fitness());
     Ok(match command {
         Command::CreateTopics(command) => {
-            let (records, results) =
-                create::decide(&mut ClusterPlacer::new(image), image, command)?;
+            let (records, results) = create::decide(&mut placer(), image, command)?;
             (records, Outcome::Topics(results))
         }
         Command::DeleteTopics(topics) => {
@@ -84,7 +84,7 @@ fn records(
             (records, Outcome::Deleted(results))
         }
         Command::CreatePartitions(command) => {
-            let (records, results) = grow::decide(&mut ClusterPlacer::new(image), image, command);
+            let (records, results) = grow::decide(&mut placer(), image, command);
             (records, Outcome::Grown(results))
         }
         Command::AlterConfigs(command) => {

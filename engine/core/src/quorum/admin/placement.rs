@@ -1,21 +1,23 @@
 //! Places new partitions on a cluster's brokers.
 //!
 //! Each replica goes to the best remaining broker: one in the rack with the fewest replicas of the
-//! partition, then an undrained one, then an active one, then the one with the fewest of the topic
-//! and of the command. A rack's outage ends, and a placement stays. A hash of the topic id breaks
-//! ties, so separate commands spread evenly on average, and a new broker does not attract every new
-//! topic.
+//! partition, then an undrained one, then one with memory for it, then an active one, then the one
+//! with the fewest of the topic and of the command. A rack's outage ends, and a placement stays. A
+//! hash of the topic id breaks ties, so separate commands spread evenly on average, and a new
+//! broker does not attract every new topic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use siphasher::sip::SipHasher13;
 
 use crate::id::{PartitionIndex, TopicId};
+use crate::metadata::image::ReplicaLoad;
 use crate::metadata::placer::{BrokerState, Placer, Replicas, first_state};
 use crate::metadata::record::{Broker, BrokerId, PartitionRecord};
 use crate::metadata::refusal::{CreateRefusal, PlacementFault};
 use crate::metadata::{Image, Topic};
 use crate::placement::UNASSIGNED;
+use crate::quorum::fitness::Reports;
 use crate::quorum::partitions::{default_directory, drained_nodes, is_cordoned};
 
 /// The most replicas that one command places. Their records fill most of a batch, and each takes a
@@ -40,6 +42,11 @@ struct Candidate {
     rack: usize,
     is_active: bool,
     is_drained: bool,
+    /// Its `replica.memory.bytes`, and the part that its replicas take.
+    memory: u64,
+    reserved: u64,
+    /// Further replicas of the current topic that it has memory for.
+    room: u64,
     topic: Load,
     command: Load,
     /// For each candidate, the partitions of this command that it leads and this one would inherit.
@@ -76,6 +83,9 @@ impl<'a> ClusterPlacer<'a> {
                 rack: *racks.entry(broker.rack.as_deref()).or_insert(next_rack),
                 is_active: broker.is_active(),
                 is_drained: drained.contains(&broker.id),
+                memory: u64::MAX,
+                reserved: image.replica_load(broker.id).bytes(),
+                room: 0,
                 topic: Load::default(),
                 command: Load::default(),
                 successions: vec![0; brokers.len()],
@@ -85,11 +95,19 @@ impl<'a> ClusterPlacer<'a> {
         ClusterPlacer { image, drained, candidates, rack_leaders: vec![0; racks.len()], placed: 0 }
     }
 
+    /// Respects the memory that the brokers have reported.
+    pub(super) fn limited_by(mut self, reports: &Reports) -> ClusterPlacer<'a> {
+        self.candidates.iter_mut().for_each(|one| one.memory = reports.replica_memory(one.id));
+        self
+    }
+
     /// Draws the topic's tie breakers, and counts the partitions that it already has.
-    fn begin_topic(&mut self, id: TopicId) {
+    fn begin_topic(&mut self, id: TopicId, factor: u16) {
+        let bytes = ReplicaLoad::of_one(factor.into()).bytes();
         let hasher = SipHasher13::new_with_key(&id.0);
         self.rack_leaders.fill(0);
         for candidate in &mut self.candidates {
+            candidate.room = candidate.memory.saturating_sub(candidate.reserved) / bytes;
             candidate.topic = Load::default();
             candidate.tie_breaker = hasher.hash(&candidate.id.0.to_be_bytes());
         }
@@ -121,6 +139,7 @@ impl<'a> ClusterPlacer<'a> {
             };
             self.count_for_topic(at, position);
             let chosen = &mut self.candidates[at];
+            chosen.room = chosen.room.saturating_sub(1);
             chosen.command.add(position);
             chosen.successions[leader] += u32::from(position == 1);
             is_chosen[at] = true;
@@ -134,7 +153,7 @@ impl<'a> ClusterPlacer<'a> {
         let active = self.candidates.iter().enumerate().filter(|(_, one)| one.is_active);
         let best = active.min_by_key(|(_, one)| {
             let load = (one.topic.leaders, one.command.leaders, self.rack_leaders[one.rack]);
-            (one.is_drained, load, one.tie_breaker)
+            (one.is_drained, one.room == 0, load, one.tie_breaker)
         });
         best.expect("a candidate is active").0
     }
@@ -151,7 +170,8 @@ impl<'a> ClusterPlacer<'a> {
         let best = remaining.min_by_key(|(_, one)| {
             let successions = succeeds.map_or(0, |leader| one.successions[leader]);
             let load = (successions, one.topic.followers + one.command.followers);
-            (rack_replicas[one.rack], one.is_drained, !one.is_active, load, one.tie_breaker)
+            let state = (one.is_drained, one.room == 0, !one.is_active);
+            (rack_replicas[one.rack], state, load, one.tie_breaker)
         });
         best.expect("the replication factor is at most the number of candidates").0
     }
@@ -196,8 +216,28 @@ impl Placer for ClusterPlacer<'_> {
             return Err(PlacementFault::TooManyReplicas(MAX_REPLICAS));
         }
         self.placed = placed;
-        self.begin_topic(topic);
+        self.begin_topic(topic, factor);
         Ok((0..count).map(|_| self.place_partition(factor)).collect())
+    }
+
+    fn reserve(&mut self, partitions: &[Vec<BrokerId>]) -> Result<(), PlacementFault> {
+        let mut totals = BTreeMap::new();
+        for replicas in partitions {
+            for broker in replicas {
+                let at = self.candidates.binary_search_by_key(broker, |one| one.id);
+                let at = at.expect("a new replica is on a registered, uncordoned broker");
+                *totals.entry(at).or_insert(self.candidates[at].reserved) +=
+                    ReplicaLoad::of_one(replicas.len()).bytes();
+            }
+        }
+        for (&at, &needed) in &totals {
+            let Candidate { id: broker, memory: limit, .. } = self.candidates[at];
+            if needed > limit {
+                return Err(PlacementFault::NoMemory { broker, needed, limit });
+            }
+        }
+        totals.into_iter().for_each(|(at, total)| self.candidates[at].reserved = total);
+        Ok(())
     }
 
     fn record(

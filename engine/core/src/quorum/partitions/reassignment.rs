@@ -2,7 +2,9 @@
 //! and its new replicas; the builder completes it in the change that makes it ready.
 
 use crate::id::TopicPartition;
+use crate::metadata::image::ReplicaLoad;
 use crate::metadata::record::BrokerId;
+use crate::metadata::refusal::PlacementFault;
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::ChangeCause;
 use crate::quorum::partitions::brokers::check_assignment;
@@ -39,6 +41,15 @@ fn plan(
             replicas.len()
         );
         return Err(Refused::new(ControllerError::InvalidReplicationFactor, message));
+    }
+    let bytes = ReplicaLoad::of_one(replicas.len()).bytes();
+    for broker in without(replicas, partition.state.replicas) {
+        let needed = planner.image.replica_load(broker).bytes() + bytes;
+        let limit = planner.fitness.replica_memory(broker);
+        if needed > limit && !partition.topic.is_internal() {
+            let fault = PlacementFault::NoMemory { broker, needed, limit };
+            return Err(Refused::new(ControllerError::PolicyViolation, fault.to_string()));
+        }
     }
     Ok(start(planner, &partition, replicas))
 }

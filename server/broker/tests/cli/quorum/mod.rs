@@ -15,6 +15,7 @@ mod operating;
 mod recover;
 mod releases;
 mod repairs;
+mod replica_memory;
 mod reserves;
 mod salvage;
 mod stale_disks;

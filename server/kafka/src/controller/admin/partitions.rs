@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use corelog_core::id::{PartitionIndex, TopicPartition};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
-use corelog_core::quorum::request::{Reassignments, Refused, Request, Response};
+use corelog_core::quorum::request::{ControllerError, Reassignments, Refused, Request, Response};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
@@ -24,6 +24,7 @@ use crate::api::elect_leaders::election;
 use crate::controller::admin::yield_now;
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::forwarding::refusals::Refuse;
+use crate::limits::{Limit, LogLimit};
 use crate::topics;
 use crate::translate::{self, ApiError};
 
@@ -99,6 +100,11 @@ impl ControllerHandler for AlterPartitionReassignmentsRequest {
         let request = Request::Reassign(Reassignments { targets, may_change_factor });
         let mut errors = match call.ask(request).await? {
             Response::Reassign(results) => {
+                let mut refusals = results.iter().filter_map(|result| result.as_ref().err());
+                if let Some(full) = refusals.find(|it| it.error == ControllerError::PolicyViolation)
+                {
+                    call.log_limit(Limit::ReplicaMemory, &full.message);
+                }
                 audit(call, "changed the reassignments of", results.iter().flatten().count());
                 Errors::new(results)
             }

@@ -192,6 +192,7 @@ fn heartbeat_and_producer_ids() {
             fitness: Fitness {
                 declined: [Default::default()].into(),
                 declines_all: flag,
+                replica_memory: flag.then_some(1 << 40),
                 unreachable: [2, 3].map(BrokerId).into(),
                 stalled: [BrokerId(3)].into(),
             },

@@ -67,6 +67,19 @@ fn replication_survives_whatever_happens_to_sessions() {
 }
 
 #[test]
+fn followers_without_a_session_are_a_finding_until_they_get_one() {
+    let mut pair = Pair::new(2);
+    for is_refused in [false, true, false] {
+        pair.leader.refuses_sessions = is_refused;
+        pair.leader.sessions.clear();
+        pair.run(3_000);
+        let mut findings = crate::finding::Findings::default();
+        pair.world.shard.lanes.add_findings(&mut findings, ShardId(0));
+        assert_eq!(findings.kinds().count(), usize::from(is_refused));
+    }
+}
+
+#[test]
 fn a_lane_without_partitions_closes_its_session() {
     let mut pair = Pair::new(2);
     pair.run(1_000);
