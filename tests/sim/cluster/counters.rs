@@ -51,6 +51,8 @@ pub enum Path {
     CatchUpFetch,
     /// A leader had evicted a fetch session.
     SessionEvicted,
+    /// A parked partition had news for its follower.
+    Unparked,
     /// A broker had no memory for a reassigned replica.
     ReplicaRefused,
     /// An observer has installed a snapshot.

@@ -30,7 +30,7 @@ use super::broker::Freeze;
 use super::clients::coordinator_partition;
 use super::network::{CallId, Packet, PeerResult};
 use super::sessions::{SessionUse, Sessions};
-use super::{Cluster, ensure};
+use super::{Cluster, Path, ensure};
 use crate::sim::disk::Disk;
 use crate::sim::world::Step;
 
@@ -70,16 +70,21 @@ pub(super) struct Front {
     serving: BTreeMap<CallId, Serving>,
     sessions: Sessions,
     verifications: u64,
+    /// The standing fetches of parked partitions, with their homes.
+    standing: BTreeMap<Ticket, ShardId>,
 }
 
 #[derive(Debug)]
 struct Serving {
     ask: Ask,
+    from: BrokerId,
     home: ShardId,
     since: u64,
     /// The session and the partitions of a follower's fetch.
     session: Option<(SessionUse, Vec<ReplicaFetchPart>)>,
-    /// One for each request to the core.
+    /// Requests to the core that were cancelled because a parked partition has changed.
+    restarts: usize,
+    /// One for each later request.
     replies: Vec<Option<Reply>>,
 }
 
@@ -114,7 +119,7 @@ impl Cluster {
                 let odds = self.network.weather.evictions;
                 match broker.front.sessions.begin(fetch, odds, &mut env.rng.schedule) {
                     Ok(begun) => {
-                        vec![follower_fetch(Some(from), fetch, &session.insert(begun).1, now)]
+                        vec![follower_fetch(from, fetch, session.insert(begun), now)]
                     }
                     Err(error) => {
                         return self
@@ -123,7 +128,7 @@ impl Cluster {
                 }
             }
             Ask::Peer(PeerRequest::FetchForRepair(fetch)) => {
-                vec![follower_fetch(None, fetch, &fetch.parts, now)]
+                vec![Request::Fetch(repair_fetch(fetch, &fetch.parts, now))]
             }
             Ask::Peer(PeerRequest::ListOffsets(all)) => {
                 vec![Request::Lookup(all.iter().map(|one| lookup(one, image)).collect())]
@@ -137,7 +142,8 @@ impl Cluster {
             Ask::Peer(other) => panic!("{from:?} sends {other:?} to a broker"),
         };
         let (since, replies) = (env.now, vec![None; requests.len()]);
-        broker.front.serving.insert(call, Serving { ask, home, since, session, replies });
+        let serving = Serving { ask, from, home, since, session, restarts: 0, replies };
+        broker.front.serving.insert(call, serving);
         for (index, request) in requests.into_iter().enumerate() {
             self.deliver(to, home, Event::Request(ticket(call, index), request));
         }
@@ -154,11 +160,14 @@ impl Cluster {
     fn cancel(&mut self, id: BrokerId, call: CallId) {
         let Some(serving) = self.broker(id).front.serving.remove(&call) else { return };
         for (index, _) in serving.replies.iter().enumerate().filter(|(_, reply)| reply.is_none()) {
-            self.deliver(id, serving.home, Event::Cancel(ticket(call, index)));
+            self.deliver(id, serving.home, Event::Cancel(ticket(call, serving.restarts + index)));
         }
     }
 
     pub(super) fn close_connections(&mut self, id: BrokerId) {
+        for (ticket, home) in std::mem::take(&mut self.broker(id).front.standing) {
+            self.deliver(id, home, Event::Cancel(ticket));
+        }
         for call in Vec::from_iter(self.broker(id).front.serving.keys().copied()) {
             self.cancel(id, call);
             self.reset(call);
@@ -169,8 +178,13 @@ impl Cluster {
         self.env.trace.note(self.env.now, "reply", &[ticket.0 >> TICKET_BITS], &reply);
         let (call, index) = (CallId(ticket.0 >> TICKET_BITS), ticket.0 % (1 << TICKET_BITS));
         let front = &mut self.broker(id).front;
+        if front.standing.remove(&ticket).is_some() {
+            self.unpark(id, ticket);
+            return Ok(());
+        }
         let Some(serving) = front.serving.get_mut(&call) else { return Ok(()) };
-        let earlier = serving.replies[index as usize].replace(reply);
+        let Some(index) = (index as usize).checked_sub(serving.restarts) else { return Ok(()) };
+        let earlier = serving.replies[index].replace(reply);
         ensure!(earlier.is_none(), "K14: {:?} is answered twice", serving.ask);
         if serving.replies.iter().all(Option::is_some) {
             let serving = front.serving.remove(&call).expect("it was just found");
@@ -180,6 +194,45 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    /// Submits standing fetches that never expire, so that a missed wake-up stalls a follower.
+    fn park(&mut self, id: BrokerId, (from, home): (BrokerId, ShardId), session: SessionUse) {
+        if !self.broker(id).accepts() {
+            return;
+        }
+        for (ticket, part) in self.broker(id).front.sessions.park(session.id) {
+            let fetch = Fetch {
+                max_bytes: 1,
+                min_bytes: 1,
+                deadline: Instant(1 << 60),
+                isolation: Isolation::ReadUncommitted,
+                parts: [fetch_part(&part)].into(),
+                reader: Reader::Parked(from),
+            };
+            self.broker(id).front.standing.insert(ticket, home);
+            self.deliver(id, home, Event::Request(ticket, Request::Fetch(fetch)));
+        }
+    }
+
+    /// Has the session's request in progress, if any, read the partition of a standing fetch too.
+    fn unpark(&mut self, id: BrokerId, standing: Ticket) -> Option<()> {
+        let broker = &mut self.brokers[id.0 as usize - 1];
+        let session = broker.front.sessions.unpark(standing).filter(|_| broker.accepts())?;
+        let is_its = |one: &Serving| one.session.as_ref().is_some_and(|own| own.0 == session.0);
+        let (&call, serving) = broker.front.serving.iter_mut().find(|(_, one)| is_its(one))?;
+        let Ask::Peer(PeerRequest::Fetch(fetch)) = &serving.ask else { unreachable!("no fetch") };
+        let waited_ms = ((self.env.now - serving.since) / 1_000) as u32;
+        let max_wait_ms = fetch.max_wait_ms.saturating_sub(waited_ms);
+        let (fetch, now) =
+            (ReplicaFetch { max_wait_ms, ..fetch.clone() }, broker.node.time(&self.env));
+        let request = follower_fetch(serving.from, &fetch, serving.session.insert(session), now);
+        serving.restarts += 1;
+        let (home, index) = (serving.home, serving.restarts);
+        self.counters.count(Path::Unparked);
+        self.deliver(id, home, Event::Cancel(ticket(call, index - 1)));
+        self.deliver(id, home, Event::Request(ticket(call, index), request));
+        Some(())
     }
 
     /// Reads and verifies the records of one partition, and has any damage located.
@@ -220,6 +273,9 @@ impl Cluster {
                         reads.into_iter().map(|one| one.map(replica_fetched).map_err(read_error));
                     let all = parts.iter().map(|part| part.partition).zip(results).collect();
                     let news = self.broker(id).front.sessions.finish(session, all);
+                    if news.is_ok() {
+                        self.park(id, (serving.from, serving.home), session);
+                    }
                     news.map(|news| PeerResponse::Fetch(session.id, news))
                         .map_err(PeerFailure::Refused)
                 }
@@ -262,32 +318,41 @@ fn named(image: &Image, (topic, index): &PartitionName) -> TopicPartition {
     TopicPartition { topic, index: PartitionIndex(*index as u32) }
 }
 
-/// A fetch for a repair names no follower.
-fn follower_fetch(
-    id: Option<BrokerId>,
-    fetch: &ReplicaFetch,
-    parts: &[ReplicaFetchPart],
-    now: Now,
-) -> Request {
-    let parts = parts.iter().map(|part| FetchPart {
+fn fetch_part(part: &ReplicaFetchPart) -> FetchPart {
+    FetchPart {
         partition: part.partition,
         offset: part.offset,
         max_bytes: part.max_bytes,
         epoch: Some(part.epoch),
         last_epoch: part.last_epoch,
         log_start: part.log_start,
-    });
-    let wait_ms = if parts.len() == 0 { 0 } else { fetch.max_wait_ms };
-    Request::Fetch(Fetch {
+    }
+}
+
+/// A fetch for a repair names no follower.
+fn repair_fetch(fetch: &ReplicaFetch, parts: &[ReplicaFetchPart], now: Now) -> Fetch {
+    Fetch {
         max_bytes: fetch.max_bytes,
         min_bytes: fetch.min_bytes,
+        deadline: now.instant.plus_ms(fetch.max_wait_ms.into()),
+        isolation: Isolation::LogEnd,
+        parts: parts.iter().map(fetch_part).collect(),
+        reader: Reader::AnyReplica { rack: None },
+    }
+}
+
+fn follower_fetch(
+    id: BrokerId,
+    fetch: &ReplicaFetch,
+    (session, parts): &(SessionUse, Vec<ReplicaFetchPart>),
+    now: Now,
+) -> Request {
+    let wait_ms = if parts.is_empty() && session.id == 0 { 0 } else { fetch.max_wait_ms };
+    Request::Fetch(Fetch {
         deadline: now.instant.plus_ms(wait_ms.into()),
-        isolation: if id.is_some() { Isolation::ReadUncommitted } else { Isolation::LogEnd },
-        parts: parts.collect(),
-        reader: id.map_or(Reader::AnyReplica { rack: None }, |id| Reader::Follower {
-            id,
-            epoch: fetch.broker_epoch,
-        }),
+        isolation: Isolation::ReadUncommitted,
+        reader: Reader::Follower { id, epoch: fetch.broker_epoch },
+        ..repair_fetch(fetch, parts, now)
     })
 }
 

@@ -27,6 +27,7 @@ fn a_few_seeds_reach_the_rare_paths() {
         Path::LogReset,
         Path::CatchUpFetch,
         Path::SessionEvicted,
+        Path::Unparked,
         Path::SnapshotInstalled,
         Path::ObserverDiverged,
         Path::Rollback,
