@@ -21,6 +21,7 @@ from cluster.machine import enter_private_namespaces
 from protocol import Unsupported
 
 from .failover import DAMAGED, HANDOVERS, UNREACHABLE, Failover, first_record_ms
+from .many_topics import BASE_TOPICS, MANY_TOPICS, measure_many_topics
 from .scenarios import (
     EMPTY,
     FAILOVERS,
@@ -41,6 +42,8 @@ from .table import GOAL_PARTITIONS, Result, table
 ROOT = Path(__file__).resolve().parents[2]
 OUT = ROOT / "target/compare"
 STARTED = time.monotonic()
+
+CORELOG_ONLY = (SATURATION, MANY_TOPICS, *HANDOVERS)
 
 
 def parse_options() -> argparse.Namespace:
@@ -65,6 +68,8 @@ def parse_options() -> argparse.Namespace:
         help="the length of `saturation`, before scaling (default: %(default)s)")
     add("--idle-partitions", type=int, default=GOAL_PARTITIONS, metavar="N",
         help="replicas on each idle broker (default: %(default)s)")
+    add("--topics", type=int, default=100_000, metavar="N",
+        help="the most topics of `many-topics` (default: %(default)s)")
     add("--memory", type=int, default=default_memory_mib(), metavar="MIB",
         help="each Kafka broker's heap and each Corelog broker's memory (default: %(default)s)")
     add("--corelog-set", action="append", default=[], metavar="KEY=VALUE",
@@ -75,6 +80,7 @@ def parse_options() -> argparse.Namespace:
         if name not in SCENARIOS:
             parser.error(f"unknown scenario {name!r}; choose from {', '.join(SCENARIOS)}")
     minimums = {"scale": 0.01, "jvm_warm_up": 1, "rounds": 1, "idle_partitions": 1,
+                "topics": 2 * BASE_TOPICS,
                 "samples": 1, "saturation": 2, "memory": MIN_CORE_MIB * CORES}
     for name, minimum in minimums.items():
         if not minimum <= getattr(options, name) < math.inf:
@@ -117,7 +123,7 @@ class Comparison:
         # The scenarios of a group share a cluster. Idle nodes are new, and no load has filled them.
         groups = [[name for name in group if name in chosen]
                   for group in (LOADS, FAILOVERS, [UNREACHABLE], [DAMAGED], [START, EMPTY],
-                                [SATURATION], [IDLE])]
+                                [SATURATION], [IDLE], [MANY_TOPICS])]
         if self.options.keep_warm and "kafka" in self.systems and groups[0]:
             self.run_warm(groups.pop(0))
         for number in range(1, self.options.rounds + 1):
@@ -126,7 +132,7 @@ class Comparison:
                     if START in names or EMPTY in names:
                         for _ in range(self.options.samples if START in names else 1):
                             self.measure_start(system, names, number)
-                    elif system == "corelog" or names[0] not in (SATURATION, *HANDOVERS):
+                    elif system == "corelog" or names[0] not in CORELOG_ONLY:
                         self.measure(system, names, number)
 
     def in_turn(self, number: int) -> list[str]:
@@ -181,7 +187,8 @@ class Comparison:
                 self.record(EMPTY, system, number, driver.measure_empty())
 
     def measure(self, system: str, names: list[str], number: int) -> None:
-        with self.cluster(system, number, IDLE in names, has_links=UNREACHABLE in names) as driver:
+        is_idle = IDLE in names or MANY_TOPICS in names
+        with self.cluster(system, number, is_idle, has_links=UNREACHABLE in names) as driver:
             driver.cluster.start()
             if system == "kafka" and names[0] in LOADS:
                 log(f"{system}: warming the JVMs")
@@ -205,6 +212,8 @@ class Comparison:
             return {LONGEST_WAIT: [failover.measure(name) for _ in range(self.options.samples)]}
         if name == SATURATION:
             return driver.measure_saturation(self.options.saturation)
+        if name == MANY_TOPICS:
+            return measure_many_topics(driver.cluster, self.options.topics, self.options.scale)
         if name == IDLE:
             return driver.measure_idle(self.options.idle_partitions)
         return driver.measure_load(name)

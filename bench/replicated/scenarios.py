@@ -14,6 +14,7 @@ from cluster.launch import Cluster
 from cluster.metadata import MetadataLog
 
 from .failover import FAILURES, HANDOVERS, ROLLING
+from .many_topics import MANY_TOPICS
 from .systems import BROKERS
 from .usage import Meter, pid, resident_mib
 
@@ -54,7 +55,7 @@ FAILOVERS = (*FAILURES, ROLLING)
 TITLES = {name: one.title for name, one in LOADS.items()} | {
     **{name: one.title for name, one in FAILURES.items()}, **HANDOVERS,
     ROLLING: "Rolling restart", START: "Start of three nodes", EMPTY: "Idle, one partition",
-    SATURATION: "Saturation"}
+    SATURATION: "Saturation", MANY_TOPICS: "Many topics"}
 SCENARIOS = (*TITLES, IDLE)
 
 MEASURE_S = 10

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from statistics import fmean, median
 
 from .failover import FAILURES, HANDOVER_GOAL_MS, HANDOVERS, ROLLING
+from .many_topics import GROWTH, GROWTH_GOAL, MANY_TOPICS
 from .scenarios import (
     CPU_PER_GB,
     DISTURBANCES,
@@ -28,7 +29,8 @@ from .systems import SYSTEMS
 # Upper limits for each value of Corelog. Those of IDLE hold for GOAL_PARTITIONS replicas.
 GOALS = {(IDLE, IDLE_CPU): 5, (IDLE, IDLE_RESIDENT): 300, (EMPTY, IDLE_RESIDENT): 60} | {
     (SATURATION, metric): 0 for metric in DISTURBANCES} | {
-    (name, LONGEST_WAIT): HANDOVER_GOAL_MS for name in HANDOVERS}
+    (name, LONGEST_WAIT): HANDOVER_GOAL_MS for name in HANDOVERS} | {
+    (MANY_TOPICS, GROWTH): GROWTH_GOAL}
 GOAL_PARTITIONS = 10_000
 # Upper limits for Corelog ÷ Kafka.
 RATIO_GOALS = {(name, LONGEST_WAIT): failure.goal for name, failure in FAILURES.items()} | {
