@@ -201,8 +201,14 @@ impl FollowerSession {
 
 impl Drop for FollowerSession {
     fn drop(&mut self) {
-        if let Some(session) = self.session.upgrade() {
-            self.broker.fetch_sessions.borrow_mut().remove(session.borrow().id);
+        let Some(session) = self.session.upgrade() else { return };
+        let (id, is_large) = (session.borrow().id, session.borrow().len() > AT_ONCE);
+        drop(session);
+        let mut cache = self.broker.fetch_sessions.borrow_mut();
+        match is_large.then(|| cache.release(id)).flatten() {
+            // It takes milliseconds to free. The work thread drops it, run or not.
+            Some(session) => drop(self.broker.shard.offload(move || drop(session))),
+            None => drop(cache.remove(id)),
         }
     }
 }
