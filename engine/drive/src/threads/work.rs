@@ -1,7 +1,9 @@
 //! The work threads of a shard: compute what would block the shard's own thread for too long, one
 //! piece of work after the other, on a thread of a pool.
 
+use std::any::Any;
 use std::future::Future;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use corelog_core::io::job::RunJob;
@@ -45,21 +47,32 @@ impl WorkThread {
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
+        let result = self.call_erased(Box::new(move || Box::new(function())));
+        async move { *result.await.downcast().expect("the function's result") }
+    }
+
+    /// Not generic: hundreds of copies of the channel and the queue would slow the build.
+    fn call_erased(
+        &self,
+        function: Box<dyn FnOnce() -> AnyResult + Send>,
+    ) -> Pin<Box<dyn Future<Output = AnyResult> + Send>> {
         let (sender, result) = oneshot::channel();
         self.queue.push(move || {
             if sender.is_wanted() {
                 sender.send(function());
             }
         });
-        async move {
+        Box::pin(async move {
             match result.await {
                 Ok(result) => result,
                 // The thread has ended, and with it, at once, the shard.
                 Err(oneshot::SenderDropped) => std::future::pending().await,
             }
-        }
+        })
     }
 }
+
+type AnyResult = Box<dyn Any + Send>;
 
 #[cfg(test)]
 mod tests {
