@@ -176,7 +176,7 @@ impl Log {
                 self.tail.push(now, position.plus(to as u64), &[&batch[to..]]);
             }
         }
-        self.checksums.add(position, stored, batch);
+        self.checksums.add(position, stored);
     }
 
     /// Whether a batch that keeps its offsets and leader epoch can follow what is here: the log

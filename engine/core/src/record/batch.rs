@@ -409,12 +409,6 @@ pub fn crc_matches(header: &BatchHeader, batch: &[u8]) -> bool {
     header.crc == crc(batch)
 }
 
-/// The CRC-32C of a part of `batch` after its header, derived from the header's correct CRC.
-pub(crate) fn crc_of_part(header: &BatchHeader, batch: &[u8], part: std::ops::Range<usize>) -> u32 {
-    let part = part.start - ATTRIBUTES_AT..part.end - ATTRIBUTES_AT;
-    crc32c::crc32c_of_part(header.crc, &batch[ATTRIBUTES_AT..], part)
-}
-
 /// The CRC-32C that belongs into the header of `batch`.
 pub(super) fn crc(batch: &[u8]) -> u32 {
     crc32c::crc32c(batch.get(ATTRIBUTES_AT..).unwrap_or_default())

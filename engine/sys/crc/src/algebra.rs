@@ -37,9 +37,18 @@ const fn factors(of_bit: u32) -> Factors {
     factors
 }
 
+fn multiply_at_run_time(left: u32, right: u32) -> u32 {
+    #[cfg(target_arch = "x86_64")]
+    if crate::x86::is_supported() {
+        // SAFETY: the processor has the features.
+        return unsafe { crate::x86::multiply(left.into(), right.into()) } as u32;
+    }
+    multiply(left, right)
+}
+
 fn shift(mut crc: u32, mut len: usize, factors: &Factors) -> u32 {
     while len != 0 {
-        crc = multiply(crc, factors[len.trailing_zeros() as usize]);
+        crc = multiply_at_run_time(crc, factors[len.trailing_zeros() as usize]);
         len &= len - 1;
     }
     crc
@@ -51,13 +60,10 @@ pub fn crc32c_combine(first: u32, second: u32, second_len: usize) -> u32 {
     shift(first, second_len, &FORWARD) ^ second
 }
 
-/// The checksum of `bytes[part]`, given the checksum `whole` of `bytes`. It reads only the bytes
-/// outside the part.
+/// The checksum of the first of two parts, from those of both together and of the second.
 #[must_use]
-pub fn crc32c_of_part(whole: u32, bytes: &[u8], part: std::ops::Range<usize>) -> u32 {
-    let (prefix, suffix) = (&bytes[..part.start], &bytes[part.end..]);
-    let without_suffix = shift(whole ^ crate::crc32c(suffix), suffix.len(), &BACKWARD);
-    without_suffix ^ shift(crate::crc32c(prefix), part.len(), &FORWARD)
+pub fn crc32c_strip(whole: u32, second: u32, second_len: usize) -> u32 {
+    shift(whole ^ second, second_len, &BACKWARD)
 }
 
 #[cfg(test)]
@@ -72,10 +78,7 @@ mod tests {
         for start in places {
             let (first, second) = bytes.split_at(start);
             assert_eq!(crc32c_combine(crc32c(first), crc32c(second), second.len()), whole);
-            for end in places.into_iter().filter(|end| *end >= start) {
-                let expected = crc32c(&bytes[start..end]);
-                assert_eq!(crc32c_of_part(whole, &bytes, start..end), expected, "{start}..{end}");
-            }
+            assert_eq!(crc32c_strip(whole, crc32c(second), second.len()), crc32c(first));
         }
     }
 

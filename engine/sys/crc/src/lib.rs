@@ -9,7 +9,7 @@ mod algebra;
 #[cfg(target_arch = "x86_64")]
 mod x86;
 
-pub use algebra::{crc32c_combine, crc32c_of_part};
+pub use algebra::{crc32c_combine, crc32c_strip};
 
 /// The checksum of `bytes`.
 #[inline]
@@ -28,7 +28,7 @@ pub fn crc32c_append(crc: u32, bytes: &[u8]) -> u32 {
         return unsafe { append_on_arm64(crc, bytes) };
     }
     #[cfg(target_arch = "x86_64")]
-    if bytes.len() >= x86::BLOCK && x86::is_supported() {
+    if bytes.len() >= x86::SMALL_BLOCK && x86::is_supported() {
         // SAFETY: the processor has the features.
         return unsafe { x86::append(crc, bytes) };
     }
@@ -72,7 +72,7 @@ mod tests {
     fn large_buffers_match_the_definition() {
         let bytes = Vec::from_iter((0..110_000u32).map(|at| (at.wrapping_pow(3) >> 9) as u8));
         for start in [0, 1, 21, 32] {
-            for len in [8_191, 8_192, 8_193, 16_383, 16_384, 24_583, 102_400] {
+            for len in [2_047, 2_048, 4_097, 8_191, 8_192, 8_193, 16_383, 16_384, 24_583, 102_400] {
                 let appended = crc32c_append(crc32c(&bytes[..start]), &bytes[start..][..len]);
                 assert_eq!(appended, bitwise(&bytes[..start + len]), "{len} from {start}");
             }
