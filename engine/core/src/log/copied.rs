@@ -27,7 +27,7 @@ pub struct CopiedBatch {
 }
 
 /// Bytes from the start of a batch at `position` to the first block without a part of its header.
-pub(super) fn first_block_after_header(position: Position) -> usize {
+fn first_block_after_header(position: Position) -> usize {
     let begun = (position.at % BLOCK as u64) as usize;
     (begun + HEADER_LEN).next_multiple_of(BLOCK) - begun
 }
@@ -54,7 +54,7 @@ impl CopyBatch {
         let crc_matches = checks_crc.then(is_intact);
         let slabs = batch.get(from..).unwrap_or_default().chunks_exact(size).map(|bytes| {
             let mut slab = SlabWriter::new(size);
-            slab.append_uncached(bytes);
+            slab.append_cold(bytes);
             slab.slice(0..size)
         });
         CopiedBatch { slabs: slabs.collect(), batch, from, crc_matches }

@@ -22,9 +22,6 @@ const LARGEST: usize = 1 << 20;
 /// The same when memory is short.
 const LARGEST_WHEN_SHORT: usize = 64 << 10;
 
-/// A batch of this size is copied past the processor's caches: it usually takes the direct route.
-const UNCACHED_BYTES: usize = 64 << 10;
-
 /// A slab that fills within this time is followed by one of twice its size: so slabs hold about as
 /// much as comes in this time.
 const BUSY_MS: u64 = 1000;
@@ -160,17 +157,12 @@ impl Tail {
     pub(crate) fn push(&mut self, now: Instant, mut position: Position, parts: &[&[u8]]) {
         let mut left = parts.iter().map(|part| part.len()).sum();
         for mut bytes in parts.iter().copied() {
-            let is_large = bytes.len() >= UNCACHED_BYTES;
             while !bytes.is_empty() {
                 if !self.chunks.back().is_some_and(|c| c.end() == position && c.slab.room() > 0) {
                     self.open(now, position, left);
                 }
                 let Some(chunk) = self.chunks.back_mut() else { return };
-                // The commit reads the last block.
-                let count = match is_large && bytes.len() > BLOCK {
-                    true => chunk.slab.append_uncached(&bytes[..bytes.len() - BLOCK]),
-                    false => chunk.slab.append(bytes),
-                };
+                let count = chunk.slab.append_cold(bytes);
                 position = position.plus(count as u64);
                 left -= count;
                 bytes = &bytes[count..];
@@ -200,8 +192,7 @@ impl Tail {
 
     /// Extends a CRC-32C by `from..to`, which is in memory and in one segment.
     pub(super) fn append_checksum(&self, sum: u32, from: Position, to: Position) -> u32 {
-        let parts = self.parts(from, to);
-        parts.fold(sum, |sum, (slab, part)| crc32c::crc32c_append(sum, &slab.bytes()[part]))
+        self.borrowed(from, to).fold(sum, crc32c::crc32c_append)
     }
 
     /// Grows with the rate: twice the last one when that has filled fast, else little more than
@@ -249,7 +240,12 @@ impl Tail {
 
     /// The same as shared bytes.
     pub(crate) fn bytes(&self, from: Position, to: Position) -> Vec<Bytes> {
-        self.slices(from, to).into_iter().map(Bytes::from_owner).collect()
+        self.parts(from, to).map(|(slab, part)| Bytes::from_owner(slab.slice(part))).collect()
+    }
+
+    /// The same as borrowed bytes.
+    pub(super) fn borrowed(&self, from: Position, to: Position) -> impl Iterator<Item = &[u8]> {
+        self.parts(from, to).map(|(slab, part)| &slab.bytes()[part])
     }
 
     /// The last, unfinished block `from..to` as a private copy, padded.
@@ -269,7 +265,7 @@ impl Tail {
     /// The batch that holds `offset`, or comes behind it when none does, if its first byte is in
     /// memory.
     pub(crate) fn find(&self, offset: Offset) -> Option<BatchStart> {
-        let behind = self.starts.partition_point(|start| start.offset <= offset);
+        let behind = gallop::partition_point(&self.starts, |start| start.offset <= offset);
         behind.checked_sub(1).map(|at| self.starts[at])
     }
 

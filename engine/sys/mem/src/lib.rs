@@ -5,8 +5,8 @@
 //! the writer goes on behind it. Consumers are served from such slices and the disk is written from
 //! them, without a copy.
 
+mod cold;
 mod pool;
-mod uncached;
 
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
 use std::fmt;
@@ -180,11 +180,11 @@ impl SlabWriter {
         count
     }
 
-    /// As [`append`](Self::append), but the copy bypasses the processor's caches.
-    pub fn append_uncached(&mut self, bytes: &[u8]) -> usize {
+    /// As [`append`](Self::append), but faster for a slab that is in no processor cache.
+    pub fn append_cold(&mut self, bytes: &[u8]) -> usize {
         let count = bytes.len().min(self.room());
         // SAFETY: as in `append`.
-        unsafe { uncached::copy(&bytes[..count], self.memory.start.as_ptr().add(self.len)) }
+        unsafe { cold::copy(&bytes[..count], self.memory.start.as_ptr().add(self.len)) }
         self.len += count;
         count
     }
