@@ -340,6 +340,7 @@ fn check_records(
     }
 }
 
+#[inline(always)]
 fn check_record(
     header: &BatchHeader,
     record: Facts,

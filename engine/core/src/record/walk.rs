@@ -15,7 +15,7 @@ const WINDOW_MAX: usize = 32 << 10;
 const WINDOW_MIN: usize = 1 << 10;
 
 /// What the walk tells of a record.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Facts {
     /// The record's place in the batch.
     pub(super) index: u32,
@@ -107,13 +107,21 @@ pub(super) fn open<'a>(
     }
 }
 
+// Inlined beside the decompressors, the loop would keep its variables on the stack.
+#[inline(never)]
 fn walk_records<B>(
     mut payload: impl Payload,
     count: u32,
     mut visit: impl FnMut(Facts) -> ControlFlow<B>,
 ) -> Result<Option<B>, RecordsError> {
     for index in 0..count {
-        let facts = payload.next_record(index).map_err(|e| RecordsError::at(index, e))?;
+        let facts = match short_record(index, payload.buffered()) {
+            Some((facts, len)) => {
+                payload.consume(len);
+                facts
+            }
+            None => payload.next_record(index).map_err(|e| RecordsError::at(index, e))?,
+        };
         if let ControlFlow::Break(found) = visit(facts) {
             return Ok(Some(found));
         }
@@ -125,14 +133,66 @@ fn walk_records<B>(
     }
 }
 
+/// The fast path: the first record of `bytes` and its size with the length in front. `None` leaves
+/// the record to [`parse`]: it is damaged, incomplete, or has an integer of more than two bytes.
+#[inline(always)]
+fn short_record(index: u32, bytes: &[u8]) -> Option<(Facts, usize)> {
+    // Five fields of bounded size need only one bounds check.
+    let head = bytes.first_chunk::<9>()?;
+    let (len, start) = short_varint(head, 0)?;
+    let (timestamp_delta, at) = short_varint(head, start + 1)?;
+    let (offset_delta, at) = short_varint(head, at)?;
+    let (key_len, at) = short_varint(head, at)?;
+    let len = usize::try_from(len).ok()?;
+    let record = bytes.get(..start + len)?;
+    let (value_len, at) = short_varint(record, at + key_len.max(0) as usize)?;
+    let headers = record.get(at + value_len.max(0) as usize..)?;
+    if !matches!(headers, [0]) {
+        short_headers(headers)?;
+    }
+    let (timestamp_delta, offset_delta) = (timestamp_delta.into(), offset_delta.into());
+    Some((Facts { index, len, offset_delta, timestamp_delta, has_key: key_len >= 0 }, record.len()))
+}
+
+/// Checks the rest of a record, from its number of headers on.
+#[inline(never)]
+fn short_headers(bytes: &[u8]) -> Option<()> {
+    let (count, at) = short_varint(bytes, 0)?;
+    parse::finish(&mut &bytes[at..], usize::try_from(count).ok()?).ok()
+}
+
+/// A zig-zag integer of one or two bytes, and the position after it. Two bytes must be left.
+#[inline(always)]
+fn short_varint(bytes: &[u8], at: usize) -> Option<(i16, usize)> {
+    let (high, low) = (*bytes.get(at + 1)?, bytes[at]);
+    let (bits, len) = match (low, high) {
+        (..0x80, _) => (i16::from(low), 1),
+        (_, ..0x80) => (i16::from(low & 0x7f) | i16::from(high) << 7, 2),
+        _ => return None,
+    };
+    Some(((bits >> 1) ^ -(bits & 1), at + len))
+}
+
 /// Records one after another.
 trait Payload {
+    /// The next bytes, as far as they are in memory.
+    fn buffered(&self) -> &[u8];
+    fn consume(&mut self, len: usize);
     fn next_record(&mut self, index: u32) -> Result<Facts, ParseError>;
     fn at_end(&mut self) -> Result<bool, ParseError>;
 }
 
 impl Payload for &[u8] {
+    fn buffered(&self) -> &[u8] {
+        self
+    }
+
     #[inline]
+    fn consume(&mut self, len: usize) {
+        *self = &self[len..];
+    }
+
+    #[cold]
     fn next_record(&mut self, index: u32) -> Result<Facts, ParseError> {
         let len = parse::length(|| self.byte())?;
         let mut body = self.span(len)?;
@@ -145,6 +205,17 @@ impl Payload for &[u8] {
 }
 
 impl Payload for Window<'_> {
+    #[inline]
+    fn buffered(&self) -> &[u8] {
+        &self.bytes[self.taken..self.end]
+    }
+
+    #[inline]
+    fn consume(&mut self, len: usize) {
+        self.taken += len;
+    }
+
+    #[cold]
     fn next_record(&mut self, index: u32) -> Result<Facts, ParseError> {
         let left = parse::length(|| self.byte())?;
         facts(index, &mut Body { window: self, left })
@@ -233,5 +304,31 @@ impl Source for Body<'_, '_> {
 
     fn remaining(&self) -> usize {
         self.left
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_fast_path_accepts_only_what_the_parser_reads_alike() {
+        let long = [&[0x94, 1, 0, 0x81, 1, 0x80, 1, 2, 7, 0x80, 1][..], &[9; 64], &[0]].concat();
+        let nulls = vec![12, 0, 0, 0, 1, 1, 0];
+        let with_headers = vec![28, 0, 3, 2, 2, 7, 2, 8, 4, 2, 9, 1, 0, 2, 9];
+        for record in [long, nulls, with_headers] {
+            let intact = [&record[..], &[0; 4]].concat();
+            assert_eq!(short_record(5, &intact).map(|(_, len)| len), Some(record.len()));
+            assert_eq!(short_record(5, &record[..record.len() - 1]), None);
+            for (at, byte) in (0..record.len()).flat_map(|at| (0..=255).map(move |b| (at, b))) {
+                let mut bytes = intact.clone();
+                bytes[at] = byte;
+                if let Some((facts, len)) = short_record(5, &bytes) {
+                    let mut rest = &bytes[..];
+                    assert_eq!(rest.next_record(5), Ok(facts), "{bytes:?}");
+                    assert_eq!(rest, &bytes[len..]);
+                }
+            }
+        }
     }
 }
