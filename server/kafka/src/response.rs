@@ -34,7 +34,7 @@ impl ResponseHeader {
     ) -> Result<Vec<Piece>, Close> {
         let frame = encode_response(self.version, self.correlation_id, body)
             .map_err(|error| Close(format!("a response cannot be written: {error}").into()))?;
-        let mut pieces = Vec::with_capacity(1);
+        let mut pieces = Vec::with_capacity(1 + 2 * records.iter().flatten().count());
         for piece in frame.into_pieces() {
             match piece {
                 WirePiece::Bytes(bytes) => pieces.push(Piece::Memory(bytes)),

@@ -84,7 +84,7 @@ impl Home {
         join.owners.iter_mut().for_each(|asked| asked.watch = watch);
         let (max_bytes, wanted) = (join.fetch.max_bytes, join.fetch.parts.clone());
         let (isolation, reader) = (join.fetch.isolation, join.fetch.reader.clone());
-        let owners = join.owners.clone();
+        let owners = &join.owners;
         let parts = Answers::new(wanted.len());
         join.round = if owners.is_empty() {
             Round::Watching
@@ -92,7 +92,7 @@ impl Home {
             Round::Reading { parts, woken: Woken::No }
         };
         let mut own = 0;
-        for Asked { owner, id, .. } in owners {
+        for &Asked { owner, id, .. } in owners {
             let Some(call) = self.calls.get(id) else { continue };
             let parts = call.indexes.iter().map(|index| wanted[*index as usize]).collect();
             let call = Call::Read { parts, max_bytes, enough, isolation, reader: reader.clone() };

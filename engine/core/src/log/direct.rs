@@ -64,11 +64,9 @@ impl Log {
         let len = length_of((to.position.at - start.at) as usize);
         let mut head = self.entry(EntryKind::Data, start, to, len);
         head.reference = Some(reference);
-        let mut pieces = self.tail.bytes(start, from);
-        pieces.extend(self.tail.bytes(until, to.position));
         let reach = self.reach(segment);
         let write = Some(SegmentWrite { segment, at: from.at, bytes, reach });
-        Some(Journaling { head, pieces, boundary: to, write })
+        Some(Journaling { head, boundary: to, write })
     }
 
     pub(super) fn next_run(&self, end: Boundary, limits: DirectLimits) -> Option<Run> {
@@ -207,7 +205,7 @@ mod tests {
                 self.log.journaled(Seq(self.seq), entry.boundary);
                 entry.write.iter().for_each(|write| self.log.written_directly(write));
                 let blocks = entry.head.blocks().map(|b| (b.at, b.at + u64::from(b.len)));
-                let pieces: usize = entry.pieces.iter().map(|piece| piece.len()).sum();
+                let pieces: usize = entry.payload(&self.log).map(<[u8]>::len).sum();
                 assert_eq!(pieces, entry.head.payload_len());
                 found.push((entry.head.position.at, blocks, entry.boundary));
             }

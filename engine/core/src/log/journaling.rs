@@ -1,7 +1,5 @@
 //! From memory into commits, and what their completion means.
 
-use bytes::Bytes;
-
 use crate::journal::commit::Seq;
 use crate::journal::entry::{EntryHead, EntryKind};
 use crate::limits::DirectLimits;
@@ -14,12 +12,22 @@ use crate::position::{Boundary, Position};
 pub struct Journaling {
     /// What the entry says.
     pub head: EntryHead,
-    /// Its payload.
-    pub pieces: Vec<Bytes>,
     /// Where the log is durable once the commit is.
     pub boundary: Boundary,
     /// What the commit refers to, to be written durably beside it.
     pub write: Option<SegmentWrite>,
+}
+
+impl Journaling {
+    /// The entry's payload, in the memory of its log.
+    pub fn payload<'a>(&self, log: &'a Log) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        let EntryHead { position, len, reference, .. } = self.head;
+        let (from, to) = reference.map_or((len, len), |blocks| (blocks.at, blocks.at + blocks.len));
+        let parts = [(0, from), (to, len)].into_iter().filter(|(from, to)| from < to);
+        parts.flat_map(move |(from, to)| {
+            log.tail.borrowed(position.plus(from.into()), position.plus(to.into()))
+        })
+    }
 }
 
 impl Log {
@@ -91,14 +99,13 @@ impl Log {
     pub(super) fn data_entry(&self, from: Position, to: Boundary) -> Journaling {
         let len = length_of((to.position.at - from.at) as usize);
         let head = self.entry(EntryKind::Data, from, to, len);
-        let pieces = self.tail.bytes(from, to.position);
-        Journaling { head, pieces, boundary: to, write: None }
+        Journaling { head, boundary: to, write: None }
     }
 
     pub(super) fn roll_entry(&self, end: Boundary) -> Journaling {
         let head = self.entry(EntryKind::Roll, end.position, end, 0);
         let boundary = Boundary { offset: end.offset, position: Position::start_of(end.offset) };
-        Journaling { head, pieces: Vec::new(), boundary, write: None }
+        Journaling { head, boundary, write: None }
     }
 
     pub(super) fn entry(

@@ -201,20 +201,20 @@ impl Partitions {
         let Ok(log) = self.storage.log(slot) else { return };
         let durable = log.watermarks().durable().offset;
         let replicated = durable.min(log.high_watermark_offset());
-        let mut ready = Vec::new();
-        for (acks, mark) in
-            [(&mut partition.acks, durable), (&mut partition.replicated_acks, replicated)]
-        {
-            let count = acks.partition_point(|ack| ack.end <= mark);
-            ready.extend(acks.drain(..count));
+        let (is_replicated, mut is_any) = (log.is_replicated(), false);
+        let mut queues = [&mut partition.acks, &mut partition.replicated_acks].map(std::mem::take);
+        for (acks, mark) in queues.iter_mut().zip([durable, replicated]) {
+            while let Some(ack) = acks.pop_front_if(|ack| ack.end <= mark) {
+                let ended = |(producer, end)| PartitionNews::Ended(slot, producer, end);
+                self.decided.extend(ack.ends.map(ended));
+                self.appended(ack.waiter, Ok(ack.answer), cx);
+                is_any = true;
+            }
         }
-        if !ready.is_empty() && !log.is_replicated() {
+        let partition = self.all.get_mut(&slot).expect("an answer removes no partition");
+        [partition.acks, partition.replicated_acks] = queues;
+        if is_any && !is_replicated {
             self.wake_consumers(slot);
-        }
-        for ack in ready {
-            let ends = ack.ends.map(|(producer, end)| PartitionNews::Ended(slot, producer, end));
-            self.decided.extend(ends);
-            self.appended(ack.waiter, Ok(ack.answer), cx);
         }
     }
 

@@ -318,7 +318,8 @@ impl Partitions {
                 true => partition.follower_watchers.insert(call),
                 false => partition.watchers.insert(call),
             };
-            self.watched.entry(call).or_default().push(slot);
+            let slots = || Vec::with_capacity(read.parts.len());
+            self.watched.entry(call).or_insert_with(slots).push(slot);
         }
     }
 
@@ -330,7 +331,8 @@ impl Partitions {
 
     pub(super) fn wake_consumers(&mut self, slot: LogSlot) {
         let Some(partition) = self.all.get_mut(&slot) else { return };
-        self.wakes.append(&mut partition.watchers);
+        // `append` would rebuild the whole set for each partition.
+        self.wakes.extend(std::mem::take(&mut partition.watchers));
     }
 
     pub(super) fn wake_followers(&mut self, slot: LogSlot) {

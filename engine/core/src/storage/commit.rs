@@ -300,7 +300,7 @@ impl Storage {
         let log = &mut partition.log;
         while builder.has_room() && writes.len() < DIRECT_RUNS {
             let Some(entry) = log.next_entry(builder.room() as u64, direct) else { break };
-            builder.push(&entry.head, entry.pieces.iter().map(|piece| &piece[..]));
+            builder.push(&entry.head, entry.payload(log));
             if log.is_replicated() {
                 builder.note_high_watermark(log.high_watermark_offset());
             }

@@ -82,7 +82,10 @@ impl Storage {
         partition.log.forget_direct();
         let segment = partition.log.segment_id(partition.log.watermarks().flushed().segment);
         let entries = partition.log.unflushed_entries();
-        let entries: Vec<_> = entries.into_iter().map(|entry| (entry.head, entry.pieces)).collect();
+        let entries: Vec<_> = entries
+            .iter()
+            .map(|entry| (entry.head, Vec::from_iter(entry.payload(&partition.log))))
+            .collect();
         partition.rescue = Rescue::Writing(rescue::encode(&entries).into());
         cx.notice(Notice::PartitionOffline(segment, failure));
         if segment.partition == TopicPartition::METADATA {
