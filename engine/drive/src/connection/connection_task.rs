@@ -27,13 +27,11 @@ use crate::memory::budget::{Budget, Charge};
 use crate::runtime::oneshot;
 use crate::runtime::timers::Timers;
 
-/// A frame that lacks at least so many bytes is received in place, not through the shared buffer.
-const MIN_DIRECT_BYTES: usize = 16 << 10;
-
 /// Bytes of one receive. Copying them to fresh memory takes the kernel half a millisecond.
 const MAX_RECEIVE_BYTES: usize = 256 << 10;
 
-/// Bytes of one receive when others wait for memory: there may be none for these.
+/// Bytes of one receive when others wait for memory, since there may be none for these; or before
+/// a large frame, whose rest is then received in place.
 const SHORT_RECEIVE_BYTES: usize = 4 << 10;
 
 /// Bytes of the receive buffer that a shard's connections share.
@@ -90,6 +88,7 @@ impl<S: Session> ConnectionTask<S> {
         };
         let halves = async {
             let sending = send_responses(&responses, &sender);
+            // The reader is polled first, so a response that it queues needs no wake-up.
             let served = future::or(reader.run(session, &sender, unread), sending).await;
             responses.finish().await;
             served
@@ -104,7 +103,7 @@ async fn send_responses<M>(responses: &ResponseQueue, sender: &ResponseSender) -
     loop {
         let batch = responses.next_batch(|| sender.tasks.is_late()).await?;
         sender.send(batch.pieces).await?;
-        drop(batch.charges);
+        drop((batch.charge, batch.more_charges));
         responses.sent(batch.responses);
         batch.ended?;
     }
@@ -329,16 +328,17 @@ impl RequestReader<'_> {
         }
         let receive_buffer = &mut *self.receive_buffer.borrow_mut();
         let mut taken = Ok(());
-        let (room, received) = match self.frames.direct(MIN_DIRECT_BYTES) {
+        let (room, received) = match self.frames.direct() {
             Some((bytes, room)) if !sender.transport.is_encrypted() => {
                 let room = room.min(MAX_RECEIVE_BYTES);
                 let received = sender.transport.receive_append(bytes, room);
-                self.frames.received();
+                taken = self.frames.received();
                 (room, received)
             }
             direct => {
                 let rest = direct.map_or(0, |(_, room)| room.min(MAX_RECEIVE_BYTES - BUFFER_BYTES));
-                let room = if self.frames.budget().is_short() {
+                let is_head = self.frames.expects_large() && !sender.transport.is_encrypted();
+                let room = if is_head || self.frames.budget().is_short() {
                     SHORT_RECEIVE_BYTES
                 } else {
                     BUFFER_BYTES

@@ -20,6 +20,9 @@ const FIRST_BYTES: usize = 64 << 10;
 /// milliseconds, and pages that are not written yet take no memory.
 const MAX_MOVED_BYTES: usize = 1 << 20;
 
+/// A frame of this size is worth a system call of its own, which receives it in place.
+const LARGE_BYTES: usize = 32 << 10;
+
 /// Where a frame is among the requests of its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FramePosition {
@@ -65,9 +68,11 @@ impl PartialFrame {
 
     fn allocate(&mut self) {
         let (len, is_large) = (self.bytes.len(), self.granted > MAX_MOVED_BYTES);
+        // A receive in place takes the next header too.
+        let ahead = if self.size >= LARGE_BYTES { HEADER_BYTES } else { 0 };
         // The kernel may refuse what is not needed yet.
-        if !is_large || self.bytes.try_reserve_exact(self.size - len).is_err() {
-            self.bytes.reserve_exact(self.granted - len);
+        if !is_large || self.bytes.try_reserve_exact(self.size + ahead - len).is_err() {
+            self.bytes.reserve_exact(self.granted + ahead - len);
         }
     }
 
@@ -216,21 +221,38 @@ impl FrameReader {
         parsed
     }
 
-    /// A vector to receive the rest of a frame into, and for how many bytes; if at least `worth`
-    /// bytes are missing.
-    pub(crate) fn direct(&mut self, worth: usize) -> Option<(&mut Vec<u8>, usize)> {
+    /// Whether a large frame is likely to begin with the next bytes.
+    pub(crate) fn expects_large(&self) -> bool {
+        self.partial.is_none() && self.previous >= LARGE_BYTES
+    }
+
+    /// A vector to receive the rest of a large frame into, and for how many bytes. They include the
+    /// next header, so that consecutive large frames take one receive each, and no copy.
+    pub(crate) fn direct(&mut self) -> Option<(&mut Vec<u8>, usize)> {
         if self.is_out_of_budget() {
             return None;
         }
         let position = self.position();
         let partial = self.partial.as_mut()?;
-        let worthwhile = partial.size - partial.bytes.len() >= worth && partial.make_room(position);
-        let room = partial.room();
-        worthwhile.then_some((&mut partial.bytes, room))
+        if partial.size < LARGE_BYTES || partial.skipped > 0 || !partial.make_room(position) {
+            return None;
+        }
+        let room = partial.room() + if partial.granted == partial.size { HEADER_BYTES } else { 0 };
+        Some((&mut partial.bytes, room))
     }
 
     /// Bytes have been received to where [`direct`](Self::direct) said.
-    pub(crate) fn received(&mut self) {
+    pub(crate) fn received(&mut self) -> Result<(), BadSize> {
+        let partial = self.partial.as_mut().expect("a frame is received in place");
+        let Some(ahead) = partial.bytes.get(partial.size..) else { return Ok(()) };
+        let (mut header, len) = ([0; HEADER_BYTES], ahead.len());
+        header[..len].copy_from_slice(ahead);
+        partial.bytes.truncate(partial.size);
+        self.finish_if_whole();
+        self.parse(&header[..len])
+    }
+
+    fn finish_if_whole(&mut self) {
         let whole = |partial: &mut PartialFrame| {
             partial.bytes.len() >= partial.size && partial.to_skip == 0
         };
@@ -275,7 +297,7 @@ impl FrameReader {
             let dropped = if is_full { partial.to_skip.min(later.len()) } else { 0 };
             partial.to_skip -= dropped;
             bytes = &later[dropped..];
-            self.received();
+            self.finish_if_whole();
         }
         Ok(())
     }
@@ -495,22 +517,35 @@ mod tests {
     }
 
     #[test]
-    fn a_large_frame_is_received_in_place() {
-        let mut reader = reader(1 << 30);
-        let (large, small) = (body(300_000, 6), body(10, 7));
-        let stream = [frame(&large), frame(&small)].concat();
-        reader.push(&stream[..10]).expect("good");
-        assert!(reader.direct(300_000).is_none(), "not worth it");
-        let mut at = 10;
-        while let Some((bytes, room)) = reader.direct(1) {
-            let len = room.min(50_000);
-            bytes.extend_from_slice(&stream[at..at + len]);
-            at += len;
-            reader.received();
+    fn large_frames_are_received_in_place_with_the_next_header() {
+        let bodies = [body(40_000, 5), body(70_000, 6), body(300_000, 7), body(10, 8)];
+        let stream: Vec<u8> = bodies.iter().flat_map(|body| frame(body)).collect();
+        for step in (39_999..40_006).chain([1_000, stream.len()]) {
+            let (mut reader, mut at, mut copied) = (reader(1 << 30), 0, 0);
+            while at < stream.len() {
+                if let Some((bytes, room)) = reader.direct() {
+                    assert!(room > 0 && room <= bytes.capacity() - bytes.len(), "{step}");
+                    bytes.extend_from_slice(&stream[at..][..room.min(step)]);
+                    at += room.min(step);
+                    reader.received().expect("a good size");
+                } else {
+                    reader.push(&stream[at..=at]).expect("a good size");
+                    (at, copied) = (at + 1, copied + 1);
+                }
+            }
+            assert!(copied <= 2 * HEADER_BYTES + 10, "{copied} bytes with {step}");
+            assert!(std::iter::from_fn(|| reader.next()).eq(bodies.clone()), "{step}");
         }
-        reader.push(&stream[at..]).expect("good");
-        assert_eq!(reader.next().expect("whole"), large);
-        assert_eq!(reader.next().expect("whole"), small);
+    }
+
+    #[test]
+    fn a_bad_size_after_a_large_frame_keeps_that_frame() {
+        let mut reader = reader(1 << 30);
+        reader.push(&FRAMING.header(LARGE_BYTES)).expect("a good size");
+        let (bytes, room) = reader.direct().expect("a large frame");
+        bytes.resize(room, 0xff);
+        assert_eq!(reader.received().map_err(|bad| bad.size), Err(-1));
+        assert_eq!(reader.next().expect("whole"), vec![0xff; LARGE_BYTES]);
     }
 
     #[test]

@@ -30,16 +30,15 @@ pub(crate) struct ResponseQueue {
     serial: Cell<usize>,
     /// When a response has been sent.
     sent: Notify,
-    /// When a response has been queued.
-    queued: Notify,
     state: Rc<ConnectionState>,
 }
 
 /// Responses that are sent together.
 pub(crate) struct ResponseBatch {
     pub(crate) pieces: Vec<Piece>,
-    /// Released when they are sent.
-    pub(crate) charges: Vec<Charge>,
+    /// Released when they are sent. The first is apart, so that one response needs no list.
+    pub(crate) charge: Option<Charge>,
+    pub(crate) more_charges: Vec<Charge>,
     pub(crate) responses: usize,
     /// An error closes the connection after them.
     pub(crate) ended: Result<(), Close>,
@@ -52,17 +51,16 @@ impl ResponseQueue {
             unsent: RefCell::default(),
             serial: Cell::new(0),
             sent: Notify::default(),
-            queued: Notify::default(),
             state,
         }
     }
 
+    /// Wakes no task: the caller's task must poll [`next_batch`](Self::next_batch) afterwards.
     pub(crate) fn push(&self, execution: Execution, response: Response) {
         self.responses.borrow_mut().push_back((execution, response));
         self.unsent.borrow_mut().push_back(execution);
         self.serial.update(|serial| serial + usize::from(execution == Execution::Serial));
         self.state.set_in_flight(self.in_flight());
-        self.queued.notify();
     }
 
     /// The first `responses` are sent.
@@ -109,15 +107,19 @@ impl ResponseQueue {
         is_late: impl Fn() -> bool,
     ) -> Result<ResponseBatch, Close> {
         let Answer { mut pieces, charge } = self.first().await?;
-        let mut charges = Vec::from_iter(charge);
+        let mut more_charges = Vec::new();
         let (mut responses, mut ended) = (1, Ok(()));
         let mut bytes = weight(&pieces);
-        while bytes < MAX_BATCH_BYTES && !is_late() {
+        while responses < self.in_flight() && bytes < MAX_BATCH_BYTES && !is_late() {
             match self.pipelined_if_ready().await {
                 Some(Ok(more)) => {
                     bytes += weight(&more.pieces);
+                    if responses == 1 {
+                        pieces.reserve(self.in_flight());
+                        more_charges.reserve(self.in_flight());
+                    }
                     pieces.extend(more.pieces);
-                    charges.extend(more.charge);
+                    more_charges.extend(more.charge);
                     responses += 1;
                 }
                 // Those before it are answered first.
@@ -128,7 +130,7 @@ impl ResponseQueue {
                 None => break,
             }
         }
-        Ok(ResponseBatch { pieces, charges, responses, ended })
+        Ok(ResponseBatch { pieces, charge, more_charges, responses, ended })
     }
 
     /// The first response, if it is ready; it leaves the queue then.
@@ -153,7 +155,6 @@ impl ResponseQueue {
     }
 
     async fn first(&self) -> Result<Answer, Close> {
-        self.queued.wait_until(|| !self.responses.borrow().is_empty()).await;
         poll_fn(|cx| self.poll_first(cx)).await
     }
 

@@ -66,8 +66,18 @@ pub(crate) struct ResponseSender {
 }
 
 impl ResponseSender {
-    /// Sends pieces in order.
-    pub(crate) async fn send(&self, pieces: Vec<Piece>) -> Result<(), ConnectionEnd> {
+    /// Sends pieces in order: memory from here, but all by the bulk thread if one is a file range.
+    pub(crate) async fn send(&self, mut pieces: Vec<Piece>) -> Result<(), ConnectionEnd> {
+        pieces.retain(|piece| !piece.memory().is_some_and(Bytes::is_empty));
+        if pieces.iter().any(|piece| piece.memory().is_none()) {
+            return Box::pin(self.send_with_files(pieces)).await;
+        }
+        self.state.set_sending(Sending::Bytes);
+        self.send_memory(pieces.into()).await?;
+        self.flush().await
+    }
+
+    async fn send_with_files(&self, pieces: Vec<Piece>) -> Result<(), ConnectionEnd> {
         let _leases: Vec<FileLease> = pieces.iter().filter_map(Piece::lease).collect();
         let mut parts = VecDeque::with_capacity(pieces.len());
         for piece in pieces {
@@ -82,29 +92,18 @@ impl ResponseSender {
                 }
             });
         }
-        self.send_parts(parts).await
-    }
-
-    /// Memory is sent from here; with file ranges among it, all is sent by the bulk thread.
-    async fn send_parts(&self, mut parts: VecDeque<TransferPart>) -> Result<(), ConnectionEnd> {
-        parts.retain(|part| !matches!(part, TransferPart::Memory(bytes) if bytes.is_empty()));
         self.state.set_sending(Sending::Bytes);
-        let has_file = parts.iter().any(|part| matches!(part, TransferPart::File { .. }));
         // The response's own charge does not cover a piece of a file that waits for the socket.
-        let _encrypted = (has_file && self.transport.is_encrypted()).then(|| {
+        let _encrypted = self.transport.is_encrypted().then(|| {
             let mut charge = self.records.charge(0);
             charge.settle(tls::SEND_BYTES as u64);
             charge
         });
-        if has_file {
-            self.transfer(parts).await?;
-        } else {
-            let memory = |part| match part {
-                TransferPart::Memory(bytes) => Some(bytes),
-                TransferPart::File { .. } => None,
-            };
-            self.send_memory(parts.into_iter().filter_map(memory).collect()).await?;
-        }
+        self.transfer(parts).await?;
+        self.flush().await
+    }
+
+    async fn flush(&self) -> Result<(), ConnectionEnd> {
         while let Err(error) = self.transport.flush() {
             if error.kind() != ErrorKind::WouldBlock {
                 return Err(ConnectionEnd::Peer(error));
@@ -124,13 +123,13 @@ impl ResponseSender {
         }
     }
 
-    async fn send_memory(&self, mut pieces: VecDeque<Bytes>) -> Result<(), ConnectionEnd> {
+    async fn send_memory(&self, mut pieces: VecDeque<Piece>) -> Result<(), ConnectionEnd> {
         let mut released = false;
         while !pieces.is_empty() {
-            let sent = match send_some(&self.transport, &pieces) {
+            let sent = match send_some(&self.transport, pieces.make_contiguous()) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     if !mem::replace(&mut released, true) {
-                        pieces.iter_mut().for_each(release_slab);
+                        pieces.iter_mut().map(memory).for_each(release_slab);
                     }
                     self.writable().await?;
                     continue;
@@ -178,6 +177,11 @@ impl ResponseSender {
     }
 }
 
+fn memory(piece: &mut Piece) -> &mut Bytes {
+    let Piece::Memory(bytes) = piece else { unreachable!("the bulk thread sends file ranges") };
+    bytes
+}
+
 /// Copies a short piece, so that its slab is released.
 fn release_slab(bytes: &mut Bytes) {
     if bytes.len() < MIN_PINNED_BYTES {
@@ -190,22 +194,25 @@ fn unreadable(why: &str) -> ConnectionEnd {
 }
 
 /// Sends as much of the first pieces as the socket takes, within bounds.
-fn send_some(transport: &Transport, pieces: &VecDeque<Bytes>) -> io::Result<usize> {
-    if let ([only], []) = pieces.as_slices() {
+fn send_some(transport: &Transport, pieces: &[Piece]) -> io::Result<usize> {
+    if let [Piece::Memory(only)] = pieces {
         return transport.send(&only[..only.len().min(MAX_SEND_BYTES)], Rest::None);
     }
     let mut room = MAX_SEND_BYTES;
-    let slices = pieces.iter().take(MAX_SEND_PIECES).map_while(|piece| {
-        let len = piece.len().min(room);
-        room -= len;
-        (len > 0).then(|| IoSlice::new(&piece[..len]))
-    });
-    transport.send_vectored(&slices.collect::<Vec<_>>())
+    let mut slices = Vec::with_capacity(pieces.len().min(MAX_SEND_PIECES));
+    slices.extend(pieces.iter().take(MAX_SEND_PIECES).map_while(Piece::memory).map_while(
+        |piece| {
+            let len = piece.len().min(room);
+            room -= len;
+            (len > 0).then(|| IoSlice::new(&piece[..len]))
+        },
+    ));
+    transport.send_vectored(&slices)
 }
 
 /// Removes what has been sent.
-fn advance(pieces: &mut VecDeque<Bytes>, mut sent: usize) {
-    while let Some(first) = pieces.front_mut() {
+fn advance(pieces: &mut VecDeque<Piece>, mut sent: usize) {
+    while let Some(first) = pieces.front_mut().map(memory) {
         if first.len() > sent {
             return first.advance(sent);
         }
@@ -235,9 +242,11 @@ mod tests {
         for (sent, left) in
             [(0, "abc de f"), (1, "bc de f"), (3, "de f"), (4, "e f"), (5, "f"), (6, "")]
         {
-            let mut pieces: VecDeque<_> = ["abc", "de", "f"].map(Bytes::from).into();
+            let mut pieces: VecDeque<_> =
+                ["abc", "de", "f"].map(Bytes::from).map(Piece::Memory).into();
             advance(&mut pieces, sent);
-            let pieces: Vec<_> = pieces.iter().map(|p| str::from_utf8(p).expect("text")).collect();
+            let pieces: Vec<_> =
+                pieces.iter_mut().map(|p| str::from_utf8(memory(p)).expect("text")).collect();
             assert_eq!(pieces.join(" "), left, "{sent}");
         }
     }
