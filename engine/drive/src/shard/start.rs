@@ -118,6 +118,7 @@ pub(crate) async fn run_shard<S: Service>(
     let _abort = AbortOnPanic;
     let (stop, layout) = (parts.context.stop.clone(), parts.layouts.own().clone());
     prefault_slabs(&parts);
+    let _blocks = corelog_os::block_cache::BlockCache::enable();
     let registered = async {
         let mut event_loop = prepare(parts, service)?;
         // Making the shard was no step: nobody could be waiting yet.

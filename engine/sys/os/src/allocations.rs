@@ -4,8 +4,14 @@
 //! the free memory that the allocator keeps, and unlike a budget it includes memory that was never
 //! charged. Release builds do not count, because all shards would contend for the counter.
 
-use std::alloc::{GlobalAlloc, Layout, System};
+use std::alloc::{GlobalAlloc, Layout};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use crate::block_cache::Cached;
+
+#[cfg(not(debug_assertions))]
+#[global_allocator]
+static UNCOUNTED: Cached = Cached;
 
 #[cfg_attr(debug_assertions, global_allocator)]
 static ALLOCATOR: Counting = Counting::new();
@@ -17,7 +23,7 @@ pub fn peak_heap_bytes() -> Option<u64> {
     cfg!(debug_assertions).then(|| ALLOCATOR.peak.load(Relaxed) as u64)
 }
 
-/// The system allocator with counters.
+/// The allocator with counters.
 struct Counting {
     live: AtomicUsize,
     peak: AtomicUsize,
@@ -42,27 +48,27 @@ impl Counting {
     }
 }
 
-// SAFETY: every call goes to `System` with its arguments unchanged, and returns its result.
+// SAFETY: every call goes to `Cached` with its arguments unchanged, and returns its result.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         // SAFETY: the caller upholds the same contract.
-        self.resized(unsafe { System.alloc(layout) }, 0, layout.size())
+        self.resized(unsafe { Cached.alloc(layout) }, 0, layout.size())
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         // SAFETY: the caller upholds the same contract.
-        self.resized(unsafe { System.alloc_zeroed(layout) }, 0, layout.size())
+        self.resized(unsafe { Cached.alloc_zeroed(layout) }, 0, layout.size())
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         // SAFETY: the caller upholds the same contract.
-        self.resized(unsafe { System.realloc(block, layout, size) }, layout.size(), size)
+        self.resized(unsafe { Cached.realloc(block, layout, size) }, layout.size(), size)
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         self.live.fetch_sub(layout.size(), Relaxed);
         // SAFETY: the caller upholds the same contract.
-        unsafe { System.dealloc(block, layout) }
+        unsafe { Cached.dealloc(block, layout) }
     }
 }
 

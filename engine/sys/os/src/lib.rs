@@ -23,6 +23,7 @@ pub mod pagecache;
 pub mod timestamp;
 
 pub mod allocations;
+pub mod block_cache;
 pub mod cpu;
 pub mod memory;
 pub mod numa;
