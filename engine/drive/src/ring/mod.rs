@@ -63,6 +63,8 @@ pub(crate) struct ShardRing {
     /// Taken from the ring and not handled yet.
     completed: VecDeque<Completion<RingOp>>,
     worker_warning: WorkerWarning,
+    /// Whether an operation other than a poll may be queued.
+    has_queued_io: bool,
 }
 
 impl ShardRing {
@@ -88,7 +90,16 @@ impl ShardRing {
         let reads = SegmentReads::new(layouts, reads, open_files);
         let worker_warning = WorkerWarning::new();
         ring.watch(mailbox.waker().descriptor())?;
-        Ok(ShardRing { layout, ring, journals, writes_inline, reads, completed, worker_warning })
+        Ok(ShardRing {
+            layout,
+            ring,
+            journals,
+            writes_inline,
+            reads,
+            completed,
+            worker_warning,
+            has_queued_io: false,
+        })
     }
 
     /// Sets the file of a journal slot.
@@ -178,6 +189,14 @@ impl ShardRing {
         self.ring.flush()
     }
 
+    /// The same, unless only polls are queued: those can wait for the next system call.
+    ///
+    /// # Errors
+    /// As [`flush`](Self::flush).
+    pub(crate) fn flush_io(&mut self) -> io::Result<()> {
+        if std::mem::take(&mut self.has_queued_io) { self.flush() } else { Ok(()) }
+    }
+
     /// Submits what is queued and sleeps until a completion, a wake or the time limit.
     ///
     /// # Errors
@@ -217,6 +236,7 @@ impl ShardRing {
     }
 
     fn submit(&mut self, op: Op, purpose: RingOp) {
+        self.has_queued_io |= !matches!(op, Op::Poll { .. });
         self.ring.submit(op, purpose);
     }
 }

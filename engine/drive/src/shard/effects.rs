@@ -68,7 +68,7 @@ impl<S: Service> EffectHandler<S> {
             let thread = if can_wait { clean } else { work };
             thread.run(job);
         }
-        ring.flush()?;
+        ring.flush_io()?;
         drop(ring);
         effects.peers.drain(..).for_each(|request| self.peers.send(request));
         self.send(effects);

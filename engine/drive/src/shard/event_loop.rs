@@ -45,6 +45,10 @@ const MAX_MESSAGES: usize = 4096;
 /// next turn takes the rest.
 const TURN_US: u64 = 4_000;
 
+/// Microseconds for which a busy loop leaves polls queued. Most are submitted without a system call
+/// of their own: with a commit, or when the loop sleeps.
+const POLL_DELAY_US: u64 = 100;
+
 /// How often free disk and memory are looked at while there is something to do.
 const MEASURE_MS: u64 = 1_000;
 
@@ -140,6 +144,7 @@ impl<S: Service> ShardLoop<S> {
     }
 
     async fn run_while(&mut self, goes_on: fn(&Shard) -> bool) -> io::Result<()> {
+        let mut submitted = None;
         while self.turn.phase != ShutdownPhase::Over && goes_on(&self.shard) {
             let now = self.clock.now();
             self.advance_phase(now.instant);
@@ -151,12 +156,17 @@ impl<S: Service> ShardLoop<S> {
             } else if self.wants_measures() {
                 self.measure(now.instant);
             }
+            if now.instant.0 >= *submitted.get_or_insert(now.instant.0) + POLL_DELAY_US {
+                submitted = Some(now.instant.0);
+                self.ring.borrow_mut().flush()?;
+            }
             let ran = self.tasks.run_ready().await;
             if !ran && goes_on(&self.shard) {
                 self.wait_for_work()?;
+                submitted = None;
             } else if self.turn.waiting.is_empty() && !self.state.has_events() {
                 // If there are events, the next turn does it.
-                self.ring.borrow_mut().flush()?;
+                self.ring.borrow_mut().flush_io()?;
             }
         }
         Ok(())
