@@ -44,11 +44,11 @@ pub(crate) fn run(args: &CleaningArgs) -> Result<(), Failure> {
     let alone = args.produce.run(BATCH, pacing, &mut report)?;
 
     let mut connection = connect(&args.produce.topic.bootstrap)?;
-    let before = args.bytes(&mut connection)?;
+    let before = log_bytes(&mut connection, &args.cleaned)?;
     alter(&mut connection, &args.cleaned, &args.by.0, &args.by.1)?;
     let at_once = ProduceArgs { steady: None, warm_up: Duration::ZERO, ..args.produce.clone() };
     let beside = at_once.run(BATCH, pacing, &mut report)?;
-    let left = args.bytes(&mut connection)?;
+    let left = log_bytes(&mut connection, &args.cleaned)?;
     if left >= before {
         return Err(Failure::NotCleaned(args.cleaned.clone()));
     }
@@ -59,12 +59,10 @@ pub(crate) fn run(args: &CleaningArgs) -> Result<(), Failure> {
     args.produce.result.publish(&report)
 }
 
-impl CleaningArgs {
-    /// What the other topic has on this broker.
-    fn bytes(&self, connection: &mut Connection) -> Result<i64, ClientError> {
-        let request = DescribeLogDirsRequest { topics: None, ..Default::default() };
-        let all = connection.call(&request)?.results.into_iter().flat_map(|one| one.topics);
-        let logs = all.filter(|one| *one.name == *self.cleaned).flat_map(|one| one.partitions);
-        Ok(logs.map(|log| log.partition_size).sum())
-    }
+/// The bytes of a topic's logs on this broker, without files that await deletion.
+pub(crate) fn log_bytes(connection: &mut Connection, topic: &str) -> Result<i64, ClientError> {
+    let request = DescribeLogDirsRequest { topics: None, ..Default::default() };
+    let all = connection.call(&request)?.results.into_iter().flat_map(|one| one.topics);
+    let logs = all.filter(|one| *one.name == *topic).flat_map(|one| one.partitions);
+    Ok(logs.map(|log| log.partition_size).sum())
 }

@@ -29,6 +29,7 @@ mod groups;
 mod kafka_tools;
 mod mixed;
 mod open;
+mod overwrite;
 mod ramp;
 mod raw;
 mod start;

@@ -13,6 +13,7 @@ use crate::groups;
 use crate::kafka_tools;
 use crate::mixed;
 use crate::open;
+use crate::overwrite;
 use crate::ramp;
 use crate::raw;
 use crate::scenario::Words;
@@ -35,6 +36,8 @@ pub(crate) enum Measurement {
     Mixed(mixed::MixedArgs),
     /// Produce at a given rate, alone and while another topic is compacted or deleted
     Cleaning(cleaning::CleaningArgs),
+    /// Overwrite the keys of a compacted topic at a given rate, and see how large its log gets
+    Overwrite(overwrite::OverwriteArgs),
     /// Produce at a given rate, alone and while topics are created, altered and deleted
     Churn(churn::ChurnArgs),
     /// Raise the rate until clients wait too long
@@ -81,6 +84,7 @@ impl Measurement {
             Measurement::Tail(args) => tail::run(args),
             Measurement::Mixed(args) => mixed::run(args),
             Measurement::Cleaning(args) => cleaning::run(args),
+            Measurement::Overwrite(args) => overwrite::run(args),
             Measurement::Churn(args) => churn::run(args),
             Measurement::Ramp(args) => ramp::run(args),
             Measurement::Groups(args) => groups::run(args),

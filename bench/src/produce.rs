@@ -309,8 +309,10 @@ impl Plan<'_> {
 
     /// What each partition of a connection gets, if it gets anything.
     fn parts<'a>(&'a self, share: &'a Share) -> Vec<(i32, &'a Batch)> {
-        let part = |&partition: &i32| self.supply.of(partition).map(|batch| (partition, batch));
-        share.partitions.iter().filter_map(part).collect()
+        let part = |&partition: &i32| {
+            self.supply.of(partition).iter().map(move |batch| (partition, batch))
+        };
+        share.partitions.iter().flat_map(part).collect()
     }
 
     /// A request with fewer partitions than the others would be a cheaper one.

@@ -18,13 +18,14 @@ const COMMAND: &str = "command";
 /// The flag of what a quick run leaves out.
 const STEADY: &str = "steady";
 /// What a load can be.
-const COMMANDS: [&str; 15] = [
+const COMMANDS: [&str; 16] = [
     "produce",
     "open",
     "fetch",
     "tail",
     "mixed",
     "cleaning",
+    "overwrite",
     "churn",
     "ramp",
     "groups",
