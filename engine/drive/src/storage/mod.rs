@@ -25,5 +25,6 @@ pub(crate) mod shared_flush;
 pub(crate) mod spares;
 pub(crate) mod spliced;
 pub(crate) mod sweep;
+mod sweep_pace;
 pub(crate) mod unsynced;
 pub(crate) mod upgrade;

@@ -3,17 +3,19 @@
 //! thread then unlinks it, and the next start what was left. It does so in steps, and rests behind
 //! each: journal writes wait for the discards of a step, not of a gigabyte.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::io::{self, ErrorKind};
+use std::mem;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Sender, channel};
-use std::sync::{Arc, OnceLock};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
-use std::time::Duration;
 
 use corelog_core::file::SegmentId;
+use corelog_core::finding::{Finding, Findings};
 use corelog_core::io::setup::ShardLimits;
 use corelog_os::cpu::{CoreId, pin_current_thread};
 use corelog_os::file;
@@ -21,44 +23,35 @@ use corelog_os::file;
 use crate::clock::Clock;
 use crate::storage::layout::Layout;
 use crate::storage::spliced;
+use crate::storage::sweep_pace::{Backlog, Pace};
 
-/// Steps double whenever something has waited so long: freeing keeps up with any writer.
-const DOUBLE_AFTER: Duration = Duration::from_secs(10);
+/// The backlog of each running thread, by its `removed/`.
+static BACKLOGS: Mutex<BTreeMap<PathBuf, Backlog>> = Mutex::new(BTreeMap::new());
+
+fn backlogs() -> MutexGuard<'static, BTreeMap<PathBuf, Backlog>> {
+    BACKLOGS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Bytes of removed files that this process has yet to free.
+#[must_use]
+pub fn deletion_backlog_bytes() -> u64 {
+    backlogs().values().map(Backlog::bytes).sum()
+}
+
+/// Adds a finding for each directory that frees space more slowly than files are removed.
+pub fn find_deletion_backlog(findings: &mut Findings) {
+    for (path, backlog) in backlogs().iter().filter(|(_, backlog)| backlog.is_behind()) {
+        let (mib, path) = (backlog.bytes() >> 20, path.display());
+        let problem = format!("deletion falls behind: its backlog in {path} is {mib} MiB");
+        let remedy = "mount the disk without `discard`, and run fstrim regularly instead";
+        findings.add(Finding::note("deletion_backlog", problem, remedy));
+    }
+}
 
 /// With fewer bytes free, space matters more than speed or latency: twice as many as when producers
 /// are refused.
 pub(super) fn scarce_bytes(limits: &ShardLimits, directory_dirty_bytes: u64) -> u64 {
     limits.disk_reserve.saturating_add(directory_dirty_bytes).saturating_mul(2)
-}
-
-/// How fast space is freed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Pace {
-    /// Bytes of a step.
-    step: u64,
-    /// The rest behind a step is so many times as long as that took.
-    rest: u32,
-}
-
-impl Pace {
-    /// Its discards take about as long as a journal write.
-    const GENTLE: Pace = Pace { step: 128 << 10, rest: 3 };
-    const URGENT: Pace = Pace { step: 16 << 20, rest: 1 };
-
-    /// For what has waited so long, on a disk that has so many bytes free.
-    fn of(waited: Duration, free: u64, scarce: u64) -> Pace {
-        let doublings = waited.as_secs() / DOUBLE_AFTER.as_secs();
-        let step = Pace::GENTLE.step << doublings.min(u32::BITS.into());
-        match step >= Pace::URGENT.step || free < scarce {
-            true => Pace::URGENT,
-            false => Pace { step, ..Pace::GENTLE },
-        }
-    }
-
-    fn run(self, step: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-        let clock = Clock::start();
-        step().inspect(|()| thread::sleep(clock.running() * self.rest))
-    }
 }
 
 /// Removes files and directories. One for all shards of a directory.
@@ -79,20 +72,22 @@ impl Sweeper {
     pub(crate) fn start(layout: &Layout, start: u32, scarce: u64) -> io::Result<Sweeper> {
         let removed = layout.removed();
         let (queue, work) = channel::<(PathBuf, Clock)>();
-        let left = file::names(&removed)?;
-        let left: Vec<PathBuf> = left.into_iter().map(|name| removed.join(name)).collect();
+        for name in file::names(&removed)? {
+            queue.send((removed.join(name), Clock::start())).expect("the receiver is here");
+        }
         let cores = Arc::new(OnceLock::<Vec<CoreId>>::new());
         let placed = cores.clone();
+        let mut worker = Worker::new(removed.clone(), work, scarce);
         let sweep = move || {
-            let (started, mut is_pinned) = (Clock::start(), false);
-            for (path, since) in left.into_iter().map(|path| (path, started)).chain(work) {
+            let mut is_pinned = false;
+            while let Some(path) = worker.next_path() {
                 if let Some(cores) = placed.get().filter(|_| !is_pinned) {
                     is_pinned = true;
                     if let Err(error) = pin_current_thread(cores) {
                         tracing::warn!(%error, "a helper thread runs on any core");
                     }
                 }
-                unlink(&path, since, scarce);
+                worker.unlink(&path);
             }
         };
         thread::Builder::new().name("corelog-sweep".to_owned()).spawn(sweep)?;
@@ -139,38 +134,126 @@ impl Sweeper {
     }
 }
 
-fn unlink(path: &Path, since: Clock, scarce: u64) {
-    match free(path, since, scarce) {
-        Err(error) if error.kind() != ErrorKind::NotFound => {
-            tracing::warn!(path = %path.display(), %error, "cannot free removed data");
+/// The state of the thread.
+struct Worker {
+    removed: PathBuf,
+    scarce: u64,
+    arrivals: Receiver<(PathBuf, Clock)>,
+    /// The arrivals that the backlog has counted, with their bytes.
+    waiting: VecDeque<(PathBuf, Clock, u64)>,
+    /// Of the path that is being freed: when it was removed, and its bytes in the backlog.
+    since: Clock,
+    left: u64,
+    /// Runs since the backlog was last empty.
+    busy: Clock,
+    backlog: Backlog,
+}
+
+impl Worker {
+    fn new(removed: PathBuf, arrivals: Receiver<(PathBuf, Clock)>, scarce: u64) -> Worker {
+        let (waiting, backlog, now) = (VecDeque::new(), Backlog::default(), Clock::start());
+        Worker { removed, scarce, arrivals, waiting, since: now, left: 0, busy: now, backlog }
+    }
+
+    /// Waits for the next path; `None` once the sweeper is dropped and all is freed.
+    fn next_path(&mut self) -> Option<PathBuf> {
+        self.backlog.freed(mem::take(&mut self.left));
+        self.count_arrivals();
+        if self.waiting.is_empty() {
+            backlogs().remove(&self.removed);
+            let first = self.arrivals.recv().ok()?;
+            self.busy = first.1;
+            self.count(first);
         }
-        _ => {}
+        let path;
+        (path, self.since, self.left) = self.waiting.pop_front()?;
+        Some(path)
+    }
+
+    fn count_arrivals(&mut self) {
+        while let Ok(arrival) = self.arrivals.try_recv() {
+            self.count(arrival);
+        }
+    }
+
+    fn count(&mut self, (path, since): (PathBuf, Clock)) {
+        let bytes = size(&path);
+        self.backlog.add(bytes, self.busy.running().saturating_sub(since.running()));
+        self.waiting.push_back((path, since, bytes));
+    }
+
+    /// The pace of the next step.
+    fn pace(&mut self) -> Pace {
+        self.count_arrivals();
+        self.backlog.set_age(self.since.running());
+        backlogs().insert(self.removed.clone(), self.backlog);
+        let disk = rustix::fs::statvfs(&self.removed);
+        let free = disk.map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+        self.backlog.pace(free < self.scarce)
+    }
+
+    /// Runs a step that frees `bytes`, and rests for `rest` times as long.
+    fn step(
+        &mut self,
+        bytes: u64,
+        rest: u32,
+        step: impl FnOnce() -> io::Result<()>,
+    ) -> io::Result<()> {
+        let clock = Clock::start();
+        step()?;
+        let bytes = bytes.min(self.left);
+        self.left -= bytes;
+        self.backlog.freed(bytes);
+        thread::sleep(clock.running() * rest);
+        Ok(())
+    }
+
+    fn unlink(&mut self, path: &Path) {
+        match self.free(path) {
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                tracing::warn!(path = %path.display(), %error, "cannot free removed data");
+            }
+            _ => {}
+        }
+    }
+
+    fn free(&mut self, path: &Path) -> io::Result<()> {
+        let facts = fs::symlink_metadata(path)?;
+        if facts.is_dir() {
+            file::names(path)?.iter().for_each(|name| self.unlink(&path.join(name)));
+            return fs::remove_dir(path);
+        }
+        let mut len = facts.len();
+        if len > Pace::GENTLE.step && is_ours_alone(&facts) {
+            // What cannot be cut is freed in one step.
+            let _ = self.shorten(path, &mut len);
+        }
+        let rest = self.pace().rest.min(1);
+        self.step(len, rest, || fs::remove_file(path))
+    }
+
+    /// Cuts a file of `len` bytes to nothing. Steps that would zero spliced pages are skipped.
+    fn shorten(&mut self, path: &Path, len: &mut u64) -> io::Result<()> {
+        let file = spliced::open_evicted(path)?;
+        while *len > 0 {
+            let Pace { step, rest } = self.pace();
+            let shorter = (*len - 1) / step * step;
+            self.step(*len - shorter, rest, || spliced::try_truncate(&file, shorter).map(drop))?;
+            *len = shorter;
+        }
+        Ok(())
     }
 }
 
-fn free(path: &Path, since: Clock, scarce: u64) -> io::Result<()> {
-    let facts = fs::symlink_metadata(path)?;
-    if facts.is_dir() {
-        file::names(path)?.iter().for_each(|name| unlink(&path.join(name), since, scarce));
-        return fs::remove_dir(path);
+/// The bytes of a file, or of all files below a directory.
+fn size(path: &Path) -> u64 {
+    match fs::symlink_metadata(path) {
+        Ok(facts) if facts.is_dir() => {
+            let names = file::names(path).unwrap_or_default();
+            names.iter().map(|name| size(&path.join(name))).fold(0, u64::saturating_add)
+        }
+        facts => facts.map_or(0, |facts| facts.len()),
     }
-    if facts.len() > Pace::GENTLE.step && is_ours_alone(&facts) {
-        // What cannot be cut is freed in one step.
-        let _ = shorten(path, facts.len(), since, scarce);
-    }
-    Pace::URGENT.run(|| fs::remove_file(path))
-}
-
-/// Cuts a file of `len` bytes to nothing. Steps that would zero spliced pages are skipped.
-fn shorten(path: &Path, mut len: u64, since: Clock, scarce: u64) -> io::Result<()> {
-    let file = spliced::open_evicted(path)?;
-    while len > 0 {
-        let disk = rustix::fs::fstatvfs(&file)?;
-        let pace = Pace::of(since.running(), disk.f_bavail.saturating_mul(disk.f_frsize), scarce);
-        len = (len - 1) / pace.step * pace.step;
-        pace.run(|| spliced::try_truncate(&file, len).map(drop))?;
-    }
-    Ok(())
 }
 
 /// Whether it is a file that has no other name, as one in a backup of hard links.
@@ -184,24 +267,33 @@ mod tests {
     use crate::storage::spliced::tests::Unread;
     use crate::testdir::TestDir;
 
+    fn free(path: &Path) -> io::Result<()> {
+        Worker::new(path.parent().expect("a directory").to_owned(), channel().1, 0).free(path)
+    }
+
     #[test]
-    fn steps_are_small_until_time_or_space_runs_out() {
-        for (seconds, free, expected) in [
-            (0, 500, Pace::GENTLE),
-            (9, 125, Pace::GENTLE),
-            (30, 500, Pace { step: 1 << 20, ..Pace::GENTLE }),
-            (70, 500, Pace::URGENT),
-            (u64::MAX, 500, Pace::URGENT),
-            (0, 124, Pace::URGENT),
-        ] {
-            let pace = Pace::of(Duration::from_secs(seconds), free, 125);
-            assert_eq!(pace, expected, "after {seconds} s, {free} free");
+    fn the_backlog_is_reported_until_it_is_freed() {
+        let (dir, (queue, arrivals)) = (TestDir::new(), channel());
+        let mut worker = Worker::new(dir.path().to_owned(), arrivals, 0);
+        fs::create_dir(dir.path().join("b")).expect("made");
+        for (file, removed) in [("a", "a"), ("b/a", "b"), ("b/b", "missing")] {
+            fs::write(dir.path().join(file), [1; 100]).expect("made");
+            queue.send((dir.path().join(removed), Clock::start())).expect("sent");
         }
+        drop(queue);
+        let mut reported = Vec::new();
+        while let Some(path) = worker.next_path() {
+            worker.pace();
+            reported.push(backlogs()[dir.path()].bytes());
+            worker.unlink(&path);
+        }
+        assert_eq!(reported, [300, 200, 0]);
+        assert!(!backlogs().contains_key(dir.path()));
     }
 
     #[test]
     fn what_has_another_name_keeps_its_bytes() {
-        const LEN: u64 = 3 * Pace::URGENT.step;
+        const LEN: u64 = 3 * Pace::FULL.step;
         let dir = TestDir::new();
         let [gone, linked, target] = ["gone", "linked", "target"].map(|name| dir.path().join(name));
         fs::create_dir(&gone).expect("made");
@@ -210,7 +302,7 @@ mod tests {
         }
         fs::hard_link(&linked, gone.join("hard")).expect("linked");
         std::os::unix::fs::symlink(&target, gone.join("soft")).expect("linked");
-        free(&gone, Clock::start(), 0).expect("freed");
+        free(&gone).expect("freed");
         let lengths = [gone, linked, target].map(|path| fs::metadata(path).ok().map(|f| f.len()));
         assert_eq!(lengths, [None, Some(LEN), Some(LEN)]);
     }
@@ -222,7 +314,7 @@ mod tests {
         let path = dir.path().join("segment");
         for at in [0, LEN / 2 + Pace::GENTLE.step - 100, LEN - Pace::GENTLE.step] {
             let unread = Unread::of_new_file(&path, LEN as usize, at);
-            free(&path, Clock::start(), 0).expect("freed");
+            free(&path).expect("freed");
             assert_eq!((unread.changed_bytes(), path.exists()), (0, false), "at {at}");
         }
     }
