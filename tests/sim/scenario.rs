@@ -292,6 +292,7 @@ impl Geometry {
                 piece_bytes: rng.pick(&[500, 64 << 10]),
                 memory_bytes: u64::MAX,
                 bytes_per_second: rng.pick(&[0, 100_000]),
+                backlog_bytes: 1 << 10,
             },
             disk_reserve: rng.pick(&[0, 64 << 10]),
         };

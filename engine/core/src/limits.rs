@@ -54,6 +54,9 @@ pub const JOURNAL_BUFFER: usize = 1 << 20;
 /// Milliseconds after which a quiet partition's last bytes go to its segment.
 pub const QUIET_MS: u64 = 5_000;
 
+/// Bytes of a shard's compaction backlog that never throttle a producer.
+pub const COMPACTION_BACKLOG_BYTES: u64 = 256 << 20;
+
 /// Milliseconds between looks at what has become old.
 pub const HOUSEKEEPING_MS: u64 = 1_000;
 

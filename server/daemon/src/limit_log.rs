@@ -33,6 +33,7 @@ pub(crate) fn name(limit: &Limit) -> &'static str {
         Limit::Backlog => "coordinator-backlog",
         Limit::Verification(_) => "transaction-verification",
         Limit::Producers(_) => "producers",
+        Limit::CompactionBacklog(_) => "compaction-backlog",
     }
 }
 
@@ -75,6 +76,10 @@ pub(crate) fn words(limit: &Limit, partition: &str) -> Refusal {
             ),
             "clients retry; if this lasts, check the leaders of __transaction_state",
         ),
+        Limit::CompactionBacklog(bytes) => (
+            format!("producers of {partition} are throttled: {bytes} bytes await compaction"),
+            "spread the topic over more cores or disks, or produce less",
+        ),
         Limit::Producers(count) => (
             format!(
                 "{partition} has {count} producers and evicted an active one, whose retries may be \
@@ -106,6 +111,7 @@ mod tests {
             (Limit::Backlog, "t-3"),
             (Limit::Verification(5), "t-3"),
             (Limit::Producers(5), "t-3"),
+            (Limit::CompactionBacklog(5), "t-3"),
         ] {
             assert!(page.contains(&format!("limit={:?}", name(&limit))), "{limit:?}");
             assert!(words(&limit, "t-3").what.contains(place), "{limit:?}");

@@ -262,6 +262,7 @@ fn cleaner(all: Cleaner, memory_bytes: u64) -> CleanerLimits {
         piece_bytes: all.piece_bytes,
         memory_bytes,
         bytes_per_second: rate_limit(all.bytes_per_second),
+        backlog_bytes: corelog_core::limits::COMPACTION_BACKLOG_BYTES,
     }
 }
 

@@ -28,6 +28,15 @@ pub struct RunJob {
     pub job: Job,
 }
 
+/// The priority of the thread that runs a job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Priority {
+    /// A tenth of a saturated core.
+    Low,
+    /// That of a shard.
+    Normal,
+}
+
 /// What is to be worked out.
 #[derive(Debug)]
 pub enum Job {
@@ -38,7 +47,7 @@ pub enum Job {
     /// Which topics a pattern matches.
     Match(Lookup),
     /// A piece of a log that is being compacted.
-    Clean(Box<Work>),
+    Clean(Box<Work>, Priority),
     /// A large batch, to be copied into slabs.
     Copy(CopyBatch),
     /// A piece of a segment that is being repaired.
@@ -84,7 +93,7 @@ impl Job {
             Job::Decide(undecided) => Finished::Decided(Arc::new(undecided.decide())),
             Job::Find(find) => Finished::Found(find.run()),
             Job::Match(lookup) => Finished::Matched(lookup.run()),
-            Job::Clean(work) => Finished::Cleaned(Box::new(work.run())),
+            Job::Clean(work, _) => Finished::Cleaned(Box::new(work.run())),
             Job::Copy(batch) => Finished::Copied(batch.run()),
             Job::Rewrite(rewrite, input) => Finished::Rewritten(Box::new(rewrite.run(input))),
             Job::Snapshot(snapshot) | Job::Install(snapshot) => {

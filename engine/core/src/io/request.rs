@@ -138,6 +138,8 @@ pub struct Surveyed {
     pub end: Offset,
     /// Whether its last compaction has failed.
     pub is_uncleanable: bool,
+    /// Its uncompacted bytes, if its compaction is due.
+    pub backlog_bytes: u64,
     /// The log end offset.
     pub log_end: Offset,
     /// The role of this replica.
@@ -199,6 +201,8 @@ pub struct Appended {
     pub append_time: Timestamp,
     /// The first offset that can be read.
     pub log_start: Offset,
+    /// Milliseconds for which the producer must pause, so that compaction keeps up.
+    pub throttle_ms: u16,
 }
 
 /// Why a batch was not appended, or may not be durable (`Offline`).

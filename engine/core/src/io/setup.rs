@@ -34,6 +34,8 @@ pub struct CleanerLimits {
     /// Bytes a second that all shards together read and write at most; 0 is no bound
     /// (`log.cleaner.io.max.bytes.per.second`).
     pub bytes_per_second: u64,
+    /// Bytes of a shard's backlog, beyond what the sizes of its logs allow, that throttle nobody.
+    pub backlog_bytes: u64,
 }
 
 /// How the metadata log is kept.
@@ -195,6 +197,7 @@ impl ShardLimits {
                 piece_bytes: 64 << 10,
                 memory_bytes: u64::MAX,
                 bytes_per_second: 0,
+                backlog_bytes: crate::limits::COMPACTION_BACKLOG_BYTES,
             },
             move_bytes_per_second: 0,
             disk_reserve: 1 << 20,

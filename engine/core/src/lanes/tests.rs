@@ -13,8 +13,12 @@ use crate::record::{BatchBuilder, Codec, FrameError, NewRecord};
 
 const PARTITION: TopicPartition = TopicPartition::METADATA;
 const EPOCH: LeaderEpoch = LeaderEpoch(5);
-const DURABLE: Result<Appended, AppendError> =
-    Ok(Appended { base: Offset::ZERO, append_time: Timestamp::NONE, log_start: Offset::ZERO });
+const DURABLE: Result<Appended, AppendError> = Ok(Appended {
+    base: Offset::ZERO,
+    append_time: Timestamp::NONE,
+    log_start: Offset::ZERO,
+    throttle_ms: 0,
+});
 
 /// Epochs with their start offsets, or batches as base offset, records and epoch.
 type Starts<'a> = &'a [(i32, i64)];

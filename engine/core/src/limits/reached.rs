@@ -19,4 +19,6 @@ pub enum Limit {
     Verification(usize),
     /// A partition has so many producers, and has evicted one that may still retry a batch.
     Producers(usize),
+    /// So many bytes of a partition await compaction, and its producers are throttled.
+    CompactionBacklog(u64),
 }

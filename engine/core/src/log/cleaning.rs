@@ -44,6 +44,12 @@ pub struct Dirt {
     pub until: Offset,
     /// Of a million bytes before that, so many have not been cleaned.
     pub share: u32,
+    /// Bytes before `until` that have not been cleaned.
+    pub bytes: u64,
+    /// Bytes that have been cleaned.
+    pub clean_bytes: u64,
+    /// The dirty bytes that make the log due: a segment, or more for its dirty ratio.
+    pub threshold: u64,
 }
 
 /// A closed segment that is read to be cleaned.
@@ -98,6 +104,7 @@ impl Log {
         // What becomes of the records of an open transaction nobody knows.
         let stable = self.last_stable().offset;
         let (mut clean, mut dirty, mut until, mut is_overdue) = (0, 0, None, false);
+        let mut largest = 0;
         for segment in self.segments.iter().take_while(|segment| segment.base < recorded) {
             let Some(end) = segment.end else { break };
             if end.next_offset > stable {
@@ -110,6 +117,7 @@ impl Log {
             }
             let bytes = if is_clean { &mut clean } else { &mut dirty };
             *bytes += end.bytes;
+            largest = end.bytes.max(largest);
             // A wrong clock does no harm here: it only starts a cleaning early.
             let waited = u64::try_from(now.wall.ms_since(segment.first_timestamp)).unwrap_or(0);
             let is_known = segment.first_timestamp > Timestamp::NONE;
@@ -117,7 +125,10 @@ impl Log {
             until = Some(end.next_offset);
         }
         let share = (u128::from(dirty) * 1_000_000).div_ceil(u128::from((clean + dirty).max(1)));
-        Some((Dirt { from, until: until?, share: share as u32 }, is_overdue))
+        let percent = u64::from(config.min_dirty / 10_000).min(99);
+        let threshold = (clean * percent / (100 - percent)).max(largest);
+        let (until, share) = (until?, share as u32);
+        Some((Dirt { from, until, share, bytes: dirty, clean_bytes: clean, threshold }, is_overdue))
     }
 
     /// The closed segments that have any of these offsets.

@@ -4,13 +4,14 @@ use crate::finding::{Finding, Findings};
 use crate::io::context::Context;
 use crate::lifecycle::Lifecycle;
 use crate::shard::Shard;
-use crate::storage::tombstones;
+use crate::storage::{add_backlog_findings, tombstones};
 
 impl Shard {
     pub(super) fn findings(&self, cx: &Context<'_>) -> Findings {
         let mut findings = Findings::default();
         self.lifecycle.iter().for_each(|one| one.links().add_findings(&mut findings));
         tombstones::add_findings(self.partitions.storage(), &cx.placement, &mut findings);
+        add_backlog_findings(self.partitions.storage(), &mut findings);
         self.watch.iter().for_each(|watch| watch.findings(&mut findings));
         self.repairs.add_findings(&mut findings, cx);
         self.lanes.revival().add_findings(&mut findings);

@@ -282,7 +282,7 @@ impl Storage {
                     let base = known.base_offset();
                     let stamped = append_time > Timestamp::NONE;
                     let append_time = if stamped { known.timestamp } else { append_time };
-                    let answer = Appended { base, append_time, log_start };
+                    let answer = Appended { base, append_time, log_start, throttle_ms: 0 };
                     return Ok(Appending { end: known.last_offset.plus(1), answer });
                 }
                 Verdict::OutOfOrder { expected, got } => {
@@ -305,7 +305,8 @@ impl Storage {
         self.memory.appended(stored.share, append.batch.len() as u64, grown);
         stored.traffic.count_append(append.batch.len() as u64);
         self.has_more(slot, cx.now);
-        Ok(Appending { end, answer: Appended { base, append_time, log_start } })
+        let throttle_ms = self.cleaner.appended(slot, append, cx);
+        Ok(Appending { end, answer: Appended { base, append_time, log_start, throttle_ms } })
     }
 
     /// A log has something to journal.

@@ -7,18 +7,23 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use crate::cleaner::{OffsetMap, Uncleanable, Worked};
-use crate::id::{Instant, Offset};
+use crate::finding::Findings;
+use crate::id::{AgingTime, Instant, Offset};
 use crate::io::context::Context;
+use crate::io::effect::Notice;
 use crate::io::event::{Health, Outcome};
 use crate::io::loan::{Concurrency, Grant, LoanRequest, ToLender};
+use crate::io::request::Append;
 use crate::io::setup::{CleanerLimits, ShardSetup};
-use crate::log::Dirt;
-use crate::storage::LogSlot;
+use crate::limits::Limit;
+use crate::log::{Dirt, Offsets};
+use crate::storage::backlog::Backlog;
 use crate::storage::cleaning::Cleaning;
 use crate::storage::cleaning_step::{CleanerView, Progress, Step, Stopped};
 use crate::storage::merge::Lacks;
 use crate::storage::pauses::{Beside, Pauses};
 use crate::storage::rate_share::RateShare;
+use crate::storage::{LogSlot, Stored};
 
 /// Logs that are looked at in one step.
 const LOGS: usize = if cfg!(test) { 2 } else { 1_000 };
@@ -42,6 +47,7 @@ pub(super) struct Cleaner {
     cleaning: Option<Cleaning>,
     loan: Loan,
     pauses: Pauses,
+    backlog: Backlog,
     /// The end of the last pause in favor of producers.
     yields_until: Instant,
     rate: RateShare,
@@ -89,6 +95,7 @@ impl Cleaner {
             cleaning: None,
             loan: Loan::None,
             pauses: Pauses::default(),
+            backlog: Backlog::new(setup.limits.cleaner.backlog_bytes),
             yields_until: Instant::default(),
             rate: RateShare::new(setup.limits.cleaner.bytes_per_second),
             runs: BTreeMap::new(),
@@ -111,6 +118,8 @@ impl Cleaner {
     fn pause(&mut self, began: Instant, now: Instant, bytes: u64, is_busy: bool) {
         let took_us = now.0.saturating_sub(began.0);
         let for_others = if is_busy { self.pauses.after(took_us) } else { 0 };
+        let for_others = for_others.min(self.backlog.max_pause_us(took_us));
+        self.backlog.stepped(took_us, bytes, now);
         self.yields_until = Instant(now.0.saturating_add(for_others));
         self.rate.charge(began, bytes);
         self.due = Some(self.yields_until.max(self.rate.ready_at()));
@@ -171,6 +180,7 @@ impl Cleaner {
             }
             Err(Stopped::Failed(why)) => why,
         };
+        self.backlog.remove(slot);
         let runs = self.runs.entry(slot).or_default();
         runs.again = now.plus_ms(self.limits.backoff_ms << runs.failures.min(MOST_DOUBLINGS));
         runs.failures += 1;
@@ -188,6 +198,7 @@ impl Cleaner {
 
     pub(super) fn forget(&mut self, slot: LogSlot) {
         self.runs.remove(&slot);
+        self.backlog.remove(slot);
         self.keeping.remove(&slot);
     }
 
@@ -220,8 +231,72 @@ impl Cleaner {
             self.limits = limits;
             self.rate.set_rate(limits.bytes_per_second, now);
             self.due = self.due.map(|due| due.min(now));
-            self.cleaning.iter_mut().for_each(|one| one.set_piece_bytes(limits.piece_bytes));
         }
+    }
+
+    /// Counts an append. Returns the milliseconds for which its producer must pause.
+    pub(super) fn appended(&mut self, slot: LogSlot, append: &Append, cx: &mut Context<'_>) -> u16 {
+        let (bytes, now) = (append.batch.len() as u64, cx.now.instant);
+        if !self.backlog.appended(slot, bytes) {
+            return 0;
+        }
+        if self.loan == Loan::None && self.backlog.is_growing() {
+            self.due = Some(now);
+        }
+        let is_hindered = self.limits.bytes_per_second > 0 || self.has_failed(slot);
+        if is_hindered || append.offsets != Offsets::Assigned || !self.backlog.is_over_limit(slot) {
+            return 0;
+        }
+        let topic = cx.placement.image().topic_by_id(append.partition.topic);
+        if topic.is_some_and(|topic| topic.is_internal()) {
+            return 0;
+        }
+        let had_throttled = self.backlog.has_throttled(slot);
+        let ms = self.backlog.throttle(slot, bytes, now);
+        if !had_throttled && self.backlog.has_throttled(slot) {
+            let limit = Limit::CompactionBacklog(self.backlog.bytes_of(slot));
+            cx.notice(Notice::LimitReached(append.partition, limit));
+        }
+        ms
+    }
+
+    pub(super) fn backlog_bytes(&self, slot: LogSlot) -> u64 {
+        self.backlog.bytes_of(slot)
+    }
+
+    pub(super) fn add_findings(&self, findings: &mut Findings) {
+        self.backlog.add_findings(self.limits.bytes_per_second > 0, findings);
+    }
+
+    /// The manifest has recorded a log, perhaps with another closed segment.
+    pub(super) fn on_recorded(
+        &mut self,
+        slot: LogSlot,
+        view: &mut CleanerView<'_>,
+        cx: &Context<'_>,
+    ) {
+        if self.limits.is_enabled && !self.is_at(slot) {
+            let time = view.time.at(cx.now);
+            self.measure((slot, &view.logs[&slot]), view, time, cx.now.instant);
+        }
+    }
+
+    /// Updates the backlog for a log. Returns its dirt if its compaction is due and can start.
+    fn measure(
+        &mut self,
+        (slot, stored): (LogSlot, &Stored),
+        view: &CleanerView<'_>,
+        time: AgingTime,
+        now: Instant,
+    ) -> Option<Dirt> {
+        let is_open = stored.health == Health::Online && stored.is_open();
+        let dirt = stored.log.dirt(time).filter(|_| is_open && view.departing != Some(slot));
+        let dirt = dirt.filter(|_| self.is_ready(slot, now));
+        match dirt {
+            Some(dirt) => self.backlog.add(slot, stored.log.partition(), dirt),
+            None => self.backlog.remove(slot),
+        }
+        dirt
     }
 
     /// Goes on with cleaning, if it is time.
@@ -247,9 +322,7 @@ impl Cleaner {
         for (slot, stored) in view.logs.range((from, Bound::Unbounded)).take(LOGS) {
             (seen, last) = (seen + 1, Some(*slot));
             self.has_compacted |= stored.log.config().compaction.compacts;
-            let is_open = stored.health == Health::Online && stored.is_open();
-            let dirt = stored.log.dirt(time).filter(|_| is_open && view.departing != Some(*slot));
-            let Some(dirt) = dirt.filter(|_| self.is_ready(*slot, now)) else { continue };
+            let Some(dirt) = self.measure((*slot, stored), view, time, now) else { continue };
             if self.dirtiest.is_none_or(|(most, _)| dirt.share > most.share) {
                 self.dirtiest = Some((dirt, *slot));
             }
@@ -306,8 +379,9 @@ impl Cleaner {
         let Some((log, dirt)) = log.and_then(|log| Some((log, log.dirt(time)?))) else {
             return self.return_loan(cx);
         };
+        self.backlog.add(slot, log.partition(), dirt);
         let map = OffsetMap::new(self.secret, grant.key_bytes);
-        let buffers = (map, !grant.is_largest, self.limits.piece_bytes);
+        let buffers = (map, !grant.is_largest, self.backlog.effort(self.limits.piece_bytes));
         self.cleaning = Some(Cleaning::new((slot, log), dirt, buffers, time, cx));
         self.set_concurrency(concurrency, cx.now.instant);
         self.clean_on(view, cx);
@@ -336,6 +410,8 @@ impl Cleaner {
 
     /// The next step, after a pause or at once.
     fn clean_on(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
+        let effort = self.backlog.effort(self.limits.piece_bytes);
+        self.cleaning().set_effort(effort);
         let step = self.cleaning().next_piece(view, cx);
         self.settle_step(step, view, cx);
     }
@@ -396,6 +472,9 @@ impl Cleaner {
             } else if how.is_ok() {
                 self.keeping.remove(&cleaning.slot());
             }
+            if let (Ok(_), Some(stored)) = (&how, view.logs.get(&cleaning.slot())) {
+                self.backlog.compacted(cleaning.slot(), stored.log.dirt(view.time.at(cx.now)));
+            }
             self.ended(cleaning.slot(), how, cx.now.instant);
             cleaning.free(view, cx);
         } else if let Some(needed) = keys.map(OffsetMap::bytes_for)
@@ -408,28 +487,4 @@ impl Cleaner {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_step_is_followed_by_a_pause_that_keeps_the_rate() {
-        // Bytes a second, and when the step after one of 10 ms and a megabyte is due.
-        for (rate, due_ms) in [(1_000_000, 1_000), (50_000_000, 20), (1 << 40, 10)] {
-            let mut cleaner = Cleaner::new(&ShardSetup::small([]));
-            cleaner.rate = RateShare::new(rate);
-            cleaner.pause(Instant(0), Instant(0).plus_ms(10), 1_000_000, false);
-            assert_eq!(cleaner.next_deadline(), Some(Instant(0).plus_ms(due_ms)), "{rate}");
-        }
-    }
-
-    #[test]
-    fn a_log_that_fails_again_waits_twice_as_long() {
-        let mut cleaner = Cleaner::new(&ShardSetup::small([]));
-        cleaner.limits.backoff_ms = 100;
-        for ms in [100, 200, 400] {
-            cleaner.ended(LogSlot(0), Err(Stopped::Failed("damaged".into())), Instant(0));
-            let ready = [ms - 1, ms].map(|ms| cleaner.is_ready(LogSlot(0), Instant(0).plus_ms(ms)));
-            assert_eq!(ready, [false, true], "{ms}");
-        }
-    }
-}
+mod tests;

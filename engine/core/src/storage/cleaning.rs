@@ -13,24 +13,22 @@ use std::sync::Arc;
 use corelog_mem::SlabSlice;
 
 use crate::cleaner::{
-    CleanedFile, Filter, Filtered, Gather, Gathered, LastOffsets, Left, OffsetMap, Rules,
-    Uncleanable, Work, Worked,
+    CleanedFile, Filter, Filtered, Gather, Gathered, Left, OffsetMap, Rules, Uncleanable, Work,
+    Worked,
 };
-use crate::id::{AgingTime, EffectId, Instant, Offset, ProducerId, Timestamp, TopicPartition};
+use crate::id::{AgingTime, EffectId, Instant, Offset, Timestamp, TopicPartition};
 use crate::invariant;
 use crate::io::context::Context;
 use crate::io::effect::{Durability, FileAction, Notice, ReadFile, ReadIndex, WriteSegment};
 use crate::io::event::{Failure, Health, Outcome};
 use crate::io::job::{Job, RunJob};
 use crate::log::{Dirt, Log, Source, purge, whole_index};
-use crate::position::Layout;
+use crate::position::{Layout, Position};
+use crate::storage::backlog::Effort;
 use crate::storage::cleaning_step::{CleanerView, Progress, Stage, Step, Stopped, check_disk};
 use crate::storage::merge::{Lacks, Merge};
 use crate::storage::reading::Reading;
 use crate::storage::{LogSlot, Operation, tombstones};
-
-/// Producers whose last records are looked up in one step.
-const PRODUCERS: usize = if cfg!(test) { 2 } else { 10_000 };
 
 /// A log being compacted.
 #[derive(Debug)]
@@ -49,7 +47,7 @@ pub(super) struct Cleaning {
     /// Disk space for the compactions in this directory that started earlier.
     earlier_copy_bytes: u64,
     reading: Reading,
-    piece_bytes: u32,
+    effort: Effort,
     stage: Stage,
     /// Segments that are still to be written anew.
     rest: VecDeque<Source>,
@@ -69,7 +67,7 @@ impl Cleaning {
     pub(super) fn new(
         (slot, log): (LogSlot, &Log),
         dirt: Dirt,
-        (map, may_grow, piece_bytes): (OffsetMap, bool, u32),
+        (map, may_grow, effort): (OffsetMap, bool, Effort),
         time: AgingTime,
         cx: &Context<'_>,
     ) -> Cleaning {
@@ -88,7 +86,7 @@ impl Cleaning {
             may_grow,
             earlier_copy_bytes: 0,
             reading: Reading::of(log.sources(dirt.from, dirt.until)),
-            piece_bytes,
+            effort,
             stage: Stage::Producers(None),
             rest: VecDeque::new(),
             left: Left::default(),
@@ -107,8 +105,8 @@ impl Cleaning {
         self.left.has_kept_expired
     }
 
-    pub(super) fn set_piece_bytes(&mut self, bytes: u32) {
-        self.piece_bytes = bytes;
+    pub(super) fn set_effort(&mut self, effort: Effort) {
+        self.effort = effort;
     }
 
     pub(super) fn set_earlier_copy_bytes(&mut self, bytes: u64) {
@@ -219,7 +217,8 @@ impl Cleaning {
     /// Frees what may be large, as a job.
     pub(super) fn free(self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) {
         let id = Operation::Cleaning.begin(view.pending, cx);
-        cx.fx.jobs.push(RunJob { id, job: Job::Clean(Box::new(Work::Free(self.map, self.rules))) });
+        let job = Job::Clean(Box::new(Work::Free(self.map, self.rules)), self.effort.priority);
+        cx.fx.jobs.push(RunJob { id, job });
     }
 
     /// `Ok` if its log is still what it was and the shard goes on.
@@ -239,17 +238,25 @@ impl Cleaning {
     pub(super) fn next_piece(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
         self.goes_on(view)?;
         self.began = cx.now.instant;
-        match self.stage {
-            Stage::Producers(after) => return self.look_up_producers(after, view),
-            Stage::Aborted(from) => return self.look_up_aborted(from, view),
-            _ => {}
+        if self.stage.look_up(&view.logs[&self.slot].log, &mut self.rules) {
+            return Ok(Progress::Paused { began: self.began, bytes: 0, is_busy: false });
         }
         if let Some(segment) = self.reading.prepare(&view.logs[&self.slot].log)? {
             let id = self.begin_effect(view, cx)?;
             cx.fx.indexes.push(ReadIndex { id, segment });
             return Ok(Progress::Waiting);
         }
-        if let Some((segment, at, len)) = self.reading.next(self.piece_bytes) {
+        if let Some((segment, at, len)) = self.reading.next(self.effort.piece_bytes) {
+            let position = Position { segment: segment.base, at };
+            if self.effort.reads_tail
+                && self.reading.wants_batches()
+                && let Some(bytes) = view.logs[&self.slot].log.in_memory(position, len)
+                && bytes.len() == len as usize
+            {
+                let piece = bytes::Bytes::from(bytes);
+                self.reading.verify(self.slot, &Outcome::Read(piece.clone()), view)?;
+                return self.take_piece(piece, view, cx);
+            }
             let id = self.begin_effect(view, cx)?;
             cx.fx.reads.push(ReadFile { id, segment, at, len });
             return Ok(Progress::Waiting);
@@ -278,30 +285,6 @@ impl Cleaning {
         self.end_file(last, view, cx)
     }
 
-    /// The last records of some more producers.
-    fn look_up_producers(&mut self, after: Option<ProducerId>, view: &CleanerView<'_>) -> Step {
-        let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
-        let some = stored.log.producers().last_offsets(after).take(PRODUCERS);
-        let some: LastOffsets = some.collect();
-        let last = some.last_key_value().map(|(id, _)| *id).filter(|_| some.len() == PRODUCERS);
-        Arc::make_mut(&mut self.rules.producers).extend(some);
-        let next = Stage::Aborted(Offset::ZERO);
-        self.stage = last.map_or(next, |last| Stage::Producers(Some(last)));
-        Ok(Progress::Paused { began: self.began, bytes: 0, is_busy: false })
-    }
-
-    /// Some more aborted transactions.
-    fn look_up_aborted(&mut self, from: Offset, view: &CleanerView<'_>) -> Step {
-        let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
-        let some = stored.log.aborted_from(from);
-        let some = &some[..some.len().min(PRODUCERS)];
-        let aborted = some.iter().map(|one| ((one.producer, one.last), one.first));
-        Arc::make_mut(&mut self.rules.aborted).extend(aborted);
-        let last = some.last().filter(|_| some.len() == PRODUCERS);
-        self.stage = last.map_or(Stage::Gathering, |last| Stage::Aborted(last.last.plus(1)));
-        Ok(Progress::Paused { began: self.began, bytes: 0, is_busy: false })
-    }
-
     /// Has a job read a piece of a segment.
     fn take_piece(
         &mut self,
@@ -324,7 +307,7 @@ impl Cleaning {
                 Work::Gather(Gather { map, from: self.from, aborted, piece })
             }
         };
-        cx.fx.jobs.push(RunJob { id, job: Job::Clean(Box::new(work)) });
+        cx.fx.jobs.push(RunJob { id, job: Job::Clean(Box::new(work), self.effort.priority) });
         Ok(Progress::Waiting)
     }
 

@@ -1,16 +1,21 @@
 //! The input, the stage and the result of one step of the cleaner.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use crate::cleaner::Uncleanable;
+use crate::cleaner::{LastOffsets, Rules, Uncleanable};
 use crate::id::{Instant, Offset, ProducerId, TopicPartition};
 use crate::invariant;
+use crate::log::Log;
 use crate::storage::disk::DiskRoom;
 use crate::storage::index::Indexes;
 use crate::storage::memory::Memory;
 use crate::storage::merge::Merge;
 use crate::storage::steady_time::SteadyTime;
 use crate::storage::{LogSlot, Pending, Stored, Suspects};
+
+/// Producers whose last records are looked up in one step.
+const PRODUCERS: usize = if cfg!(test) { 2 } else { 10_000 };
 
 /// The parts of the storage that the cleaner borrows for one step.
 pub(super) struct CleanerView<'a> {
@@ -44,6 +49,29 @@ pub(super) enum Stage {
 }
 
 impl Stage {
+    /// Adds some more producers or aborted transactions to the rules; `false` once they have all.
+    pub(super) fn look_up(&mut self, log: &Log, rules: &mut Rules) -> bool {
+        *self = match *self {
+            Stage::Producers(after) => {
+                let some: LastOffsets =
+                    log.producers().last_offsets(after).take(PRODUCERS).collect();
+                let last = some.keys().next_back().copied().filter(|_| some.len() == PRODUCERS);
+                Arc::make_mut(&mut rules.producers).extend(some);
+                last.map_or(Stage::Aborted(Offset::ZERO), |last| Stage::Producers(Some(last)))
+            }
+            Stage::Aborted(from) => {
+                let some = log.aborted_from(from);
+                let some = &some[..some.len().min(PRODUCERS)];
+                let aborted = some.iter().map(|one| ((one.producer, one.last), one.first));
+                Arc::make_mut(&mut rules.aborted).extend(aborted);
+                let last = some.last().filter(|_| some.len() == PRODUCERS);
+                last.map_or(Stage::Gathering, |last| Stage::Aborted(last.last.plus(1)))
+            }
+            Stage::Gathering | Stage::Writing(_) | Stage::Replaced => return false,
+        };
+        true
+    }
+
     /// The file that is being written.
     #[track_caller]
     pub(super) fn merge(&mut self, partition: TopicPartition) -> &mut Merge {

@@ -152,7 +152,11 @@ impl Storage {
         }
         self.deleted_files.add(at, deleted);
         self.deleted_files.add(at, stored.log.take_replaced());
+        let compacts = stored.log.config().compaction.compacts;
         self.cut_recorded(slot, at);
+        if compacts || self.cleaner.backlog_bytes(slot) > 0 {
+            self.with_cleaner(|cleaner, view| cleaner.on_recorded(slot, view, cx));
+        }
     }
 
     /// Removes the files of deleted segments whose time has come, and that nobody reads.

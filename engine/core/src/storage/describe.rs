@@ -35,6 +35,7 @@ impl Storage {
                     replicas,
                     traffic: stored.traffic,
                     is_uncleanable: self.cleaner.has_failed(*slot),
+                    backlog_bytes: self.cleaner.backlog_bytes(*slot),
                 });
             }
         }

@@ -2,6 +2,7 @@
 //! its state private, and borrows a view with the parts of the storage that it needs.
 
 use crate::cleaner::{Uncleanable, Worked};
+use crate::finding::Findings;
 use crate::id::{CallId, DirectoryIndex, EffectId, Instant, ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::Notice;
@@ -16,6 +17,10 @@ use crate::storage::cut::Cutting;
 use crate::storage::move_in::{ArrivalAction, ArrivalView, Arrivals};
 use crate::storage::move_out::{DepartureView, Departures};
 use crate::storage::{LogSlot, Operation, Storage};
+
+pub(crate) fn add_backlog_findings(storage: &Storage, findings: &mut Findings) {
+    storage.cleaner.add_findings(findings);
+}
 
 impl Storage {
     pub(super) fn with_cleaner(&mut self, step: impl FnOnce(&mut Cleaner, &mut CleanerView<'_>)) {

@@ -11,6 +11,7 @@
 //! - `retention`: records that are too old or too many; `steady_time`: how old they are
 //! - `retention_report`: the log lines for deleted records
 //! - `cleaner`: which log is compacted; `cleaning`: one that is; `reading`: its segments
+//! - `backlog`, `pauses`: the cleaner's pace
 //! - `lender`, `loans`, `rate_share`: the key buffer and the rates, which all shards share
 //! - `move_out`, `move_in`: logs that go to another directory, and come from one
 //! - `handover`: logs that pass between the shards of this directory
@@ -20,6 +21,7 @@
 //! - `invariants`: what must hold of all these together
 
 mod append;
+mod backlog;
 mod cleaner;
 mod cleaning;
 mod cleaning_step;
@@ -96,6 +98,7 @@ use suspects::Suspects;
 
 pub(crate) use append::{Admission, Appending, Source};
 pub(crate) use index::awaits_index;
+pub(crate) use machines::add_backlog_findings;
 pub(crate) use memory::Share;
 pub(crate) use repair::RepairView;
 pub(crate) use suspects::{next_suspect, suspect};

@@ -1,5 +1,5 @@
 //! How long compaction lets others go first: so long that journal writes take what they take
-//! without it, or nearly.
+//! without it, or nearly. A `backlog` shortens these pauses.
 
 /// While producers write, cleaning pauses at least so many times as long as it has just taken.
 const LEAST: u64 = 3;

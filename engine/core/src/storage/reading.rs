@@ -136,6 +136,11 @@ impl Reading {
         self.pass_unwanted();
     }
 
+    /// Whether the next piece is for a job.
+    pub(super) fn wants_batches(&self) -> bool {
+        self.last_batch.is_none()
+    }
+
     /// Passes a verified piece if no more batches are wanted. Returns whether that is so.
     pub(super) fn pass_unwanted(&mut self) -> bool {
         let Some(last) = self.last_batch else { return false };

@@ -4,13 +4,13 @@
 
 use std::ops::Bound;
 
-use crate::id::{Instant, Now};
+use crate::id::{AgingTime, Instant, Now, Offset};
 use crate::io::context::Context;
 use crate::io::event::Health;
 use crate::storage::late::OpenTransactions;
 use crate::storage::retention_report::RetentionReport;
 use crate::storage::steady_time::SteadyTime;
-use crate::storage::{LogSlot, Storage};
+use crate::storage::{LogSlot, Storage, Stored};
 
 /// Logs that are asked in one step.
 const LOGS: usize = if cfg!(test) { 2 } else { 1_000 };
@@ -28,6 +28,8 @@ pub(super) struct Expiry {
     due: Instant,
     /// The last that was asked, where there were too many for a step.
     after: Option<LogSlot>,
+    /// The log that a check has skipped because it was being compacted.
+    skipped: Option<LogSlot>,
 }
 
 impl Expiry {
@@ -35,7 +37,7 @@ impl Expiry {
         let due = Instant::default().plus_ms(interval_ms);
         let open = OpenTransactions::new(longest_transaction_ms);
         let (time, report) = (SteadyTime::default(), RetentionReport::default());
-        Expiry { time, open, report, interval_ms, due, after: None }
+        Expiry { time, open, report, interval_ms, due, after: None, skipped: None }
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
@@ -61,6 +63,15 @@ impl Storage {
         // Read at every tick, so that a jump of the clock is seen when it happens.
         let time = self.expiry.time.at(cx.now);
         cx.fx.notices.extend(self.expiry.report.end_window(cx.now.instant));
+        // A busy log is being compacted at nearly every check. A tick precedes the next compaction.
+        if let Some(slot) = self.expiry.skipped.take_if(|slot| !self.cleaner.is_at(*slot))
+            && self.is_working()
+            && !cx.is_fenced
+            && let Some(start) =
+                self.logs.get_mut(&slot).and_then(|stored| expire_log(stored, time))
+        {
+            delete_expired(self, (slot, start), time, cx);
+        }
         if self.expiry.due > cx.now.instant {
             return;
         }
@@ -88,9 +99,9 @@ impl Storage {
             let log = (*slot, stored.log.partition());
             late.extend(self.expiry.open.look(log, open, cx.now.instant));
             // As in Kafka, nothing is deleted of what is being compacted.
-            let is_free = stored.is_open() && !self.cleaner.is_at(*slot);
-            if stored.health == Health::Online && is_free {
-                expired.extend(stored.log.expire(time).map(|start| (*slot, start)));
+            match self.cleaner.is_at(*slot) {
+                true => self.expiry.skipped = Some(*slot),
+                false => expired.extend(expire_log(stored, time).map(|start| (*slot, start))),
             }
         }
         late.into_iter().for_each(|notice| cx.notice(notice));
@@ -99,13 +110,24 @@ impl Storage {
         if !is_over {
             self.expiry.due = cx.now.instant;
         }
-        for (slot, start) in expired {
-            if let Some(records) = self.logs[&slot].log.describe_expired(start, time) {
-                cx.fx.notices.extend(self.expiry.report.add(records, cx.now.instant));
-            }
-            // An active segment may have been closed.
-            self.has_more(slot, cx.now);
-            self.delete_before(slot, start);
-        }
+        expired.into_iter().for_each(|one| delete_expired(self, one, time, cx));
     }
+}
+
+fn expire_log(stored: &mut Stored, time: AgingTime) -> Option<Offset> {
+    (stored.health == Health::Online && stored.is_open()).then(|| stored.log.expire(time))?
+}
+
+fn delete_expired(
+    storage: &mut Storage,
+    (slot, start): (LogSlot, Offset),
+    time: AgingTime,
+    cx: &mut Context<'_>,
+) {
+    if let Some(records) = storage.logs[&slot].log.describe_expired(start, time) {
+        cx.fx.notices.extend(storage.expiry.report.add(records, cx.now.instant));
+    }
+    // An active segment may have been closed.
+    storage.has_more(slot, cx.now);
+    storage.delete_before(slot, start);
 }

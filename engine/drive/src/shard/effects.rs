@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use corelog_core::io::effect::{Durability, Effects, FileAction, WriteSegment};
-use corelog_core::io::job::Job;
+use corelog_core::io::job::{Job, Priority};
 
 use crate::connection::service::Service;
 use crate::peer::Peers;
@@ -63,9 +63,11 @@ impl<S: Service> EffectHandler<S> {
             self.helpers.bulk.wake();
         }
         for job in effects.jobs.drain(..) {
-            let HelperHandles { work, clean, .. } = &self.helpers;
-            let can_wait = matches!(job.job, Job::Clean(_) | Job::Snapshot(_));
-            let thread = if can_wait { clean } else { work };
+            let thread = match job.job {
+                Job::Clean(_, Priority::Low) | Job::Snapshot(_) => &self.helpers.clean,
+                Job::Clean(_, Priority::Normal) => &self.helpers.urgent_clean,
+                _ => &self.helpers.work,
+            };
             thread.run(job);
         }
         ring.flush_io()?;

@@ -99,6 +99,8 @@ pub(crate) struct HelperHandles {
     pub(crate) files: FilesThread,
     pub(crate) work: WorkThread,
     pub(crate) clean: WorkThread,
+    /// In the work pool: an unprivileged thread cannot raise its priority again.
+    pub(crate) urgent_clean: WorkThread,
 }
 
 impl HelperThreads {
@@ -154,6 +156,7 @@ impl HelperThreads {
             files: FilesThread::new(files, pools.files.queue())?,
             work: WorkThread::new(pools.work.queue(), mailbox.clone()),
             clean: WorkThread::new(pools.clean.queue(), mailbox.clone()),
+            urgent_clean: WorkThread::new(pools.work.queue(), mailbox.clone()),
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Compaction in a broker with many shards.
+//! Compaction in a broker with many shards, and its backlog.
 
 use std::fs;
 use std::thread::sleep;
@@ -19,12 +19,12 @@ fn written_bytes(broker: &BrokerProcess) -> u64 {
     bytes.expect("write_bytes")
 }
 
-fn start(directory: &Directory, shards: &str) -> BrokerProcess {
+fn start(directory: &Directory, setting: &str) -> BrokerProcess {
     let mut command = corelog();
     command.args(["start", "--listen", "127.0.0.1:0", "--cores", &first_core(), "--data-dir"]);
     command.arg(&directory.0);
     let small = ["memory.per.core=64MiB", "journal.file.bytes=1MiB", "journal.files=2"];
-    let settings = small.into_iter().chain([shards, "log.cleaner.backoff.ms=100"]);
+    let settings = small.into_iter().chain([setting, "log.cleaner.backoff.ms=100"]);
     command.args(settings.flat_map(|setting| ["--set", setting]));
     BrokerProcess::spawn(command)
 }
@@ -59,5 +59,28 @@ fn a_log_is_compacted_in_one_pass_with_64_and_128_shards() {
         let left = log(&broker)["bytes"].as_u64().expect("a size");
         assert!(left < size * 3 / 4, "{shards}: {left} of {size} bytes are left");
         assert!(written < size, "{shards}: {written} bytes written for {size}");
+    }
+}
+
+#[test]
+fn the_status_names_a_backlog_until_it_is_compacted() {
+    let directory = Directory::new();
+    let broker = start(&directory, "log.cleaner.io.max.bytes.per.second=1");
+    let configs = ["segment.bytes=1048576", "cleanup.policy=compact"];
+    printed(broker.ask(&["topic", "create", "t", "--config", configs[0], "--config", configs[1]]));
+    let is_named =
+        || printed(broker.ask(&["cluster", "status"])).contains("compaction falls behind");
+    let lines = format!("k:{}\n", "v".repeat(100_000)).repeat(80);
+    let named_after = (1..10).find(|_| {
+        printed(broker.feed(&["produce", "t", "--key-separator", ":"], lines.as_bytes()));
+        is_named()
+    });
+    assert!(named_after > Some(1), "{named_after:?}");
+    let rate = "log.cleaner.io.max.bytes.per.second=1000000000";
+    printed(broker.ask(&["config", "set", "broker", "1", rate]));
+    let deadline = Instant::now() + Duration::from_secs(300);
+    while is_named() {
+        assert!(Instant::now() < deadline, "{}", log(&broker));
+        sleep(Duration::from_millis(200));
     }
 }

@@ -206,6 +206,14 @@ groups:
           summary: '{{ $labels.instance }} cannot compact {{ $value }} partitions'
           description: 'Its log says which, and why.'
 
+      - alert: CorelogBacklogGrows
+        expr: max by (instance, kind) (max_over_time(corelog_findings{kind=~"compaction_backlog|deletion_backlog"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has a growing {{ $labels.kind }}'
+          description: '`corelog cluster status` has the details and the remedy.'
+
       - alert: CorelogLateTransaction
         expr: increase(corelog_late_transactions_total[15m]) > 0
         labels: {severity: warning}

@@ -163,10 +163,10 @@ const TOPICS: &[Setting] = &[
         "Compact the logs of topics with the policy `compact`. Without it they keep every record, \
          those of groups' offsets too.",
     ),
-    row("log.cleaner.backoff.ms", long(0, LONG_MAX).of(Unit::Millis))
-        .live()
-        .default("15s")
-        .doc("How often to look for a log to compact when there was none; at least 100 ms."),
+    row("log.cleaner.backoff.ms", long(0, LONG_MAX).of(Unit::Millis)).live().default("15s").doc(
+        "How often to look for a log to compact when there was none; at least 100 ms. A log \
+             that is due and keeps growing does not wait for it.",
+    ),
     row("log.cleaner.dedupe.buffer.size", long(MIB, LONG_MAX).of(Unit::Bytes))
         .default("128MiB")
         .live()
@@ -178,14 +178,16 @@ const TOPICS: &[Setting] = &[
     row("log.cleaner.io.buffer.size", int(0, INT_MAX).of(Unit::Bytes))
         .default("512KiB")
         .live()
-        .doc("How much of a log is read at a time to compact it; less than 4 KiB counts as 4 KiB."),
+        .doc(
+            "How much of a log is read at a time to compact it; less than 4 KiB counts as 4 KiB. \
+             Far behind, the cleaner reads four times as much, up to 2 MiB.",
+        ),
     row("log.cleaner.io.max.bytes.per.second", Kind::Double(0.0, f64::MAX))
         .default("1.7976931348623157E308")
         .live()
         .doc(
             "How many bytes compaction reads and writes a second, at most, on all cores together. \
-             While producers write, it also takes no more than a quarter of the time, and less \
-             where journal writes take longer for it.",
+             With a limit, a backlog never throttles producers.",
         ),
 ];
 

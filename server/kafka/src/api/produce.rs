@@ -370,6 +370,7 @@ impl ProduceDraft {
                     answer.base_offset = appended.base.0;
                     answer.log_append_time_ms = appended.append_time.0;
                     answer.log_start_offset = appended.log_start.0;
+                    call.client.throttle.mute(appended.throttle_ms);
                 }
                 Err(AppendError::UnknownPartition) if by_id => {
                     RefusedBatch::from(ApiError::from(ErrorCode::UnknownTopicId)).write_to(answer);

@@ -235,6 +235,14 @@ impl Throttle {
         }
     }
 
+    /// Mutes the connection for at least so long, whatever its quotas.
+    pub(crate) fn mute(&self, ms: u16) {
+        if ms > 0 {
+            let until = self.shard.instant().plus_ms(ms.into());
+            self.muted_until.set(self.muted_until.get().max(Some(until)));
+        }
+    }
+
     /// The most bytes that a fetch should return, so that pauses are short. `None` while its quota
     /// is overdrawn: then the connection is muted. Never twice in a row, or a quicker consumer of
     /// the same quota would take all of it.

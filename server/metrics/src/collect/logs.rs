@@ -55,6 +55,7 @@ pub struct Logs {
     pub partitions: Vec<PartitionLog>,
     pub bytes: u64,
     pub uncleanable: u64,
+    pub(crate) backlog_bytes: u64,
     pub offline: u64,
     /// The name of one of those.
     pub(crate) first_offline: Option<String>,
@@ -88,7 +89,7 @@ pub(super) async fn survey(
                 missing.push((&*topic.name, partition));
                 continue;
             };
-            let Surveyed { bytes, start, end, is_uncleanable, .. } = *log;
+            let Surveyed { bytes, start, end, is_uncleanable, backlog_bytes, .. } = *log;
             let leadership = Leadership::of(log, &state);
             if let Some(leadership) = &leadership {
                 leadership.count(&topic.name, partition.index.0, &mut logs.replication);
@@ -97,6 +98,7 @@ pub(super) async fn survey(
                 logs.current.insert(partition, (start, end));
             }
             logs.bytes += bytes;
+            logs.backlog_bytes += backlog_bytes;
             logs.uncleanable += u64::from(is_uncleanable);
             let topic = topic.name.clone();
             partitions.add(bytes, PartitionLog { topic, partition, bytes, start, end, leadership });

@@ -21,6 +21,7 @@ impl Monitor {
         let sources = self.finding_sources.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let mut findings = Findings::default();
         sources.iter().for_each(|source| source(&mut findings));
+        corelog_drive::find_deletion_backlog(&mut findings);
         findings
     }
 

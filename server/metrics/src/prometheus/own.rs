@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use corelog_drive::{MemoryUsage, peak_heap_bytes};
+use corelog_drive::{MemoryUsage, deletion_backlog_bytes, peak_heap_bytes};
 use std::sync::atomic::Ordering;
 
 use super::family::{Family, Labels, Samples, counter, gauge, histogram};
@@ -138,6 +138,12 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_partitions_uncleanable", &[])
         .help("Partitions whose last compaction has failed.")
         .of(|s, out| out.add(&[], s.logs.uncleanable)),
+    gauge("corelog_compaction_backlog_bytes", &[])
+        .help("Uncompacted bytes of the partitions whose compaction is due.")
+        .of(|s, out| out.add(&[], s.logs.backlog_bytes)),
+    gauge("corelog_deletion_backlog_bytes", &[])
+        .help("Bytes of removed files whose space is still to be freed.")
+        .of(|_, out| out.add(&[], deletion_backlog_bytes())),
     counter("corelog_damaged_batches_total", &[])
         .help("Ranges of stored batches that were found damaged, unreadable or missing.")
         .of(|s, out| out.sum(s, |shard| shard.totals.damaged_batches)),

@@ -1,10 +1,12 @@
 //! Checks that the loans of the cleaner's key buffer never exceed it, and notes their rare paths.
 
 use corelog_core::id::ShardId;
-use corelog_core::io::effect::Effects;
+use corelog_core::io::effect::{Effects, Notice};
 use corelog_core::io::event::Event;
+use corelog_core::io::job::{Job, Priority};
 use corelog_core::io::loan::{Concurrency, FromLender, ToLender};
 use corelog_core::io::message::Message;
+use corelog_core::limits::Limit;
 
 use super::{Node, NodeDue};
 use crate::sim::world::env::Env;
@@ -27,6 +29,10 @@ pub enum LoanPath {
     Recalled,
     /// Several shards have shared the rate of moves.
     SharedMoveRate,
+    /// A growing backlog has raised the priority of a compaction.
+    Urgent,
+    /// It has throttled producers.
+    Throttled,
 }
 
 impl Node {
@@ -53,6 +59,14 @@ impl Node {
         let borrowers = self.hosts.iter().filter(|host| host.shard.borrowed_key_bytes() > 0);
         self.loan_paths.extend((borrowers.count() > 1).then_some(LoanPath::Shared));
         self.loan_paths.extend((usage.waiting > 0).then_some(LoanPath::Waited));
+        if effects.jobs.iter().any(|run| matches!(run.job, Job::Clean(_, Priority::Normal))) {
+            self.loan_paths.extend([LoanPath::Urgent]);
+        }
+        for notice in &effects.notices {
+            if let Notice::LimitReached(_, Limit::CompactionBacklog(_)) = notice {
+                self.loan_paths.extend([LoanPath::Throttled]);
+            }
+        }
         for (to, message) in &effects.messages {
             self.loan_paths.extend(path_of(message));
             if matches!(message, Message::FromLender(FromLender::Grant(..))) {
@@ -102,6 +116,7 @@ mod tests {
     fn a_few_seeds_reach_the_paths_of_loans() {
         let mut missing =
             vec![Waited, Shared, Enlarged, Shrunk, NeededIdleDirectory, Recalled, SharedMoveRate];
+        missing.extend([Urgent, Throttled]);
         for seed in 0..100 {
             let summary = run(seed, Scenario::Crashes, Detail::Hash)
                 .unwrap_or_else(|broken| panic!("{seed}: {}", broken.why));

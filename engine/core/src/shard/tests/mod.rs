@@ -1,6 +1,7 @@
 //! A shard with a disk that does what it is told: what frees what is bounded, what timers bring
 //! about, and that nothing is kept for those who are gone.
 
+mod backlog;
 mod cancelling;
 mod cleaning;
 mod commits;
