@@ -9,8 +9,10 @@ use serde::Serialize;
 
 use crate::batch::Fill;
 use crate::failure::Failure;
+use crate::follow::Consumer;
 use crate::produce::{Extent, Pacing, ProduceArgs};
 use crate::results::BYTES_IN_FLIGHT;
+use crate::topic::Topic;
 
 /// Batches of this size unless the flags say otherwise.
 const BATCH: Fill = Fill::Bytes(100 << 10);
@@ -32,6 +34,9 @@ pub(crate) struct ClosedArgs {
     /// End before --seconds are over rather than send more bytes, the warm-up included
     #[arg(long, value_parser = units::bytes)]
     byte_limit: Option<u64>,
+    /// Consume every record meanwhile, and report the lag and the progress of retention
+    #[arg(long)]
+    follow: bool,
 }
 
 /// Runs the load and reports.
@@ -52,6 +57,8 @@ pub(crate) fn measure(args: &ClosedArgs) -> Result<Report, Failure> {
     let in_flight = args.in_flight.max(1);
     let pacing = Pacing::Closed { in_flight, extent };
     let mut report = args.produce.result.report("produce", args);
+    let follow = || Consumer::start(Topic::prepare(&args.produce.topic)?);
+    let consumer = args.follow.then(follow).transpose()?;
     let outcome = args.produce.run(BATCH, pacing, &mut report)?;
     let tally = outcome.tally;
     report.throughput(tally.bytes, outcome.elapsed, outcome.usage);
@@ -63,6 +70,9 @@ pub(crate) fn measure(args: &ClosedArgs) -> Result<Report, Failure> {
     let requests = args.produce.connections as f64 * in_flight as f64;
     report.reading(BYTES_IN_FLIGHT, (request_bytes * requests).round(), "");
     report.reading("measured for", outcome.elapsed.as_secs_f64(), "s");
+    if let Some(consumer) = consumer {
+        consumer.finish(&mut report)?;
+    }
     report.latencies("answer", &tally.answers);
     report.timeline(outcome.timeline);
     report.errors(&tally.errors);

@@ -25,6 +25,10 @@ pub(crate) enum Failure {
     SeveralLeaders(usize),
     #[error("the batch at offset {offset} of partition {partition} does not match its CRC")]
     Crc { partition: i32, offset: i64 },
+    #[error("the consumer expected offset {expected} of partition {partition}, and got {found}")]
+    OffsetGap { partition: i32, expected: i64, found: i64 },
+    #[error("the consumer has not reached the end of the log a minute after the last record")]
+    ConsumerBehind,
     #[error("there were errors: {error}, {count} times")]
     Refused { error: String, count: u64 },
     #[error(

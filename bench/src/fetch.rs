@@ -111,8 +111,8 @@ pub(crate) fn measure(args: &FetchArgs) -> Result<Report, Failure> {
 /// The largest responses, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sizes {
-    response: i32,
-    partition: i32,
+    pub(crate) response: i32,
+    pub(crate) partition: i32,
 }
 
 impl Sizes {

@@ -41,6 +41,7 @@ mod scenario;
 mod tls;
 mod warm;
 
+mod follow;
 mod produce;
 
 mod load;
@@ -217,6 +218,8 @@ mod tests {
             ("table --results f", false),
             ("page --results f --scenarios d --out f.html", true),
             ("page --results f --scenarios d", false),
+            ("chart --ratios f --out f.svg", true),
+            ("chart --out f.svg", false),
             ("chart --results f --scenarios d --cluster c --out f.svg tail keyed", true),
         ] {
             let arguments = ["corelog-bench"].into_iter().chain(line.split(' '));

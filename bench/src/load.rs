@@ -60,7 +60,7 @@ impl Order {
 pub(crate) struct Tally {
     /// From when a request should have been sent to its answer.
     pub(crate) answers: Latencies,
-    /// From when a request should have been sent until the kernel had all of it.
+    /// From when a request should have been sent until the kernel had all of it; open loop only.
     pub(crate) lags: Latencies,
     /// Requests of which every partition was acknowledged.
     pub(crate) requests: u64,
@@ -148,6 +148,7 @@ struct Running {
     sent: u64,
     unanswered: VecDeque<Sent>,
     outgoing: Option<Outgoing>,
+    chunk: Vec<u8>,
     received: BytesMut,
     tally: Tally,
 }
@@ -166,6 +167,7 @@ impl Load {
             sent: 0,
             unanswered: VecDeque::new(),
             outgoing: None,
+            chunk: vec![0; RECEIVE_BYTES],
             received: BytesMut::new(),
             tally: Tally::new(),
         };
@@ -213,7 +215,7 @@ impl Running {
 
     /// Sends what is due; `None` when everything is sent and answered.
     fn send(&mut self) -> Result<Option<Wait>, ClientError> {
-        for _ in 0..BURST {
+        for begun in 0.. {
             if !self.push()? {
                 return Ok(Some(Wait::Room));
             }
@@ -224,6 +226,7 @@ impl Running {
                 self.load.stream.renew().map_err(ClientError::Renewal)?;
             }
             match self.load.pace.turn(Instant::now(), self.sent, self.unanswered.len()) {
+                Turn::Send(_) if begun == BURST => break,
                 Turn::Send(intended) => self.begin(intended),
                 Turn::At(due) => return Ok(Some(Wait::Until(due))),
                 Turn::Answer => return Ok(Some(Wait::Answer)),
@@ -265,13 +268,12 @@ impl Running {
         }
         let sent = outgoing.sent;
         self.outgoing = None;
-        let now = Instant::now();
-        if sent.intended >= self.load.measure_from {
-            self.tally.lags.record(now - sent.intended);
+        if matches!(self.load.pace, Pace::Open { .. }) && sent.intended >= self.load.measure_from {
+            self.tally.lags.record(sent.intended.elapsed());
         }
         if self.load.acks == Acks::None {
             let batches = self.load.requests[sent.request].content.batches;
-            self.count(sent, now, batches, 0);
+            self.count(sent, Instant::now(), batches, 0);
         }
         Ok(true)
     }
@@ -307,9 +309,9 @@ impl Running {
 
     /// Reads once; how many bytes came.
     fn fill(&mut self, flags: RecvFlags) -> Result<usize, ClientError> {
-        let mut chunk = [0; RECEIVE_BYTES];
+        let chunk = &mut self.chunk[..];
         let (socket, blocks) = (self.load.stream.socket(), !flags.contains(RecvFlags::DONTWAIT));
-        let read = if blocks { socket.read(&mut chunk) } else { socket.try_read(&mut chunk) };
+        let read = if blocks { socket.read(chunk) } else { socket.try_read(chunk) };
         let received = match read {
             Ok(0) => return Err(ClientError::Closed),
             Ok(received) => received,

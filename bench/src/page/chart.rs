@@ -43,7 +43,10 @@ const STYLE: &str = "text{font-family:system-ui,sans-serif;font-size:13px;fill:#
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ChartArgs {
     #[command(flatten)]
-    sources: Sources,
+    sources: Option<Sources>,
+    /// Draw these ratios instead: a JSON list of `[heading, [[title, [ratio, ...]], ...]]`
+    #[arg(long, conflicts_with_all = ["results", "scenarios", "rivals", "cluster", "names"])]
+    ratios: Option<PathBuf>,
     /// The results of `scripts/compare --cluster`: cluster.jsonl
     #[arg(long)]
     cluster: Option<PathBuf>,
@@ -75,7 +78,38 @@ struct ClusterResult {
 /// # Errors
 /// A file cannot be read or written, or lacks the results of both systems.
 pub(crate) fn run(args: &ChartArgs) -> Result<(), Failure> {
-    let contests = args.sources.read()?.contests;
+    let chart = match (&args.ratios, &args.sources) {
+        (Some(path), _) => of_ratios(path)?,
+        (None, Some(sources)) => of_results(args, sources)?,
+        (None, None) => unreachable!("--results is required without --ratios"),
+    };
+    fs::write(&args.out, format!("{chart}\n"))
+        .map_err(|source| Failure::File { path: args.out.clone(), source })
+}
+
+fn of_ratios(path: &Path) -> Result<Element, Failure> {
+    type Rounds = (String, Vec<f64>);
+    let text = fs::read_to_string(path)
+        .map_err(|source| Failure::File { path: path.to_owned(), source })?;
+    let given: Vec<(String, Vec<Rounds>)> = serde_json::from_str(&text)
+        .map_err(|source| Failure::Line { path: path.to_owned(), line: source.line(), source })?;
+    let ratio = |(title, rounds): &Rounds| {
+        let spread = Spread::of(rounds.iter().copied()).filter(|spread| spread.min > 0.0);
+        let ratio = spread.map(|spread| Ratio { title: title.clone(), spread });
+        ratio.ok_or_else(|| Failure::NoRatio(format!("{title:?}")))
+    };
+    let mut groups = Vec::new();
+    for (heading, rows) in &given {
+        groups.push((heading.as_str(), rows.iter().map(ratio).collect::<Result<Vec<_>, _>>()?));
+    }
+    if groups.is_empty() {
+        return Err(Failure::NoRatio("any workload".to_owned()));
+    }
+    Ok(svg(&groups))
+}
+
+fn of_results(args: &ChartArgs, sources: &Sources) -> Result<Element, Failure> {
+    let contests = sources.read()?.contests;
     let named = |name: &String| {
         let contest = contests.iter().find(|contest| contest.claim.name == *name);
         contest.and_then(single_node).ok_or_else(|| Failure::NoRatio(format!("scenario {name}")))
@@ -91,8 +125,7 @@ pub(crate) fn run(args: &ChartArgs) -> Result<(), Failure> {
     if let Some((name, _)) = groups.iter().find(|(_, ratios)| ratios.is_empty()) {
         return Err(Failure::NoRatio(format!("\"{name}\"")));
     }
-    fs::write(&args.out, format!("{}\n", svg(&groups)))
-        .map_err(|source| Failure::File { path: args.out.clone(), source })
+    Ok(svg(&groups))
 }
 
 /// The ratio in the scenario's first goal against Kafka, inverted if less is better.
@@ -175,8 +208,8 @@ fn svg(groups: &[(&str, Vec<Ratio>)]) -> Element {
         [line, label(x, bottom + 20.0, &text).class("middle faint")]
     });
     let (title, height) = ("Corelog's speed as a multiple of Apache Kafka's", bottom + 34.0);
-    let note = "Median and range of the rounds. Corelog acknowledges from the disk, Kafka from the \
-                page cache.";
+    let note = "Median and range of the rounds. By default Corelog acknowledges from disk, Kafka \
+                from the page cache.";
     let card = Element::new("rect").class("card").at("x", 0.5).at("y", 0.5).with("rx", 6);
     Element::new("svg")
         .with("xmlns", "http://www.w3.org/2000/svg")
