@@ -183,6 +183,19 @@ fn every_profile_loads_and_the_small_one_serves() {
     serves(&BrokerProcess::spawn(start));
 }
 
+#[test]
+fn two_cores_get_only_the_small_profile() {
+    let host = RecordedHost::new();
+    host.write("proc/self/status", "Cpus_allowed_list:\t4-5");
+    let defaults = tuned(&host, "tuned.toml", &[]);
+    for (profile, is_left_out) in [("latency", true), ("throughput", true), ("small", false)] {
+        let settings = tuned(&host, "tuned.toml", &["--profile", profile]);
+        assert_eq!(settings == defaults, is_left_out, "{settings:?}");
+        let reason = format!("Profile {profile} is left out");
+        assert_eq!(host.read("tuned.toml").contains(&reason), is_left_out, "{profile}");
+    }
+}
+
 fn untuned_host() -> RecordedHost {
     let host = RecordedHost::new();
     host.write(SCHEDULER, "[kyber] none");

@@ -6,9 +6,9 @@ use super::document::Section;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Profile {
-    /// The shortest time for each request, at the cost of CPU time
+    /// The shortest time for each request, at the cost of CPU time; needs over two cores
     Latency,
-    /// The most bytes a second, at the cost of disk space and restart time
+    /// The most bytes a second, at the cost of disk space and restart time; needs over two cores
     Throughput,
     /// The least memory and disk space
     Small,

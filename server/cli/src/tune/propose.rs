@@ -21,6 +21,8 @@ const LARGE_NODE_CORES: usize = 8;
 const SLOW_WRITE_US: u64 = 2000;
 const SLOW_DISK_CORES: usize = 4;
 const SMALL_PROFILE_CORES: usize = 2;
+/// On so few cores the latency and throughput profiles are slower than the defaults.
+const FEW_CORES: usize = 2;
 /// The longest poll that waits out a commit.
 const MAX_POLL_US: u64 = 500;
 const MEMORY_STEP: u64 = 64 << 20;
@@ -44,8 +46,16 @@ pub(super) fn settings(
     measured: &[Option<Measurement>],
     profile: Option<Profile>,
 ) -> Vec<Section> {
-    let tuner = Tuner { deployment, measured, profile };
+    let has_few_cores = deployment.machine.cores.len() <= FEW_CORES;
+    let unsuited = profile.filter(|profile| has_few_cores && *profile != Profile::Small);
+    let tuner = Tuner { deployment, measured, profile: profile.filter(|_| unsuited.is_none()) };
     let mut sections = vec![tuner.facts()];
+    sections.extend(unsuited.map(Profile::name).map(|name| {
+        Section::comment(format!(
+            "Profile {name} is left out: with at most {FEW_CORES} cores it gains nothing over the \
+             defaults. To use it anyway, copy the settings of tuning/{name}.toml."
+        ))
+    }));
     sections.extend(tuner.profile_sections());
     let layout = deployment.config.layout();
     let kept = match layout.limit {
