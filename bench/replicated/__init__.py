@@ -1,1 +1,1 @@
-"""Compares three Corelog brokers with three Kafka brokers. See "Clusters" in bench/METHOD.md."""
+"""Compares Corelog with Kafka. See "The report" and "Clusters" in bench/METHOD.md."""

@@ -1,9 +1,8 @@
-"""The command line of `scripts/compare --cluster`."""
+"""The command line of `scripts/compare --cluster`, and the entry to `--report`."""
 
 import argparse
 import contextlib
 import json
-import math
 import os
 import resource
 import shutil
@@ -11,7 +10,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
@@ -20,8 +18,10 @@ from cluster.launch import Cluster, install
 from cluster.machine import enter_private_namespaces
 from protocol import Unsupported
 
+from .common import OUT, check_options, log, lto_build
 from .failover import DAMAGED, HANDOVERS, UNREACHABLE, Failover, first_record_ms
 from .many_topics import BASE_TOPICS, MANY_TOPICS, measure_many_topics
+from .report import Report
 from .scenarios import (
     EMPTY,
     FAILOVERS,
@@ -38,10 +38,6 @@ from .scenarios import (
 )
 from .systems import BROKERS, CORES, MIN_CORE_MIB, SYSTEMS, BenchCluster, Setup, default_memory_mib
 from .table import GOAL_PARTITIONS, Result, table
-
-ROOT = Path(__file__).resolve().parents[2]
-OUT = ROOT / "target/compare"
-STARTED = time.monotonic()
 
 CORELOG_ONLY = (SATURATION, MANY_TOPICS, *HANDOVERS)
 
@@ -82,28 +78,8 @@ def parse_options() -> argparse.Namespace:
     minimums = {"scale": 0.01, "jvm_warm_up": 1, "rounds": 1, "idle_partitions": 1,
                 "topics": 2 * BASE_TOPICS,
                 "samples": 1, "saturation": 2, "memory": MIN_CORE_MIB * CORES}
-    for name, minimum in minimums.items():
-        if not minimum <= getattr(options, name) < math.inf:
-            parser.error(f"--{name.replace('_', '-')} must be a number of at least {minimum}")
-    for binary in filter(None, (options.corelog, options.bench)):
-        if not (binary.is_file() and os.access(binary, os.X_OK)):
-            parser.error(f"{binary} is not an executable file")
-    for setting in options.corelog_set:
-        if "=" not in setting:
-            parser.error(f"--corelog-set needs KEY=VALUE, not {setting!r}")
+    check_options(parser, options, minimums, (options.corelog, options.bench))
     return options
-
-
-def lto_build(package: str) -> Path:
-    try:
-        subprocess.run(["cargo", "build", "--quiet", "--profile=lto", "-p", package], check=True)
-    except (OSError, subprocess.CalledProcessError) as error:
-        sys.exit(f"cannot build {package}: {error}")
-    return ROOT / "target/lto" / package
-
-
-def log(message: str) -> None:
-    print(f"[{time.monotonic() - STARTED:4.0f} s] {message}", file=sys.stderr, flush=True)
 
 
 class Comparison:
@@ -253,8 +229,10 @@ class Comparison:
 
 
 def main() -> int:
-    comparison = Comparison(parse_options())
-    if UNREACHABLE in (comparison.options.scenarios or SCENARIOS):
+    comparison = (Report(sys.argv[2:]) if sys.argv[1:2] == ["--report"]
+                  else Comparison(parse_options()))
+    if isinstance(comparison, Comparison) and UNREACHABLE in (
+            comparison.options.scenarios or SCENARIOS):
         # Nothing can be downloaded afterwards.
         install()
         enter_private_namespaces()

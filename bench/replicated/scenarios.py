@@ -4,6 +4,7 @@ import json
 import math
 import os
 import subprocess
+import tempfile
 import time
 from dataclasses import dataclass
 from pathlib import Path
@@ -29,7 +30,8 @@ class Load:
     warm_up_s: float
 
 
-RETAINED = "--topic-config segment.bytes=67108864 --topic-config retention.bytes=134217728"
+RETAINED = ("--topic-config segment.bytes=67108864 --topic-config retention.bytes=134217728"
+            " --topic-config file.delete.delay.ms=1000")
 # Bulk is last, so that its writeback and deletions disturb no other load.
 LOADS = {
     "small": Load(
@@ -77,8 +79,16 @@ CPU_PER_GB = "CPU of all brokers per GB, s"
 IN_FLIGHT = "bytes in flight"
 BOUND = "durable bound, MB/s"
 OF_BOUND = "share of the durable bound"
-# The load generator's readings of the whole machine, with their names here.
-DEVICE_COUNTS = {
+IDLE_CORES = "idle cores, %"
+CLIENT_CPU = "CPU of the client per request, µs"
+MEASURED_FOR = "measured for, s"
+LAG, FETCHES, TRIMMED = "peak lag, s", "fetches/s", "share of partitions trimmed"
+RESETS = "offset resets"
+# The load generator's readings, with their names here.
+COPIED = {
+    "client cpu per 1M requests": CLIENT_CPU, "measured for": MEASURED_FOR,
+    "consumer peak lag": LAG, "consumer fetches": FETCHES, "partitions trimmed": TRIMMED,
+    "consumer offset resets": RESETS,
     "device writes per request": "device writes per request",
     "device flushes per request": "device flushes per request",
     "mean device write": "mean device write, KiB",
@@ -98,6 +108,18 @@ def readings_of(report: Any) -> dict[str, float]:
     return {reading["name"]: reading["value"] for reading in report["readings"]}
 
 
+def measure_disk(bench: Path, directory: Path, command: str, *flags: str) -> dict[str, float]:
+    """The readings of the load generator's `raw` or `bound`."""
+    os.sync()
+    with tempfile.TemporaryDirectory(dir=directory) as scratch:
+        path = Path(scratch) / "disk.json"
+        done = subprocess.run([bench, command, "--dir", scratch, "--json", path, *flags],
+                              capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise ChildProcessError(f"the disk cannot be measured: {done.stderr.strip()}")
+        return readings_of(take_report(path))
+
+
 @dataclass(frozen=True)
 class Driver:
     """Runs the load generator against a cluster. `scale` multiplies all durations."""
@@ -110,7 +132,7 @@ class Driver:
         done = subprocess.run(
             [str(self.bench), *command.split(), *flags, "--topic", topic, "--no-errors",
              "--bootstrap", self.cluster.brokers[0].address, "--acks", "all",
-             "--replicas", str(BROKERS), "--topic-config", "min.insync.replicas=2"],
+             "--replicas", str(len(self.cluster.kinds)), "--topic-config", "min.insync.replicas=2"],
             capture_output=True, text=True, check=False)
         if done.returncode != 0:
             raise ChildProcessError(f"the load on topic {topic} failed: {done.stderr.strip()}")
@@ -132,24 +154,22 @@ class Driver:
 
     def measure_bound(self, load: Readings) -> Readings:
         """The durable bound for the bytes in flight of a closed loop."""
-        os.sync()
-        path = self.cluster.directory / "bound.json"
-        done = subprocess.run(
-            [str(self.bench), "bound", "--dir", str(self.cluster.directory), "--json", str(path),
-             "--bytes-in-flight", f"{load[IN_FLIGHT][0]:.0f}", "--replicas", str(BROKERS)],
-            capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            raise ChildProcessError(f"the durable bound failed: {done.stderr.strip()}")
-        bound = readings_of(take_report(path))["durable bound"]
+        bound = measure_disk(
+            self.bench, self.cluster.directory, "bound", "--replicas", str(BROKERS),
+            "--bytes-in-flight", f"{load[IN_FLIGHT][0]:.0f}")["durable bound"]
         return {BOUND: [bound], OF_BOUND: [load["MB/s"][0] / bound]}
 
     def measure_load(self, name: str, seconds: float = MEASURE_S) -> Readings:
         os.sync()
         self.run_for(name, LOADS[name].warm_up_s)
-        path = self.cluster.directory / f"{name}.json"
+        return self.measure(name, LOADS[name].command, seconds)
+
+    def measure(self, topic: str, command: str, seconds: float, *flags: str) -> Readings:
+        path = self.cluster.directory / f"{topic}.json"
         meter = Meter(self.cluster.brokers)
-        self.run_for(name, seconds, "--json", str(path),
-                     "--broker-pid", str(pid(self.cluster.brokers[0])))
+        self.run(topic, command, *flags, "--warm-up", "0s", "--json", str(path),
+                 "--seconds", f"{seconds * self.scale:.3f}s",
+                 "--broker-pid", str(pid(self.cluster.brokers[0])))
         usage = meter.read()
 
         report = take_report(path)
@@ -169,11 +189,12 @@ class Driver:
         requests = latencies["answer"]["count"]
         values["CPU of all brokers per request, µs"] = sum(usage.cpu_seconds) * 1e6 / requests
         values["context switches of all brokers per request"] = usage.switches / requests
-        values |= {label: reported[key] for key, label in DEVICE_COUNTS.items() if key in reported}
+        values |= {label: reported[key] for key, label in COPIED.items() if key in reported}
         events = [second["events"] for second in report["timeline"]]
         half = len(events) // 2
         if report["test"] == "produce" and sum(events[:half]) > 0:
             values[DRIFT] = sum(events[-half:]) / sum(events[:half])
+        values[IDLE_CORES] = usage.idle_percent
         values[STEAL] = usage.steal_percent
         return {metric: [value] for metric, value in values.items()}
 

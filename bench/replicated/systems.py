@@ -7,11 +7,12 @@ from pathlib import Path
 from cluster import CACHE
 from cluster.launch import COMBINED, Cluster
 from cluster.machine import Link
-from cluster.nodes import JavaBroker, Node, Settings
+from cluster.nodes import JARS, NEWEST_KAFKA, JavaBroker, Node, Settings
 
 SYSTEMS = ("corelog", "kafka")
 BROKERS = 3
 CORES = len(os.sched_getaffinity(0))
+MACHINE_MIB = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 20
 # Corelog's smallest memory.per.core.
 MIN_CORE_MIB = 64
 
@@ -20,23 +21,25 @@ WIRING = {
     "process.roles", "node.id", "log.dirs", "listeners", "advertised.listeners", "http.listener",
     "controller.listener.names", "controller.quorum.voters", "listener.security.protocol.map",
 }
+SINGLE_NODE_WIRING = {"node.id", "log.dirs", "http.listener"}
 # Prompt retention bounds the disk space of the bulk load.
 RETENTION: Settings = {"log.retention.check.interval.ms": 1000, "log.segment.delete.delay.ms": 1000}
+# By default Kafka deletes nothing in its first 30 s. The delay is also that of deleted topics.
+KAFKA_DELETION: Settings = {"log.initial.task.delay.ms": 500, "log.segment.delete.delay.ms": 100}
 # As in bench/rivals/kafka/start.
 PRODUCTION_JVM = [
     "java", "-XX:MetaspaceSize=96m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
     "-XX:InitiatingHeapOccupancyPercent=35", "-XX:G1HeapRegionSize=16M",
     "-XX:MinMetaspaceFreeRatio=50", "-XX:MaxMetaspaceFreeRatio=80",
     "-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true",
-    "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", f"{CACHE}/jars/*",
+    "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", f"{CACHE}/{JARS[NEWEST_KAFKA]}/*",
 ]
 LOG_READY_LINE = "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaRaftServer=info"
 
 
-def default_memory_mib() -> int:
+def default_memory_mib(nodes: int = BROKERS) -> int:
     """A quarter of a broker's share of the machine, and at most Kafka's recommended heap."""
-    machine_mib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 20
-    return max(min(machine_mib // BROKERS // 4, 6144), MIN_CORE_MIB * CORES)
+    return max(min(MACHINE_MIB // nodes // 4, 6144), MIN_CORE_MIB * CORES)
 
 
 @dataclass(frozen=True)
@@ -47,14 +50,27 @@ class Setup:
 
 
 class BenchCluster(Cluster):
-    """Three nodes of one system on loopback, each a broker and a controller."""
+    """Nodes of one system on loopback, each a broker and a controller.
+
+    With `tmpfs`, Corelog keeps all its data there, and Kafka has a second log directory there.
+    """
 
     def __init__(self, system: str, setup: Setup, directory: Path, *, is_idle: bool,
-                 has_links: bool = False) -> None:
+                 has_links: bool = False, nodes: int = BROKERS) -> None:
         kind = "java" if system == "kafka" else "corelog"
-        super().__init__(setup.corelog, directory, [kind] * BROKERS, controller_kind=COMBINED,
-                         features=(), is_static=True)
+        super().__init__(setup.corelog, directory, [kind] * nodes, controller_kind=COMBINED,
+                         features=(), is_static=True, kafka=NEWEST_KAFKA)
         self.setup, self.is_idle, self.has_links = setup, is_idle, has_links
+        self.is_kafka = system == "kafka"
+        self.tmpfs: Path | None = None
+
+    def log_dir(self, node: Node, is_on_tmpfs: bool) -> Path:
+        return self.tmpfs / str(node.id) if self.tmpfs and is_on_tmpfs else node.data
+
+    def read_id(self) -> None:
+        """Corelog's `meta.properties` may be on tmpfs."""
+        if self.tmpfs is None:
+            super().read_id()
 
     def new_broker(self, kind: str, node_id: int | None = None) -> Node:
         """With `has_links` it gets a network namespace, in which packets can be dropped."""
@@ -73,11 +89,18 @@ class BenchCluster(Cluster):
         node.settings = {name: value for name, value in node.settings.items() if name in WIRING}
         mib = self.setup.memory_mib
         if not self.is_idle:
-            node.settings |= RETENTION
+            node.settings |= RETENTION | (KAFKA_DELETION if self.is_kafka else {})
+        if self.tmpfs:
+            path = self.log_dir(node, is_on_tmpfs=True)
+            node.settings["log.dirs"] = f"{node.data},{path}" if self.is_kafka else path
         if isinstance(node, JavaBroker):
             # A fixed heap would decide an idle broker's resident size.
             initial_heap = [] if self.is_idle else [f"-Xms{mib}m"]
             node.jvm = [*PRODUCTION_JVM, *initial_heap, f"-Xmx{mib}m", LOG_READY_LINE]
+        elif len(self.kinds) == 1:
+            node.settings = {name: node.settings[name] for name in SINGLE_NODE_WIRING}
+            node.settings["listeners"] = f"PLAINTEXT://{node.address}"
+            node.settings |= RETENTION | self.setup.corelog_settings
         else:
             node.settings["memory.per.core"] = f"{mib // CORES}MiB"
             node.settings |= self.setup.corelog_settings

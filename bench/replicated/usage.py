@@ -31,9 +31,9 @@ def context_switches(nodes: list[Node]) -> int:
     return total
 
 
-def cpu_seconds(node: Node) -> float:
+def cpu_seconds(node: Node, stat: str = "stat") -> float:
     # utime and stime are fields 14 and 15. Field 2, the name, may contain spaces.
-    fields = proc_file(node, "stat").rpartition(")")[2].split()
+    fields = proc_file(node, stat).rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
@@ -52,6 +52,7 @@ class Usage:
     cpu_seconds: list[float]
     steal_percent: float
     switches: int
+    idle_percent: float
 
 
 class Meter:
@@ -66,4 +67,5 @@ class Meter:
         cpu = [cpu_seconds(node) - then for node, then in zip(self.nodes, self.cpu, strict=True)]
         ticks = [now - then for now, then in zip(machine_ticks(), self.ticks, strict=True)]
         return Usage(time.monotonic() - self.started, cpu, 100 * ticks[-1] / max(sum(ticks), 1),
-                     context_switches(self.nodes) - self.switches)
+                     context_switches(self.nodes) - self.switches,
+                     100 * sum(ticks[3:5]) / max(sum(ticks), 1))

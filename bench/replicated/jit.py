@@ -1,0 +1,47 @@
+"""The compiler threads of Kafka's JVMs."""
+
+import contextlib
+import os
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+from cluster.nodes import Node
+
+from .systems import CORES
+from .usage import cpu_seconds, pid
+
+HIGH_PRIORITY = -15
+
+
+def compilers(nodes: list[Node]) -> dict[int, float]:
+    """The CPU seconds of each, by thread id."""
+    found = {}
+    for node in nodes:
+        for thread in Path(f"/proc/{pid(node)}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                if "CompilerThre" in (thread / "comm").read_text():
+                    found[int(thread.name)] = cpu_seconds(node, f"task/{thread.name}/stat")
+    return found
+
+
+class CompilerMeter:
+    def __init__(self, nodes: list[Node]) -> None:
+        self.nodes, self.started, self.before = nodes, time.monotonic(), compilers(nodes)
+
+    def percent_of_cores(self) -> float:
+        used = sum(now - self.before.get(one, 0) for one, now in compilers(self.nodes).items())
+        return 100 * used / CORES / (time.monotonic() - self.started)
+
+
+@contextlib.contextmanager
+def compilers_first(nodes: list[Node]) -> Iterator[None]:
+    """On saturated cores the compilers starve among the request threads. Needs CAP_SYS_NICE."""
+    def renice(priority: int) -> None:
+        for thread in compilers(nodes):
+            with contextlib.suppress(PermissionError, ProcessLookupError):
+                os.setpriority(os.PRIO_PROCESS, thread, priority)
+
+    renice(HIGH_PRIORITY)
+    yield
+    renice(os.getpriority(os.PRIO_PROCESS, 0))

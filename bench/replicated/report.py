@@ -1,0 +1,331 @@
+"""`scripts/compare --report`: measures the tables of bench/RESULTS.md."""
+
+import argparse
+import contextlib
+import itertools
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import asdict
+from pathlib import Path
+from statistics import geometric_mean
+
+from cluster.admin import NotYet
+from cluster.nodes import NEWEST_KAFKA
+
+from .common import OUT, check_options, log, lto_build
+from .jit import CompilerMeter, compilers_first
+from .matrix import (
+    BASELINE,
+    COLUMNS,
+    COMPILING,
+    CORELOG,
+    EQUALISED,
+    GROWING,
+    IS_WARM,
+    KAFKA,
+    LAST_RISE,
+    PROFILES,
+    RAW_DISK,
+    ROWS,
+    STEADY,
+    TMPFS,
+    WARMED_FOR,
+    profile_settings,
+)
+from .render import Saved, brief
+from .scenarios import BOUND, IN_FLIGHT, Readings, measure_disk
+from .systems import CORES, MACHINE_MIB, BenchCluster, Setup, default_memory_mib
+from .table import Result
+from .topics import Topic
+
+# The launcher reports a node that does not start as an AssertionError.
+FAILURES = (AssertionError, NotYet, OSError, subprocess.CalledProcessError)
+# Kafka is warm after a pass over the rows that beats no earlier one by more than this factor, and
+# in which its compilers took at most this percentage of the cores.
+PASS_S, WARM_RISE, WARM_COMPILING = 10, 1.03, 10
+
+
+def names_of(known: Collection[str]) -> Callable[[str], list[str]]:
+    def parse(text: str) -> list[str]:
+        for name in text.split(","):
+            if name not in known:
+                raise argparse.ArgumentTypeError(f"{name!r} is none of {', '.join(known)}")
+        return text.split(",")
+    return parse
+
+
+def parse_options(arguments: list[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="scripts/compare --report",
+        description="Compares Corelog with Kafka in steady state. A complete run rewrites"
+        " bench/RESULTS.md and bench/ratios.svg. Relative paths start at the repository's root.")
+    add = parser.add_argument
+    add("rows", nargs="*", type=names_of(ROWS), metavar="ROW",
+        help=f"{', '.join(ROWS)} (default: all)")
+    add("--column", type=names_of(COLUMNS), default=list(COLUMNS), metavar="NAME,...",
+        help=f"{', '.join(COLUMNS)} (default: all)")
+    add("--system", type=names_of((CORELOG, KAFKA)), default=[CORELOG, KAFKA], metavar="NAME,...",
+        help="corelog, kafka (default: both)")
+    add("--corelog", type=Path, metavar="BINARY", help="the broker (default: a build with LTO)")
+    add("--bench", type=Path, metavar="BINARY", help="corelog-bench (default: a build with LTO)")
+    add("--baseline", type=Path, metavar="BINARY", help="also measure this build of Corelog")
+    add("--corelog-set", action="append", default=[], metavar="KEY=VALUE",
+        help="a setting of Corelog, but not of the baseline")
+    add("--rounds", type=int, default=1, help="repetitions (default: 1)")
+    add("--seconds", type=float, default=COLUMNS[STEADY][1],
+        help="the length of a measurement in steady state (default: %(default)s)")
+    add("--scale", type=float, default=1,
+        help="factor for all durations; below 1 also for the filling of logs (default: 1)")
+    add("--jvm-warm-up", type=int, default=150, metavar="SECONDS",
+        help="the longest warm-up of Kafka, before scaling (default: %(default)s)")
+    add("--no-consumer", action="store_true", help="leave out the consumer, to see its cost")
+    add("--tmpfs", type=Path, default=Path("/dev/shm"), metavar="DIR",
+        help="a directory on tmpfs, with room for 8 GiB (default: %(default)s)")
+    add("--results", type=Path, metavar="FILE",
+        help="add to these results; a repeated measurement replaces the earlier one")
+    add("--render", action="store_true", help="measure nothing, and show --results")
+    add("--publish", action="store_true", help="rewrite both files even after a partial run")
+    options = parser.parse_intermixed_args(arguments)
+    check_options(parser, options, {"scale": 0.01, "seconds": 1, "jvm_warm_up": 1, "rounds": 1},
+                  (options.corelog, options.bench, options.baseline))
+    if options.render and not (options.results and options.results.is_file()):
+        parser.error("--render needs --results with the file of an earlier run")
+    if options.results and not options.results.parent.is_dir():
+        parser.error(f"{options.results.parent} is no directory")
+    if TMPFS in options.column and not options.render and mount(options.tmpfs, "FSTYPE") != TMPFS:
+        parser.error(f"{options.tmpfs} is not on tmpfs; name such a directory with --tmpfs")
+    return options
+
+
+def output(*command: str | Path) -> str:
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    return done.stdout.strip()
+
+
+def mount(path: Path, field: str) -> str:
+    return output("findmnt", "--noheadings", "--output", field, "--target", path).split("\n")[-1]
+
+
+def machine() -> str:
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    expiry_s = int(Path("/proc/sys/vm/dirty_expire_centisecs").read_text()) // 100
+    return (f"{CORES} cores ({model[1] if model else os.uname().machine}) for brokers and clients,"
+            f" {MACHINE_MIB / 1024:.0f} GiB, Linux {os.uname().release}, {mount(OUT, 'FSTYPE')}"
+            f"{' with `discard`' if 'discard' in mount(OUT, 'OPTIONS').split(',') else ''};"
+            f" dirty pages expire after {expiry_s} s")
+
+
+class Report:
+    def __init__(self, arguments: list[str]) -> None:
+        self.arguments = arguments
+        self.options = options = parse_options(arguments)
+        self.path: Path = options.results or OUT / time.strftime("report-%Y%m%d-%H%M%S.jsonl")
+        self.bench: Path = (options.bench or lto_build("corelog-bench")).resolve()
+        self.binaries: dict[str, Path] = {}
+        if CORELOG in options.system and not options.render:
+            self.binaries[CORELOG] = (options.corelog or lto_build("corelog")).resolve()
+        if options.baseline:
+            self.binaries[BASELINE] = options.baseline.resolve()
+        self.systems = [*self.binaries, *([KAFKA] if KAFKA in options.system else [])]
+        self.failures: list[str] = []
+        self.topic_numbers = itertools.count()
+        self.round = 1
+        # The warm Kafka, and the stack that stops it.
+        self.kafka: BenchCluster | None = None
+        self.kafka_stack = contextlib.ExitStack()
+
+    def run(self) -> None:
+        if self.options.render:
+            return
+        log(f"results go to {self.path}")
+        self.save({"run": self.description(),
+                   "has_defaults": not (self.options.corelog_set or self.options.no_consumer)})
+        if KAFKA in self.systems:
+            self.measure_raw()
+        chosen = list(itertools.chain(*self.options.rows)) or list(ROWS)
+        for nodes in sorted({ROWS[name].nodes for name in chosen}):
+            names = [name for name, row in ROWS.items() if name in chosen and row.nodes == nodes]
+            with self.kafka_stack:
+                for number, name in itertools.product(range(1, self.options.rounds + 1), names):
+                    self.round = number
+                    self.measure_row(name, names)
+            self.kafka = None
+
+    def description(self) -> str:
+        builds = [f"{'baseline ' if system == BASELINE else ''}{output(binary, '--version')}"
+                  for system, binary in self.binaries.items()]
+        if KAFKA in self.systems:
+            java = " ".join(output("java", "--version").split()[:2])
+            builds.append(f"Apache Kafka {NEWEST_KAFKA} on {java}")
+        # The builds are named by their versions, since paths mean nothing elsewhere.
+        flags = re.sub(r" --(corelog|bench|baseline|results|tmpfs)[ =]('[^']*'|\S+)", "",
+                       shlex.join(["--report", *self.arguments]))
+        return f"`scripts/compare {flags}`: {'; '.join(builds)}. {machine()}."
+
+    def save(self, line: object) -> None:
+        with self.path.open("a") as file:
+            file.write(f"{json.dumps(line)}\n")
+
+    def record(self, scenario: str, system: str, readings: Readings) -> None:
+        self.save(asdict(Result(scenario, system, self.round, readings)))
+        log(f"round {self.round}, {scenario}, {system}: {brief(readings)}")
+
+    @contextlib.contextmanager
+    def attempt(self, what: str) -> Iterator[None]:
+        try:
+            yield
+        except FAILURES as error:
+            self.failures.append(f"{what}, round {self.round}: {error}")
+            log(f"failed: {self.failures[-1]}")
+
+    def measure_raw(self) -> None:
+        size = max(round(512 * min(self.options.scale, 1)), 16)
+        with self.attempt("the raw disk"):
+            found = measure_disk(self.bench, OUT, "raw", "--writes", "2000",
+                                 "--sequential-bytes", f"{size}MiB")
+            self.record(RAW_DISK, RAW_DISK, {name: [value] for name, value in found.items()})
+
+    def measure_bound(self, name: str, load: Readings) -> None:
+        found = measure_disk(
+            self.bench, OUT, "bound", "--bytes-in-flight", f"{load[IN_FLIGHT][0]:.0f}",
+            "--replicas", str(ROWS[name].nodes), "--seconds", f"{0.5 * self.options.scale:.3f}s")
+        self.record(f"{name}/{STEADY}", RAW_DISK, {BOUND: [found["durable bound"]]})
+
+    @contextlib.contextmanager
+    def cluster(self, system: str, nodes: int, has_tmpfs: bool,
+                profile: str | None = None) -> Iterator[BenchCluster]:
+        """Deletes its data afterwards, and its logs too unless a measurement has failed."""
+        settings = profile_settings(profile) if profile else {}
+        if system == CORELOG:
+            settings |= dict(setting.split("=", 1) for setting in self.options.corelog_set)
+        setup = Setup(self.binaries.get(system, Path()), default_memory_mib(nodes), settings)
+        directory = Path(tempfile.mkdtemp(prefix=f"report-{system}-", dir=OUT))
+        earlier_failures = len(self.failures)
+        with contextlib.ExitStack() as stack:
+            cluster = BenchCluster(system, setup, directory, is_idle=False, nodes=nodes)
+            if has_tmpfs:
+                scratch = tempfile.TemporaryDirectory(prefix="corelog-", dir=self.options.tmpfs)
+                cluster.tmpfs = Path(stack.enter_context(scratch)).resolve()
+            try:
+                cluster.start()
+                yield cluster
+            finally:
+                cluster.close()
+                for node in cluster.nodes:
+                    shutil.rmtree(node.data, ignore_errors=True)
+        if len(self.failures) == earlier_failures:
+            shutil.rmtree(directory)
+
+    def topic(self, cluster: BenchCluster, name: str, column: str) -> Topic:
+        topic = Topic(self.bench, cluster, f"bench{next(self.topic_numbers)}", ROWS[name],
+                      is_on_tmpfs=column == TMPFS, is_retained=column != GROWING,
+                      has_consumer=column != GROWING and not self.options.no_consumer)
+        topic.create()
+        return topic
+
+    def warm_kafka(self, names: list[str]) -> BenchCluster:
+        """Runs the rows in turn until their rates stop rising. On tmpfs no disk caps the rates."""
+        nodes, has_tmpfs = ROWS[names[0]].nodes, TMPFS in self.options.column
+        kafka = self.kafka_stack.enter_context(self.cluster(KAFKA, nodes, has_tmpfs))
+        column, scale = TMPFS if has_tmpfs else STEADY, self.options.scale
+        seconds, started = PASS_S * scale / len(names), time.monotonic()
+        # Code that was compiled before the first flush or deletion would be compiled again.
+        for name in names[0], names[-1]:
+            topic = self.topic(kafka, name, column)
+            topic.alter(*EQUALISED[KAFKA][1:])
+            topic.load(scale)
+            topic.delete()
+        topics, rates = [self.topic(kafka, name, column) for name in names], list[float]()
+        with compilers_first(kafka.brokers):
+            while True:
+                meter = CompilerMeter(kafka.brokers)
+                rates.append(geometric_mean(one.load(seconds)["requests/s"][0] for one in topics))
+                compiling, elapsed = meter.percent_of_cores(), time.monotonic() - started
+                log(f"warming Kafka: {rates[-1]:,.0f} requests/s, compilers {compiling:.0f} %")
+                if len(rates) > 1:
+                    rise = rates[-1] / max(rates[:-1])
+                    is_warm = rise <= WARM_RISE and compiling <= WARM_COMPILING
+                    if is_warm or elapsed >= self.options.jvm_warm_up * scale:
+                        break
+        for topic in topics:
+            topic.delete()
+        self.record(f"warm-up/{nodes}", KAFKA, {
+            WARMED_FOR: [elapsed], IS_WARM: [is_warm], LAST_RISE: [rise], COMPILING: [compiling]})
+        return kafka
+
+    def measure_row(self, name: str, group: list[str]) -> None:
+        """`group` has the rows that share a Kafka."""
+        systems = self.systems if self.round % 2 else self.systems[::-1]
+        turns = [(one, [column]) for column in (TMPFS, GROWING) for one in systems]
+        for system in systems:
+            turns.append((system, [STEADY, EQUALISED[system][0]]))
+            turns += [(system, [one]) for one, row in PROFILES.items()
+                      if (system, name) == (CORELOG, row)]
+        for system, offered in turns:
+            columns = [column for column in offered if column in self.options.column]
+            if not columns:
+                continue
+            with self.attempt(f"{name}/{'+'.join(columns)}, {system}"):
+                if system == KAFKA:
+                    self.measure_kafka(name, columns, group)
+                else:
+                    self.measure_corelog(system, name, columns)
+            if self.kafka is None:
+                self.kafka_stack.close()
+
+    def measure_kafka(self, name: str, columns: list[str], group: list[str]) -> None:
+        """A Kafka that cannot delete the topic is discarded."""
+        kafka, self.kafka = self.kafka or self.warm_kafka(group), None
+        topic = self.topic(kafka, name, columns[0])
+        with self.attempt(f"{name}/{'+'.join(columns)}, {KAFKA}"):
+            self.measure(topic, KAFKA, name, columns)
+        topic.delete()
+        self.kafka = kafka
+
+    def measure_corelog(self, system: str, name: str, columns: list[str]) -> None:
+        first = columns[0]
+        profile = first if first in PROFILES else None
+        with self.cluster(system, ROWS[name].nodes, first == TMPFS, profile) as cluster:
+            readings = self.measure(self.topic(cluster, name, first), system, name, columns)
+            if (system, first) == (CORELOG, STEADY):
+                # Before the data are deleted, since discards would lower the bound.
+                cluster.close()
+                self.measure_bound(name, readings)
+
+    def measure(self, topic: Topic, system: str, name: str, columns: list[str]) -> Readings:
+        """The columns share one filled log. Returns the readings of the last."""
+        scale = self.options.scale
+        os.sync()
+        if topic.is_retained:
+            topic.fill(scale)
+        for column in columns:
+            warm_up, seconds = COLUMNS[column]
+            if column == EQUALISED[system][0]:
+                for key, value in EQUALISED[system][1].items():
+                    topic.alter(key, value)
+                # Otherwise Kafka's first flushes would write its whole page cache.
+                os.sync()
+            topic.load(warm_up * scale)
+            readings = topic.load((self.options.seconds if column == STEADY else seconds) * scale)
+            self.record(f"{name}/{column}", system, readings)
+        return readings
+
+    def report(self) -> None:
+        if self.path.exists():
+            saved = Saved(self.path)
+            print(saved.markdown())
+            if self.options.publish or saved.is_complete():
+                with self.attempt("publishing"):
+                    saved.publish(self.bench)
+                    log("wrote bench/RESULTS.md and bench/ratios.svg")
+            log(f"the results are in {self.path}")
+        for failure in self.failures:
+            print(f"failed: {failure}; brokers' logs are in {OUT}", file=sys.stderr)
