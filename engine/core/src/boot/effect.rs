@@ -75,8 +75,8 @@ pub enum Kept {
     Entries(EntryFile),
     /// A copy of a manifest.
     Manifest(ManifestName),
-    /// A copy of a segment from this byte on.
-    SegmentEnd(SegmentId, u64),
+    /// A copy of these bytes of a segment.
+    SegmentEnd(SegmentId, std::ops::Range<u64>),
     /// The metadata log with its snapshots, which is moved.
     MetadataLog,
     /// The partitions that may have lost records which no other replica has, and the log end

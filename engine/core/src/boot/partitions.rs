@@ -35,6 +35,8 @@ pub(super) struct Salvaged {
     /// Whether another broker has all committed records.
     pub(super) is_redundant: bool,
     pub(super) may_lack_records: bool,
+    /// From this position on, its last file has only the stale bytes of a recycled one.
+    pub(super) stale: Option<(SegmentId, u64)>,
 }
 
 impl Salvaged {
@@ -178,7 +180,12 @@ impl Partitions {
                 Err(offline) => item.offline = Some(offline),
             }
             if let Some((file, end)) = excess {
-                self.want(wanted, Asked::Change(at), BootEffect::Keep(Kept::SegmentEnd(file, end)));
+                let stale = self.salvaged[&file.partition].stale.filter(|(of, _)| *of == file);
+                let bytes = end..stale.map_or(u64::MAX, |(_, from)| from);
+                if !bytes.is_empty() {
+                    let keep = BootEffect::Keep(Kept::SegmentEnd(file, bytes));
+                    self.want(wanted, Asked::Change(at), keep);
+                }
             }
         }
     }

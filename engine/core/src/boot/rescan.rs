@@ -7,7 +7,6 @@ mod salvaged;
 mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::Range;
 
 use corelog_mem::align_up;
 
@@ -30,6 +29,7 @@ use crate::log::{LogImage, Segment};
 use crate::position::{Boundary, LogVersion, Position, SegmentEnd};
 use crate::record::BatchHeader;
 use crate::record::batch::{HEADER_LEN, crc_matches};
+use crate::record::stale::{self, Remainder};
 
 /// Bytes that are read in one go, unless a batch is larger.
 const READ_AT_ONCE: u32 = 4 << 20;
@@ -45,8 +45,8 @@ struct Reading {
     segments: VecDeque<(SegmentId, u64)>,
     asked: u32,
     leftover: Leftover,
-    /// Unread blocks after the log end. If all are zeros, they are only preallocated.
-    preallocated: Option<(SegmentId, Range<u64>)>,
+    /// The search of the blocks after the log end.
+    remainder: Option<(SegmentId, Remainder)>,
     /// The base of a segment that the journal has whole, and that the log goes on in after its last
     /// cut.
     cut: Option<Offset>,
@@ -129,7 +129,8 @@ pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -
             }
             if plan.salvage.is_now() {
                 let is_redundant = is_redundant(&image, plan.broker.id, partition);
-                salvaged.insert(partition, Salvaged { is_redundant, may_lack_records });
+                salvaged
+                    .insert(partition, Salvaged { is_redundant, may_lack_records, stale: None });
             }
         }
     }
@@ -177,8 +178,10 @@ impl Rescan {
     fn next_effect(&mut self) -> Option<BootEffect> {
         let reading = self.reading.as_mut()?;
         reading.skip_read();
-        if let Some((segment, unread)) = &reading.preallocated {
-            return Some(BootEffect::ReadSegment(*segment, unread.start, READ_AT_ONCE));
+        if let Some((segment, remainder)) = &reading.remainder {
+            return remainder
+                .next_read()
+                .map(|(at, len)| BootEffect::ReadSegment(*segment, at, len));
         }
         let (segment, _) = reading.segments.front()?;
         Some(BootEffect::ReadSegment(*segment, reading.image.end.position.at, reading.asked))
@@ -187,7 +190,9 @@ impl Rescan {
     /// Keeps the partition that is through, and begins the next one.
     fn finish_one(&mut self) -> Option<Progress<(Partitions, Settle)>> {
         if let Some(mut reading) = self.reading.take() {
-            if self.salvaged.contains_key(&reading.partition) {
+            if let Some(salvaged) = self.salvaged.get_mut(&reading.partition) {
+                let remainder = reading.remainder.as_ref();
+                salvaged.stale = remainder.and_then(|(file, it)| Some((*file, it.stale_from()?)));
                 reading.leave_compacted();
             }
             let Reading { partition, image, partial, leftover, offline, .. } = reading;
@@ -220,8 +225,9 @@ impl Rescan {
             self.list_salvaged(reading.partition, files);
         }
         let Some(reading) = &mut self.reading else { return };
-        if let Some((segment, unread)) = reading.preallocated.take() {
-            return reading.check_zeros(segment, unread, &answer);
+        if reading.remainder.is_some() {
+            let bytes = if let BootAnswer::Bytes(bytes) = &answer { &bytes[..] } else { &[] };
+            return reading.search_remainder(bytes);
         }
         match answer {
             BootAnswer::Segments(segments) => reading.list(segments),
@@ -296,7 +302,7 @@ impl Reading {
             segments: VecDeque::new(),
             asked: READ_AT_ONCE,
             leftover: Leftover::No,
-            preallocated: None,
+            remainder: None,
             cut: None,
             is_past_cut: false,
             is_redundant: false,
@@ -347,15 +353,11 @@ impl Reading {
     }
 
     /// Takes the next piece of the blocks after the log end.
-    fn check_zeros(&mut self, segment: SegmentId, unread: Range<u64>, answer: &BootAnswer) {
-        if let BootAnswer::Bytes(bytes) = answer
-            && !bytes.is_empty()
-            && bytes.iter().all(|byte| *byte == 0)
-        {
-            match unread.start + bytes.len() as u64 {
-                next if next < unread.end => self.preallocated = Some((segment, next..unread.end)),
-                _ => self.leftover = Leftover::No,
-            }
+    fn search_remainder(&mut self, bytes: &[u8]) {
+        let (_, remainder) = self.remainder.as_mut().expect("the log is read to its end");
+        remainder.take(bytes);
+        if remainder.next_read().is_none() && remainder.is_unused() {
+            self.leftover = Leftover::No;
         }
     }
 
@@ -380,12 +382,12 @@ impl Reading {
             while is_cleaned && self.segments.front().is_some_and(|(s, _)| s.base < end.offset) {
                 self.segments.pop_front();
             }
-            let after_end = align_up(end.position.at as usize) as u64..len;
-            let behind = !after_end.is_empty();
+            let behind = (align_up(end.position.at as usize) as u64) < len;
             let Some((next, _)) = self.segments.front().copied() else {
                 self.leftover = if behind { Leftover::Yes } else { Leftover::No };
                 let active = read.filter(|_| behind && !is_cleaned);
-                self.preallocated = active.map(|(segment, _)| (segment, after_end));
+                self.remainder =
+                    active.map(|(file, _)| (file, Remainder::new(file.base, end.position.at, len)));
                 // It was closed, and what is in the journal has another length.
                 if is_cleaned && !behind {
                     self.partial.clear();
@@ -420,19 +422,25 @@ impl Reading {
         let mut at = 0;
         while let Some(rest) = bytes.get(at..).filter(|rest| rest.len() >= HEADER_LEN) {
             let end = self.image.end;
+            let left = file.saturating_sub(end.position.at);
             let header = BatchHeader::parse(rest).ok().filter(|header| {
-                let left = file.saturating_sub(end.position.at);
                 header.base_offset >= end.offset
                     && header.total_len() as u64 <= left
                     && header.leader_epoch >= self.image.epochs.latest()
             });
             let Some(header) = header else { break };
-            let Some(batch) = rest.get(..header.total_len()) else {
-                let larger = header.total_len() as u32;
+            let needed = left.min((header.total_len() + stale::lookahead(end.position.at)) as u64);
+            if (rest.len() as u64) < needed {
+                let larger = needed as u32;
                 self.asked = if at == 0 && larger <= self.asked { 0 } else { larger };
                 return;
-            };
-            if !crc_matches(&header, batch) {
+            }
+            let (batch, following) = rest.split_at(header.total_len());
+            let active = self.image.segments.last().expect("a log has an active segment");
+            let (base, latest) = (active.base, active.max_timestamp);
+            if !crc_matches(&header, batch)
+                || stale::is_relabelled((end.position.at, &header), following, base, latest)
+            {
                 break;
             }
             if let Some(cut) = cut.filter(|cut| header.next_offset() > cut.base) {

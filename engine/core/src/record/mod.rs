@@ -21,6 +21,7 @@ mod recompress;
 pub mod records;
 pub mod retain;
 mod sequence;
+pub mod stale;
 pub mod validate;
 pub(crate) mod varint;
 mod walk;

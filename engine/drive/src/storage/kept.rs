@@ -44,9 +44,10 @@ impl Damaged<'_> {
         match kept {
             Kept::Entries(file) => self.copy(&self.layout.entries(*file)),
             Kept::Manifest(name) => self.copy(&self.layout.manifest(*name)),
-            Kept::SegmentEnd(segment, at) => {
+            Kept::SegmentEnd(segment, bytes) => {
+                let at = bytes.start;
                 let name = format!("{}-{}.from-{at}", name_of(segment.partition), segment.name());
-                copy(&self.layout.segment(*segment), *at..u64::MAX, &self.place(&name)?, 0)
+                copy(&self.layout.segment(*segment), bytes.clone(), &self.place(&name)?, 0)
             }
             Kept::MetadataLog => self.move_metadata_log(),
             Kept::Losses(all) => {

@@ -97,7 +97,8 @@ pub(super) fn run(LogCommand::Dump(arguments): &LogCommand) -> Result<(), Failur
     let mut lengths = SyncedLengths::default();
     let detail = if arguments.records { Detail::Records } else { Detail::Batches };
     for (path, kind) in &files {
-        dump(path, *kind, Segment { synced: lengths.of(path), detail }, &mut report)?;
+        let segment = Segment { base: segment::base_of(path), synced: lengths.of(path), detail };
+        dump(path, *kind, segment, &mut report)?;
     }
     let verdict = report.finish();
     out.flush()?;

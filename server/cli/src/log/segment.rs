@@ -1,7 +1,11 @@
 //! Dumps a segment: batches, and their records. Behind damage it goes on with the next whole batch.
 
+use std::path::Path;
+
+use corelog_core::id::{Offset, Timestamp};
 use corelog_core::record::batch::{HEADER_LEN, crc_matches};
 use corelog_core::record::compress::MAX_DECOMPRESSED;
+use corelog_core::record::stale::{Remainder, is_relabelled, plausible_header};
 use corelog_core::record::{BatchHeader, Marker, Record, Records};
 use corelog_core::record::{TimestampType, TransactionEnd};
 
@@ -24,18 +28,28 @@ pub(super) enum Detail {
 /// What is known of a segment before it is read.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Segment {
+    /// Batches below this offset are the stale ones of a recycled file.
+    pub(super) base: Option<Offset>,
     /// How many bytes must be whole batches; if that is unknown, all but padding at the end.
     pub(super) synced: Option<u64>,
     pub(super) detail: Detail,
+}
+
+/// The base offset in the name of a segment's file, also of one that was set aside.
+pub(super) fn base_of(path: &Path) -> Option<Offset> {
+    let (stem, _) = path.file_name()?.to_str()?.split_once('.')?;
+    let digits = stem.rsplit('-').next().filter(|digits| digits.len() == 20)?;
+    digits.parse().ok().filter(|base| *base > 0).map(Offset)
 }
 
 impl Segment {
     pub(super) fn dump(self, file: &mut Reader, report: &mut Report<'_>) -> Result<(), Failure> {
         let end = file.end_of_data()?;
         let is_unsynced = |at| self.synced.is_some_and(|synced| at >= synced);
-        let (mut at, mut next) = (0, 0);
+        let (mut at, mut next, mut latest) = (0, 0, Timestamp::NONE);
+        let mut stale_from = None;
         while at < end {
-            match batch_at(file, at)? {
+            match self.own_batch_at(file, at, latest)? {
                 Ok(header) if header.base_offset.0 < next && is_unsynced(at) => {
                     return report.note(at, format!("older batches follow; {NOT_SYNCED}"));
                 }
@@ -46,13 +60,21 @@ impl Segment {
                     }
                     self.print_batch(at, &header, file.bytes(at, len)?, report)?;
                     (at, next) = (at + len, header.next_offset().0);
+                    latest = latest.max(header.max_timestamp);
                 }
                 Err(why) if is_unsynced(at) => {
                     return report.note(at, format!("{why}; {NOT_SYNCED}"));
                 }
                 Err(why) => {
-                    let Some(found) = next_batch(file, at, self.synced.unwrap_or(end).min(end))?
-                    else {
+                    if let (Some(base), None, None) = (self.base, self.synced, stale_from) {
+                        let rest = remainder(file, base, at)?;
+                        if rest.is_unused() && rest.stale_from().is_some() {
+                            return report.note(at, "the old bytes of a recycled file follow");
+                        }
+                        stale_from = Some(rest.stale_from().unwrap_or(end));
+                    }
+                    let until = self.synced.or(stale_from).unwrap_or(end).min(end);
+                    let Some(found) = next_batch(file, at + 1, until, self.base)? else {
                         return report.damage(at, why);
                     };
                     report.damage(at, format!("{why}; the next whole batch is at byte {found}"))?;
@@ -66,6 +88,27 @@ impl Segment {
             }
             None => Ok(()),
         }
+    }
+
+    /// As [`batch_at`], but a stale batch is none. `latest` is the greatest timestamp before it.
+    fn own_batch_at(
+        self,
+        file: &mut Reader,
+        at: u64,
+        latest: Timestamp,
+    ) -> Result<Result<BatchHeader, String>, Failure> {
+        let found = batch_at(file, at)?;
+        let (Ok(header), Some(base)) = (&found, self.base) else { return Ok(found) };
+        let len = header.total_len();
+        let following = &file.bytes(at, (len + HEADER_LEN) as u64)?[len..];
+        let is_synced = self.synced.is_some_and(|synced| at < synced);
+        let is_stale = header.base_offset < base
+            || (!is_synced && is_relabelled((at, header), following, base, latest));
+        Ok(if is_stale {
+            Err("the batch here is older than its segment".to_owned())
+        } else {
+            found
+        })
     }
 
     fn print_batch(
@@ -114,12 +157,25 @@ impl Segment {
     }
 }
 
-/// Where the first whole batch begins between these bytes.
-fn next_batch(file: &mut Reader, from: u64, end: u64) -> Result<Option<u64>, Failure> {
+/// Searches the file after the batches that end at `end`.
+fn remainder(file: &mut Reader, base: Offset, end: u64) -> Result<Remainder, Failure> {
+    let mut remainder = Remainder::new(base, end, file.len());
+    while let Some((at, len)) = remainder.next_read() {
+        remainder.take(file.bytes(at, len.into())?);
+    }
+    Ok(remainder)
+}
+
+/// Where the first whole batch that is not below `base` begins between these bytes.
+fn next_batch(
+    file: &mut Reader,
+    from: u64,
+    end: u64,
+    base: Option<Offset>,
+) -> Result<Option<u64>, Failure> {
     for at in from..end {
-        // Checksums of all that looks like a header at first sight would take hours.
-        let header = BatchHeader::parse(file.bytes(at, HEADER_LEN as u64)?);
-        if header.as_ref().is_ok_and(is_plausible) && batch_at(file, at)?.is_ok() {
+        let header = plausible_header(file.bytes(at, HEADER_LEN as u64)?);
+        if header.is_some_and(|one| Some(one.base_offset) >= base) && batch_at(file, at)?.is_ok() {
             return Ok(Some(at));
         }
     }
@@ -141,13 +197,6 @@ fn batch_at(file: &mut Reader, at: u64) -> Result<Result<BatchHeader, String>, F
         "does not match its checksum".to_owned()
     };
     Ok(Err(format!("the batch at offset {} {fault}", header.base_offset)))
-}
-
-/// Whether bits are clear that no batch has set, and the counts agree.
-fn is_plausible(header: &BatchHeader) -> bool {
-    (0..1 << 7).contains(&header.attributes.0)
-        && (0..1 << 56).contains(&header.base_offset.0)
-        && (0..=header.last_offset_delta.saturating_add(1)).contains(&header.record_count)
 }
 
 fn batch_line(at: u64, header: &BatchHeader) -> Line {

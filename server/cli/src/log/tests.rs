@@ -42,7 +42,8 @@ fn batch(offset: i64, len: usize) -> Vec<u8> {
 }
 
 fn segment(bytes: &[u8], synced: Option<usize>) -> String {
-    let segment = Segment { synced: synced.map(|bytes| bytes as u64), detail: Detail::Batches };
+    let segment =
+        Segment { base: None, synced: synced.map(|bytes| bytes as u64), detail: Detail::Batches };
     types(bytes, |file, report| segment.dump(file, report))
 }
 
@@ -62,6 +63,29 @@ fn only_what_is_synced_must_be_batches() {
         let (one, both) = (Some(first.len()), Some(first.len() + second.len()));
         for (length, expected) in [(one, unsynced), (both, synced), (None, unknown)] {
             assert_eq!(segment(&bytes, length), format!("batch{expected}"), "{name} {length:?}");
+        }
+    }
+}
+
+#[test]
+fn no_stale_batch_of_a_recycled_file_is_printed() {
+    let of_size = |offsets: [i64; 3]| offsets.map(|offset| batch(offset, 4016)).concat();
+    let (old, new) = (of_size([1, 2, 3]), of_size([10, 11, 12]));
+    let padded = [&new[..4086], &[corelog_core::file::PADDING; 10]].concat();
+    let base = segment::base_of(Path::new("orphans/a-b-0-00000000000000000010.2.log"));
+    for (name, written, unsynced, unknown) in [
+        ("unwritten", &[][..], "note", "note"),
+        ("padded", &padded, "batch note", "batch note"),
+        ("a new offset on an old batch", &new[..4096], "batch note", "batch damage"),
+    ] {
+        let bytes = [written, &old[written.len()..]].concat();
+        for (synced, expected) in [(Some(0), unsynced), (None, unknown)] {
+            let segment = Segment { base, synced, detail: Detail::Batches };
+            assert_eq!(
+                types(&bytes, |file, report| segment.dump(file, report)),
+                expected,
+                "{name}"
+            );
         }
     }
 }

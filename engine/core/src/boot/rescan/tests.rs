@@ -1,7 +1,8 @@
-//! Logs without a manifest whose segments lack offsets.
+//! Logs without a manifest whose segments lack offsets, or are in recycled files.
 
 use super::*;
-use crate::id::LeaderEpoch;
+use crate::file::PADDING;
+use crate::id::{LeaderEpoch, Timestamp};
 use crate::record::{BatchBuilder, Codec, NewRecord};
 
 /// The base offset of each segment, and the offsets of its records.
@@ -55,5 +56,73 @@ fn a_replica_lacks_only_offsets_that_are_known_to_be_deleted() {
     ] {
         let reading = Reading { deletions, is_redundant, ..Reading::new(TopicPartition::METADATA) };
         assert_eq!(read(reading, files), expected, "{name}");
+    }
+}
+
+/// The base offset of the segment in a recycled file.
+const BASE: i64 = 1_000;
+
+/// Batches of these lengths from an offset on, with their offsets as timestamps.
+fn sized(base: i64, lengths: &[usize]) -> Vec<u8> {
+    let batches = lengths.iter().zip(base..).flat_map(|(len, offset)| {
+        let builder = BatchBuilder::new(Codec::None).base_offset(Offset(offset));
+        let mut builder = builder.leader_epoch(LeaderEpoch(1));
+        let (value, timestamp) = (vec![offset as u8; len - 70], Timestamp(offset));
+        builder.append(NewRecord { value: Some(&value), timestamp, ..NewRecord::default() });
+        let batch = builder.build().expect("a small batch");
+        assert_eq!(batch.len(), *len);
+        batch
+    });
+    batches.collect()
+}
+
+/// The records that are found after `written` has overwritten batches of these lengths.
+fn read_recycled(old: &[usize], written: &[u8]) -> (i64, Leftover) {
+    let mut file = sized(1, old);
+    file.resize(stale::filled_len(file.len() as u64) as usize, stale::FILLER);
+    file[..written.len()].copy_from_slice(written);
+    let mut reading = Reading::new(TopicPartition::METADATA);
+    reading.list(vec![(SegmentId::new(reading.partition, Offset(BASE)), file.len() as u64)]);
+    reading.parse(&file);
+    reading.skip_read();
+    while let Some((at, _)) = reading.remainder.as_ref().and_then(|(_, it)| it.next_read()) {
+        reading.search_remainder(&file[at as usize..]);
+    }
+    (reading.image.end.offset.0 - BASE, reading.leftover)
+}
+
+#[test]
+fn stale_bytes_after_the_log_end_are_told_from_damage() {
+    let (no, yes) = (Leftover::No, Leftover::Yes);
+    for (name, lengths, flipped, expected) in [
+        ("unwritten", &[][..], None, (0, no)),
+        ("padded", &[3000, 3000], None, (2, no)),
+        ("whole blocks", &[3000, 1096], None, (2, no)),
+        ("only filler is left", &[8000, 8000], None, (2, no)),
+        ("damaged last batch", &[3000, 3000], Some(4000), (1, yes)),
+        ("the same at a block", &[4096, 3000], Some(5000), (1, yes)),
+        ("damaged header at a block", &[4096, 3000, 3000], Some(4096 + 16), (1, yes)),
+    ] {
+        let mut written = sized(BASE, lengths);
+        written.resize(align_up(written.len()), PADDING);
+        flipped.into_iter().for_each(|at: usize| written[at] ^= 1);
+        assert_eq!(read_recycled(&[3000; 6], &written), expected, "{name}");
+    }
+    let longer_than_a_read = [8000; 600];
+    assert_eq!(read_recycled(&longer_than_a_read, &[]), (0, no));
+}
+
+#[test]
+fn a_stale_batch_under_a_new_offset_is_no_record() {
+    for first in 4070..=4096 {
+        // The second batch ends amid a sector, shortly before its end, or at its end.
+        for end in [8000, 8190, 8192] {
+            let lengths = [first, end - first, 500];
+            let new = sized(BASE, &lengths);
+            for old in [&lengths[..], &lengths[..2]] {
+                let found = [4096, 8192].map(|written| read_recycled(old, &new[..written]).0);
+                assert_eq!(found, [1, 2], "{old:?}");
+            }
+        }
     }
 }
