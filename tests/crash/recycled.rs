@@ -1,6 +1,6 @@
 //! Power cuts while a log writes over the files of its deleted segments (docs/design/storage.md).
 //! Each batch is one record that follows from its offset, so old bytes are known wherever they
-//! show.
+//! show. The rounds take the two routes in turns, and some lose the log's manifest too.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -27,7 +27,9 @@ use crate::power::RecordedDisk;
 use crate::rounds::{PATIENCE, READY_WITHIN};
 
 const TOPIC: &str = "recycled";
-const CONFIGS: [(&str, &str); 4] = [
+const CONFIGS: [(&str, &str); 5] = [
+    // Shard 0 cannot do without its manifest.
+    ("pinned.cores", "1"),
     ("segment.bytes", "5242880"),
     ("retention.bytes", "12582912"),
     ("retention.ms", "-1"),
@@ -40,6 +42,7 @@ const SETTINGS: [&str; 4] = [
     "memory.share.tail=2",
     "journal.file.bytes=6MiB",
 ];
+const ROUTES: [&str; 2] = ["journal.direct.bytes=1GiB", "journal.direct.bytes=64KiB"];
 /// The same for all: behind the end of the log an old batch begins, whole and with a good checksum.
 const VALUE_BYTES: usize = 200 << 10;
 /// So many batches are within `retention.bytes`.
@@ -72,16 +75,26 @@ fn cuts(options: &Options, dir: &Path) -> Outcome {
     let launch = Launch::new(&options.broker, dir)?;
     let mut disk = RecordedDisk::new(dir)?;
     let launch = SETTINGS.into_iter().fold(launch.data(disk.path().join("data")), Launch::set);
-    let (mut broker, _) = launch.ready("0", READY_WITHIN)?;
+    let (mut broker, _) = launch.ready("0,1", READY_WITHIN)?;
     let topic = NewTopic { name: TOPIC, partitions: 1, configs: &CONFIGS };
     let topic = calls::create_topic(&mut broker.connect(PATIENCE)?, topic)?;
     let log = Log { topic, promised: AtomicI64::new(0) };
     let mut recycled = 0;
-    for _ in 0..options.rounds {
+    for round in 0..options.rounds {
         recycled += log.load_and_cut(broker, &mut disk, seed.below(MORE_MAX) as i64)?;
         (disk, _) = disk.restore(&mut seed)?;
-        (broker, _) = launch.ready("0", READY_WITHIN)?;
+        let data = disk.path().join("data");
+        let loses_manifest = round % 3 > 0;
+        for path in fs::read_dir(data.join("manifest"))?.flatten().map(|entry| entry.path()) {
+            if loses_manifest && path.to_string_lossy().ends_with("-s1.manifest") {
+                fs::remove_file(path)?;
+            }
+        }
+        (broker, _) = launch.clone().set(ROUTES[round % 2]).ready("0,1", READY_WITHIN)?;
         log.verify(&mut broker.connect(PATIENCE)?)?;
+        if let Some(orphan) = fs::read_dir(data.join("orphans"))?.next() {
+            return Err(format!("{} was set aside", orphan?.path().display()).into());
+        }
     }
     let (cuts, batches) = (options.rounds, log.promised.into_inner());
     Ok(format!("{cuts} cuts, {batches} batches, {recycled} recycled files seen"))

@@ -42,7 +42,7 @@ use crate::storage::journal_size;
 use crate::storage::layout::Layouts;
 use crate::storage::membership;
 use crate::storage::reserve::dirty_bytes;
-use crate::storage::spares::SpareLimits;
+use crate::storage::spares::spare_limits;
 use crate::storage::upgrade;
 use crate::threads::{HelperSetup, HelperThreads};
 
@@ -174,10 +174,7 @@ fn helper_setup(
         layouts: Layouts { all: all.iter().map(|one| one.layout.clone()).collect(), own },
         lock: lock.clone(),
         sweeper: sweeper.clone(),
-        spares: match settings.recycles_segments && !layout.is_buffered() {
-            true => SpareLimits::of(&shard.limits, dirty_bytes(&context.shards, own)),
-            false => SpareLimits::NONE,
-        },
+        spares: spare_limits(settings, layout, shard, dirty_bytes(&context.shards, own)),
         cores: context.shard(shard.id).helper_cores.clone(),
         numa_node: context.shard(shard.id).numa_node,
         clock: context.clock,

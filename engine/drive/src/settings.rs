@@ -77,8 +77,10 @@ pub struct Settings {
     /// If `limits` has smaller journal files because there are many shards: their usual size. It
     /// applies where batches cannot bypass the journal, as those of the metadata log cannot.
     pub unscaled_journal_bytes: Option<u64>,
-    /// Whether large runs are written over the files of deleted segments.
+    /// Whether busy logs are written over the files of deleted segments.
     pub recycles_segments: bool,
+    /// Bytes of zeroed segment files that a shard may write ahead.
+    pub prewritten_bytes: u64,
     /// `None`: io_uring if the host allows it, or else epoll.
     pub backend: Option<Backend>,
     /// Applies to each directory.

@@ -250,10 +250,17 @@ fn connections(address: SocketAddr) -> usize {
 }
 
 #[test]
-fn without_direct_io_a_socket_holds_no_page_of_the_file() {
-    let dir = TestDir::new();
-    let broker = Broker::start(Settings { direct_io: DirectIo::Never, ..settings(dir.path(), 1) });
-    let (partition, bytes) = make_cold_file(&dir);
+fn without_direct_io_or_on_a_tmpfs_a_socket_holds_no_page_of_the_file() {
+    overwrite_a_response(&TestDir::new(), DirectIo::Never);
+    if rustix::fs::statvfs("/dev/shm").is_ok_and(|it| it.f_bavail * it.f_frsize > 1 << 30) {
+        let dir = TestDir(format!("/dev/shm/corelog-drive-{}", std::process::id()).into());
+        overwrite_a_response(&dir, DirectIo::Preferred);
+    }
+}
+
+fn overwrite_a_response(dir: &TestDir, direct_io: DirectIo) {
+    let broker = Broker::start(Settings { direct_io, ..settings(dir.path(), 1) });
+    let (partition, bytes) = make_cold_file(dir);
     let mut client = Client::connect(broker.address());
     for (at, len) in [(4095, 2), (12_345, 3 << 20), (LEN - 10, 10)] {
         let sent = client.ask(&file_body(partition, 0, at as u64, len as u64)).expect("sent");
@@ -262,7 +269,7 @@ fn without_direct_io_a_socket_holds_no_page_of_the_file() {
     client.send(&file_body(partition, 0, 0, 4096));
     let mut unread = [0; 4096];
     eventually("the response arrives", || client.stream.peek(&mut unread).ok() == Some(4096));
-    let file = fs::File::options().write(true).open(segment(&dir, partition)).expect("a file");
+    let file = fs::File::options().write(true).open(segment(dir, partition)).expect("a file");
     file::write_all_at(&file, &[0xee; 4096], 0).expect("written");
     assert!(client.receive().expect("sent") == bytes[..4096]);
 }

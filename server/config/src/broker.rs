@@ -59,6 +59,8 @@ pub struct Config {
     pub cordoned_dirs: Vec<PathBuf>,
     /// Whether the files of deleted segments are written over.
     pub recycles_segments: bool,
+    /// Bytes of zeroed segment files that a shard may write ahead.
+    pub prewritten_bytes: u64,
     /// Ids of directories whose records are given up.
     pub lost_dirs: Vec<[u8; 16]>,
     /// Bytes a second that all cores copy between directories at most; `None` is no bound.
@@ -290,6 +292,7 @@ impl Config {
             data_dirs: s.layout.directories.clone(),
             cordoned_dirs: cordon::of(s).unwrap_or_default(),
             recycles_segments: s.bool("log.segment.recycle"),
+            prewritten_bytes: s.count("log.segment.prewrite.bytes"),
             lost_dirs: s.list("lost.log.dirs").iter().filter_map(|text| form::id(text)).collect(),
             move_bytes_per_second: (move_rate < i64::MAX).then_some(move_rate.unsigned_abs()),
             cores: cores(s.text("cores")),

@@ -95,6 +95,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         dedicated_metadata_dir: config.layout().dedicated_metadata_dir.clone(),
         unscaled_journal_bytes: config.journal.unscaled_file_bytes,
         recycles_segments: config.recycles_segments,
+        prewritten_bytes: config.prewritten_bytes,
         backend: backend(config),
         direct_io: direct_io(config),
         lost_dirs: config.lost_dirs.clone(),

@@ -158,6 +158,7 @@ pub enum FileAction {
     ReplaceManifest(u64, Bytes),
     /// Preallocates a segment's file, which extends it with zeros, and makes its name durable
     /// (fallocate; syncs of file and directories). Makes the file if it need not have a byte.
+    /// It may overtake earlier actions, as a segment write does, but no later one overtakes it.
     Allocate(Allocation),
     /// Cuts a segment's file to this length. Durable at the next barrier.
     Truncate(SegmentId, u64),

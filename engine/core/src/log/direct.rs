@@ -158,8 +158,7 @@ mod tests {
     use crate::id::{LeaderEpoch, Now, PartitionIndex, TopicId};
     use crate::journal::commit::Seq;
     use crate::log::{
-        Allocation, Finish, LogConfig, LogImage, ManifestEntry, ManifestUpdate, Offsets,
-        PreparedAppend,
+        Finish, LogConfig, LogImage, ManifestEntry, ManifestUpdate, Offsets, PreparedAppend,
     };
     use crate::position::LogVersion;
     use crate::record::compress::Codec;
@@ -316,8 +315,8 @@ mod tests {
         let segment = world.log.segment_id(crate::id::Offset::ZERO);
         world.log.set_room(segment, 12_288);
         world.append(20_000);
-        let allocation = Allocation { segment, until: 32_768, reach: 12_288, is_named: true };
-        assert_eq!(world.log.wants_room(LIMITS), Some(allocation));
+        let wanted = world.log.wants_room(LIMITS).expect("an allocation");
+        assert_eq!((wanted.until, wanted.reach, wanted.is_named), (32_768, 12_288, true));
         assert_eq!(world.journal()[0].1, None);
         assert_eq!(world.log.wants_room(LIMITS), None, "nothing is left");
     }

@@ -1,8 +1,9 @@
 //! The room that a segment's file is given ahead of its writes.
 
-use corelog_mem::align_up;
+use corelog_mem::{BLOCK, align_up};
 
 use crate::file::SegmentId;
+use crate::id::TopicPartition;
 use crate::limits::DirectLimits;
 use crate::log::Log;
 use crate::position::Position;
@@ -18,6 +19,10 @@ pub struct Allocation {
     pub reach: u64,
     /// Whether its name is known to be durable.
     pub is_named: bool,
+    /// The same of its directory's name.
+    pub has_directory: bool,
+    /// Bytes of a full segment, in whole blocks.
+    pub full_len: u64,
 }
 
 /// Up to here the file of a segment has room, and a name that is durable.
@@ -30,6 +35,12 @@ impl Room {
     }
 }
 
+/// Whether a log's next flush would make the file of the segment that is being committed to.
+pub(crate) fn lacks_file(log: &Log) -> bool {
+    let start = Position::start_of(log.watermarks.durable().position.segment);
+    log.watermarks.flushed() == start && !log.direct.room.reaches(start.plus(1))
+}
+
 impl Log {
     /// Bytes that the file of a segment has at least, or somebody has cut it.
     pub(super) fn reach(&self, segment: SegmentId) -> u64 {
@@ -39,22 +50,43 @@ impl Log {
 
     /// The room that a segment should be given: the next run is large, and there is none for it, or
     /// little behind it. As much as the segment has, to a point, so that small ones keep little.
+    ///
+    /// The successor of a large segment asks before its first write on either route, so that it can
+    /// begin in a spare file.
     #[must_use]
     pub fn wants_room(&self, limits: DirectLimits) -> Option<Allocation> {
-        let end = self.segment_boundary(self.watermarks.journaled());
-        let next = self.next_run(end, limits)?.range.to;
+        let (journaled, room) = (self.watermarks.journaled(), self.direct.room.0);
+        // Until the roll is durable, a crash would leave a file that belongs to no segment.
+        if self.watermarks.durable().position.segment != journaled.segment {
+            return None;
+        }
+        let end = self.segment_boundary(journaled);
+        let is_named = room.segment == journaled.segment && room.at > 0;
+        let run = self.next_run(end, limits).map(|run| run.range.to.at);
+        let is_unwritten = self.watermarks.flushed() <= Position::start_of(journaled.segment);
+        let begins = is_unwritten && !is_named && end.position.at > 0;
+        if (run.is_none() && !begins) || self.partition == TopicPartition::METADATA {
+            return None;
+        }
+        let previous = self.segments.iter().rev().find(|one| one.base < journaled.segment);
+        let previous = previous.and_then(|one| one.end).map_or(0, |end| end.bytes);
+        if run.is_none() && (limits.room == 0 || previous < limits.room / 4) {
+            return None;
+        }
+        let next = run.unwrap_or(BLOCK as u64);
+        // Room that a segment was only given at its start is no sign of runs.
+        let had_runs = room.at > BLOCK as u64 && (run.is_some() || room.at >= previous / 2);
+        let more = limits.room.min(run.unwrap_or(0).max(if had_runs { previous } else { 0 }));
         // No further than the segment will go.
-        let most = align_up(self.config.segment_bytes as usize) as u64;
-        let ahead = |bytes: u64| next.plus(bytes).at.min(most).max(next.at);
-        let room = self.direct.room.0;
-        let is_named = room.segment == next.segment && room.at > 0;
-        let more = limits.room.min(next.at);
+        let full_len = align_up(self.config.segment_bytes as usize) as u64;
+        let ahead = |bytes: u64| (next + bytes).min(full_len).max(next);
         let has_room = is_named && room.at >= ahead(more / 2);
-        let segment = self.segment_id(next.segment);
+        let (segment, has_directory) = (self.segment_id(journaled.segment), room.at > 0);
         let until = align_up(ahead(more) as usize) as u64;
         // Preallocation must not fill a file with zeros that another process has truncated.
         let reach = self.reach(segment).max(if is_named { room.at } else { 0 });
-        (!has_room).then_some(Allocation { segment, until, reach, is_named })
+        let allocation = Allocation { segment, until, reach, is_named, has_directory, full_len };
+        (!has_room).then_some(allocation)
     }
 
     /// Whether what is to be journaled next belongs to this segment.

@@ -393,6 +393,9 @@ impl Storage {
             self.commits.keep(commit.buffer);
             for (slot, boundary) in commit.logs {
                 self.commit_durable(slot, boundary);
+                if boundary.position.at == 0 {
+                    super::room::rolled(self, slot, cx);
+                }
                 self.skip_direct(slot, cx);
             }
         }

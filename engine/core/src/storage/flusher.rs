@@ -20,6 +20,7 @@ use crate::limits::{
 use crate::log::{Finish, Log, SegmentWrite};
 use crate::storage::pace::Pace;
 use crate::storage::release::Releasing;
+use crate::storage::room::awaits_file;
 use crate::storage::{LogSlot, Operation, Storage, StorageNews};
 
 /// State of the flusher.
@@ -324,8 +325,9 @@ impl Storage {
     ) {
         let most =
             if self.is_urgent() { SEGMENT_WRITE_BYTES } else { self.flusher.pace.write_bytes() };
+        let waits = self.disk.is_full() || awaits_file(self, slot);
         let Some(partition) = self.logs.get_mut(&slot) else { return };
-        if partition.health == Health::Offline || self.disk.is_full() {
+        if partition.health == Health::Offline || waits {
             return;
         }
         if let Some((segment, end)) = partition.log.start_seal() {

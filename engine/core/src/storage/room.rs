@@ -3,13 +3,28 @@
 
 use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
-use crate::io::event::{Failure, FileName, Outcome};
+use crate::io::event::{Failure, FileName, Health, Outcome};
 use crate::journal::commit::largest_batch;
-use crate::log::Allocation;
+use crate::log::{Allocation, lacks_file};
 use crate::storage::{LogSlot, Operation, Storage};
 
 /// A sync has failed: what the kernel forgot is not known.
 const EIO: i32 = 5;
+
+/// A log's roll is durable: the next segment may have a file now, which a batch may be waiting for.
+pub(super) fn rolled(storage: &mut Storage, slot: LogSlot, cx: &mut Context<'_>) {
+    storage.make_room(slot, cx);
+    if storage.waits_for_room(slot) {
+        storage.has_more(slot, cx.now);
+    }
+}
+
+/// Whether a log's flush waits for an allocation, since it would make a file in place of a spare.
+pub(super) fn awaits_file(storage: &Storage, slot: LogSlot) -> bool {
+    storage.making_room.contains(&slot)
+        && !storage.lacking_room.contains(&slot)
+        && storage.logs.get(&slot).is_some_and(|stored| lacks_file(&stored.log))
+}
 
 impl Storage {
     /// Whether a log's next batch goes past the journal in any case, and its segment has no room
@@ -20,10 +35,10 @@ impl Storage {
         log.is_some_and(|log| log.next_batch_bytes() > most && !log.has_room(direct))
     }
 
-    /// Gives a log's segment room for large runs, if it has such.
+    /// Gives a log's segment the room that it wants.
     pub(super) fn make_room(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
-        let log = self.logs.get(&slot).map(|stored| &stored.log);
-        let wanted = log.and_then(|log| log.wants_room(self.limits.direct));
+        let online = self.logs.get(&slot).filter(|stored| stored.health == Health::Online);
+        let wanted = online.and_then(|stored| stored.log.wants_room(self.limits.direct));
         let Some(allocation) = wanted.filter(|_| !self.making_room.contains(&slot)) else {
             return;
         };
@@ -62,6 +77,9 @@ impl Storage {
         outcome: &Outcome,
         cx: &mut Context<'_>,
     ) {
+        if awaits_file(self, slot) && !self.is_offline() {
+            self.flusher.worth_flushing(slot);
+        }
         self.making_room.remove(&slot);
         let Some(stored) = self.logs.get_mut(&slot) else { return };
         match outcome {
@@ -83,7 +101,11 @@ impl Storage {
             Outcome::Failed(_) => self.has_more(slot, cx.now),
             Outcome::Done | Outcome::Read(_) => {
                 stored.log.set_room(segment, until);
+                let has_rolled = !stored.log.goes_on_in(segment);
                 self.disk_took(0);
+                if has_rolled && !self.is_offline() {
+                    self.make_room(slot, cx);
+                }
                 self.has_more(slot, cx.now);
             }
         }

@@ -160,10 +160,7 @@ pub(crate) async fn run_shard<S: Service>(
     for task in tasks {
         task.cancel().await;
     }
-    for _ in 0..LAST_ROUNDS {
-        if connections.is_empty() {
-            break;
-        }
+    for _ in (0..LAST_ROUNDS).take_while(|_| !connections.is_empty()) {
         yield_now().await;
     }
     match standing {
@@ -289,6 +286,7 @@ fn shard_state(
         loads: Loads::new(context.loads.clone(), setup.id),
         budgets: budgets.clone(),
         bulk: helpers.bulk.clone(),
+        spares: helpers.files.spares.clone(),
         work: helpers.work.clone(),
         tasks: tasks.clone(),
         timers: timers.clone(),

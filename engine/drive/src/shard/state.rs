@@ -24,6 +24,7 @@ use crate::shard::loads::Loads;
 use crate::shard::replies::Replies;
 use crate::shard::retired::Retired;
 use crate::storage::identity::Identity;
+use crate::storage::spares::Spares;
 use crate::threads::authentication::AuthThreads;
 use crate::threads::bulk::BulkThread;
 use crate::threads::work::WorkThread;
@@ -51,6 +52,7 @@ pub(crate) struct ShardState {
     pub(super) budgets: Budgets,
     pub(super) work: WorkThread,
     pub(super) bulk: BulkThread,
+    pub(super) spares: Arc<Spares>,
     pub(super) auth: Rc<AuthThreads>,
     pub(super) tasks: Rc<Tasks>,
     pub(super) timers: Rc<Timers>,
@@ -69,6 +71,7 @@ pub(crate) struct ShardStateSetup {
     pub(crate) budgets: Budgets,
     pub(crate) work: WorkThread,
     pub(crate) bulk: BulkThread,
+    pub(crate) spares: Arc<Spares>,
     pub(crate) tasks: Rc<Tasks>,
     pub(crate) timers: Rc<Timers>,
 }
@@ -93,6 +96,7 @@ impl ShardState {
             directory: setup.directory,
             timers: setup.timers,
             bulk: setup.bulk,
+            spares: setup.spares,
             identity,
             clock,
             mailbox,

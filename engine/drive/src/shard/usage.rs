@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use corelog_core::log::spares::SegmentsBegun;
+
 /// A shard at one moment.
 #[derive(Clone, Copy, Debug)]
 pub struct Usage {
@@ -10,6 +12,8 @@ pub struct Usage {
     /// The part of it spent polling for work (`poll.us`). It is wall time, so subtract it with
     /// saturation.
     pub poll_time: Duration,
+    /// The segments that its logs have begun.
+    pub segments: SegmentsBegun,
     /// Steps that took too long.
     pub stalls: u64,
     /// Whether producers have to wait for the disk.

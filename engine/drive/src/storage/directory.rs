@@ -21,6 +21,7 @@ use crate::storage::identity::random_id;
 use crate::storage::layout::{Layout, parse_manifest};
 use crate::storage::meta_file::{self, Found};
 use crate::storage::meta_properties::{BadMeta, FORMAT, MetaProperties, spelled};
+use crate::storage::spliced::is_tmpfs;
 use crate::storage::sweep::{Sweeper, scarce_bytes};
 
 /// A process that was killed holds its lock until the kernel has cleaned up behind it.
@@ -60,6 +61,7 @@ impl DataDirectory {
         let layout = Layout::new(path);
         fs::create_dir_all(layout.root()).context("creating", layout.root())?;
         let layout = layout.buffered(needs_buffering(path, settings.direct_io)?);
+        let layout = layout.recycling_pages(settings.recycles_segments && is_tmpfs(path));
         let lock = lock(&layout)?;
         let NextMeta { meta, is_fresh, may_salvage, is_restored, is_stale } =
             next_meta(&layout, settings)?;

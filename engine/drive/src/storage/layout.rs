@@ -35,11 +35,12 @@ const OFFSET_DIGITS: usize = 20;
 pub(crate) struct Layout {
     root: PathBuf,
     is_buffered: bool,
+    recycles_pages: bool,
 }
 
 impl Layout {
     pub(crate) fn new(root: &Path) -> Layout {
-        Layout { root: root.to_path_buf(), is_buffered: false }
+        Layout { root: root.to_path_buf(), is_buffered: false, recycles_pages: false }
     }
 
     pub(crate) fn buffered(self, is_buffered: bool) -> Layout {
@@ -49,6 +50,20 @@ impl Layout {
     /// Whether the directory's files are opened without O_DIRECT.
     pub(crate) fn is_buffered(&self) -> bool {
         self.is_buffered
+    }
+
+    pub(crate) fn recycling_pages(self, recycles_pages: bool) -> Layout {
+        Layout { recycles_pages, ..self }
+    }
+
+    /// Whether it recycles files on a tmpfs, where nothing tells which pages a socket holds.
+    pub(crate) fn recycles_pages(&self) -> bool {
+        self.recycles_pages
+    }
+
+    /// Whether sockets may hold pages of its files: no write would change those.
+    pub(crate) fn splices(&self) -> bool {
+        !self.is_buffered && !self.recycles_pages
     }
 
     /// What `access` becomes in this directory.

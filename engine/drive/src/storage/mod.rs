@@ -1,6 +1,7 @@
 //! The data directory: what is in it, who may use it, its recovery, and how its files are changed.
 
 pub(crate) mod aligned;
+pub(crate) mod allocator;
 pub(crate) mod directories;
 pub(crate) mod directory;
 pub(crate) mod failure;
@@ -14,6 +15,7 @@ pub(crate) mod membership;
 mod meta_file;
 pub(crate) mod meta_properties;
 mod orphans;
+pub(crate) mod prewrite;
 pub(crate) mod quarantine;
 mod read_files;
 pub(crate) mod recovery;

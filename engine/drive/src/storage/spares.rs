@@ -1,225 +1,262 @@
-//! Files of deleted segments, kept for the next segments of the same log (docs/design/storage.md).
-//! A sync of bytes that replace others need not record new blocks, nor a new length.
-//!
-//! They lie in `removed/`, which a start empties. Only logs that are getting large runs have any.
+//! The files of a shard's [`SparePool`]. A sync of bytes that replace others need not record new
+//! blocks, nor a new length. They lie in `removed/`, which a start empties.
 
-use std::collections::{HashMap, VecDeque};
+#[cfg(test)]
+mod tests;
+
+use std::collections::VecDeque;
 use std::fs;
 use std::io;
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use corelog_core::file::SegmentId;
 use corelog_core::id::{Instant, TopicPartition};
-use corelog_core::io::setup::ShardLimits;
+use corelog_core::io::effect::WriteSegment;
+use corelog_core::io::setup::ShardSetup;
+use corelog_core::log::spares::{Need, SegmentsBegun, Spare, SpareLimits, SparePool};
+use corelog_core::record::stale::{FILLER, end_offset, filled_len};
+use corelog_os::file::{self, Access, Existence};
+use corelog_os::pagecache;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
+use crate::clock::Clock;
+use crate::settings::Settings;
 use crate::storage::layout::Layout;
+use crate::storage::prewrite::{Draft, IdleDisk};
 use crate::storage::spliced;
 use crate::storage::sweep::{Sweeper, is_ours_alone, scarce_bytes};
 
-/// A log that has asked for no room for so many milliseconds gets few large runs.
-const IDLE_MS: u64 = 5_000;
+/// See [`SpareLimits::step`].
+const STEP_BYTES: u64 = 1 << 20;
 
 /// Bytes of the smallest file that is worth keeping.
 const LEAST_BYTES: u64 = 4 << 20;
 
-/// When spares are given up.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct SpareLimits {
-    /// Milliseconds after which retention has brought new ones.
-    age_ms: u64,
-    /// Bytes of the disk that must be free.
-    free: u64,
-}
+/// More than an ordinary batch has, and so than a full segment lacks of `segment.bytes`.
+const BATCH_BYTES: u64 = 2 << 20;
 
-impl SpareLimits {
-    /// None is kept.
-    pub(crate) const NONE: SpareLimits = SpareLimits { age_ms: 0, free: u64::MAX };
+/// Milliseconds for which a file waits until no socket holds its pages.
+const UNREAD_MS: u64 = 3_000;
 
-    pub(crate) fn of(limits: &ShardLimits, directory_dirty_bytes: u64) -> SpareLimits {
-        let free = scarce_bytes(limits, directory_dirty_bytes);
-        SpareLimits { age_ms: limits.retention_check_ms.saturating_add(IDLE_MS), free }
+pub(crate) fn spare_limits(
+    settings: &Settings,
+    layout: &Layout,
+    shard: &ShardSetup,
+    directory_dirty_bytes: u64,
+) -> SpareLimits {
+    let has_spares = (settings.recycles_segments && layout.splices()) || layout.recycles_pages();
+    let scarce = scarce_bytes(&shard.limits, directory_dirty_bytes);
+    let prewritten = settings.prewritten_bytes / STEP_BYTES * STEP_BYTES;
+    SpareLimits {
+        step: STEP_BYTES,
+        retention_check_ms: shard.limits.retention_check_ms,
+        scarce: if has_spares { scarce } else { u64::MAX },
+        shards: shard.placement().shards_of(shard.directory()).len() as u64,
+        prewritten: if layout.recycles_pages() { 0 } else { prewritten },
     }
 }
 
-/// The spares of one shard.
+/// The spares of one shard, shared by the shard and its helpers.
 pub(crate) struct Spares {
     layout: Layout,
     sweeper: Arc<Sweeper>,
-    limits: SpareLimits,
-    /// Whether the disk had enough free when it was last looked at.
-    has_room: bool,
-    logs: HashMap<TopicPartition, BusyLog>,
+    clock: Clock,
+    /// Never locked during I/O.
+    state: Mutex<State>,
+    draft: Mutex<Option<Draft>>,
+    wants_measures: AtomicBool,
 }
 
-#[derive(Default)]
-struct BusyLog {
-    asked: Instant,
-    /// Oldest first.
-    spares: VecDeque<Spare>,
-}
-
-struct Spare {
-    was: SegmentId,
-    path: PathBuf,
-    since: Instant,
+struct State {
+    pool: SparePool<PathBuf>,
+    /// The files of deleted segments that are yet to become spares. The first may be in the works.
+    deleted: VecDeque<(SegmentId, PathBuf, Instant)>,
+    has_draft: bool,
 }
 
 impl Spares {
-    pub(crate) fn new(layout: Layout, sweeper: Arc<Sweeper>, limits: SpareLimits) -> Spares {
-        Spares { layout, sweeper, limits, has_room: false, logs: HashMap::new() }
+    pub(crate) fn new(
+        layout: Layout,
+        sweeper: Arc<Sweeper>,
+        limits: SpareLimits,
+        clock: Clock,
+    ) -> Spares {
+        let (deleted, draft, wants_measures) = Default::default();
+        let state = Mutex::new(State { pool: SparePool::new(limits), deleted, has_draft: false });
+        Spares { layout, sweeper, clock, state, draft, wants_measures }
     }
 
-    /// Whether there is nothing that time would change.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.logs.is_empty()
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes the file of a segment that is to be removed, if its log has use for it.
-    pub(crate) fn keep(&mut self, was: SegmentId, now: Instant) -> io::Result<()> {
-        let Some(log) = self.logs.get_mut(&was.partition).filter(|_| self.has_room) else {
-            return Ok(());
-        };
-        let path = self.layout.segment(was);
-        let is_fit = |facts: fs::Metadata| facts.len() >= LEAST_BYTES && is_ours_alone(&facts);
-        if was.generation.cleaning == 0
-            && fs::symlink_metadata(&path).is_ok_and(is_fit)
-            && spliced::can_overwrite(&path).unwrap_or(false)
-        {
-            let aside = self.sweeper.set_aside(&path)?;
-            log.spares.extend(aside.map(|path| Spare { was, path, since: now }));
+    fn change<T>(&self, change: impl FnOnce(&mut State, Instant) -> T) -> T {
+        let mut state = self.state();
+        let result = change(&mut state, self.clock.instant());
+        let is_settled = state.deleted.is_empty() && !state.has_draft && state.pool.is_settled();
+        self.wants_measures.store(!is_settled, Ordering::Release);
+        result
+    }
+
+    fn free(&self, files: impl IntoIterator<Item = PathBuf>) {
+        files.into_iter().for_each(|path| self.sweeper.free(path));
+    }
+
+    /// Whether time or the free space could change anything.
+    pub(crate) fn wants_measures(&self) -> bool {
+        self.wants_measures.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn begun(&self) -> SegmentsBegun {
+        self.state().pool.begun()
+    }
+
+    /// See [`SparePool::synced_len`].
+    pub(crate) fn synced_len(&self, segment: SegmentId) -> u64 {
+        self.state().pool.synced_len(segment)
+    }
+
+    pub(crate) fn note_write(&self, write: &WriteSegment) {
+        let end = write.at + write.bytes.iter().map(|piece| piece.len() as u64).sum::<u64>();
+        if end / STEP_BYTES > write.at / STEP_BYTES {
+            self.state().pool.note_write(write.segment, write.at..end, self.clock.instant());
         }
-        Ok(())
     }
 
-    /// A log asks for room for large runs.
-    pub(crate) fn note_busy(&mut self, partition: TopicPartition, now: Instant) {
-        self.logs.entry(partition).or_default().asked = now;
+    /// Takes the file of a segment that is to be removed, if its log has use for it. Returns
+    /// whether there is something to [`prepare`](Self::prepare).
+    pub(crate) fn keep(&self, was: SegmentId) -> io::Result<bool> {
+        let (path, need) = (self.layout.segment(was), self.need(was.partition));
+        if need.is_none() || !is_fit(&path, LEAST_BYTES) {
+            return Ok(false);
+        }
+        let Some(aside) = self.sweeper.set_aside(&path)? else { return Ok(false) };
+        self.change(|state, now| state.deleted.push_back((was, aside, now)));
+        Ok(true)
     }
 
-    /// Gives a segment a spare, unless it has a file; whether it has got one. All batches in that
-    /// have lower offsets, so that nobody takes them for the segment's.
-    pub(crate) fn reuse(&mut self, segment: SegmentId) -> bool {
-        let Some(log) = self.logs.get_mut(&segment.partition) else { return false };
-        let to = self.layout.segment(segment);
-        let taken = log.spares.pop_front_if(|Spare { was, path, .. }| {
-            let is_earlier = was.generation == segment.generation && was.base < segment.base;
-            // The bulk thread may just have made it.
-            is_earlier && renameat_with(CWD, &*path, CWD, &to, RenameFlags::NOREPLACE).is_ok()
+    fn need(&self, partition: TopicPartition) -> Option<Need> {
+        self.state().pool.need(partition, self.clock.instant())
+    }
+
+    /// Makes spares of the files that were kept. One thread at a time calls this.
+    pub(crate) fn prepare(&self) {
+        let count = self.state().deleted.len();
+        for _ in 0..count {
+            let (was, path, since) = self.state().deleted[0].clone();
+            let spare = self.need(was.partition).and_then(|need| {
+                let warn = |error: &io::Error| {
+                    tracing::warn!(path = %path.display(), %error, "cannot recycle a segment");
+                };
+                self.make_spare(was, &path, need).inspect_err(warn).ok()
+            });
+            self.free(self.change(|state, now| {
+                state.deleted.pop_front();
+                match spare {
+                    Some(Some(spare)) => state.pool.add(spare, now),
+                    Some(None) if now.ms_since(since) < UNREAD_MS => {
+                        state.deleted.push_back((was, path, since));
+                        None
+                    }
+                    Some(None) | None => Some(path),
+                }
+            }));
+        }
+    }
+
+    /// Appends filler to a file, up to a full segment if that takes little. `None` while a socket
+    /// holds pages of the file.
+    fn make_spare(
+        &self,
+        was: SegmentId,
+        path: &Path,
+        need: Need,
+    ) -> io::Result<Option<Spare<PathBuf>>> {
+        if self.layout.splices() && !spliced::can_overwrite(path)? {
+            return Ok(None);
+        }
+        if was.generation.cleaning > 0 {
+            // Under its old name, a rescan would take the filler for damage.
+            file::sync_directory(&self.layout.partition(was.partition))?;
+        }
+        let file = file::open(path, Access::Write, Existence::Present)?;
+        let (old_len, mut end) = (file::size(&file)?, None);
+        if was.generation.cut != need.cut {
+            let mut last = vec![0; BATCH_BYTES.min(old_len) as usize];
+            file::read_at(&file, &mut last, old_len.saturating_sub(BATCH_BYTES))?;
+            end = end_offset(&last);
+        }
+        let full_len = if need.len <= old_len + BATCH_BYTES { need.len } else { 0 };
+        let len = filled_len(old_len).max(full_len);
+        file::write_all_at(&file, &vec![FILLER; (len - old_len) as usize], old_len)?;
+        file::sync_data(&file)?;
+        pagecache::evict(&file)?;
+        Ok(Some(Spare { file: path.to_owned(), len, was: Some(was), end }))
+    }
+
+    /// Continues the zeroed file that the pool wants, if the disk is idle.
+    pub(crate) fn prewrite(&self, disk: &Mutex<IdleDisk>) {
+        let mut slot = self.draft.lock().unwrap_or_else(PoisonError::into_inner);
+        let wanted = self.change(|state, _| {
+            let wanted = state.pool.next_zeroed();
+            if state.has_draft && wanted.is_none() {
+                // The draft's own space would bring the wish back.
+                state.pool.cancel_zeroed();
+            }
+            state.has_draft = wanted.is_some();
+            wanted
         });
-        taken.is_some()
+        self.free(slot.take_if(|draft| Some(draft.len) != wanted).map(|draft| draft.path));
+        let (Some(len), Ok(mut disk)) = (wanted, disk.try_lock()) else { return };
+        let new = || Draft { path: self.sweeper.unused_path(), len, written: 0 };
+        let mut draft = slot.take().unwrap_or_else(new);
+        match disk.fill(&mut draft, self.clock.instant()) {
+            Ok(()) if draft.written < len => *slot = Some(draft),
+            Ok(()) => {
+                let spare = Spare { file: draft.path, len, was: None, end: None };
+                self.free(self.change(|state, now| state.pool.add(spare, now)));
+            }
+            Err(error) => {
+                tracing::warn!(path = %draft.path.display(), %error, "cannot prewrite a segment");
+                self.state().pool.cancel_zeroed();
+                self.sweeper.free(draft.path);
+            }
+        }
+    }
+
+    /// Gives a segment a spare, unless it has a file. Returns whether it has got one.
+    pub(crate) fn reuse(&self, segment: SegmentId, full_len: u64) -> bool {
+        let to = self.layout.segment(segment);
+        if to.exists() {
+            return false;
+        }
+        let Some(spare) = self.change(|state, now| state.pool.take(segment, full_len, now)) else {
+            return false;
+        };
+        // A flush may just have made the file, and a backup may have linked the spare.
+        let is_used = is_fit(&spare.file, spare.len)
+            && renameat_with(CWD, &spare.file, CWD, &to, RenameFlags::NOREPLACE).is_ok();
+        match is_used {
+            true => self.state().pool.note_used(segment, &spare),
+            false => self.sweeper.free(spare.file),
+        }
+        is_used
     }
 
     /// Frees those of a log that is gone.
-    pub(crate) fn forget(&mut self, partition: TopicPartition) {
-        let spares = self.logs.remove(&partition).into_iter().flat_map(|log| log.spares);
-        spares.for_each(|spare| self.sweeper.free(spare.path));
+    pub(crate) fn forget(&self, partition: TopicPartition) {
+        self.free(self.change(|state, _| state.pool.forget(partition)));
     }
 
-    /// Frees those that are not needed, and all if the disk has only so many bytes left.
-    pub(crate) fn expire(&mut self, now: Instant, free: u64) {
-        self.has_room = free >= self.limits.free;
-        self.logs.retain(|_, log| {
-            let is_wanted = self.has_room && now.ms_since(log.asked) < IDLE_MS;
-            let goes = |one: &mut Spare| !is_wanted || now.ms_since(one.since) > self.limits.age_ms;
-            while let Some(spare) = log.spares.pop_front_if(goes) {
-                self.sweeper.free(spare.path);
-            }
-            is_wanted
-        });
+    /// Frees those that are not needed, or too many for a disk with so many bytes free.
+    pub(crate) fn expire(&self, free: u64) {
+        self.free(self.change(|state, now| state.pool.expire(now, free)));
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use corelog_core::file::SegmentGeneration;
-    use corelog_core::id::{Offset, PartitionIndex};
-
-    use super::*;
-    use crate::storage::spliced::tests::Unread;
-    use crate::testdir::TestDir;
-
-    const LOG: TopicPartition = TopicPartition::METADATA;
-    const OLD: SegmentId = SegmentId::new(LOG, Offset(10));
-    const NEW: SegmentId = SegmentId::new(LOG, Offset(20));
-
-    fn at(ms: u64) -> Instant {
-        Instant(0).plus_ms(ms)
-    }
-
-    fn make(spares: &Spares, segment: SegmentId, len: u64) {
-        let file = fs::File::create(spares.layout.segment(segment));
-        file.and_then(|file| file.set_len(len)).expect("made");
-    }
-
-    #[test]
-    fn a_spare_goes_only_to_a_later_segment_of_its_own_busy_log() {
-        type Act = fn(&mut Spares);
-        let nothing: Act = |_| {};
-        let link: Act = |s| fs::hard_link(s.layout.segment(OLD), s.layout.lock()).expect("linked");
-        let other =
-            SegmentId { partition: TopicPartition { index: PartitionIndex(1), ..LOG }, ..NEW };
-        let cut = SegmentId { generation: SegmentGeneration::appended(1), ..NEW };
-        // What happens before the old one is removed, and after that.
-        let rows: [(&str, Act, Act, SegmentId, bool); 11] = [
-            ("the next", nothing, |s| s.expire(at(1_000), 100), NEW, true),
-            ("another log's", nothing, nothing, other, false),
-            ("behind a cut", nothing, nothing, cut, false),
-            ("an earlier one", nothing, nothing, SegmentId::new(LOG, Offset(5)), false),
-            ("it has a file", nothing, |s| make(s, NEW, 1), NEW, false),
-            ("small", |s| make(s, OLD, 1), nothing, NEW, false),
-            ("in a backup", link, nothing, NEW, false),
-            ("idle", |s| s.expire(at(IDLE_MS), 100), nothing, NEW, false),
-            ("old", nothing, |s| s.expire(at(1_001), 100), NEW, false),
-            ("little room", nothing, |s| s.expire(at(0), 99), NEW, false),
-            ("gone", nothing, |s| s.forget(LOG), NEW, false),
-        ];
-        for (name, before, after, segment, expected) in rows {
-            let dir = TestDir::new();
-            let layout = Layout::new(dir.path());
-            let needed =
-                [layout.removed(), layout.partition(LOG), layout.partition(other.partition)];
-            needed.iter().try_for_each(fs::create_dir_all).expect("made");
-            let sweeper = Arc::new(Sweeper::start(&layout, 1, 0).expect("started"));
-            let mut spares = Spares::new(layout, sweeper, SpareLimits { age_ms: 1_000, free: 100 });
-            spares.expire(at(0), 100);
-            spares.note_busy(LOG, at(0));
-            make(&spares, OLD, LEAST_BYTES);
-            before(&mut spares);
-            spares.keep(OLD, at(0)).expect("kept, or left");
-            after(&mut spares);
-            spares.note_busy(segment.partition, at(0));
-            assert_eq!(spares.reuse(segment), expected, "{name}");
-            let len = fs::metadata(spares.layout.segment(segment)).map(|facts| facts.len());
-            assert_eq!(len.ok() == Some(LEAST_BYTES), expected, "{name}");
-            spares.expire(at(IDLE_MS), 100);
-            let is_free = |_| {
-                std::thread::sleep(std::time::Duration::from_millis(10));
-                fs::read_dir(spares.layout.removed()).is_ok_and(|all| all.count() == 0)
-            };
-            assert!((0..1_000).any(is_free), "{name}: a spare is left");
-        }
-    }
-
-    #[test]
-    fn a_file_with_spliced_pages_is_not_recycled() {
-        for is_read in [false, true] {
-            let dir = TestDir::new();
-            let layout = Layout::new(dir.path());
-            [layout.removed(), layout.partition(LOG)]
-                .iter()
-                .try_for_each(fs::create_dir_all)
-                .expect("made");
-            let mut unread =
-                Some(Unread::of_new_file(&layout.segment(OLD), LEAST_BYTES as usize, 0));
-            drop(unread.take_if(|_| is_read));
-            let sweeper = Arc::new(Sweeper::start(&layout, 1, 0).expect("started"));
-            let mut spares = Spares::new(layout, sweeper, SpareLimits { age_ms: 1_000, free: 100 });
-            spares.expire(at(0), 100);
-            spares.note_busy(LOG, at(0));
-            spares.keep(OLD, at(0)).expect("kept, or left");
-            assert_eq!(spares.reuse(NEW), is_read);
-        }
-    }
+fn is_fit(path: &Path, least_bytes: u64) -> bool {
+    fs::symlink_metadata(path)
+        .is_ok_and(|facts| facts.len() >= least_bytes && is_ours_alone(&facts))
 }

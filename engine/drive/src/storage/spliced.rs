@@ -17,6 +17,12 @@ use crate::removed::Removed;
 use crate::storage::layout::Layout;
 use crate::storage::segment_file;
 
+/// Whether a path is on a tmpfs, which evicts no page.
+pub(super) fn is_tmpfs(path: &Path) -> bool {
+    const TMPFS: u32 = 0x0102_1994;
+    rustix::fs::statfs(path).is_ok_and(|found| found.f_type as u32 == TMPFS)
+}
+
 /// Opens a file and evicts all of its pages that nothing references.
 pub(super) fn open_evicted(path: &Path) -> io::Result<File> {
     let file = File::options().read(true).write(true).open(path)?;

@@ -112,7 +112,7 @@ impl Sweeper {
 
     /// A path in `removed/` that no start has used. The thread truncates the files of earlier
     /// starts by their paths, perhaps minutes later.
-    fn unused_path(&self) -> PathBuf {
+    pub(super) fn unused_path(&self) -> PathBuf {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         self.removed.join(format!("{}-{number}", self.start))
     }

@@ -1,5 +1,8 @@
 //! The files thread of a shard: creates, syncs, truncates and removes files and writes manifests,
 //! with blocking calls, in the order asked. Each result goes to the shard's mailbox.
+//!
+//! Two more queues keep a roll and a barrier from waiting: one for allocations, one for the writes
+//! to spare files.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -13,21 +16,22 @@ use std::time::Duration;
 use corelog_core::file::{JournalFile, ManifestName, SegmentId};
 use corelog_core::id::TopicPartition;
 use corelog_core::io::effect::{FileAction, FileEffect};
-use corelog_core::log::{Allocation, Pages};
+use corelog_core::log::Pages;
 use corelog_mem::{give_back_freed_slabs, prefaulted_within};
 use corelog_os::SharedFd;
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::lock::{LockError, Patience, lock_exclusive};
 use corelog_os::memory::Memory;
 
-use crate::clock::Clock;
 use crate::error::{IoContext, RunError};
 use crate::removed::Removed;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
+use crate::storage::allocator::Allocator;
 use crate::storage::failure::outcome;
 use crate::storage::kept::keep_records;
 use crate::storage::layout::Layout;
 use crate::storage::membership;
+use crate::storage::prewrite::IdleDisk;
 use crate::storage::quarantine;
 use crate::storage::replace::{
     publish_draft, replace_file, sync_parent, write_draft, write_snapshot,
@@ -36,7 +40,7 @@ use crate::storage::segment_file;
 use crate::storage::spares::Spares;
 use crate::storage::spliced::PendingTruncations;
 use crate::storage::sweep::Sweeper;
-use crate::storage::unsynced::{Names, UnsyncedFiles};
+use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::bulk::BulkThread;
 use crate::threads::pool::Queue;
 use crate::threads::tail_growth::TailGrowth;
@@ -62,21 +66,24 @@ pub(crate) struct FilesSetup {
     pub(crate) bulk: BulkThread,
     pub(crate) unsynced: Arc<UnsyncedFiles>,
     pub(crate) sweeper: Arc<Sweeper>,
-    pub(crate) spares: Spares,
-    pub(crate) clock: Clock,
+    pub(crate) spares: Arc<Spares>,
+    pub(crate) disk: Arc<Mutex<IdleDisk>>,
 }
 
 /// Gives a shard's files thread its commands. The files stay open until this is dropped and the
 /// commands have run.
 pub(crate) struct FilesThread {
     queue: Queue,
+    allocations: Queue,
+    pub(crate) spares: Arc<Spares>,
     shared: Arc<SharedWorker>,
 }
 
 struct SharedWorker {
     /// Never contended: the queue runs one command at a time.
     worker: Mutex<FilesWorker>,
-    /// Whether spares or truncations wait for the next measurement.
+    allocator: Allocator,
+    /// Whether truncations wait for the next measurement.
     wants_measures: AtomicBool,
 }
 
@@ -87,7 +94,11 @@ impl FilesThread {
         let manifest = ManifestFile::open(&layout.manifest(setup.manifest))?;
         let root = file::open_directory(layout.root()).context("opening", layout.root())?;
         let (root, truncations) = (Arc::new(root), PendingTruncations::default());
+        let (spares, allocations) = (setup.spares.clone(), queue.sibling());
+        let (unsynced, mailbox) = (setup.unsynced.clone(), setup.mailbox.clone());
+        let allocator = Allocator::new(layout.clone(), spares.clone(), unsynced, mailbox);
         let worker = FilesWorker {
+            background: queue.sibling(),
             growth: TailGrowth::default(),
             manifest,
             root,
@@ -96,11 +107,17 @@ impl FilesThread {
             setup,
         };
         let (worker, wants_measures) = (Mutex::new(worker), AtomicBool::new(false));
-        Ok(FilesThread { queue, shared: Arc::new(SharedWorker { worker, wants_measures }) })
+        let shared = Arc::new(SharedWorker { worker, allocator, wants_measures });
+        Ok(FilesThread { queue, allocations, spares, shared })
     }
 
     pub(crate) fn perform(&self, effect: FileEffect) {
-        self.send(move |worker| Some(worker.carry_out(effect)));
+        let FileAction::Allocate(allocation) = effect.action else {
+            return self.send(move |worker| Some(worker.carry_out(effect)));
+        };
+        self.shared.allocator.add(effect.id, allocation);
+        let shared = self.shared.clone();
+        self.allocations.push(move || shared.allocator.run());
     }
 
     /// Asks how much disk and memory are free.
@@ -113,7 +130,7 @@ impl FilesThread {
 
     /// Whether [`measure`](Self::measure) must be called even while the shard is idle.
     pub(crate) fn wants_measures(&self) -> bool {
-        self.shared.wants_measures.load(Ordering::Acquire)
+        self.shared.wants_measures.load(Ordering::Acquire) || self.spares.wants_measures()
     }
 
     fn send(
@@ -122,11 +139,12 @@ impl FilesThread {
     ) {
         let shared = self.shared.clone();
         self.queue.push(move || {
+            // No action overtakes an allocation.
+            shared.allocator.run();
             let mut worker = shared.worker.lock().unwrap_or_else(PoisonError::into_inner);
             let reply = command(&mut worker);
             // Before the reply, which wakes the shard.
-            let is_settled = worker.setup.spares.is_empty() && worker.truncations.is_empty();
-            shared.wants_measures.store(!is_settled, Ordering::Release);
+            shared.wants_measures.store(!worker.truncations.is_empty(), Ordering::Release);
             if let Some(reply) = reply {
                 worker.setup.mailbox.send(reply);
             }
@@ -151,6 +169,8 @@ fn lock(file: &OwnedFd) -> io::Result<()> {
 
 struct FilesWorker {
     setup: FilesSetup,
+    /// For the writes to spare files.
+    background: Queue,
     manifest: ManifestFile,
     root: SharedFd,
     /// Whether a journal file was formatted.
@@ -163,7 +183,14 @@ impl FilesWorker {
     fn measure(&mut self) {
         self.truncations.run(&self.setup.layout);
         let free = file::free_bytes(&self.root);
-        self.setup.spares.expire(self.setup.clock.instant(), *free.as_ref().unwrap_or(&0));
+        self.setup.spares.expire(*free.as_ref().unwrap_or(&0));
+        if self.setup.spares.wants_measures() {
+            let (spares, disk) = (self.setup.spares.clone(), self.setup.disk.clone());
+            self.background.push(move || {
+                spares.prepare();
+                spares.prewrite(&disk);
+            });
+        }
         match free {
             Ok(bytes) => self.setup.mailbox.send(MailboxMessage::DiskFree(bytes)),
             Err(error) => tracing::warn!(%error, "cannot tell how much of the disk is free"),
@@ -190,7 +217,7 @@ impl FilesWorker {
             FileAction::AppendManifest(bytes) => self.manifest.append(&bytes),
             FileAction::DraftManifest(at, bytes) => self.draft_manifest(at, &bytes).map(drop),
             FileAction::ReplaceManifest(at, bytes) => self.replace_manifest(at, &bytes),
-            FileAction::Allocate(allocation) => self.allocate(allocation),
+            FileAction::Allocate(_) => unreachable!("allocations have their own queue"),
             FileAction::Truncate(segment, len) => self.truncate(segment, len),
             FileAction::TruncateRecords(segment, len) => {
                 self.truncations.add(segment, len);
@@ -262,35 +289,6 @@ impl FilesWorker {
         Ok(())
     }
 
-    fn allocate(&mut self, allocation: Allocation) -> io::Result<()> {
-        let Allocation { segment, until, reach, is_named } = allocation;
-        let layout = &self.setup.layout;
-        self.setup.spares.note_busy(segment.partition, self.setup.clock.instant());
-        let is_recycled = reach == 0 && !is_named && self.setup.spares.reuse(segment);
-        let (file, names) = segment_file::open(layout, segment, reach);
-        if names == Names::Changed || is_recycled {
-            // Until all of this is done.
-            self.setup.unsynced.add_names();
-        }
-        if is_recycled {
-            // A start frees whatever has a name there.
-            file::sync_directory(&layout.removed())?;
-        }
-        let file = file?;
-        let is_sparse = segment_file::has_hole_before(&file, reach);
-        file::allocate_extending(&file, reach, until)?;
-        if !is_sparse {
-            segment_file::check_extension(&file, reach..reach)?;
-        }
-        file::sync_all(&file)?;
-        if is_named {
-            return Ok(());
-        }
-        let SegmentId { partition, .. } = segment;
-        let names = [layout.partition(partition), layout.topic(partition.topic), layout.topics()];
-        names.iter().try_for_each(|directory| file::sync_directory(directory))
-    }
-
     fn truncate(&self, segment: SegmentId, len: u64) -> io::Result<()> {
         let path = self.setup.layout.segment(segment);
         let file = Arc::new(file::open(&path, Access::Write, Existence::Present)?);
@@ -303,7 +301,10 @@ impl FilesWorker {
     fn remove_segment(&mut self, segment: SegmentId) -> io::Result<()> {
         self.setup.bulk.forget(Removed::Segment(segment));
         self.truncations.forget(Removed::Segment(segment));
-        self.setup.spares.keep(segment, self.setup.clock.instant())?;
+        if self.setup.spares.keep(segment)? {
+            let spares = self.setup.spares.clone();
+            self.background.push(move || spares.prepare());
+        }
         self.setup.sweeper.discard_segment(&self.setup.layout, segment)
     }
 

@@ -12,11 +12,12 @@ pub(crate) mod work;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
 use corelog_core::file::ManifestName;
-use corelog_core::id::ShardId;
+use corelog_core::id::{DirectoryIndex, ShardId};
+use corelog_core::log::spares::SpareLimits;
 use corelog_os::SharedFd;
 use corelog_os::cpu::{CoreId, pin_current_thread, yield_to_others};
 use corelog_os::ring::Backend;
@@ -25,7 +26,8 @@ use crate::clock::Clock;
 use crate::error::{IoContext, RunError};
 use crate::runtime::mailbox::Mailbox;
 use crate::storage::layout::Layouts;
-use crate::storage::spares::{SpareLimits, Spares};
+use crate::storage::prewrite::IdleDisk;
+use crate::storage::spares::Spares;
 use crate::storage::sweep::Sweeper;
 use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::bulk::pipes::Pipes;
@@ -62,6 +64,7 @@ pub(crate) struct HelperThreads {
     /// By their cores and their NUMA node.
     pools: BTreeMap<(Vec<CoreId>, Option<u16>), Pools>,
     pipes: Arc<Pipes>,
+    disks: BTreeMap<DirectoryIndex, Arc<Mutex<IdleDisk>>>,
 }
 
 /// The pools on one set of cores.
@@ -107,7 +110,7 @@ impl HelperThreads {
     /// For a run of this many shards.
     pub(crate) fn new(shards: usize) -> HelperThreads {
         let pipes = Arc::new(Pipes::new(shards));
-        HelperThreads { bulks: Vec::new(), pools: BTreeMap::new(), pipes }
+        HelperThreads { bulks: Vec::new(), pools: BTreeMap::new(), pipes, disks: BTreeMap::new() }
     }
 
     /// Starts the threads of one shard.
@@ -139,6 +142,10 @@ impl HelperThreads {
                 entry.insert(Pools::start(&setup.cores).context("starting a thread for", root)?)
             }
         };
+        let layout = setup.layouts.own();
+        let disk = self.disks.entry(setup.layouts.own);
+        let disk = disk.or_insert_with(|| Arc::new(Mutex::new(IdleDisk::of(layout.root()))));
+        let spares = Spares::new(layout.clone(), setup.sweeper.clone(), setup.spares, setup.clock);
         let files = FilesSetup {
             manifest: ManifestName { start: setup.start, shard },
             layout: setup.layouts.own().clone(),
@@ -148,8 +155,8 @@ impl HelperThreads {
             bulk: bulk.clone(),
             unsynced,
             sweeper: setup.sweeper.clone(),
-            spares: Spares::new(setup.layouts.own().clone(), setup.sweeper.clone(), setup.spares),
-            clock: setup.clock,
+            spares: Arc::new(spares),
+            disk: disk.clone(),
         };
         Ok(HelperHandles {
             bulk,

@@ -48,6 +48,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
             ..ShardLimits::small()
         },
         recycles_segments: true,
+        prewritten_bytes: 0,
         backend: None,
         direct_io: DirectIo::Required,
         request_bytes: 32 << 20,

@@ -119,10 +119,16 @@ const MACHINE: &[Setting] = &[
          is never; then the largest batch is a quarter of a journal file.",
     ),
     row("log.segment.recycle", Kind::Bool).default("true").doc(
-        "A partition that gets large batches without a pause writes its next segments over the \
-         files that retention has freed of it, which is faster. Those that it does not use come \
-         free up to `log.retention.check.interval.ms` later, at once when the disk is nearly full; \
+        "A partition that gets more than 256 KiB/s writes its next segments over the files that \
+         retention or compaction has freed of it, which is faster. Files that it does not use \
+         come free a minute after `log.retention.check.interval.ms`, at once when space is short; \
          the active segment takes the room of a whole one.",
+    ),
+    row("log.segment.prewrite.bytes", long(0, LONG_MAX).of(Unit::Bytes)).default("1GiB").doc(
+        "Bytes of zeroed segment files that each core writes ahead while the disk is idle, for \
+         busy partitions without a file to recycle. A core begins once those have written a \
+         quarter of this, and frees the files when space is short. Off with 0, or without \
+         `log.segment.recycle`.",
     ),
     row("disk.reserve.bytes", long(0, LONG_MAX).of(Unit::Bytes)).default("256MiB").doc(
         "Bytes of the disk that producers leave free. They are refused, whatever the size of what \

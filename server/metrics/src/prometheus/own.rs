@@ -77,6 +77,9 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_shard_backpressure", &["shard"])
         .help("1 while producers wait because they are faster than the disk.")
         .of(|s, out| out.shards(s, |shard| u8::from(shard.usage.holds_back_appends))),
+    counter("corelog_segments_begun_total", &["shard", "file"])
+        .help("Segments begun in a `recycled`, `prewritten` or `new` file (from 1 MiB on).")
+        .of(segments_begun),
     gauge("corelog_memory_used_bytes", &["shard", "class"])
         .help("Memory that connections hold: for frames, for work, for fetches.")
         .of(|s, out| memory(s, out, |class| class.used)),
@@ -288,6 +291,15 @@ fn memory(scrape: &Scrape, out: &mut Samples<'_>, value: fn(&MemoryUsage) -> u64
         for usage in &shard.usage.memory {
             out.add(&[&number, &usage.class], value(usage));
         }
+    }
+}
+
+fn segments_begun(scrape: &Scrape, out: &mut Samples<'_>) {
+    for (number, shard) in scrape.shards.iter().enumerate() {
+        let begun = shard.usage.segments;
+        out.add(&[&number, &"recycled"], begun.recycled);
+        out.add(&[&number, &"prewritten"], begun.prewritten);
+        out.add(&[&number, &"new"], begun.new);
     }
 }
 

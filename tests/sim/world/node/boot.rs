@@ -278,7 +278,10 @@ impl Node {
             BootEffect::RemovePartition(partition) | BootEffect::OrphanPartition(partition) => {
                 disk.remove(|name| name.partition() == Some(*partition))
             }
-            // Only blocks that a commit which never counted had referred to.
+            // A segment gets its file only after its roll is durable. Only clusters lose manifests.
+            BootEffect::OrphanSegment(segment) if self.geometry.limits.cluster.is_none() => {
+                return broken(format!("{segment} is an orphan"));
+            }
             BootEffect::OrphanSegment(segment) | BootEffect::RemoveSegment(segment) => {
                 disk.remove(|name| name == Name::Segment(*segment) || name == Name::Index(*segment))
             }

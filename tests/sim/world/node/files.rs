@@ -68,7 +68,11 @@ impl Node {
         if host.doing.is_some() {
             return Ok(());
         }
-        let Some((effect, cover)) = host.files.pop_front() else { return Ok(()) };
+        // An allocation may overtake other acts.
+        let mut actions = host.files.iter().map(|(effect, _)| &effect.action);
+        let next = actions.position(|action| matches!(action, FileAction::Allocate(_)));
+        let next = next.filter(|at| *at > 0 && env.rng.disk.one_in(2)).unwrap_or(0);
+        let Some((effect, cover)) = host.files.remove(next) else { return Ok(()) };
         self.burn()?;
         let errors = env.faults.errors;
         let odds = match &effect.action {
@@ -81,6 +85,11 @@ impl Node {
             _ => errors.files,
         };
         let fails = self.fails(env, shard, odds);
+        match effect.action {
+            FileAction::RemoveSegment(segment) => self.keep_spare(env, shard, segment),
+            FileAction::RemovePartition(gone) => drop(self.host(shard).spares.forget(gone)),
+            _ => {}
+        }
         let act = self.begin(env, shard, effect.action, cover);
         self.host(shard).doing = Some(Doing { id: effect.id, act, fails });
         let at = env.now + env.latency();
@@ -148,8 +157,8 @@ impl Node {
     fn begin_allocation(&mut self, env: &mut Env, shard: ShardId, allocation: Allocation) -> Act {
         let Allocation { segment, until, reach, .. } = allocation;
         assert!(reach < until, "{segment} is preallocated from {reach} to {until}");
-        if reach == 0 && env.rng.disk.one_in(2) {
-            self.disk(shard).recycle(segment);
+        if reach == 0 {
+            self.reuse_spare(env, shard, allocation);
         }
         let name = Name::Segment(segment);
         Act::Allocate { op: self.disk(shard).write(name, until, Bytes::new()), name, until }

@@ -5,6 +5,7 @@ mod boot;
 mod files;
 pub(crate) mod loans;
 mod perform;
+mod spares;
 #[cfg(test)]
 mod tests;
 
@@ -18,6 +19,7 @@ use corelog_core::id::{
 use corelog_core::io::effect::{Effects, FileEffect};
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::io::setup::ShardSetup;
+use corelog_core::log::spares::SparePool;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::shard::Shard;
 
@@ -109,6 +111,7 @@ pub(crate) struct Host {
     restless: u32,
     files: VecDeque<(FileEffect, Cover)>,
     doing: Option<Doing>,
+    spares: SparePool<Vec<u8>>,
     /// Journal writes in flight: file, from, to.
     journal: Vec<(EffectId, u16, u64, u64)>,
     /// Segments that are being written.
@@ -252,6 +255,7 @@ impl Node {
             restless: 0,
             files: VecDeque::new(),
             doing: None,
+            spares: SparePool::new(spares::LIMITS),
             journal: Vec::new(),
             writing: Vec::new(),
             stopped: false,

@@ -103,7 +103,8 @@ impl Loads {
             }
         }
         let loaded = if is_direct { Loaded::Memory(Vec::new()) } else { Loaded::PageCache };
-        let reads_ahead = is_direct && range.len() >= MIN_SPLICE_BYTES;
+        let has_device = !self.layouts.of(range.segment).recycles_pages();
+        let reads_ahead = is_direct && has_device && range.len() >= MIN_SPLICE_BYTES;
         self.advance(
             ActiveLoad { load, requester, file, check, loaded, reads_ahead, since: now },
             now,
@@ -112,7 +113,8 @@ impl Loads {
 
     fn is_for_memory(&mut self, range: &FileRange) -> bool {
         let FileRange { segment, at, flushed, .. } = *range;
-        if range.len() < MIN_SPLICE_BYTES || self.ahead.find(segment, at).is_some() {
+        let is_copied = range.len() < MIN_SPLICE_BYTES || self.layouts.of(segment).recycles_pages();
+        if is_copied || self.ahead.find(segment, at).is_some() {
             return true;
         }
         // Nobody goes past a file's unfinished last chunk, so it would never count as recent.
@@ -159,6 +161,7 @@ impl Loads {
                 let len = aligned_len(at, (range.end - at) as usize).min(CHUNK_BYTES) as u64;
                 let is_buffered = matches!(active.loaded, Loaded::PageCache);
                 let is_quick = len <= MIN_SPLICE_BYTES
+                    || self.layouts.of(range.segment).recycles_pages()
                     || (is_buffered && pagecache::holds(&active.file, block_start(at), len as u32));
                 self.reads.queue(&active.file, block_start(at)..block_start(at) + len, is_quick)
             }

@@ -328,9 +328,9 @@ impl Transfers {
         };
         let (cached, now) = (cached(file, range), self.clock.instant());
         if cached > 0 || now < transfer.reloaded_until {
-            return match self.layouts.of(range.segment).is_buffered() {
-                true => self.copy(number, ring),
-                false => self.fill_pipe(number, cached, ring),
+            return match self.layouts.of(range.segment).splices() {
+                true => self.fill_pipe(number, cached, ring),
+                false => self.copy(number, ring),
             };
         }
         let rest = transfer.request.parts.iter().skip(1).map_while(|part| match part {

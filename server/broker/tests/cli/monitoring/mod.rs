@@ -8,4 +8,5 @@ mod health;
 mod io_backend;
 mod lag;
 mod metrics;
+mod recycling;
 mod watched;

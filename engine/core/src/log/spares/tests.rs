@@ -1,0 +1,119 @@
+//! Which segments get a spare.
+
+use std::collections::VecDeque;
+
+use super::*;
+use crate::file::SegmentGeneration;
+use crate::id::PartitionIndex;
+
+const LOG: TopicPartition = TopicPartition::METADATA;
+const MIB: u64 = 1 << 20;
+const GIB: u64 = 1 << 30;
+const PLENTY: u64 = 1 << 40;
+/// The defaults.
+const LIMITS: SpareLimits =
+    SpareLimits { step: MIB, retention_check_ms: 300_000, scarce: GIB, shards: 2, prewritten: GIB };
+
+type Pool = SparePool<()>;
+
+fn at(seconds: u64) -> Instant {
+    Instant(0).plus_ms(seconds * 1_000)
+}
+
+fn segment(base: i64, cut: u32, cleaning: u32) -> SegmentId {
+    let generation = SegmentGeneration { cut, cleaning };
+    SegmentId { partition: LOG, base: Offset(base), generation }
+}
+
+fn after_writing(bytes: u64) -> Pool {
+    let mut pool = Pool::new(LIMITS);
+    pool.expire(at(0), PLENTY);
+    pool.note_write(segment(15, 1, 0), 0..bytes, at(0));
+    pool
+}
+
+#[test]
+fn a_spare_goes_only_to_a_segment_of_its_log_above_its_batches() {
+    let (old, new) = (segment(10, 1, 0), segment(20, 1, 0));
+    let other = SegmentId { partition: TopicPartition { index: PartitionIndex(1), ..LOG }, ..old };
+    for (name, was, end, len, (seconds, free), expected) in [
+        ("deleted", old, None, GIB, (50, PLENTY), true),
+        ("compacted and short", segment(10, 1, 3), None, MIB, (0, PLENTY), true),
+        ("below a cut", segment(10, 0, 0), Some(20), GIB, (0, PLENTY), true),
+        ("cut off", segment(10, 0, 0), Some(21), GIB, (0, PLENTY), false),
+        ("perhaps cut off", segment(10, 0, 0), None, GIB, (0, PLENTY), false),
+        ("later", segment(30, 1, 0), None, GIB, (0, PLENTY), false),
+        ("another log's", other, None, GIB, (0, PLENTY), false),
+        ("far too long", old, None, 3 * GIB, (0, PLENTY), false),
+        ("idle", old, None, GIB, (60, PLENTY), false),
+        ("enough space", old, None, GIB, (0, 3 * GIB), true),
+        ("little space", old, None, GIB, (0, 3 * GIB - 1), false),
+    ] {
+        let mut pool = after_writing(GIB);
+        pool.note_write(other, 0..GIB, at(0));
+        let spare = Spare { file: (), len, was: Some(was), end: end.map(Offset) };
+        assert_eq!(pool.add(spare, at(0)), None);
+        let freed = pool.expire(at(seconds), free).len();
+        assert_eq!(pool.take(new, GIB, at(seconds)).is_some(), expected, "{name}");
+        assert_eq!(freed + pool.expire(at(60), PLENTY).len(), usize::from(!expected), "{name}");
+    }
+}
+
+#[test]
+fn a_steady_log_recycles_at_the_default_settings() {
+    // KiB a second, seconds, and the percentage of recycled segments in the second half.
+    for (rate, seconds, expected) in [
+        (200, 80_000, 0..=0),
+        (300, 80_000, 100..=100),
+        (5_000, 20_000, 95..=100),
+        (300_000, 3_000, 99..=100),
+    ] {
+        let (mut pool, mut active, mut filled) = (Pool::new(LIMITS), segment(0, 0, 0), 0);
+        let (mut closed, mut deleted) = (VecDeque::new(), Vec::new());
+        for second in 0..seconds {
+            let now = at(second);
+            pool.expire(now, PLENTY);
+            pool.note_write(active, filled..filled + (rate << 10), now);
+            filled += rate << 10;
+            if filled >= GIB {
+                closed.push_back(active);
+                (active, filled) = (segment(active.base.0 + 1, 0, 0), 0);
+                pool.take(active, GIB, now).iter().for_each(|one| pool.note_used(active, one));
+            }
+            if second % 300 == 0 {
+                deleted = closed.drain(..closed.len().saturating_sub(2)).collect();
+            } else if second % 300 == 60 && pool.need(LOG, now).is_some() {
+                for was in deleted.drain(..) {
+                    pool.add(Spare { file: (), len: GIB, was: Some(was), end: None }, now);
+                }
+            }
+            if second == seconds / 2 {
+                pool.begun = SegmentsBegun::default();
+            }
+        }
+        let SegmentsBegun { recycled, new, .. } = pool.begun();
+        assert!(expected.contains(&(100 * recycled / (recycled + new))), "{rate}: {pool:?}");
+    }
+}
+
+#[test]
+fn zeroed_files_follow_bulk_load_within_their_limit_and_the_free_space() {
+    for (name, written, rolls, len, free, expected) in [
+        ("little load", 255 * MIB, 3, 64 * MIB, PLENTY, 0),
+        ("no roll", GIB, 0, 64 * MIB, PLENTY, 0),
+        ("one for each roll", GIB, 3, 64 * MIB, PLENTY, 3),
+        ("the limit", GIB, 30, 64 * MIB, PLENTY, 16),
+        ("a segment above the limit", GIB, 3, 2 * GIB, PLENTY, 1),
+        ("little space", GIB, 3, 64 * MIB, GIB + 256 * MIB, 1),
+    ] {
+        let mut pool = after_writing(written);
+        (0..rolls).for_each(|_| assert!(pool.take(segment(20, 1, 0), len, at(0)).is_none()));
+        pool.expire(at(100), free);
+        while let Some(len) = pool.next_zeroed() {
+            assert_eq!(pool.add(Spare { file: (), len, was: None, end: None }, at(100)), None);
+        }
+        assert!(pool.expire(at(100_000), free).is_empty(), "{name}");
+        assert_eq!(pool.expire(at(100_000), GIB).len(), expected, "{name}");
+        assert!(pool.is_settled(), "{name}");
+    }
+}
