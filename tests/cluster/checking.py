@@ -41,7 +41,7 @@ PLANTED = [
     ("differs", "hidden_setting", "controller 101"),
     ("differs", "setting", "log.preallocate"),
     ("differs", "broker_config", "max.connections"),
-    ("differs", "topic_config", "flush.ms"),
+    ("differs", "topic_config", "index.interval.bytes"),
 ]
 
 
@@ -94,7 +94,7 @@ def share(stage: Stage, epoch: int) -> None:
 
 
 def plant(stage: Stage) -> None:
-    stage.admin.create("planted", [(1,)], flush_ms=5)
+    stage.admin.create("planted", [(1,)], index_interval_bytes=5)
     send_all(stage, "planted", range(3))
     for broker, name, value in [("", "log.preallocate", "true"), ("1", "max.connections", "999")]:
         configs = [{"name": name, "config_operation": 0, "value": value}]

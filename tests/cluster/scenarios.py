@@ -17,6 +17,7 @@ from .faults import OUTAGE_S
 from .launch import ARRANGEMENTS, COMBINED
 from .metadata import MetadataLog
 from .nodes import CorelogBroker, Node, kill_together
+from .operating import corelog, require_output
 from .stage import Stage
 from .voters import counted_unclean_elections, recovering_cleanly
 from .workload import Ledger, compare
@@ -87,6 +88,16 @@ def all_killed(stage: Stage) -> None:
             time.sleep(down_s)
             stage.cluster.start_all(stage.cluster.brokers)
             stage.check()
+
+
+def write_caching(stage: Stage) -> None:
+    """As the brokers' default it loses nothing of acks=all, and makes no election unclean."""
+    default, delay = "log.write.caching", "log.write.delay.ms"
+    corelog(stage, f"config set broker all {default}=true {delay}=1000")
+    until(lambda: require_output(stage, f"config get topic {LEDGER} write.caching", "true"))
+    stage.workload.await_progress()
+    all_killed(stage)
+    corelog(stage, f"config set broker all --unset {default} --unset {delay}")
 
 
 def no_controller(stage: Stage) -> None:
@@ -380,11 +391,12 @@ SCENARIOS: dict[str, Callable[[Stage], None]] = {
     "reassignment": reassignment,
     "no-controller": no_controller,
     "all-killed": all_killed,
+    "write-caching": write_caching,
 }
 
 
 def applies(scenario: str, arrangement: str) -> bool:
-    if scenario == "all-killed":
+    if scenario in ("all-killed", "write-caching"):
         # A killed Java broker may have lost records, and Kafka then elects uncleanly.
         return "java" not in ARRANGEMENTS[arrangement]["kinds"]
     is_combined = ARRANGEMENTS[arrangement].get("controller_kind") == COMBINED

@@ -9,7 +9,7 @@ use corelog_core::group::settings::{ConsumerSettings, ConsumerTimes};
 use corelog_core::io::setup::{CleanerLimits, MetadataLimits, ShardLimits};
 use corelog_core::journal::commit::largest_batch;
 use corelog_core::limits::{DirectLimits, ManifestLimits, RouteLimits};
-use corelog_core::log::{LogConfig, Retention};
+use corelog_core::log::{Caching, LogConfig, Retention};
 use corelog_core::transaction::TransactionSettings;
 
 use crate::sim::rng::Rng;
@@ -254,6 +254,16 @@ fn metadata(rng: &mut Rng) -> MetadataLimits {
     }
 }
 
+/// The defaults for topics with `write.caching`.
+fn caching(rng: &mut Rng) -> Caching {
+    Caching {
+        is_requested: false,
+        max_delay_ms: rng.pick(&[0, 2, 30, Caching::LONGEST_DELAY_MS]),
+        flush_messages: rng.pick(&[1, 20, u64::MAX, u64::MAX, u64::MAX]),
+        flush_ms: rng.pick(&[5, u64::MAX, u64::MAX]),
+    }
+}
+
 impl Geometry {
     /// The set-up of a life.
     #[must_use]
@@ -296,8 +306,10 @@ impl Geometry {
             },
             disk_reserve: rng.pick(&[0, 64 << 10]),
         };
+        let segment_bytes = rng.spread(4 << 10..=512 << 10);
         let defaults = LogConfig {
-            segment_bytes: rng.spread(4 << 10..=512 << 10),
+            segment_bytes,
+            caching: caching(&mut Rng::stream(segment_bytes, "caching")),
             segment_ms: rng.pick(&[200, 5_000, 1 << 40]),
             file_delete_delay_ms: 5_000,
             index_spacing: INDEX_SPACING,

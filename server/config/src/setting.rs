@@ -171,7 +171,7 @@ impl Scope {
     }
 
     /// The names of its synonyms.
-    pub(super) fn inherits_from(self) -> Vec<&'static str> {
+    pub fn inherits_from(self) -> Vec<&'static str> {
         self.synonyms().iter().map(|synonym| synonym.name).collect()
     }
 }

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+pub use corelog_core::log::Caching;
+
 use super::broker::Config;
 use super::table;
 pub use super::topic_values::TopicConfigError;
@@ -37,7 +39,7 @@ pub struct TopicConfig {
     /// The most log bytes between two index entries.
     pub index_interval_bytes: u32,
     /// When a produce is acknowledged.
-    pub acknowledge: Acknowledge,
+    pub caching: Caching,
     /// Let a replica that is behind become leader.
     pub unclean_leader_election: bool,
 }
@@ -117,15 +119,6 @@ pub struct Segment {
     pub ms: u64,
     /// Earlier than that by up to this, in milliseconds.
     pub jitter_ms: u64,
-}
-
-/// When a produce is acknowledged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Acknowledge {
-    /// When the batch is on the disk.
-    Durable,
-    /// Before that, when the batch is in memory.
-    Cached,
 }
 
 impl TopicConfig {
@@ -235,9 +228,11 @@ impl TopicValues<'_> {
             },
             file_delete_delay_ms: self.count("file.delete.delay.ms"),
             index_interval_bytes: self.count32("index.interval.bytes"),
-            acknowledge: match self.bool("write.caching") {
-                true => Acknowledge::Cached,
-                false => Acknowledge::Durable,
+            caching: Caching {
+                is_requested: self.bool("write.caching"),
+                max_delay_ms: self.count("write.delay.ms"),
+                flush_messages: self.count("flush.messages"),
+                flush_ms: self.count("flush.ms"),
             },
             unclean_leader_election: self.bool("unclean.leader.election.enable"),
         }

@@ -13,7 +13,7 @@ use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, rate_limit};
 use corelog_core::io::setup::{CleanerLimits, ShardLimits};
 use corelog_core::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits, RouteLimits};
-use corelog_core::log::{Acknowledge, Compaction, LogConfig, ProducerMemory, Retention};
+use corelog_core::log::{Compaction, LogConfig, ProducerMemory, Retention};
 use corelog_core::metadata::image::{
     Address, GROUP_VERSION, GROUP_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
 };
@@ -27,7 +27,7 @@ use super::refusal::Refusal;
 use corelog_config::broker::{Cleaner, Config};
 use corelog_config::listener::Listener;
 use corelog_config::origin::Source;
-use corelog_config::topic::{self, Cleanup, TopicConfig};
+use corelog_config::topic::{Cleanup, TopicConfig};
 
 /// Journal writes of a core that can be in flight together. The next commit gathers meanwhile.
 const COMMITS_IN_FLIGHT: usize = 3;
@@ -292,10 +292,7 @@ fn log_defaults(config: &Config) -> LogConfig {
             most: config.producers.per_partition_max as usize,
             expiration_ms: i64::try_from(config.producers.expiration_ms).unwrap_or(i64::MAX),
         },
-        acknowledge: match topic.acknowledge {
-            topic::Acknowledge::Durable => Acknowledge::Durable,
-            topic::Acknowledge::Cached => Acknowledge::Cached,
-        },
+        caching: topic.caching,
         ..LogConfig::default()
     }
 }
@@ -367,7 +364,7 @@ mod tests {
         assert_eq!(settings.idle_connection_ms, u64::MAX);
         assert_eq!(settings.defaults.segment_bytes, 2 << 20);
         assert_eq!(settings.defaults.segment_ms, 3_600_000);
-        assert_eq!(settings.defaults.acknowledge, Acknowledge::Durable);
+        assert!(!settings.defaults.caching.is_on());
     }
 
     #[test]
@@ -402,6 +399,7 @@ mod tests {
                 ("compression.lz4.level", _) => ("compression.type=lz4", "5"),
                 ("max.connections.per.ip.overrides", _) => ("", "10.0.0.1:5"),
                 ("cordoned.log.dirs", _) => ("", "*"),
+                ("log.write.delay.ms", _) => ("", "10"),
                 // Coordinators look it up when they need it; their tests show that.
                 ("group.consumer.assignment.interval.ms", _) => continue,
                 // Only controllers and the command line read them.

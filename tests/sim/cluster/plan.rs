@@ -167,7 +167,12 @@ impl Plan {
         limits.retention_check_ms = 700;
         limits.cleaner.backoff_ms = 300;
         let segment_bytes = rng.spread(2 << 10..=64 << 10);
-        let defaults = Arc::new(LogConfig { segment_bytes, ..LogConfig::clone(&defaults) });
+        let mut defaults = LogConfig { segment_bytes, ..LogConfig::clone(&defaults) };
+        // With followers, `log.write.caching` must weaken none of the audited guarantees.
+        let keeps_followers = |topic: &TopicPlan| topic.replicas > 2 || topic.min_isr > 1;
+        defaults.caching.is_requested =
+            !segment_bytes.is_multiple_of(3) && self.topics.iter().all(keeps_followers);
+        let defaults = Arc::new(defaults);
         Geometry { shards: rng.pick(&[1, 1, 2, 3]), limits, defaults }
     }
 }

@@ -9,7 +9,6 @@ use crate::id::TopicPartition;
 use crate::io::cluster::has_corelog_controllers;
 use crate::io::lifecycle::MembershipSetup;
 use crate::io::message::METADATA_SHARD;
-use crate::log::Acknowledge;
 use crate::metadata::record::DirectoryId;
 use crate::metadata::registration::{Registration, RunState, StoredRegistration};
 
@@ -99,12 +98,15 @@ impl Recovered {
     /// Whether the directories hold every record that the previous run has reported to others.
     fn is_intact(&self, previous: &StoredRegistration, now: &StoredRegistration) -> bool {
         let partitions = self.shards.iter().flat_map(|shard| &shard.partitions);
-        let mut acknowledge = partitions.map(|partition| partition.config.acknowledge);
+        // The broker's default does not count, or a crash would cost all other topics their
+        // eligible leaders. Replicas commit only durable records, whether they cache or not.
+        let caching = partitions.filter(|one| one.config.caching.is_on());
+        let mut caching = caching.filter_map(|one| self.image.topic_by_id(one.partition.topic));
         let has_all_records = match previous.state {
             RunState::Stopped => true,
             // The disk may have dropped confirmed writes, and Apache's controllers compare no logs.
             RunState::Running if !has_corelog_controllers(&self.image) => false,
-            RunState::Running => !acknowledge.any(|level| level == Acknowledge::Cached),
+            RunState::Running => !caching.any(|topic| topic.configs.contains_key("write.caching")),
             RunState::Damaged => false,
         };
         let is_same = |(id, fingerprint)| now.directories.get(id) == Some(fingerprint);
@@ -122,10 +124,13 @@ impl Recovered {
 mod tests {
     use super::*;
     use crate::boot::BootReport;
-    use crate::id::{BrokerEpoch, TopicPartition};
+    use crate::id::{BrokerEpoch, TopicId, TopicPartition};
     use crate::io::cluster::CORELOG_VERSION;
     use crate::io::setup::ShardSetup;
     use crate::lifecycle::tests::controller::Controller;
+    use crate::log::Caching;
+    use crate::metadata::record::{Broker, BrokerId, ConfigRecord, ConfigResource};
+    use crate::metadata::{Delta, Record, first_state};
 
     /// A directory that the previous run had besides the first.
     const SECOND: DirectoryId = DirectoryId([4; 16]);
@@ -162,8 +167,23 @@ mod tests {
     }
 
     fn cache(start: &mut Start) {
-        let config = &mut start.recovered.shards[0].partitions[0].config;
-        Arc::make_mut(config).acknowledge = Acknowledge::Cached;
+        let (id, adopted) = (TopicId([7; 16]), &mut start.recovered.shards[0].partitions[0]);
+        Arc::make_mut(&mut adopted.config).caching = Caching::ON;
+        adopted.partition.topic = id;
+        let state =
+            first_state(Broker { id: BrokerId(1), directory: SECOND }, id, adopted.partition.index);
+        publish(start, &[Record::Topic { name: "t".into(), id }, Record::Partition(state)]);
+    }
+
+    fn on_topic(start: &mut Start) {
+        let (resource, resource_name) = (ConfigResource::Topic, "t".to_owned());
+        let (name, value) = ("write.caching".to_owned(), Some("true".to_owned()));
+        publish(start, &[Record::Config(ConfigRecord { resource, resource_name, name, value })]);
+    }
+
+    fn publish(start: &mut Start, records: &[Record]) {
+        let image = &mut start.recovered.image;
+        *image = Delta::from_records(image, records).expect("records that fit").image;
     }
 
     fn lose_second(start: &mut Start, is_configured: bool) {
@@ -176,6 +196,7 @@ mod tests {
         use Return::{Clean, Locked, Unclean};
         type Change = fn(&mut Start);
         let offline: Change = |it| it.recovered.report.offline.push(Default::default());
+        let stop: Change = |it| it.previous.state = RunState::Stopped;
         let apache: Change = |it| it.recovered.image = Arc::default();
         let rows: &[(&str, &[Change], Return)] = &[
             ("kill -9", &[], Locked),
@@ -190,8 +211,9 @@ mod tests {
             ("I/O error", &[|it| it.previous.state = RunState::Damaged], Unclean),
             ("lost manifest", &[|it| it.recovered.report.rescanned = 1], Unclean),
             ("offline partition", &[offline], Unclean),
-            ("write.caching, crash", &[cache], Unclean),
-            ("write.caching, stop", &[cache, |it| it.previous.state = RunState::Stopped], Locked),
+            ("write.caching, crash", &[cache, on_topic], Unclean),
+            ("log.write.caching, crash", &[cache], Locked),
+            ("write.caching, stop", &[cache, on_topic, stop], Locked),
             ("missing directory", &[|it| lose_second(it, true)], Locked),
             ("replaced directory", &[|it| lose_second(it, false)], Unclean),
             (

@@ -23,9 +23,7 @@ use crate::journal::commit::Seq;
 use crate::journal::rescue;
 use crate::journal::ring::FileSlot;
 use crate::journal::scan::FoundEntry;
-use crate::log::{
-    Acknowledge, Compaction, LogConfig, LogImage, ManifestEntry, Retention, snapshot,
-};
+use crate::log::{Caching, Compaction, LogConfig, LogImage, ManifestEntry, Retention, snapshot};
 use crate::manifest::parts::Part;
 use crate::manifest::record::{Header, Record};
 use crate::metadata::{Controller, Image};
@@ -435,14 +433,16 @@ fn config_of(
     metadata: MetadataLimits,
 ) -> Arc<LogConfig> {
     match image.topic_by_id(partition.topic) {
-        Some(topic) if !topic.configs.is_empty() => Arc::new(defaults.with(&topic.configs)),
+        Some(topic) if !topic.configs.is_empty() || topic.is_internal() => {
+            Arc::new(defaults.of_topic(&topic.configs, topic.is_internal()))
+        }
         Some(_) => defaults.clone(),
         // Only snapshots let metadata go, whatever other topics do by default.
         None => Arc::new(LogConfig {
             segment_bytes: metadata.segment_bytes,
             segment_ms: metadata.segment_ms,
             segment_jitter_ms: 0,
-            acknowledge: Acknowledge::Durable,
+            caching: Caching::OFF,
             retention: Retention::default(),
             compaction: Compaction { compacts: false, ..defaults.compaction },
             ..LogConfig::clone(defaults)

@@ -16,10 +16,12 @@ pub const LEAST_BACKOFF_MS: u64 = 100;
 pub const LEAST_PIECE_BYTES: u32 = 4 << 10;
 
 /// The configs of a topic that its logs know, each with the broker's that is its default.
-const SYNONYMS: [(&str, &str); 12] = [
+const SYNONYMS: [(&str, &str); 16] = [
     ("cleanup.policy", "log.cleanup.policy"),
     ("delete.retention.ms", "log.cleaner.delete.retention.ms"),
     ("file.delete.delay.ms", "log.segment.delete.delay.ms"),
+    ("flush.messages", "log.flush.interval.messages"),
+    ("flush.ms", "log.flush.interval.ms"),
     ("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
     ("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio"),
     ("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"),
@@ -29,6 +31,8 @@ const SYNONYMS: [(&str, &str); 12] = [
     ("segment.bytes", "log.segment.bytes"),
     ("segment.jitter.ms", "log.roll.jitter.ms"),
     ("segment.ms", "log.roll.ms"),
+    ("write.caching", "log.write.caching"),
+    ("write.delay.ms", "log.write.delay.ms"),
 ];
 
 /// The dynamic configs that count for one broker.

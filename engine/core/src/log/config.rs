@@ -3,17 +3,8 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use crate::log::caching::Caching;
 use crate::log::points::POINT_SPACING;
-
-/// When a produce is acknowledged (`write.caching`).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Acknowledge {
-    /// When it is on disk.
-    #[default]
-    Durable,
-    /// When it is in memory, as Kafka does; the same journal write follows at once.
-    Cached,
-}
 
 /// What a log remembers of idempotent producers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +58,7 @@ pub struct LogConfig {
     /// Milliseconds that a deleted segment's file stays (`file.delete.delay.ms`).
     pub file_delete_delay_ms: u64,
     /// When a produce is acknowledged (`write.caching`).
-    pub acknowledge: Acknowledge,
+    pub caching: Caching,
     /// `min.insync.replicas`
     pub min_isr: u32,
     /// What is remembered of its producers.
@@ -92,7 +83,7 @@ impl Default for LogConfig {
                 delete_retention_ms: 24 * 3600 * 1000,
             },
             file_delete_delay_ms: 60_000,
-            acknowledge: Acknowledge::Durable,
+            caching: Caching::OFF,
             min_isr: 1,
             producers: ProducerMemory { most: 10_000, expiration_ms: 24 * 3600 * 1000 },
             index_spacing: POINT_SPACING,
@@ -131,6 +122,19 @@ impl Compaction {
     }
 }
 
+impl Caching {
+    /// The same with a topic's own settings over it.
+    fn with(self, topic: &BTreeMap<String, String>) -> Caching {
+        let own = topic.get("write.caching").map(|value| value.trim().to_ascii_lowercase());
+        Caching {
+            is_requested: own.and_then(|value| value.parse().ok()).unwrap_or(self.is_requested),
+            max_delay_ms: number(topic, "write.delay.ms", self.max_delay_ms),
+            flush_messages: number(topic, "flush.messages", self.flush_messages),
+            flush_ms: number(topic, "flush.ms", self.flush_ms),
+        }
+    }
+}
+
 impl Retention {
     /// The same with a topic's own settings over it. A negative limit is none.
     fn with(self, topic: &BTreeMap<String, String>) -> Retention {
@@ -158,16 +162,17 @@ impl LogConfig {
         }
     }
 
+    /// The config of a topic's logs, with these defaults. Internal topics never cache.
+    #[must_use]
+    pub fn of_topic(&self, configs: &BTreeMap<String, String>, is_internal: bool) -> LogConfig {
+        let config = self.with(configs);
+        if is_internal { LogConfig { caching: Caching::OFF, ..config } } else { config }
+    }
+
     /// These defaults with a topic's own settings over them. The settings were checked when they
     /// were given; one that does not parse keeps the default.
     #[must_use]
     pub fn with(&self, topic: &BTreeMap<String, String>) -> LogConfig {
-        let caching = topic.get("write.caching").map(|value| value.trim().to_ascii_lowercase());
-        let acknowledge = match caching.as_deref() {
-            Some("true") => Acknowledge::Cached,
-            Some("false") => Acknowledge::Durable,
-            _ => self.acknowledge,
-        };
         LogConfig {
             segment_bytes: number(topic, "segment.bytes", self.segment_bytes),
             segment_ms: number(topic, "segment.ms", self.segment_ms),
@@ -175,7 +180,7 @@ impl LogConfig {
             retention: self.retention.with(topic),
             compaction: self.compaction.with(topic),
             file_delete_delay_ms: number(topic, "file.delete.delay.ms", self.file_delete_delay_ms),
-            acknowledge,
+            caching: self.caching.with(topic),
             min_isr: number(topic, "min.insync.replicas", self.min_isr),
             producers: self.producers,
             index_spacing: self.index_spacing,

@@ -2,7 +2,7 @@
 //! offset that the partition sets; its position is looked up when a read needs it.
 
 use crate::id::Offset;
-use crate::log::{Acknowledge, Log};
+use crate::log::Log;
 use crate::manifest::record::Committed;
 use crate::position::{Boundary, Position};
 
@@ -43,10 +43,10 @@ impl Log {
     /// earlier batch if neither memory nor the index has the exact one.
     #[must_use]
     pub fn high_watermark(&self) -> Boundary {
-        match (self.high.is_replicated, self.config.acknowledge) {
+        match (self.high.is_replicated, self.config.caching.is_on()) {
             (true, _) => self.boundary_below(self.high_watermark_offset()),
-            (false, Acknowledge::Durable) => self.watermarks.durable(),
-            (false, Acknowledge::Cached) => self.watermarks.end(),
+            (false, false) => self.watermarks.durable(),
+            (false, true) => self.watermarks.end(),
         }
     }
 

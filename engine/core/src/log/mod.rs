@@ -15,6 +15,7 @@
 
 mod aborted;
 mod append;
+mod caching;
 mod check;
 mod checksums;
 mod cleaning;
@@ -74,9 +75,10 @@ use tail::Tail;
 
 pub use aborted::{Aborted, Isolation};
 pub use append::{Offsets, PreparedAppend};
+pub use caching::Caching;
 pub use check::BatchCheck;
 pub use cleaning::{CleanedSegment, Dirt, Source};
-pub use config::{Acknowledge, Compaction, LogConfig, ProducerMemory, Retention};
+pub use config::{Compaction, LogConfig, ProducerMemory, Retention};
 pub use copied::{CopiedBatch, CopyBatch};
 pub use cut::{CutSearch, CutStep, Life, Remains};
 pub use damage::Damage;

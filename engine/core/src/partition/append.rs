@@ -9,16 +9,18 @@ use crate::io::context::Context;
 use crate::io::event::Failure;
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::request::{Acks, Append, AppendError, Appended};
-use crate::log::{Acknowledge, CopiedBatch, Log, Offsets, ReadError};
+use crate::log::{CopiedBatch, Log, Offsets, ReadError};
+use crate::partition::write_throttle::CachedAck;
 use crate::partition::{Ack, PartitionNews, Partitions, Waiter};
 use crate::record::Marker;
 use crate::replica::Replica;
-use crate::storage::{Admission, Appending, LogSlot, Source};
+use crate::storage::coalescing::end_delay;
+use crate::storage::{Admission, Appending, LogSlot, Source, headroom};
 
 /// When an append is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Level {
-    /// At once (`write.caching`).
+    /// At once, unless the disk is behind (`write.caching`).
     Memory,
     /// When it is on this broker's disk.
     Durable,
@@ -28,7 +30,7 @@ enum Level {
 
 impl Level {
     fn of(append: &Append, waiter: Waiter, log: &Log) -> Level {
-        let is_cached = log.config().acknowledge == Acknowledge::Cached;
+        let is_cached = log.config().caching.is_on();
         match (waiter, append.acks) {
             _ if append.offsets != Offsets::Assigned => Level::Durable,
             (Waiter::Controller, _) => Level::Durable,
@@ -41,12 +43,30 @@ impl Level {
             _ => Level::Durable,
         }
     }
+
+    /// The level of a batch that ends at `end`, within the bound of `flush.messages`.
+    fn bounded(self, end: Offset, log: &Log) -> Level {
+        let records = u64::try_from(end.0 - log.watermarks().durable().offset.0).unwrap_or(0);
+        let is_due = self == Level::Memory && records >= log.config().caching.flush_messages;
+        if is_due { Level::Durable } else { self }
+    }
 }
 
 /// Queues an acknowledgement in offset order: that of a duplicate may go before others.
 fn enqueue(acks: &mut VecDeque<Ack>, ack: Ack) {
     let at = acks.partition_point(|other| other.end <= ack.end);
     acks.insert(at, ack);
+}
+
+/// Clients that time out and retry must not make a queue grow without a bound.
+fn drop_abandoned(acks: &mut VecDeque<Ack>, is_open: impl Fn(OwnerCall) -> bool) {
+    if acks.len() == acks.capacity() {
+        acks.retain(|ack| match ack.waiter {
+            Waiter::Call { call, .. } => ack.ends.is_some() || is_open(call),
+            _ => true,
+        });
+        acks.reserve(acks.len());
+    }
 }
 
 impl Waiter {
@@ -158,33 +178,38 @@ impl Partitions {
         let marker = Marker::of(&append.header, &append.batch);
         let ends = marker.map(|marker| (append.header.producer_id, marker.end));
         let (ack, level) = (Ack { end, waiter, answer, ends }, Level::of(append, waiter, log));
+        let (is_cached, level) = (log.config().caching.is_on(), level.bounded(end, log));
         let (is_replicated, durable) = (log.is_replicated(), log.watermarks().durable().offset);
         match level {
-            Level::Memory if is_replicated => self.appended(waiter, Ok(answer), cx),
             Level::Memory => {
+                let cached = CachedAck { slot, end, waiter, bytes: append.batch.len() as u64 };
+                let (room, now) = (headroom(&self.storage), cx.now.instant);
                 match partition.replicated_acks.back().map(|last| last.end) {
                     // It does not overtake the batch of a transaction.
-                    Some(end) => partition.replicated_acks.push_back(Ack { end, ..ack }),
-                    None => self.appended(waiter, Ok(answer), cx),
+                    Some(end) if !is_replicated => {
+                        partition.replicated_acks.push_back(Ack { end, ..ack })
+                    }
+                    _ if end <= durable || self.write_throttle.admit(cached, room, now) => {
+                        self.appended(waiter, Ok(answer), cx)
+                    }
+                    _ => enqueue(&mut partition.acks, ack),
                 }
-                // The high watermark of a sole replica that caches is its log end.
-                self.wake_consumers(slot);
             }
             Level::Durable => enqueue(&mut partition.acks, ack),
             Level::Replicated => {
                 let acks = &mut partition.replicated_acks;
-                if is_replicated && acks.len() == acks.capacity() {
-                    // Clients that time out and retry must not make it grow without a bound.
-                    acks.retain(|ack| match ack.waiter {
-                        Waiter::Call { call, .. } => {
-                            ack.ends.is_some() || self.appends.contains_key(&call)
-                        }
-                        _ => true,
-                    });
-                    acks.reserve(acks.len());
+                if is_replicated {
+                    drop_abandoned(acks, |call| self.appends.contains_key(&call));
                 }
                 enqueue(acks, ack);
             }
+        }
+        if level != Level::Memory {
+            end_delay(&mut self.storage, slot, cx.now);
+        }
+        if is_cached && !is_replicated {
+            // The high watermark of a sole replica that caches is its log end.
+            self.wake_consumers(slot);
         }
         if is_replicated {
             // Followers do not wait for this broker's commit, so that the disk writes overlap.
@@ -355,6 +380,7 @@ impl Partitions {
         cx: &mut Context<'_>,
     ) {
         self.wake_watchers(slot);
+        self.write_throttle.update(slot, None);
         let Some(partition) = self.all.get_mut(&slot) else { return };
         let acks = [&mut partition.acks, &mut partition.replicated_acks].map(std::mem::take);
         let parked = std::mem::take(&mut partition.parked);

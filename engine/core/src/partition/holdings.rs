@@ -1,6 +1,7 @@
 //! What the partitions of a shard hold for others: counted, and checked.
 
 use crate::partition::Partitions;
+use crate::storage::coalescing::is_delayed;
 
 impl Partitions {
     /// Ends the process unless who waits does so in order, and for room that is charged. For tests:
@@ -15,6 +16,18 @@ impl Partitions {
                 let ascend = acks.iter().is_sorted_by_key(|ack| ack.end);
                 assert!(ascend, "acknowledgements of {slot:?} are out of order: {acks:?}");
             }
+            if is_delayed(&self.storage, *slot)
+                && let Ok(log) = self.storage.log(*slot)
+            {
+                let acks = partition.acks.iter().chain(&partition.replicated_acks);
+                let mut newest = acks.filter(|ack| ack.end == log.watermarks().end().offset);
+                let is_awaited = newest.any(|ack| !self.write_throttle.holds(ack.waiter));
+                assert!(!is_awaited && !log.is_replicated(), "{slot:?} is awaited and delayed");
+            }
+        }
+        for slot in self.write_throttle.logs() {
+            let lags = self.storage.log(slot).is_ok_and(|log| log.unflushed() > log.flushable());
+            assert!(lags, "{slot:?} throttles producers without a backlog");
         }
         let parked = self.all.values().flat_map(|partition| &partition.parked);
         let parked: usize = parked.map(|(append, _)| append.batch.len()).sum();

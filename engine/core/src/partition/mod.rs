@@ -2,6 +2,7 @@
 //! of them is decided. What is stored is the storage's; here is who waits for what of it.
 //!
 //! - `append`: batches go to the storage, and are acknowledged when they are durable
+//! - `write_throttle`: the rate of acknowledgements from memory
 //! - `read`: what memory and indexes tell at once, else after a look at stored bytes
 //! - `lookup`, `search`: offsets by position, epoch and time
 //! - `delete`: records that go from the start of a log; `cut`: from its end
@@ -27,6 +28,7 @@ mod replica_read;
 mod returns;
 mod roles;
 mod search;
+mod write_throttle;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -48,7 +50,7 @@ use crate::placement::Placement;
 use crate::position::Position;
 use crate::record::TransactionEnd;
 use crate::replica::Replica;
-use crate::storage::{LogSlot, Readable, Storage, StorageNews};
+use crate::storage::{LogSlot, Readable, Storage, StorageNews, caching_step};
 use cut::Cut;
 use delete::{DeleteCall, Deleting};
 use look::{Look, Purpose};
@@ -56,6 +58,7 @@ use pieces::Pieces;
 use read::{Limits, ReadCall, Reader};
 use roles::Replication;
 use search::Searches;
+use write_throttle::WriteThrottle;
 
 pub(crate) use follow::FollowerLog;
 pub(crate) use roles::lost_replicas;
@@ -130,7 +133,7 @@ struct Ack {
 #[derive(Debug, Default)]
 struct Partition {
     replica: Replica,
-    /// Acknowledgements that wait for this broker's disk, in offset order.
+    /// Acknowledgements that wait for this broker's disk or its write throttle, in offset order.
     acks: VecDeque<Ack>,
     /// Those that also wait for the high watermark, in offset order.
     replicated_acks: VecDeque<Ack>,
@@ -176,6 +179,7 @@ pub(crate) struct Partitions {
     interrupted: BTreeMap<CallPart, Interrupted>,
     searches: Searches,
     pieces: Pieces,
+    write_throttle: WriteThrottle,
     returns: returns::Returns,
     replication: Replication,
     /// Appends of this shard's own, decided, and markers that are durable.
@@ -203,6 +207,7 @@ impl Partitions {
             interrupted: BTreeMap::new(),
             searches: Searches::default(),
             pieces: Pieces::default(),
+            write_throttle: WriteThrottle::new(caching_step(&setup.limits)),
             returns: returns::Returns::default(),
             replication: Replication::new(setup),
             decided: VecDeque::new(),
@@ -270,6 +275,7 @@ impl Partitions {
         own.into_iter()
             .chain([self.storage.next_deadline(), self.replication.next_deadline()])
             .flatten()
+            .chain(self.write_throttle.next_deadline())
             .min()
     }
 
@@ -331,6 +337,7 @@ impl Partitions {
     ) -> Option<PartitionNews> {
         match news {
             StorageNews::Durable(slot, readable) => {
+                self.write_throttle.update(slot, self.storage.log(slot).ok());
                 if readable == Readable::More {
                     self.wake_consumers(slot);
                 }
@@ -403,6 +410,7 @@ impl Partitions {
 
     /// Closes a turn: builds the commit, flushes what is due, wakes readers.
     pub(crate) fn end_of_turn(&mut self, cx: &mut Context<'_>) {
+        write_throttle::release(self, cx);
         self.storage.end_of_turn(cx);
         self.wake_readers(cx);
     }

@@ -21,6 +21,7 @@ use crate::partition::{PartitionNews, Partitions};
 use crate::placement::Placement;
 use crate::replica::{IsrReport, Leader, Presence, Replica, Role, View};
 use crate::storage::LogSlot;
+use crate::storage::coalescing::end_delay;
 
 /// Partitions whose roles, timers or ISR changes one step handles: less than a millisecond.
 pub(super) const PIECE: usize = if cfg!(test) { 3 } else { 256 };
@@ -251,6 +252,8 @@ impl Partitions {
     }
 
     fn take_role(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+        // With a new role or config, the high watermark may wait for the disk.
+        end_delay(&mut self.storage, slot, cx.now);
         let (Some(held), Ok(log)) = (self.all.get(&slot), self.storage.log(slot)) else { return };
         let (partition, before) = (log.partition(), held.replica.role());
         if partition == TopicPartition::METADATA {

@@ -102,7 +102,7 @@ impl Applying {
     pub(super) fn config_of(&self, topic: TopicId) -> Arc<LogConfig> {
         let defaults = DynamicConfigs::of(self.image(), self.broker).log_defaults(&self.defaults);
         match self.image().topic_by_id(topic) {
-            Some(topic) => Arc::new(defaults.with(&topic.configs)),
+            Some(topic) => Arc::new(defaults.of_topic(&topic.configs, topic.is_internal())),
             None => Arc::new(defaults),
         }
     }
@@ -168,7 +168,10 @@ impl Applying {
         defaults: &LogConfig,
     ) -> Option<Change> {
         let mut config = |configs| {
-            let made = || Arc::new(defaults.with(configs));
+            let made = || {
+                let topic = after.image().topic_by_id(partition.topic);
+                Arc::new(defaults.of_topic(configs, topic.is_some_and(|topic| topic.is_internal())))
+            };
             self.at.config.get_or_insert_with(made).clone()
         };
         // A log that is in no directory in use stays with the shard that had it.

@@ -52,6 +52,12 @@ fn report_eviction(log: &Log, append: &Append, cx: &mut Context<'_>) {
     }
 }
 
+/// Whether a fetched batch has its CRC. The job that copies a large one has checked that.
+fn is_intact(append: &Append, copied: Option<&CopiedBatch>) -> bool {
+    let checked = copied.and_then(|copied| copied.crc_matches(&append.batch));
+    checked.unwrap_or_else(|| crc_matches(&append.header, &append.batch))
+}
+
 impl Storage {
     /// Appends a batch. `None` if something must be done first: then the batch has its room, and is
     /// to come again through [`append_waiting`](Self::append_waiting) after
@@ -266,10 +272,7 @@ impl Storage {
         let log = &mut stored.log;
         let (log_start, append_time) = (log.watermarks().log_start(), append.append_time);
         if let Offsets::Kept { after } = append.offsets {
-            let checked = copied.and_then(|copied| copied.crc_matches(&append.batch));
-            let is_intact =
-                || checked.unwrap_or_else(|| crc_matches(&append.header, &append.batch));
-            if !log.follows(&append.header, after) || !is_intact() {
+            if !log.follows(&append.header, after) || !is_intact(append, copied) {
                 return Err(AppendError::Misplaced { end: log.watermarks().end().offset });
             }
         } else {
@@ -296,6 +299,8 @@ impl Storage {
             }
         }
         report_eviction(log, append, cx);
+        let place = (slot, &*log, stored.queued);
+        stored.queued = self.coalescer.on_append(place, append.batch.len() as u64, cx.now.instant);
         log.set_growth(growth);
         let before = log.tail_memory();
         let Append { header, batch: bytes, offsets, .. } = append;

@@ -2,6 +2,7 @@
 //! are in flight the next one gathers; at low load nothing waits for a timer.
 
 mod formatting;
+pub(super) mod headroom;
 
 use std::collections::VecDeque;
 
@@ -241,7 +242,7 @@ impl Storage {
 
     fn build_commit(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(first) = self.next_queued(cx) else { return false };
-        let direct = self.direct_limits();
+        let direct = self.direct_limits(first);
         let payload = self.logs.get(&first).map_or(0, |p| p.log.least_payload(direct));
         let least = buffer_for(payload as usize) as u64;
         let Some(room) = self.commits.ring.room_for(least) else { return false };
@@ -295,7 +296,7 @@ impl Storage {
         seq: Seq,
         (entries, writes): (&mut Entries, &mut Vec<DirectWrite>),
     ) -> bool {
-        let direct = self.direct_limits();
+        let direct = self.direct_limits(slot);
         let Some(partition) = self.logs.get_mut(&slot) else { return true };
         let log = &mut partition.log;
         while builder.has_room() && writes.len() < DIRECT_RUNS {

@@ -9,7 +9,7 @@ use crate::journal::commit::{Seq, largest_batch};
 use crate::limits::DirectLimits;
 use crate::log::SegmentWrite;
 use crate::storage::route::{Route, Routes};
-use crate::storage::{LogSlot, Operation, Rescue, Storage};
+use crate::storage::{LogSlot, Operation, Rescue, Storage, Stored, coalescing};
 
 /// A segment write that a commit refers to.
 #[derive(Debug)]
@@ -21,14 +21,15 @@ pub(super) struct DirectWrite {
 
 impl Storage {
     /// The limits of the current route. Preallocation ignores the route, so that a trial of the
-    /// direct one finds room, and recycled files.
-    pub(super) fn direct_limits(&self) -> DirectLimits {
+    /// direct one finds room, and recycled files. So do delayed logs, whose latency is no concern.
+    pub(super) fn direct_limits(&self, slot: LogSlot) -> DirectLimits {
         let direct = self.limits.direct;
+        let is_awaited = |stored: &Stored| coalescing::delay_ms(&stored.log) == 0;
         match self.commits.routes.as_ref().map(Routes::current) {
-            Some(Route::Journal) => {
+            Some(Route::Journal) if self.logs.get(&slot).is_none_or(is_awaited) => {
                 direct.only_beyond(largest_batch(self.limits.journal_file_bytes))
             }
-            Some(Route::Direct) | None => direct,
+            _ => direct,
         }
     }
 
@@ -109,6 +110,6 @@ impl Storage {
     /// Whether a log is to be left out of the next commit although it has something for it.
     pub(super) fn gathers(&self, slot: LogSlot) -> bool {
         let log = self.logs.get(&slot).map(|stored| &stored.log);
-        log.is_some_and(|log| log.gathers(self.direct_limits()))
+        log.is_some_and(|log| log.gathers(self.direct_limits(slot)))
     }
 }

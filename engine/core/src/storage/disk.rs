@@ -141,8 +141,8 @@ impl Storage {
     /// Whether a batch of `bytes` would wait until somebody else makes room on the disk: the
     /// journal is filled to its end, and nothing of it can be released.
     pub(super) fn is_stuck_for(&mut self, bytes: u64) -> bool {
-        let first = self.commits.queue.front().and_then(|slot| self.logs.get(slot));
-        let ahead = first.map_or(0, |stored| stored.log.least_payload(self.direct_limits()));
+        let first = self.commits.queue.front().and_then(|slot| self.logs.get_key_value(slot));
+        let ahead = first.map_or(0, |(slot, it)| it.log.least_payload(self.direct_limits(*slot)));
         // An entry may have the beginning of its first block again.
         let payload = (bytes as usize + corelog_mem::BLOCK).max(ahead as usize);
         self.disk.is_full() && !self.commits.ring().fits(buffer_for(payload) as u64)

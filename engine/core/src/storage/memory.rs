@@ -46,6 +46,15 @@ const KEPT_OF_TAIL: u64 = 16;
 /// Bytes of slabs that others may want back.
 const MUCH: usize = 64 << 20;
 
+/// The write throttle begins so many [steps](caching_step) before producers would pause.
+pub(crate) const CACHING_STEPS: u64 = 10;
+
+/// The bytes that delayed commits gather at most, and by which a backlog halves the rate of
+/// acknowledgements from memory. All steps fit between a half and three quarters of `dirty_bytes`.
+pub(crate) fn caching_step(limits: &ShardLimits) -> u64 {
+    (limits.dirty_bytes / 4 / CACHING_STEPS).clamp(1, 4 << 20)
+}
+
 impl Memory {
     pub(crate) fn new(limits: &ShardLimits) -> Memory {
         Memory {
@@ -226,6 +235,11 @@ impl Memory {
     pub(super) fn is_almost_full(&self) -> bool {
         let most = self.most_dirty / 4 * 3;
         self.unflushed() > most || self.lacks_room() || self.slabs_above_tail() > most
+    }
+
+    /// Bytes that can be appended before producers should pause.
+    pub(super) fn headroom(&self) -> u64 {
+        (self.most_dirty / 4 * 3).saturating_sub(self.unflushed().max(self.slabs_above_tail()))
     }
 
     /// How freely slabs may grow.

@@ -2,7 +2,7 @@
 //! batches, makes them durable, and tells of it; what that means to anybody is not known here.
 //!
 //! - `append`: admission, and the way into a log
-//! - `commit`: the journal; `in_flight`: commits on their way to it
+//! - `commit`: the journal; `in_flight`: commits on their way to it; `coalescing`: delayed ones
 //! - `direct`: what goes past the journal
 //! - `flusher`: from memory into segments; `release`: then the journal is free again
 //! - `index`: what index files have, for readers
@@ -25,6 +25,7 @@ mod backlog;
 mod cleaner;
 mod cleaning;
 mod cleaning_step;
+pub(crate) mod coalescing;
 mod commit;
 mod cut;
 mod deletion;
@@ -81,6 +82,7 @@ use crate::log::{Allocation, CopiedBatch, Damage, Difference, Log, LogConfig, Re
 use crate::map::Map;
 use crate::position::LogVersion;
 use cleaner::Cleaner;
+use coalescing::Coalescer;
 use commit::Commits;
 use cut::Cutting;
 use deletion::DeletedFiles;
@@ -97,9 +99,10 @@ use retention::Expiry;
 use suspects::Suspects;
 
 pub(crate) use append::{Admission, Appending, Source};
+pub(crate) use commit::headroom::headroom;
 pub(crate) use index::awaits_index;
 pub(crate) use machines::add_backlog_findings;
-pub(crate) use memory::Share;
+pub(crate) use memory::{CACHING_STEPS, Share, caching_step};
 pub(crate) use repair::RepairView;
 pub(crate) use suspects::{next_suspect, suspect};
 
@@ -227,6 +230,8 @@ enum Rescue {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Queued {
     Yes,
+    /// Not before the [`Coalescer`] says so.
+    Delayed,
     No,
 }
 
@@ -246,6 +251,7 @@ pub(crate) struct Storage {
     next_slot: u64,
     pending: Pending,
     commits: Commits,
+    coalescer: Coalescer,
     /// Logs whose active segments are being given room.
     making_room: BTreeSet<LogSlot>,
     /// Logs for which the disk had none.
@@ -292,6 +298,7 @@ impl Storage {
             next_slot: 0,
             pending: Map::default(),
             commits: Commits::new(setup),
+            coalescer: Coalescer::new(caching_step(&setup.limits)),
             making_room: BTreeSet::new(),
             lacking_room: BTreeSet::new(),
             flusher: Flusher::new(setup.manifest_bytes, setup.rescues.clone()),

@@ -172,13 +172,27 @@ fn what_has_no_effect_on_one_kafka_broker_either_is_kept() {
 }
 
 #[test]
+fn write_caching_is_a_default_of_all_but_internal_topics() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start_with(&directory, &["log.write.caching=true"]);
+    change(&broker, CLUSTER, "log.write.delay.ms=1000");
+    for (topic, expected) in [("t", "true 4 [4, 5]"), ("__consumer_offsets", "false 4 [4, 5]")] {
+        printed(broker.ask(&["topic", "create", topic]));
+        assert_eq!(described(&broker, (TOPIC.0, topic), "write.caching"), expected);
+    }
+    assert_eq!(described(&broker, TOPIC, "write.delay.ms"), "1000 3 [3, 5]");
+    printed(broker.feed(&["produce", "t"], b"delayed\n"));
+    assert!(broker.terminate().0.success());
+    let broker = BrokerProcess::start(&directory);
+    assert_eq!(printed(broker.ask(&["consume", "t"])), "delayed\n");
+}
+
+#[test]
 fn what_tunes_only_kafka_is_kept_with_a_warning() {
     let directory = Directory::new();
     let broker = BrokerProcess::start(&directory);
     printed(broker.ask(&["topic", "create", "t"]));
     let table = [
-        ("log.flush.interval.messages", "9", TOPIC, "flush.messages"),
-        ("log.flush.interval.ms", "9", TOPIC, "flush.ms"),
         ("log.index.interval.bytes", "9", TOPIC, "index.interval.bytes"),
         ("log.index.size.max.bytes", "9", TOPIC, "segment.index.bytes"),
         ("log.preallocate", "true", TOPIC, "preallocate"),

@@ -242,6 +242,8 @@ const TOPIC_DEFAULTS: &[Setting] = &[
     default_of("segment.ms", "log.roll.ms").unset(),
     weaker("segment.ms", "log.roll.hours", int(1, INT_MAX).of(Unit::Hours)).default("7d"),
     default_of("unclean.leader.election.enable", "unclean.leader.election.enable"),
+    default_of("write.caching", "log.write.caching"),
+    default_of("write.delay.ms", "log.write.delay.ms"),
 ];
 
 const CLIENTS: &[Setting] = &[

@@ -1,14 +1,14 @@
 //! The rows for topics: every topic setting of Kafka 4.4 with its type, bounds and default, and
 //! ours. The broker-wide defaults in `broker_settings` take type, bounds and text from here.
 
+use corelog_core::log::Caching;
+
 use crate::setting::{
     Effect, Form, INT_MAX, Kind, LONG_MAX, MIB, Setting, Unit, hours, int, long, minutes, same,
     topic_row,
 };
 
 const NO_TIERS: Effect = Effect::Later("there is no tiered storage, all data is local");
-const ALWAYS_FLUSHED: Effect =
-    Effect::Never("every batch goes to the disk at once, whether the producer waits for it or not");
 
 /// Everything that a topic may set.
 pub(crate) const TOPIC: &[Setting] = &[
@@ -75,16 +75,17 @@ pub(crate) const TOPIC: &[Setting] = &[
         &[same("log.flush.interval.messages")],
     )
     .default("9223372036854775807")
-    .effect(ALWAYS_FLUSHED)
-    .doc("Force data to the disk after so many records."),
+    .doc(
+        "With `write.caching`, a producer waits for the disk once so many records of the partition \
+         are not on it; 1 turns caching off. Without, every batch waits for the disk.",
+    ),
     topic_row(
         "flush.ms",
         long(0, LONG_MAX).of(Unit::Millis),
         &[same("log.flush.interval.ms"), same("log.flush.scheduler.interval.ms")],
     )
     .default("9223372036854775807")
-    .effect(ALWAYS_FLUSHED)
-    .doc("Force data to the disk after this time."),
+    .doc("An upper bound for `write.delay.ms`. No other write is delayed."),
     topic_row("follower.replication.throttled.replicas", Kind::List(Form::ThrottledReplica), &[])
         .default("")
         .doc(
@@ -279,8 +280,20 @@ pub(crate) const TOPIC: &[Setting] = &[
     )
     .default("false")
     .doc("Let a replica that is behind become leader when no other is left, and lose records."),
-    topic_row("write.caching", Kind::Bool, &[]).default("false").doc(
-        "Acknowledge before the batch is on the disk, as Kafka does. The write follows at once; a \
-         crash in between loses acknowledged records. Transactions wait for the disk all the same.",
+    topic_row("write.caching", Kind::Bool, &[same("log.write.caching")]).default("false").doc(
+        "Acknowledge before the batch is on the disk, as Kafka does. The write follows at once, \
+         unless `write.delay.ms` is set; a crash in between loses acknowledged records. \
+         Transactions and internal topics wait for the disk all the same.",
+    ),
+    topic_row(
+        "write.delay.ms",
+        long(0, Caching::LONGEST_DELAY_MS as i64).of(Unit::Millis),
+        &[same("log.write.delay.ms")],
+    )
+    .default("0")
+    .doc(
+        "With `write.caching`, delay a write that nobody waits for by up to this time, so that \
+         batches share a flush. A crash loses that much more. Partitions with followers are never \
+         delayed.",
     ),
 ];

@@ -132,7 +132,7 @@ fn a_topic_setting() {
             "compact,delete 1 [cleanup.policy=compact,delete/1 log.cleanup.policy=delete/5]",
         ),
         ("", "", "remote.storage.enable", "false 5 []"),
-        ("", "true", "write.caching", "true 1 [write.caching=true/1]"),
+        ("", "true", "write.caching", "true 1 [write.caching=true/1 log.write.caching=false/5]"),
         (
             "",
             "1",

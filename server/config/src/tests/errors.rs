@@ -65,8 +65,8 @@ const TOML_MISTAKES: &[(&str, &str)] = &[
          all topics: `log.retention.ms`",
     ),
     (
-        "write.caching = true",
-        "c.toml:1: `write.caching` belongs to a topic, not to the broker; set it on the topic",
+        "pinned.cores = 1",
+        "c.toml:1: `pinned.cores` belongs to a topic, not to the broker; set it on the topic",
     ),
     (
         "group.coordinator.threads = 8",
@@ -379,7 +379,7 @@ fn what_cannot_be_set_over_the_protocol() {
         ("log.retention.hours", "3", "`log.retention.hours` cannot be changed while"),
         ("foo", "3", "unknown setting `foo`"),
         ("queued.max.requests", "3", "is a setting of Kafka that Corelog does not have"),
-        ("log.flush.scheduler.interval.ms", "3", "cannot be honoured: every batch goes to"),
+        ("record.path", "3", "cannot be honoured: only tests record"),
         ("retention.ms", "3", "set its default for all topics: `log.retention.ms`"),
         ("log.retention.ms", "7d", "log.retention.ms = 7d: not a number of type LONG"),
         ("log.segment.bytes", "3000000000", "3000000000: not a number of type INT"),

@@ -190,10 +190,14 @@ const KAFKA_BROKER: &[(&str, &str, Option<&str>)] = &[
 ];
 
 #[test]
-fn topic_settings_are_kafkas_and_two_of_ours() {
+fn topic_settings_are_kafkas_and_three_of_ours() {
     let ours = table::topic()
         .map(|row| (row.name, format!("{:?}", row.kind.config_type()), default_text(row).unwrap()));
-    let own = [("pinned.cores", "List", ""), ("write.caching", "Boolean", "false")];
+    let own = [
+        ("pinned.cores", "List", ""),
+        ("write.caching", "Boolean", "false"),
+        ("write.delay.ms", "Long", "0"),
+    ];
     let mut kafkas: Vec<_> = KAFKA_TOPIC.iter().chain(&own).collect();
     kafkas.sort_unstable();
     let kafkas = kafkas

@@ -130,11 +130,13 @@ fn a_server_properties_of_kafka_is_read_as_it_is() {
 
 #[test]
 fn what_has_no_effect_is_noticed_when_it_is_not_the_default() {
-    let found = properties("log.flush.interval.messages=10000\nlog.preallocate=false\n");
+    let found = properties("log.index.interval.bytes=10000\nlog.preallocate=false\n");
     let [notice] = found.notices.as_slice() else { panic!("{:?}", found.notices) };
-    assert!(notice.to_string().starts_with(
-        "server.properties:1: log.flush.interval.messages: has no effect: every batch goes to"
-    ));
+    assert!(
+        notice
+            .to_string()
+            .starts_with("server.properties:1: log.index.interval.bytes: has no effect: ")
+    );
 }
 
 #[test]

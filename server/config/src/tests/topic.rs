@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::super::topic::{
-    Acknowledge, Cleanup, Compaction, Compression, Retention, Segment, Timestamps, TopicConfig,
+    Caching, Cleanup, Compaction, Compression, Retention, Segment, Timestamps, TopicConfig,
     without_nulls,
 };
 use super::{map, properties, toml};
@@ -34,7 +34,7 @@ fn a_topic_that_sets_nothing() {
         segment: Segment { bytes: 1 << 30, ms: 604_800_000, jitter_ms: 0 },
         file_delete_delay_ms: 60_000,
         index_interval_bytes: 4096,
-        acknowledge: Acknowledge::Durable,
+        caching: Caching::OFF,
         unclean_leader_election: false,
     };
     assert_eq!(topic(&[]), expected);
@@ -61,6 +61,9 @@ fn its_own_settings_count() {
         ("index.interval.bytes", "7"),
         ("file.delete.delay.ms", "8"),
         ("write.caching", "TRUE"),
+        ("write.delay.ms", "9"),
+        ("flush.messages", "10"),
+        ("flush.ms", "11"),
         ("pinned.cores", "2, 4-5"),
         ("unclean.leader.election.enable", "true"),
     ]);
@@ -81,10 +84,14 @@ fn its_own_settings_count() {
         segment: Segment { bytes: 1 << 20, ms: 5, jitter_ms: 6 },
         file_delete_delay_ms: 8,
         index_interval_bytes: 7,
-        acknowledge: Acknowledge::Cached,
+        caching: Caching { is_requested: true, max_delay_ms: 9, flush_messages: 10, flush_ms: 11 },
         unclean_leader_election: true,
     };
     assert_eq!(set, expected);
+}
+
+#[test]
+fn each_policy_and_codec_is_read() {
     assert_eq!(topic(&[("cleanup.policy", "")]).cleanup, Cleanup::Keep);
     assert_eq!(topic(&[("cleanup.policy", "compact")]).cleanup, Cleanup::Compact);
     let codecs = [
@@ -126,7 +133,7 @@ fn the_first_synonym_that_is_set_counts() {
 /// The values at the edges of what Kafka 4.4 allows, and the first ones outside.
 #[test]
 fn kafkas_bounds() {
-    let table: [(&str, &[&str], &[&str]); 29] = [
+    let table: [(&str, &[&str], &[&str]); 30] = [
         (
             "cleanup.policy",
             &["", "delete", "compact,delete", "delete,delete", " compact, delete"],
@@ -140,6 +147,7 @@ fn kafkas_bounds() {
         ("file.delete.delay.ms", &["0"], &["-1"]),
         ("flush.messages", &["1"], &["0"]),
         ("flush.ms", &["0"], &["-1"]),
+        ("write.delay.ms", &["0", "1000"], &["-1", "1001"]),
         (
             "follower.replication.throttled.replicas",
             &["", "*", "0:1", "0:1,1:2", "0:1,0:1"],

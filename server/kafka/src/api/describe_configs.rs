@@ -164,7 +164,12 @@ fn topic(config: &Arc<Config>, image: &Image, topic: &str) -> Result<Vec<ConfigE
         .map_err(|fault| ApiError::new(ErrorCode::InvalidTopicException, fault.to_string()))?;
     let topic =
         image.topic(topic).ok_or_else(|| ApiError::from(ErrorCode::UnknownTopicOrPartition))?;
-    Ok(describe_topic(config, &topic.configs))
+    let mut entries = describe_topic(config, &topic.configs);
+    // Internal topics never cache.
+    for entry in entries.iter_mut().filter(|it| it.name == "write.caching" && topic.is_internal()) {
+        entry.value = Some("false".into());
+    }
+    Ok(entries)
 }
 
 /// The settings of a group of this name, whether or not it exists.

@@ -74,10 +74,13 @@ pub(super) fn explain(code: ErrorCode, message: &mut Option<Str>) {
     if let Some(setting) = name.and_then(table::find_topic)
         && code == ErrorCode::InvalidConfig
     {
+        let default = setting.scope.inherits_from().first().copied();
+        let instead = default.map(|name| format!(", or set the brokers' default {name}"));
         *message = Some(Str::from(format!(
             "{UNKNOWN_CONFIG}{}. Corelog has this config, but this cluster's controller does not \
-             know it and cannot store it; leave it out.",
-            setting.name
+             know it and cannot store it; leave it out{}.",
+            setting.name,
+            instead.unwrap_or_default()
         )));
     }
 }

@@ -106,6 +106,6 @@ fn only_the_refusal_of_a_config_that_corelog_has_is_explained() {
         configs::explain(code, &mut message);
         let message = message.unwrap();
         assert!(message.starts_with(sent));
-        assert_eq!(message.contains("controller"), is_explained, "{sent}");
+        assert_eq!(message.contains("default log.write.caching"), is_explained, "{sent}");
     }
 }

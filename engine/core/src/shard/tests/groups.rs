@@ -5,7 +5,7 @@ use crate::group::name::{Generation, GroupId, MemberId};
 use crate::group::request::{self as group, CommitOffset, CommitRequest, GroupError};
 use crate::io::request::GroupCall;
 use crate::limits::Limit;
-use crate::log::{Acknowledge, LogConfig};
+use crate::log::{Caching, LogConfig};
 use crate::metadata::Image;
 
 fn ask(request: group::Request) -> Request {
@@ -77,7 +77,7 @@ fn what_comes_behind_a_refused_batch_does_not_go_with_it() {
 #[test]
 fn a_coordinator_waits_for_the_disk_although_its_topic_caches() {
     let mut plan = setup(1, 1);
-    let cached = LogConfig { acknowledge: Acknowledge::Cached, ..LogConfig::default() };
+    let cached = LogConfig { caching: Caching::ON, ..LogConfig::default() };
     plan.partitions[0].config = Arc::new(cached);
     let mut world = World::new(plan);
     world.disk = Disk::Hangs;

@@ -5,7 +5,7 @@ use crate::id::LeaderEpoch;
 use crate::id::{ProducerEpoch, ProducerId};
 use crate::io::request::TransactionCall;
 use crate::limits::Limit;
-use crate::log::{Acknowledge, LogConfig, Offsets};
+use crate::log::{Caching, LogConfig, Offsets};
 use crate::metadata::record::{Broker, BrokerId, DirectoryId, Record as Metadata};
 use crate::metadata::{Image, first_state};
 use crate::producer::{Decision, Verification};
@@ -65,7 +65,7 @@ fn a_transaction_is_told_that_its_partition_is_offline() {
 #[test]
 fn transactions_wait_for_the_disk_though_other_records_do_not() {
     let mut plan = setup(1, 1);
-    let cached = LogConfig { acknowledge: Acknowledge::Cached, ..LogConfig::default() };
+    let cached = LogConfig { caching: Caching::ON, ..LogConfig::default() };
     plan.partitions[0].config = Arc::new(cached);
     let mut world = World::new(plan);
     world.disk = Disk::Hangs;
@@ -191,7 +191,7 @@ fn the_eviction_of_an_active_producer_is_reported() {
 #[test]
 fn no_marker_precedes_the_durable_decision_although_the_transaction_log_caches() {
     let mut plan = setup(1, 2);
-    let cached = LogConfig { acknowledge: Acknowledge::Cached, ..LogConfig::default() };
+    let cached = LogConfig { caching: Caching::ON, ..LogConfig::default() };
     plan.partitions.iter_mut().for_each(|one| one.config = Arc::new(cached.clone()));
     let mut world = World::new(plan);
     let (mut image, topic) = (Image::default(), partition(0).topic);

@@ -140,7 +140,8 @@ const CASES: &[(&str, &str, Expected)] = &[
     ("defaults", "metric.reporters=a.B", Some((Differs, "plugin"))),
     ("topic", "retention.ms=5 remote.storage.enable=false", None),
     ("topic", "remote.storage.enable=true", Some((StopsBrokers, "tiered_topic"))),
-    ("topic", "flush.ms=5", Some((Differs, "topic_config"))),
+    ("topic", "flush.ms=5", None),
+    ("topic", "index.interval.bytes=5", Some((Differs, "topic_config"))),
     ("topic", "segment.bytes=100", Some((Differs, "topic_config"))),
     ("topic", "vendor.option", Some((Differs, "topic_config"))),
 ];

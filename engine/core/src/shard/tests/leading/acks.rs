@@ -10,7 +10,7 @@ use crate::manifest::record::Record as Manifest;
 use crate::producer::Decision;
 use crate::record::{Marker, Sequence, TransactionEnd};
 
-fn of_producer(is_transactional: bool) -> Append {
+pub(super) fn of_producer(is_transactional: bool) -> Append {
     let builder =
         BatchBuilder::new(Codec::None).producer(ProducerId(5), ProducerEpoch(0), Sequence(0));
     let mut builder = if is_transactional { builder.transactional() } else { builder };

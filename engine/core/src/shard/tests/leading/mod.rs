@@ -2,6 +2,7 @@
 //! controller and the followers.
 
 mod acks;
+mod caching;
 mod parking;
 mod reads;
 mod roles;
