@@ -37,6 +37,9 @@ pub(crate) struct ClosedArgs {
     /// Consume every record meanwhile, and report the lag and the progress of retention
     #[arg(long)]
     follow: bool,
+    /// Connections of --follow, which divide the partitions; at least one for each leader
+    #[arg(long, default_value_t = 1, requires = "follow")]
+    consumers: usize,
 }
 
 /// Runs the load and reports.
@@ -57,7 +60,7 @@ pub(crate) fn measure(args: &ClosedArgs) -> Result<Report, Failure> {
     let in_flight = args.in_flight.max(1);
     let pacing = Pacing::Closed { in_flight, extent };
     let mut report = args.produce.result.report("produce", args);
-    let follow = || Consumer::start(Topic::prepare(&args.produce.topic)?);
+    let follow = || Consumer::start(Topic::prepare(&args.produce.topic)?, args.consumers);
     let consumer = args.follow.then(follow).transpose()?;
     let outcome = args.produce.run(BATCH, pacing, &mut report)?;
     let tally = outcome.tally;

@@ -1,7 +1,7 @@
 //! `produce --follow`: a consumer at the end of the log, which fetches as Kafka's does by default.
 //!
-//! It has one fetch session and one request in flight for each leader. It reads only the headers of
-//! batches, since it may share its cores with the broker.
+//! It has one fetch session and one request in flight on each connection. It reads only the headers
+//! of batches, since it may share its cores with the broker.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -31,7 +31,7 @@ pub(crate) struct Consumer {
     fetchers: Vec<Fetcher>,
 }
 
-/// The thread for one leader. It ends with the first response after `session` is dropped.
+/// The thread of a connection. It ends with the first response after `session` is dropped.
 struct Fetcher {
     share: Share,
     log_starts: Vec<i64>,
@@ -41,9 +41,9 @@ struct Fetcher {
 
 impl Consumer {
     /// Starts at the end of every partition.
-    pub(crate) fn start(topic: Topic) -> Result<Consumer, Failure> {
+    pub(crate) fn start(topic: Topic, connections: usize) -> Result<Consumer, Failure> {
         let mut fetchers = Vec::new();
-        for share in topic.shares(topic.leaders())? {
+        for share in topic.shares(connections.clamp(topic.leaders(), topic.partitions()))? {
             let mut connection = connect(&share.leader)?;
             let log_starts = offsets(&mut connection, &topic.name, &share.partitions, End::First)?;
             let ends = offsets(&mut connection, &topic.name, &share.partitions, End::Last)?;

@@ -218,6 +218,8 @@ mod tests {
             ("table --results f", false),
             ("page --results f --scenarios d --out f.html", true),
             ("page --results f --scenarios d", false),
+            ("produce --follow --consumers 4", true),
+            ("produce --consumers 4", false),
             ("chart --ratios f --out f.svg", true),
             ("chart --out f.svg", false),
             ("chart --results f --scenarios d --cluster c --out f.svg tail keyed", true),
