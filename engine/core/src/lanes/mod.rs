@@ -45,7 +45,7 @@ use revival::Revival;
 pub(crate) use revival::is_redundant;
 
 /// Partitions or batches that one step handles: about a millisecond's worth.
-const PIECE: usize = if cfg!(test) { 4 } else { 1_000 };
+const PIECE: usize = if cfg!(test) { 4 } else { 384 };
 
 /// Milliseconds of the first backoff. It doubles up to `replica.fetch.backoff.ms`.
 const FIRST_BACKOFF_MS: u64 = 10;

@@ -45,7 +45,7 @@ use crate::io::message::{Call, CallPart, OwnerCall};
 use crate::io::request::{Append, AppendError, Appended, FoundOffset};
 use crate::io::setup::ShardSetup;
 use crate::log::{CopiedBatch, LogConfig, ReadError};
-use crate::map::Map;
+use crate::map::{LargeMap, Map};
 use crate::placement::Placement;
 use crate::position::Position;
 use crate::record::TransactionEnd;
@@ -157,7 +157,7 @@ pub(crate) struct Partitions {
     shard: ShardId,
     placement: Arc<Placement>,
     storage: Storage,
-    slots: Map<TopicPartition, LogSlot>,
+    slots: LargeMap<TopicPartition, LogSlot>,
     all: BTreeMap<LogSlot, Partition>,
     appends: Map<OwnerCall, Answers<Result<Appended, AppendError>>>,
     reads: Map<OwnerCall, ReadCall>,
@@ -192,7 +192,7 @@ impl Partitions {
             shard: setup.id,
             placement: Arc::new(setup.placement()),
             storage: Storage::new(setup),
-            slots: Map::default(),
+            slots: LargeMap::default(),
             all: BTreeMap::new(),
             appends: Map::default(),
             reads: Map::default(),

@@ -75,7 +75,7 @@ impl Partitions {
     pub(crate) fn arrive(&mut self, partition: TopicPartition, config: Arc<LogConfig>) {
         let slot = self.storage.arrive(partition);
         invariant::check(partition, slot.is_some(), || "it is moved without a copy".to_owned());
-        self.slots.extend(slot.map(|slot| (partition, slot)));
+        slot.into_iter().for_each(|slot| _ = self.slots.insert(partition, slot));
         self.all.extend(slot.map(|slot| (slot, Partition::default())));
         slot.into_iter().for_each(|slot| self.resume_replicated(slot, partition));
         self.set_config(partition, config);
