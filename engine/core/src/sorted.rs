@@ -17,6 +17,9 @@ const FANOUT: usize = if cfg!(test) { 4 } else { 32 };
 pub(crate) struct Sorted<T> {
     node: Node<T>,
     len: usize,
+    /// A copy of the first value, so that a search reads no node off its path. Only its place in
+    /// the order is current: `get_mut` does not change the copy.
+    first: Option<T>,
 }
 
 /// Only a leaf at the root may be empty.
@@ -28,24 +31,16 @@ enum Node<T> {
 
 impl<T> Default for Sorted<T> {
     fn default() -> Sorted<T> {
-        Sorted::leaf(Vec::new())
+        Sorted { node: Node::Leaf(Arc::default()), len: 0, first: None }
     }
 }
 
 /// The position of the child in which the wanted value belongs.
 fn child_of<T>(children: &[Sorted<T>], order: &impl Fn(&T) -> Ordering) -> usize {
-    children[1..].partition_point(|child| order(child.first()).is_le())
+    children[1..].partition_point(|child| order(child.first.as_ref().expect("a value")).is_le())
 }
 
 impl<T> Sorted<T> {
-    fn leaf(values: Vec<T>) -> Sorted<T> {
-        Sorted { len: values.len(), node: Node::Leaf(Arc::new(values)) }
-    }
-
-    fn branch(children: Vec<Sorted<T>>) -> Sorted<T> {
-        Sorted { len: children.iter().map(Sorted::len).sum(), node: Node::Branch(children.into()) }
-    }
-
     pub(crate) fn len(&self) -> usize {
         self.len
     }
@@ -70,13 +65,6 @@ impl<T> Sorted<T> {
     pub(crate) fn range(&self, order: impl Fn(&T) -> Ordering) -> impl Iterator<Item = &T> {
         let first = self.rank(|value| order(value).then(Ordering::Greater));
         self.iter_from(first).take_while(move |value| order(value).is_eq())
-    }
-
-    fn first(&self) -> &T {
-        match &self.node {
-            Node::Leaf(values) => &values[0],
-            Node::Branch(children) => children[0].first(),
-        }
     }
 
     /// The number of values up to and including the wanted one.
@@ -124,6 +112,23 @@ impl<T> Sorted<T> {
 }
 
 impl<T: Clone> Sorted<T> {
+    fn leaf(values: Vec<T>) -> Sorted<T> {
+        let (len, first) = (values.len(), values.first().cloned());
+        Sorted { node: Node::Leaf(Arc::new(values)), len, first }
+    }
+
+    fn branch(children: Vec<Sorted<T>>) -> Sorted<T> {
+        let (len, first) = (children.iter().map(Sorted::len).sum(), children[0].first.clone());
+        Sorted { node: Node::Branch(Arc::new(children)), len, first }
+    }
+
+    fn renew_first(&mut self) {
+        self.first = match &self.node {
+            Node::Leaf(values) => values.first().cloned(),
+            Node::Branch(children) => children.first().and_then(|child| child.first.clone()),
+        };
+    }
+
     pub(crate) fn get_mut(&mut self, order: impl Fn(&T) -> Ordering) -> Option<&mut T> {
         match &mut self.node {
             Node::Leaf(values) => {
@@ -164,6 +169,7 @@ impl<T: Clone> Sorted<T> {
             }
         }
         self.len += 1;
+        self.renew_first();
         true
     }
 
@@ -204,6 +210,7 @@ impl<T: Clone> Sorted<T> {
             }
         };
         self.len -= 1;
+        self.renew_first();
         Some(removed)
     }
 }

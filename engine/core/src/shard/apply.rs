@@ -16,7 +16,7 @@ use crate::placement::{Location, Placement};
 
 /// Partitions that are taken in, or let go of, in one step: about a millisecond's worth if each
 /// is of another topic and has followers.
-const PIECE: usize = if cfg!(test) { 3 } else { 128 };
+const PIECE: usize = if cfg!(test) { 3 } else { 64 };
 
 /// Partitions that are looked at in one step, most of which may be other shards'.
 const LOOKS: usize = if cfg!(test) { 8 } else { 1 << 10 };
