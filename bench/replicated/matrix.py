@@ -16,10 +16,11 @@ PROFILES = {"latency": "small-requests-one-by-one", "throughput": "many-partitio
 COLUMNS = {
     STEADY: (3, 60), GROWING: (2, 4), TMPFS: (2, 4), DURABLE: (0.5, 4), CACHING: (1, 8),
     **dict.fromkeys(PROFILES, (3, 10))}
-# The column in which a system takes on the other's durability, and the topic config for that.
+# The column in which a system takes on the other's durability, and the topic configs for that.
 EQUALISED = {
-    KAFKA: (DURABLE, "flush.messages", "1"),
-    **dict.fromkeys((CORELOG, BASELINE), (CACHING, "write.caching", "true"))}
+    KAFKA: (DURABLE, {"flush.messages": "1"}),
+    CORELOG: (CACHING, {"write.caching": "true", "write.delay.ms": "10"}),
+    BASELINE: (CACHING, {"write.caching": "true"})}
 
 CACHING_TARGET = 1.2
 # This share of the durable bound, or with write.caching of the raw disk, also meets a target.
@@ -44,6 +45,7 @@ class Row:
     tmpfs_target: float
     # On tmpfs the p99 must also be at most Kafka's.
     has_p99_target: bool = False
+    consumer_flags: str = "--follow"
 
     @property
     def partitions(self) -> int:
@@ -75,7 +77,7 @@ ROWS = {
     "one-partition": Row("100 KiB, 1 partition", scenario("one-partition"), 1, 64, 1024, 1.2, 2.5),
     "many-partitions": Row(
         "100 KiB, 16 partitions", scenario("many-partitions"), 1, 64, 64, 1.1, 1.5,
-        has_p99_target=True),
+        has_p99_target=True, consumer_flags="--follow --consumers 4"),
     "small-requests": Row("170 bytes, 16 in flight", scenario("small-requests"), 1, 4, 8, 4, 4),
     "small-requests-one-by-one": Row(
         "170 bytes, one in flight", scenario("small-requests-one-by-one"), 1, 2, 4, 1, 1.5),

@@ -74,7 +74,7 @@ class Topic:
         self.driver.run(self.name, command, "--bytes", f"{size * min(scale, 1):.0f}")
 
     def load(self, seconds: float) -> Readings:
-        flags = ["--follow"] if self.has_consumer else []
+        flags = self.row.consumer_flags.split() if self.has_consumer else []
         if not self.is_retained:
             flags += ["--byte-limit", str(GROWING_BYTES // self.row.nodes)]
         meter = CompilerMeter(self.cluster.brokers)
