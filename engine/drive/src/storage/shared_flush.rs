@@ -22,7 +22,7 @@ pub(crate) struct UnsyncedJournal {
 pub(crate) type SharedCommit = (WriteJournal, UnsyncedJournal);
 
 /// The device of a file, if a shared flush is safe there and saves any.
-pub(crate) fn sharing_device(layout: &Layout, file: &SharedFd) -> Option<Device> {
+fn sharing_device(layout: &Layout, file: &SharedFd) -> Option<Device> {
     Device::of_direct_writes(file)
         .filter(|device| !layout.is_buffered() && device.flushes_for_each_write())
 }

@@ -1,5 +1,5 @@
-//! Lets a commit and its runs share one flush. Their writes form a *group*. Once all have ended,
-//! a *round* syncs the journal file, and each segment whose metadata have changed.
+//! Lets a commit and its overwrites share one flush. They form a *group*. Once all have ended,
+//! a *round* syncs the journal file, which flushes the device.
 //!
 //! Rounds do not overlap, since only one of two concurrent syncs learns of a failure. The groups
 //! that are written during a round share the next.
@@ -40,19 +40,10 @@ impl FlushGroups {
         self.groups.push_back(Group { writing, written: Vec::new(), files });
     }
 
-    fn group_of(&mut self, write: EffectId) -> &mut Group {
-        let group = self.groups.iter_mut().find(|group| group.writing.contains(&write));
-        group.expect("a write in flight has a group")
-    }
-
-    /// The round of this write syncs its file too.
-    pub(super) fn needs_sync(&mut self, write: EffectId, file: &SharedFd) {
-        self.group_of(write).files.push(file.clone());
-    }
-
-    /// A write has ended. The caller reports one that has failed.
+    /// A write has ended. The caller reports one that is not written in place.
     pub(super) fn write_ended(&mut self, write: EffectId, is_written: bool) {
-        let group = self.group_of(write);
+        let group = self.groups.iter_mut().find(|group| group.writing.contains(&write));
+        let group = group.expect("a write in flight has a group");
         group.writing.retain(|other| *other != write);
         group.written.extend(is_written.then_some(write));
     }
@@ -89,8 +80,8 @@ mod tests {
 
     #[test]
     fn a_write_is_reported_after_all_syncs_of_a_round_that_began_after_its_end() {
-        // Groups ab, cd and ef; e needs a sync of its own. A letter ends a write, in upper case with
-        // an error; + and - end a sync. Then the syncs of each round, and the reported writes.
+        // Groups ab, cd and ef; the last in the next file. A letter ends a write, in upper case
+        // with an error; + and - end a sync. Then the syncs of each round, and the reported writes.
         for (name, events, expected) in [
             ("one flush for a group", "ab+", "1ab"),
             ("a write is in flight", "a", ""),
@@ -103,14 +94,12 @@ mod tests {
             ("one sync of two fails", "abcdef+-+", "1ab2CDEF"),
             ("a failure lasts", "ab-cd+", "1AB1CD"),
         ] {
-            let [journal, segment] =
-                [(); 2].map(|()| EventFd::new().expect("eventfd").descriptor());
+            let [first, next] = [(); 2].map(|()| EventFd::new().expect("eventfd").descriptor());
             let id = |letter: u8| EffectId(letter.to_ascii_lowercase().into());
             let (mut groups, mut found) = (FlushGroups::default(), String::new());
-            for writes in [b"ab", b"cd", b"ef"] {
+            for (writes, journal) in [(b"ab", &first), (b"cd", &first), (b"ef", &next)] {
                 groups.begin(writes.map(id).into(), vec![journal.clone()]);
             }
-            groups.needs_sync(id(b'e'), &segment);
             for event in events.bytes() {
                 if event.is_ascii_alphabetic() {
                     groups.write_ended(id(event), event.is_ascii_lowercase());

@@ -53,9 +53,9 @@ use verified::VerifiedRanges;
 /// Entries of the ring's submission queue; more may be in flight.
 const RING_ENTRIES: u32 = 64;
 
-/// Kernel threads for this thread's ring: extending writes of segments, the syncs of a commit, and
+/// Kernel threads for this thread's ring: extending writes of segments, a shared flush, and
 /// splices.
-const WORKERS: WorkerLimits = WorkerLimits { bounded: 12, unbounded: 8 };
+const WORKERS: WorkerLimits = WorkerLimits { bounded: 5, unbounded: 8 };
 
 /// Commands taken before completions are looked at again.
 const MAX_COMMANDS: usize = 64;

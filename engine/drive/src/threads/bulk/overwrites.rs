@@ -5,15 +5,17 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use corelog_core::file::SegmentId;
-use corelog_core::id::TopicPartition;
+use corelog_core::id::{EffectId, TopicPartition};
 use corelog_os::SharedFd;
 use corelog_os::extents::{Device, Extent, written_extent};
 
 use crate::removed::Removed;
 
-/// Written blocks ahead of a log's end. Their file is synced after they were found.
+/// Written blocks ahead of a log's end.
 struct Ahead {
     segment: SegmentId,
+    /// The write whose sync has yet to make their mapping durable.
+    awaited: Option<EffectId>,
     file_size: u64,
     at: u64,
     extent: Extent,
@@ -38,11 +40,10 @@ impl Overwrite {
 }
 
 impl Overwrites {
-    /// Classifies a write before it starts. After `None` the caller must sync the file, before it
-    /// reports this write or a later one.
+    /// Classifies a write before it starts. After `None` the write needs a sync of its own.
     pub(super) fn classify(
         &mut self,
-        segment: SegmentId,
+        (write, segment): (EffectId, SegmentId),
         (file, file_size): (&SharedFd, u64),
         Range { start, end }: Range<u64>,
         device: Device,
@@ -53,15 +54,29 @@ impl Overwrites {
             && end <= ahead.at + ahead.extent.len
         {
             let physical = ahead.extent.physical + (start - ahead.at);
-            return Some(Overwrite { at: start, extent: Extent { physical, len: end - start } });
+            let extent = Extent { physical, len: end - start };
+            return ahead.awaited.is_none().then_some(Overwrite { at: start, extent });
         }
         self.0.remove(&segment.partition);
         if let Some(extent) = written_extent(file, end, file_size.saturating_sub(end))
             && Device::of_direct_writes(file) == Some(device)
         {
-            self.0.insert(segment.partition, Ahead { segment, file_size, at: end, extent });
+            let ahead = Ahead { segment, awaited: Some(write), file_size, at: end, extent };
+            self.0.insert(segment.partition, ahead);
         }
         None
+    }
+
+    /// Whether this write has found blocks ahead, and so must sync the whole file.
+    pub(super) fn awaits(&self, write: EffectId, segment: SegmentId) -> bool {
+        self.0.get(&segment.partition).is_some_and(|ahead| ahead.awaited == Some(write))
+    }
+
+    /// The file was synced after this write.
+    pub(super) fn synced(&mut self, write: EffectId, segment: SegmentId) {
+        if let Some(ahead) = self.0.get_mut(&segment.partition) {
+            ahead.awaited.take_if(|awaited| *awaited == write);
+        }
     }
 
     pub(super) fn forget(&mut self, removed: Removed) {
@@ -109,12 +124,17 @@ mod tests {
             file::zero_fill(&file, 3 * BLOCK, Duration::ZERO).expect("written");
             file::allocate_extending(&file, 3 * BLOCK, 4 * BLOCK).expect("preallocated");
             let mut overwrites = Overwrites::default();
-            let mut classify = |segment, size, blocks: Range<u64>| {
+            let classify = |overwrites: &mut Overwrites, id, segment, size, blocks: Range<u64>| {
                 let range = blocks.start * BLOCK..blocks.end * BLOCK;
-                overwrites.classify(segment, (&file, size * BLOCK), range, device)
+                overwrites.classify((EffectId(id), segment), (&file, size * BLOCK), range, device)
             };
-            assert!(classify(SEGMENT, 4, first).is_none(), "{name}");
-            let second = classify(segment, size, second);
+            assert!(classify(&mut overwrites, 1, SEGMENT, 4, first).is_none(), "{name}");
+            if expected {
+                let unsynced = classify(&mut overwrites, 2, segment, size, second.clone());
+                assert!(unsynced.is_none(), "{name}");
+            }
+            overwrites.synced(EffectId(1), SEGMENT);
+            let second = classify(&mut overwrites, 3, segment, size, second);
             assert_eq!(second.map(|it| it.is_in_place(&file)), expected.then_some(true), "{name}");
             file::truncate(&file, 0).expect("truncated");
             assert!(!second.is_some_and(|it| it.is_in_place(&file)), "{name}");

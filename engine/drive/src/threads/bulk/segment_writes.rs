@@ -48,7 +48,7 @@ pub(super) struct SegmentWrite {
     then: Then,
     /// Bytes that the file had before, if it had no holes; else 0.
     dense: u64,
-    /// Set if a shared flush need not sync the file.
+    /// Set while the write is to share a flush.
     overwrite: Option<Overwrite>,
 }
 
@@ -130,18 +130,17 @@ impl SegmentWrites {
         self.overwrites.forget(removed);
     }
 
-    /// Writes commits and their runs, for one flush.
+    /// Writes commits and their runs. Runs over written blocks share the flush of the commits.
     pub(super) fn commit(
         &mut self,
         commits: Vec<SharedCommit>,
         runs: Vec<WriteSegment>,
         ring: &mut Ring<BulkOp>,
     ) {
-        let ids = commits.iter().map(|(write, _)| write.id).chain(runs.iter().map(|run| run.id));
-        let files = commits.iter().map(|(_, journal)| journal.file.clone());
-        self.groups.begin(ids.collect(), files.collect());
+        let mut ids: Vec<_> = commits.iter().map(|(write, _)| write.id).collect();
         let device = commits[0].1.device;
-        runs.into_iter().for_each(|run| self.start_on(run, Some(device), ring));
+        ids.extend(runs.into_iter().filter_map(|run| self.start_on(run, Some(device), ring)));
+        self.groups.begin(ids, commits.iter().map(|(_, journal)| journal.file.clone()).collect());
         for (WriteJournal { id, at, bytes, .. }, journal) in commits {
             let purpose = BulkOp::Commit(id, bytes.len());
             ring.submit(Op::Write { file: journal.file, at, from: bytes }, purpose);
@@ -186,8 +185,13 @@ impl SegmentWrites {
         self.start_on(write, None, ring);
     }
 
-    /// `flushed` is the device of the write's shared flush.
-    fn start_on(&mut self, write: WriteSegment, flushed: Option<Device>, ring: &mut Ring<BulkOp>) {
+    /// `flushed` is the device of a shared flush. Returns the write's id if it shares that.
+    fn start_on(
+        &mut self,
+        write: WriteSegment,
+        flushed: Option<Device>,
+        ring: &mut Ring<BulkOp>,
+    ) -> Option<EffectId> {
         let WriteSegment { id, segment, at, bytes, durability, reach } = write;
         let opened = self.open(segment, reach, durability);
         match opened.and_then(|file| Ok((segment_file::status_from(&file, reach)?, file))) {
@@ -197,10 +201,11 @@ impl SegmentWrites {
                 let end = at + bytes.iter().map(|piece| piece.len() as u64).sum::<u64>();
                 let pieces = bytes.into();
                 let overwrite = flushed.and_then(|device| {
-                    self.overwrites.classify(segment, (&file, size), at..end, device)
+                    self.overwrites.classify((id, segment), (&file, size), at..end, device)
                 });
                 let then = match durability {
-                    _ if flushed.is_some() => Then::Share,
+                    _ if overwrite.is_some() => Then::Share,
+                    _ if self.overwrites.awaits(id, segment) => Then::Sync,
                     Durability::AtBarrier => Then::Report,
                     Durability::Durable(_) => match self.syncing.entry(segment) {
                         Entry::Vacant(free) if end <= size => {
@@ -223,13 +228,12 @@ impl SegmentWrites {
                     overwrite,
                 };
                 submit(write, ring);
+                overwrite.map(|_| id)
             }
             Err(error) => {
-                if flushed.is_some() {
-                    self.groups.write_ended(id, false);
-                }
                 self.files.forget(|open| open == segment);
                 self.report(id, Outcome::Failed(failure(&error)));
+                None
             }
         }
     }
@@ -242,9 +246,14 @@ impl SegmentWrites {
         ring: &mut Ring<BulkOp>,
     ) {
         let outcome = match (write.then, result) {
-            (Then::Synced, Ok(_)) => Outcome::Done,
+            (Then::Synced, Ok(_)) => {
+                self.overwrites.synced(write.id, write.segment);
+                Outcome::Done
+            }
             (Then::Synced, Err(error)) => self.lost(write.segment, &error),
-            (Then::Durable, Err(error)) if !is_refusal(&error) => self.lost(write.segment, &error),
+            (Then::Durable | Then::Share, Err(error)) if !is_refusal(&error) => {
+                self.lost(write.segment, &error)
+            }
             (_, Err(error)) => Outcome::Failed(failure(&error)),
             (then, Ok(count)) => {
                 match write.advance(count as usize).and_then(|()| write.check(count)) {
@@ -259,14 +268,14 @@ impl SegmentWrites {
                 }
             }
         };
-        if write.then == Then::Share {
-            if !write.overwrite.is_some_and(|blocks| blocks.is_in_place(&write.file)) {
-                self.groups.needs_sync(write.id, &write.file);
-            }
+        if let Some(blocks) = write.overwrite.take() {
             let is_written = matches!(outcome, Outcome::Done);
-            self.groups.write_ended(write.id, is_written);
-            if is_written {
+            let is_in_place = is_written && blocks.is_in_place(&write.file);
+            self.groups.write_ended(write.id, is_in_place);
+            if is_in_place {
                 return;
+            } else if is_written {
+                return self.sync(write, ring);
             }
         }
         self.end(&write, outcome);

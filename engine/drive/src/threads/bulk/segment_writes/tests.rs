@@ -246,3 +246,56 @@ fn a_new_name_is_noted_though_its_first_write_fails() {
         assert_eq!(written.names(), Names::Changed);
     }
 }
+
+#[test]
+fn only_runs_over_written_blocks_share_the_flush_of_their_commit() {
+    // Whether the segment has written blocks; the syncs of the segment for each of three commits.
+    let rows = [(true, [1, 0, 0]), (false, [1, 1, 1])];
+    for (backend, (is_written, expected)) in
+        Backend::ALL.into_iter().flat_map(|it| rows.map(|row| (it, row)))
+    {
+        let dir = TestDir::new();
+        let (layout, mailbox) = (Layout::new(dir.path()), Mailbox::new().expect("eventfd"));
+        let open = |segment| Arc::new(segment_file::open(&layout, segment, 0).0.expect("a file"));
+        let (segment, file) = (open(SEGMENT), open(SegmentId { base: Offset(1), ..SEGMENT }));
+        let Some(device) = Device::of_direct_writes(&file) else {
+            return eprintln!("skipped: the directory for tests is not on ext4");
+        };
+        let journal = crate::storage::shared_flush::UnsyncedJournal { file, device };
+        file::allocate_extending(&segment, 0, 1 << 20).expect("preallocated");
+        file::zero_fill(&segment, u64::from(is_written) << 20, Default::default()).expect("synced");
+        let mut segments =
+            SegmentWrites::new(layout, mailbox.into(), Arc::default(), Clock::start(), 1);
+        let mut ring = Ring::new(backend, 8).expect("a ring");
+        let syncs = [0, 1, 2].map(|seq| {
+            let (at, bytes) = (seq * BLOCK as u64, Vec::from(write_of(&[1]).pieces));
+            let commit =
+                WriteJournal { id: EffectId(10 + seq), slot: 0, at, bytes: bytes[0].clone() };
+            let (id, durability) = (EffectId(seq), Durability::Durable(Seq(seq)));
+            let run = WriteSegment { id, segment: SEGMENT, at, bytes, durability, reach: 0 };
+            segments.commit(vec![(commit, journal.clone())], vec![run], &mut ring);
+            let (mut own, mut shared) = (0, 0);
+            while segments.in_flight() > 0 {
+                assert!(own + shared > 0 || segments.mailbox.is_empty(), "reported before a sync");
+                ring.wait(None).expect("wait");
+                for done in ring.completions().collect::<Vec<_>>() {
+                    match done.payload {
+                        BulkOp::Write(write) => {
+                            own += u32::from(matches!(write.then, Then::Durable | Then::Synced));
+                            segments.complete(write, done.result, &mut ring);
+                        }
+                        BulkOp::Commit(id, _) => segments.commit_written(id, Outcome::Done),
+                        _ => {
+                            shared += 1;
+                            segments.synced(&done.result);
+                        }
+                    }
+                }
+                segments.flush(&mut ring);
+            }
+            assert_eq!((shared, std::iter::from_fn(|| segments.mailbox.pop()).count()), (1, 2));
+            own
+        });
+        assert_eq!(syncs, expected, "{backend:?}");
+    }
+}
