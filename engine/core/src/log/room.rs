@@ -21,7 +21,7 @@ pub struct Allocation {
     pub is_named: bool,
     /// The same of its directory's name.
     pub has_directory: bool,
-    /// Bytes of a full segment, in whole blocks.
+    /// Bytes that the segment is expected to reach, in whole blocks.
     pub full_len: u64,
 }
 
@@ -85,6 +85,9 @@ impl Log {
         let until = align_up(ahead(more) as usize) as u64;
         // Preallocation must not fill a file with zeros that another process has truncated.
         let reach = self.reach(segment).max(if is_named { room.at } else { 0 });
+        // A log that rolls by time fills no spare of `segment.bytes`.
+        let likely = align_up(2 * previous as usize) as u64;
+        let full_len = if previous == 0 { full_len } else { full_len.min(likely) };
         let allocation = Allocation { segment, until, reach, is_named, has_directory, full_len };
         (!has_room).then_some(allocation)
     }

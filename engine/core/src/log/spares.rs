@@ -247,7 +247,8 @@ impl<F> SparePool<F> {
             // A segment may take longer to fill than a spare to grow old.
             let count = if is_known { old.min(all.saturating_sub(1)) } else { all };
             freed.extend(log.spares.drain(..count).map(|(_, spare)| spare.file));
-            is_known
+            // The spare of a quiet log still takes space.
+            is_known || log.taken > 0
         });
         let mut held = self.held();
         while held > self.allowance {

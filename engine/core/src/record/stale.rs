@@ -84,6 +84,9 @@ pub fn is_relabelled(
     (older.is_some() || is_filler(following)) && (shows_offset || is_old)
 }
 
+/// False headers may cost so many passes over a file; then its remainder counts as damage.
+const MAX_PASSES: u64 = 8;
+
 /// The search of a file after the last whole batch of its segment.
 #[derive(Debug)]
 pub struct Remainder {
@@ -100,6 +103,8 @@ pub struct Remainder {
     /// Whether they have batches of the segment, or cannot be read.
     has_records: bool,
     stale_from: Option<u64>,
+    /// Bytes of false headers' batches that were read and checked.
+    wasted: u64,
 }
 
 impl Remainder {
@@ -116,6 +121,7 @@ impl Remainder {
             is_blank: true,
             has_records: false,
             stale_from: None,
+            wasted: 0,
         }
     }
 
@@ -136,8 +142,10 @@ impl Remainder {
         let in_last_block = align_up(self.end as usize).saturating_sub(self.at as usize);
         let (padding, blocks) = bytes.split_at(in_last_block.min(bytes.len()));
         if self.at == self.end {
+            // Without padding, unknown bytes may be a batch with a damaged header.
+            let is_marked = !padding.is_empty() || is_filler(bytes);
             self.ends_cleanly = padding.iter().all(|byte| *byte == PADDING)
-                && plausible_header(bytes).is_none_or(|next| next.base_offset < self.base);
+                && plausible_header(bytes).map_or(is_marked, |next| next.base_offset < self.base);
         }
         self.is_blank &= blocks.iter().all(|byte| *byte == 0);
         self.wanted = READ_BYTES;
@@ -163,7 +171,15 @@ impl Remainder {
                     self.stale_from = is_stale.then_some(self.stale_from.unwrap_or(at));
                     done += header.total_len();
                 }
-                _ => done += 1,
+                Some(header) => {
+                    self.wasted += header.total_len() as u64;
+                    done += 1;
+                }
+                None => done += 1,
+            }
+            if self.wasted / MAX_PASSES > self.len {
+                (self.has_records, self.stale_from) = (true, None);
+                return (self.len - self.at) as usize;
             }
         }
         if self.at + bytes.len() as u64 == self.len { bytes.len() } else { done }

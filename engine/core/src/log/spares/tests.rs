@@ -117,3 +117,13 @@ fn zeroed_files_follow_bulk_load_within_their_limit_and_the_free_space() {
         assert!(pool.is_settled(), "{name}");
     }
 }
+
+#[test]
+fn the_spare_of_a_quiet_log_counts_until_its_next_segment() {
+    let mut pool = after_writing(GIB);
+    pool.note_used(segment(20, 1, 0), &Spare { file: (), len: GIB, was: None, end: None });
+    pool.expire(at(3_600), PLENTY);
+    assert_eq!(pool.held(), GIB);
+    pool.note_write(segment(30, 1, 0), 0..MIB, at(3_600));
+    assert_eq!(pool.held(), 0);
+}
