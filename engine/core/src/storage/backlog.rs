@@ -177,6 +177,14 @@ impl Backlog {
         true
     }
 
+    /// Allows for bytes that a follower has copied to catch up, as for an old backlog.
+    pub(super) fn add_grace(&mut self, slot: LogSlot, bytes: u64) {
+        let log = self.logs.get_mut(&slot).expect("the log is due");
+        self.totals.subtract(log);
+        log.grace += 2 * bytes;
+        self.totals.add(log);
+    }
+
     pub(super) fn bytes_of(&self, slot: LogSlot) -> u64 {
         self.logs.get(&slot).map_or(0, |log| log.bytes)
     }
@@ -354,6 +362,17 @@ mod tests {
             let effort = Effort { piece_bytes, priority, reads_tail: grown > 0 };
             assert_eq!((backlog.max_pause_us(1_000), backlog.effort(100)), (pause_us, effort));
         }
+    }
+
+    #[test]
+    fn a_follower_that_catches_up_is_within_its_limit() {
+        let mut backlog = with_log(SEGMENT);
+        backlog.appended(LOG, 9_000 * MIB);
+        assert!(backlog.is_over_limit(LOG));
+        backlog.add_grace(LOG, 9_000 * MIB);
+        assert!(!backlog.is_over_limit(LOG));
+        backlog.remove(LOG);
+        assert_eq!(backlog.totals, Totals::default());
     }
 
     #[test]

@@ -243,11 +243,15 @@ impl Cleaner {
         if self.loan == Loan::None && self.backlog.is_growing() {
             self.due = Some(now);
         }
+        let topic = cx.placement.image().topic_by_id(append.partition.topic);
+        let state = topic.and_then(|topic| topic.partition(append.partition.index));
+        if state.is_some_and(|state| !state.isr.contains(&cx.placement.broker())) {
+            self.backlog.add_grace(slot, bytes);
+        }
         let is_hindered = self.limits.bytes_per_second > 0 || self.has_failed(slot);
         if is_hindered || append.offsets != Offsets::Assigned || !self.backlog.is_over_limit(slot) {
             return 0;
         }
-        let topic = cx.placement.image().topic_by_id(append.partition.topic);
         if topic.is_some_and(|topic| topic.is_internal()) {
             return 0;
         }

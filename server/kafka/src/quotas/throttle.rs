@@ -41,6 +41,8 @@ pub(crate) struct Throttle {
     /// By kind.
     buckets: RefCell<[Option<Arc<Bucket>>; QuotaKind::OF_CLIENTS.len()]>,
     muted_until: Cell<Option<Instant>>,
+    /// The part of the mute that is for no quota.
+    least_mute: Cell<Option<Instant>>,
     /// Whether its last fetch was left empty.
     has_waited: Cell<bool>,
     hold: Cell<Option<Hold>>,
@@ -54,6 +56,7 @@ pub(crate) struct MovedThrottle {
     client_id: Option<String>,
     buckets: [Option<Arc<Bucket>>; QuotaKind::OF_CLIENTS.len()],
     muted_until: Option<Instant>,
+    least_mute: Option<Instant>,
     has_waited: bool,
     hold: Option<Hold>,
     counted: Option<Counted>,
@@ -82,6 +85,7 @@ impl Throttle {
             client_id: RefCell::default(),
             buckets: RefCell::default(),
             muted_until: Cell::new(None),
+            least_mute: Cell::new(None),
             has_waited: Cell::new(false),
             hold: Cell::new(None),
             counted: Cell::new(None),
@@ -110,6 +114,7 @@ impl Throttle {
             client_id,
             buckets,
             muted_until,
+            least_mute,
             has_waited,
             hold,
             counted,
@@ -120,6 +125,7 @@ impl Throttle {
             client_id: client_id.take(),
             buckets: buckets.take(),
             muted_until: muted_until.get(),
+            least_mute: least_mute.get(),
             has_waited: has_waited.get(),
             hold: hold.get(),
             counted: counted.take(),
@@ -136,6 +142,7 @@ impl Throttle {
             client_id: moved.client_id.into(),
             buckets: moved.buckets.into(),
             muted_until: moved.muted_until.into(),
+            least_mute: moved.least_mute.into(),
             has_waited: moved.has_waited.into(),
             hold: moved.hold.into(),
             counted: moved.counted.into(),
@@ -214,7 +221,8 @@ impl Throttle {
         if let Some(until) = self.muted_until.get() {
             let now = self.shard.now().instant;
             let debt_ms = buckets.iter().flatten().map(|bucket| bucket.debt_ms(now)).max();
-            self.muted_until.set(debt_ms.map(|ms| until.min(now.plus_ms(ms))));
+            let for_quotas = debt_ms.map(|ms| until.min(now.plus_ms(ms)));
+            self.muted_until.set(for_quotas.max(self.least_mute.get()));
         }
         self.buckets.replace(buckets);
         self.client_id.replace(id.map(str::to_owned));
@@ -239,6 +247,7 @@ impl Throttle {
     pub(crate) fn mute(&self, ms: u16) {
         if ms > 0 {
             let until = self.shard.instant().plus_ms(ms.into());
+            self.least_mute.set(self.least_mute.get().max(Some(until)));
             self.muted_until.set(self.muted_until.get().max(Some(until)));
         }
     }
