@@ -10,6 +10,11 @@ use corelog_core::metadata::Image;
 /// So many replaced images start a round, without waiting for the next periodic one.
 const ROUND: usize = 64;
 
+/// An image may have its own copy of every partition, so large images start a round sooner.
+fn round_len(partitions: u64) -> usize {
+    ((1 << 19) / partitions.max(1) as usize).clamp(2, ROUND)
+}
+
 /// An image stays for a whole round, since requests in flight may still have a copy of it.
 pub(crate) struct Retired {
     current: Arc<Image>,
@@ -28,7 +33,7 @@ impl Retired {
     pub(crate) fn replace(&mut self, image: Arc<Image>) -> bool {
         self.recent.push(mem::replace(&mut self.current, image));
         self.rounds_wanted = 2;
-        self.recent.len() >= ROUND
+        self.recent.len() >= round_len(self.current.partition_count())
     }
 
     pub(crate) fn wants_round(&self) -> bool {
@@ -47,6 +52,11 @@ impl Retired {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn few_large_images_are_kept() {
+        assert_eq!([0, 16_384, 100_000, 1_000_000].map(round_len), [ROUND, 32, 5, 2]);
+    }
 
     #[test]
     fn an_image_is_freed_after_a_round_and_after_its_other_holders() {
