@@ -164,7 +164,9 @@ impl GroupQuery {
         for topic in found {
             broker.shard.yield_if_needed().await;
             if access.allows_quietly(Operation::Describe, ResourceType::Topic, &topic.topic) {
-                answered.extend(topic_response(broker, &self.image, version, topic).await);
+                let is_named = self.topics.is_some();
+                answered
+                    .extend(topic_response(broker, &self.image, version, topic, is_named).await);
             }
         }
         if error.is_some() && version < GROUP_ERROR_FROM {
@@ -218,11 +220,13 @@ impl GroupQuery {
 }
 
 /// A topic's offsets. `None` if the version needs the topic's id and the topic no longer exists.
+/// Unless the request names the topic, offsets that await their sweep are left out.
 async fn topic_response(
     broker: &Broker,
     image: &Image,
     version: i16,
     topic: TopicOffsets,
+    is_named: bool,
 ) -> Option<OffsetFetchResponseTopics> {
     let id = image.topic(&topic.topic).map(|topic| topic.id);
     if version >= IDS_FROM && id.is_none() {
@@ -246,10 +250,11 @@ async fn topic_response(
                 metadata: Some(Str::from(&*committed.metadata)),
                 error_code: ErrorCode::None,
             },
-            None => without_offset(index, ErrorCode::None),
+            None if is_named => without_offset(index, ErrorCode::None),
+            None => continue,
         });
     }
-    Some(OffsetFetchResponseTopics {
+    (is_named || !partitions.is_empty()).then(|| OffsetFetchResponseTopics {
         name: Str::from(&*topic.topic),
         topic_id: id.map_or(Uuid::ZERO, |id| Uuid(id.0)),
         partitions,
