@@ -100,7 +100,8 @@ impl Recovered {
         let partitions = self.shards.iter().flat_map(|shard| &shard.partitions);
         // The broker's default does not count, or a crash would cost all other topics their
         // eligible leaders. Replicas commit only durable records, whether they cache or not.
-        let caching = partitions.filter(|one| one.config.caching.is_on());
+        // Release 0.2.0 caches in spite of `flush.messages=1`.
+        let caching = partitions.filter(|one| one.config.caching.is_requested);
         let mut caching = caching.filter_map(|one| self.image.topic_by_id(one.partition.topic));
         let has_all_records = match previous.state {
             RunState::Stopped => true,
@@ -175,6 +176,11 @@ mod tests {
         publish(start, &[Record::Topic { name: "t".into(), id }, Record::Partition(state)]);
     }
 
+    fn flush_each(start: &mut Start) {
+        let adopted = &mut start.recovered.shards[0].partitions[0];
+        Arc::make_mut(&mut adopted.config).caching.flush_messages = 1;
+    }
+
     fn on_topic(start: &mut Start) {
         let (resource, resource_name) = (ConfigResource::Topic, "t".to_owned());
         let (name, value) = ("write.caching".to_owned(), Some("true".to_owned()));
@@ -212,6 +218,7 @@ mod tests {
             ("lost manifest", &[|it| it.recovered.report.rescanned = 1], Unclean),
             ("offline partition", &[offline], Unclean),
             ("write.caching, crash", &[cache, on_topic], Unclean),
+            ("the same with flush.messages=1", &[cache, on_topic, flush_each], Unclean),
             ("log.write.caching, crash", &[cache], Locked),
             ("write.caching, stop", &[cache, on_topic, stop], Locked),
             ("missing directory", &[|it| lose_second(it, true)], Locked),
