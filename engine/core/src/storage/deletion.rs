@@ -20,6 +20,9 @@ const REMOVALS: usize = 100;
 /// Milliseconds after which a file that somebody still reads is looked at again.
 const READ_MS: u64 = 1_000;
 
+/// Milliseconds for which such a file keeps the later ones of its log, at most.
+const HOLD_MS: u64 = 60_000;
+
 /// Files that are to go.
 #[derive(Debug, Default)]
 pub(crate) struct DeletedFiles {
@@ -27,6 +30,8 @@ pub(crate) struct DeletedFiles {
     files: BTreeMap<(Instant, SegmentId), (Remains, Leases)>,
     /// All of logs that are deleted or moved, and when they are looked at.
     logs: BTreeMap<TopicPartition, (Instant, Vec<Leases>)>,
+    /// The due files that wait for a reader: since when, and when they are looked at again.
+    postponed: BTreeMap<SegmentId, (Instant, Instant)>,
 }
 
 /// Those of all files that were deleted together: they go when nobody reads any of them. Were some
@@ -42,6 +47,7 @@ impl DeletedFiles {
     /// All files of a log are to be removed, together: it may come back, with the same names.
     pub(super) fn add_log(&mut self, at: Instant, log: Log) {
         let partition = log.partition();
+        self.postponed.retain(|file, _| file.partition != partition);
         let deleted = self.files.extract_if(.., |(_, file), _| file.partition == partition);
         let leases = deleted.map(|(_, (_, leases))| leases).chain([Arc::new(log.into_leases())]);
         self.logs.entry(partition).or_insert((at, Vec::new())).1.extend(leases);
@@ -62,6 +68,27 @@ impl DeletedFiles {
             !leases.iter().flat_map(|some| some.iter()).any(FileLease::is_shared)
         });
         unread.map(|(partition, _)| partition).collect()
+    }
+
+    /// Takes out the first file, or postpones it. A log's files go in order: a start without a
+    /// manifest would take the gap after an earlier one for lost records.
+    fn take_first(&mut self, now: Instant) -> Option<(SegmentId, Remains)> {
+        let ((_, file), (remains, leases)) = self.files.pop_first()?;
+        let since = self.postponed.remove(&file).map_or(now, |(since, _)| since);
+        let (since, again) = if leases.iter().any(FileLease::is_shared) {
+            (since, now.plus_ms(READ_MS))
+        } else if let Some((earlier, (since, again))) = self.postponed.range(..file).next_back()
+            && earlier.partition == file.partition
+            && matches!(remains, Remains::Nothing)
+            && now.ms_since(*since) < HOLD_MS
+        {
+            (*since, *again)
+        } else {
+            return Some((file, remains));
+        };
+        self.postponed.insert(file, (since, again));
+        self.files.insert((again, file), (remains, leases));
+        None
     }
 
     /// These are to be removed.
@@ -169,20 +196,38 @@ impl Storage {
             if !self.deleted_files.next_deadline().is_some_and(due) {
                 return;
             }
-            let Some(((_, file), (remains, leases))) = self.deleted_files.files.pop_first() else {
-                return;
-            };
-            if leases.iter().any(FileLease::is_shared) {
-                let again = cx.now.instant.plus_ms(READ_MS);
-                self.deleted_files.files.insert((again, file), (remains, leases));
+            let Some((file, remains)) = self.deleted_files.take_first(cx.now.instant) else {
                 continue;
-            }
+            };
             let id = self.begin(Operation::Nothing, cx);
             let action = match remains {
                 Remains::Nothing => FileAction::RemoveSegment(file),
                 Remains::Bytes(len) => FileAction::TruncateRecords(file, len),
             };
             cx.file(id, action);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_is_read_keeps_later_ones_for_a_while() {
+        for (read_ms, expected) in [(0, [0, 1, 2]), (5_000, [0, 1, 2]), (2 * HOLD_MS, [1, 2, 0])] {
+            let (mut deleted, mut order) = (DeletedFiles::default(), Vec::new());
+            let leases: [FileLease; 3] = Default::default();
+            let mut reader = Some(leases[0].clone());
+            for (base, lease) in (0..).zip(leases) {
+                let file = SegmentId::new(TopicPartition::METADATA, Offset(base));
+                deleted.add(Instant(base as u64), vec![(file, lease)]);
+            }
+            while let Some(now) = deleted.next_deadline() {
+                reader.take_if(|_| now >= Instant(0).plus_ms(read_ms));
+                order.extend(deleted.take_first(now).map(|(file, _)| file.base.0));
+            }
+            assert_eq!((&order[..], deleted.postponed.len()), (&expected[..], 0), "{read_ms}");
         }
     }
 }
