@@ -34,7 +34,7 @@ use corelog_config::describe::describe_topic;
 use corelog_config::topic::{TopicConfig, without_nulls};
 
 /// Memory for the settings of a created topic.
-const SETTINGS: u64 = 6 << 10;
+const SETTINGS: u64 = 6_400;
 
 impl Handler for CreateTopicsRequest {
     /// The response lists the settings of every topic.
