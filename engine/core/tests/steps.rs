@@ -22,7 +22,7 @@ use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord};
 use corelog_core::shard::Shard;
 
 /// Partitions that one step may take in or let go of.
-const PIECE: usize = 512;
+const PIECE: usize = 64;
 
 fn partition(index: u32) -> TopicPartition {
     TopicPartition { topic: TopicId([7; 16]), index: PartitionIndex(index) }

@@ -125,7 +125,7 @@ mod tests {
     /// A flipped bit shows whether the checksum comes from the batch's CRC or from its bytes.
     #[test]
     fn a_large_batch_is_not_read_for_a_checksum_until_it_is_journaled() {
-        for (len, is_derived) in [(10_000, false), (50_000, true)] {
+        for (len, is_derived) in [(5_000, false), (10_000, true), (50_000, true)] {
             let intact = batch(len);
             let mut flipped = intact.0.to_vec();
             flipped[len / 2] ^= 1;

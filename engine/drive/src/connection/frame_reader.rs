@@ -533,7 +533,9 @@ mod tests {
                     (at, copied) = (at + 1, copied + 1);
                 }
             }
-            assert!(copied <= 2 * HEADER_BYTES + 10, "{copied} bytes with {step}");
+            // A header is copied if a receive has ended before the header's end.
+            let headers = if step == stream.len() { 1 } else { bodies.len() };
+            assert!(copied <= headers * HEADER_BYTES + 10, "{copied} bytes with {step}");
             assert!(std::iter::from_fn(|| reader.next()).eq(bodies.clone()), "{step}");
         }
     }

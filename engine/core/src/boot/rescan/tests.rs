@@ -97,7 +97,9 @@ fn stale_bytes_after_the_log_end_are_told_from_damage() {
     for (name, lengths, flipped, expected) in [
         ("unwritten", &[][..], None, (0, no)),
         ("padded", &[3000, 3000], None, (2, no)),
-        ("whole blocks", &[3000, 1096], None, (2, no)),
+        // The middle of a stale batch looks like a damaged header.
+        ("whole blocks", &[3000, 1096], None, (2, yes)),
+        ("damaged last header at a block", &[4096, 3000], Some(4096 + 16), (1, yes)),
         ("only filler is left", &[8000, 8000], None, (2, no)),
         ("damaged last batch", &[3000, 3000], Some(4000), (1, yes)),
         ("the same at a block", &[4096, 3000], Some(5000), (1, yes)),
