@@ -87,6 +87,12 @@ impl Controller {
     /// The active controller resigns, and the next one may lack uncommitted batches. Returns
     /// whether it does.
     pub(crate) fn fail_over(&mut self, now: u64, election_us: u64) -> bool {
+        if self.active.is_some() && self.rng.one_in(2) {
+            // Observers fetch a batch that may never be committed.
+            self.now = now;
+            self.append_no_op();
+            self.serve_polls();
+        }
         let (before, kept) = (self.log.len(), self.committed as u64..=self.log.len() as u64);
         self.log.truncate(self.rng.within(kept) as usize);
         self.state = State::clone(&self.log.last().expect("the bootstrap is committed").state);

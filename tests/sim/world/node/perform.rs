@@ -8,7 +8,7 @@ use corelog_core::io::effect::{
     Durability, Effects, ReadFile, ReadIndex, WriteJournal, WriteSegment,
 };
 use corelog_core::io::event::{Event, Failure, Outcome};
-use corelog_core::io::job::RunJob;
+use corelog_core::io::job::{Job, RunJob};
 use corelog_core::io::message::{Answer, Message};
 use corelog_core::io::request::{AppendError, MetadataError};
 use corelog_core::metadata::Command;
@@ -58,7 +58,13 @@ impl Node {
         }
         for RunJob { id, job } in effects.jobs {
             env.trace.note(env.now, "job", &[u64::from(shard.0), id.0], &());
-            let at = env.now + env.latency();
+            // In every other life that ends in a crash, compaction is slower than producers.
+            let is_slow = matches!(job, Job::Clean(..))
+                && env.faults.crash > 0
+                && self.fuse.is_some()
+                && self.start.is_multiple_of(2);
+            let at = env.now
+                + if is_slow { env.rng.faults.spread(10_000..=1_000_000) } else { env.latency() };
             self.schedule(env, at, NodeDue::Arrive(shard, Event::Finished(id, job.run())));
         }
         for read in effects.reads {
