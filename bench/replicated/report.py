@@ -240,7 +240,7 @@ class Report:
         # Code that was compiled before the first flush or deletion would be compiled again.
         for name in names[0], names[-1]:
             topic = self.topic(kafka, name, column)
-            topic.alter(*EQUALISED[KAFKA][1:])
+            topic.alter(EQUALISED[KAFKA][1])
             topic.load(scale)
             topic.delete()
         topics, rates = [self.topic(kafka, name, column) for name in names], list[float]()
@@ -309,8 +309,7 @@ class Report:
         for column in columns:
             warm_up, seconds = COLUMNS[column]
             if column == EQUALISED[system][0]:
-                for key, value in EQUALISED[system][1].items():
-                    topic.alter(key, value)
+                topic.alter(EQUALISED[system][1])
                 # Otherwise Kafka's first flushes would write its whole page cache.
                 os.sync()
             topic.load(warm_up * scale)

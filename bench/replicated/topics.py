@@ -54,12 +54,13 @@ class Topic:
             until(lambda: require(len(self.replicas()) == nodes * len(partitions),
                                   f"topic {self.name} is not in {self.directories}"), pause_s=0.02)
 
-    def alter(self, name: str, value: str) -> None:
-        configs = [{"name": name, "config_operation": SET, "value": value}]
+    def alter(self, values: dict[str, str]) -> None:
+        configs = [{"name": name, "config_operation": SET, "value": value}
+                   for name, value in values.items()]
         result, = ask(self.cluster.brokers[0], "IncrementalAlterConfigs", 1, resources=[
             {"resource_type": TOPIC, "resource_name": self.name, "configs": configs}]).responses
         if result.error_code != 0:
-            raise ChildProcessError(f"{name}={value} is refused: {result.error_message}")
+            raise ChildProcessError(f"{values} is refused: {result.error_message}")
 
     def delete(self) -> None:
         Admin(self.cluster).delete(self.name)
