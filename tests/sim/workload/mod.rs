@@ -138,6 +138,8 @@ pub struct Workload {
     uids: u64,
     topics: u64,
     most_topics: u64,
+    /// Whether all records go to a few compacted partitions, which makes a backlog common.
+    compacts_all: bool,
 }
 
 /// What clients may choose from now.
@@ -176,6 +178,7 @@ impl Workload {
             uids: 0,
             topics: 0,
             most_topics: rng.within(1..=5),
+            compacts_all: seed % 5 == 4,
             rng,
         }
     }

@@ -59,13 +59,15 @@ impl Workload {
             Retention::Long => None,
         };
         configs.extend(limit.map(|(name, value)| (name.to_owned(), Some(value))));
-        let copied = !caching && self.rng.one_in(5);
-        let compacted = (!copied && self.rng.one_in(4)).then(|| self.rng.pick(&[1_000, 1 << 40]));
+        let copied = !caching && self.rng.one_in(5) && !self.compacts_all;
+        let is_compacted = !copied && (self.rng.one_in(4) || self.compacts_all);
+        let compacted = is_compacted.then(|| self.rng.pick(&[1_000, 1 << 40]));
         if let Some(tombstones) = compacted {
             let policy = if retention == Retention::Long { "compact" } else { "compact,delete" };
             configs.extend(compaction(policy, tombstones, &mut self.rng));
         }
-        let (id, partitions) = (TopicId(self.rng.id()), self.rng.within(1..=6) as u32);
+        let most = if self.compacts_all { 1 } else { 6 };
+        let (id, partitions) = (TopicId(self.rng.id()), self.rng.within(1..=most) as u32);
         let contested = is_taken(model, id, &name);
         let state = TopicState::Creating;
         let (apart, epochs) = (false, Vec::new());

@@ -117,7 +117,7 @@ mod tests {
         let mut missing =
             vec![Waited, Shared, Enlarged, Shrunk, NeededIdleDirectory, Recalled, SharedMoveRate];
         missing.extend([Urgent, Throttled]);
-        for seed in 0..100 {
+        for seed in (0..1_000).filter(|seed| *seed < 100 || seed % 5 == 4) {
             let summary = run(seed, Scenario::Crashes, Detail::Hash)
                 .unwrap_or_else(|broken| panic!("{seed}: {}", broken.why));
             missing.retain(|path| !summary.loan_paths.contains(path));
