@@ -23,6 +23,7 @@ use corelog_core::io::effect::{Effects, Notice, SnapshotFault};
 use corelog_core::io::event::{Event, Failure};
 use corelog_core::io::handover::{HandoverMessage, HandoverStep};
 use corelog_core::io::message::{Message, Pressure};
+use corelog_core::limits::Limit;
 use corelog_core::metadata::record::BrokerId;
 
 use self::directories::Directories;
@@ -232,6 +233,8 @@ impl World {
 
     fn notice(&mut self, shard: ShardId, notice: &Notice) -> Step<()> {
         self.notices += 1;
+        let is_throttled = matches!(notice, Notice::LimitReached(_, Limit::CompactionBacklog(_)));
+        self.node.loan_paths.extend(is_throttled.then_some(LoanPath::Throttled));
         self.env.trace.note(self.env.now, "notice", &[u64::from(shard.0)], notice);
         let has_faults = self.node.directories[shard].has_faults;
         let excused = match notice {

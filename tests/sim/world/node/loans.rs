@@ -1,12 +1,11 @@
 //! Checks that the loans of the cleaner's key buffer never exceed it, and notes their rare paths.
 
 use corelog_core::id::ShardId;
-use corelog_core::io::effect::{Effects, Notice};
+use corelog_core::io::effect::Effects;
 use corelog_core::io::event::Event;
 use corelog_core::io::job::{Job, Priority};
 use corelog_core::io::loan::{Concurrency, FromLender, ToLender};
 use corelog_core::io::message::Message;
-use corelog_core::limits::Limit;
 
 use super::{Node, NodeDue};
 use crate::sim::world::env::Env;
@@ -62,11 +61,6 @@ impl Node {
         if effects.jobs.iter().any(|run| matches!(run.job, Job::Clean(_, Priority::Normal))) {
             self.loan_paths.extend([LoanPath::Urgent]);
         }
-        for notice in &effects.notices {
-            if let Notice::LimitReached(_, Limit::CompactionBacklog(_)) = notice {
-                self.loan_paths.extend([LoanPath::Throttled]);
-            }
-        }
         for (to, message) in &effects.messages {
             self.loan_paths.extend(path_of(message));
             if matches!(message, Message::FromLender(FromLender::Grant(..))) {
@@ -117,7 +111,8 @@ mod tests {
         let mut missing =
             vec![Waited, Shared, Enlarged, Shrunk, NeededIdleDirectory, Recalled, SharedMoveRate];
         missing.extend([Urgent, Throttled]);
-        for seed in (0..1_000).filter(|seed| *seed < 100 || seed % 5 == 4) {
+        // Every fifth seed has only compacted topics.
+        for seed in (0..10_000).filter(|seed| *seed < 100 || seed % 5 == 4) {
             let summary = run(seed, Scenario::Crashes, Detail::Hash)
                 .unwrap_or_else(|broken| panic!("{seed}: {}", broken.why));
             missing.retain(|path| !summary.loan_paths.contains(path));
