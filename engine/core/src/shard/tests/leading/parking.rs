@@ -67,3 +67,34 @@ fn lag_on_an_idle_partition_counts_from_the_followers_last_request() {
         assert_eq!(cluster.accept(), ids(&[1, 3]), "{name}");
     }
 }
+
+#[test]
+fn a_followers_fetch_is_announced_once_per_interval_but_a_link_probe_is_not() {
+    const INTERVAL_MS: u64 = LAG_MS / 30;
+    // The reader, its partitions and its limit of bytes. A probe names only unknown partitions,
+    // which do not reach the engine.
+    for (name, reader, parts, max_bytes, counts) in [
+        ("a link probe", follower(2), 0, 0, false),
+        ("all partitions are parked", follower(2), 0, 1, true),
+        ("no room for records", follower(2), 1, 0, true),
+        ("an unregistered broker", follower(9), 0, 1, false),
+        ("a standing fetch", Reader::Parked(BrokerId(2)), 1, 1, false),
+        ("a consumer", ANY, 1, 1, false),
+    ] {
+        let mut world = Cluster::new(ALL, ALL).world;
+        let announcements = [0, INTERVAL_MS, 1].map(|pause_ms| {
+            world.pass(pause_ms);
+            world.ask(Request::Fetch(Fetch {
+                max_bytes,
+                min_bytes: 0,
+                deadline: world.now.instant,
+                isolation: Isolation::ReadUncommitted,
+                parts: (0..parts).map(|_| Cluster::part(0)).collect(),
+                reader: reader.clone(),
+            }));
+            let sent = world.fx.messages.drain(..);
+            sent.filter(|(_, message)| matches!(message, Message::FollowerPresent(_))).count()
+        });
+        assert_eq!(announcements, if counts { [1, 0, 1] } else { [0; 3] }, "{name}");
+    }
+}
