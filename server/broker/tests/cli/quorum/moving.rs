@@ -3,10 +3,13 @@
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
 
+use corelog_wire::error_code::ErrorCode;
 use serde_json::{Value, json};
 
-use super::nodes::{Cluster, PORTS, eventually};
+use super::links::until;
+use super::nodes::{Cluster, PORTS, create, eventually};
 use super::operating::{ask, column, finding, healthy, leader, result, status_when, three};
+use super::replica_memory::reassign;
 use crate::broker::{BrokerProcess, corelog, run};
 use crate::{printed, refused};
 
@@ -197,6 +200,33 @@ fn a_balance_outlasts_its_broker_the_controller_and_a_stall() {
     let left = throttles(&four);
     assert!(left.len() == 2 && left.iter().all(|line| line.contains("throttled.rate")), "{left:?}");
     assert_eq!(records(&four), before);
+}
+
+#[test]
+fn a_balance_waits_for_the_reassignments_of_internal_topics_too() {
+    let (cluster, [one, _two, _three]) = three();
+    create(&one, "t", 3);
+    eventually(|| ask(&one, "group reset g --topic t --to latest"));
+    let four = add_broker(&cluster);
+    has_replicas(&one, &[4, 4, 4, 0]);
+    drop(four);
+    finding(&one, "broker_fenced");
+    for topic in ["__consumer_offsets", "t"] {
+        until(topic, || reassign(&one, topic, &[1, 2, 4]) == ErrorCode::None);
+    }
+    let both = "(__consumer_offsets-0, t-0)";
+    let listed = format!("{both} being reassigned");
+    status_when(&one, |status| status["findings"].to_string().contains(&listed));
+
+    // Only a move that a poll has found in progress gets this warning.
+    let mut balance = Background::start(&one, "cluster balance");
+    balance.says(&format!("{both} cannot move, since broker 4 is fenced"));
+    let _four = cluster.start([4]);
+    balance.succeeds();
+    status_when(&one, |status| {
+        let is_moving = column(&status["findings"], "kind").contains(&"reassigning".into());
+        status["healthy"] == true && !is_moving
+    });
 }
 
 #[test]

@@ -11,7 +11,8 @@ use crate::broker::BrokerProcess;
 use crate::wire::RawConnection;
 use crate::{printed, refused};
 
-fn reassign(broker: &BrokerProcess, topic: &'static str, replicas: &[i32]) -> ErrorCode {
+/// Reassigns the topic's first partition.
+pub(super) fn reassign(broker: &BrokerProcess, topic: &'static str, replicas: &[i32]) -> ErrorCode {
     let replicas = Some(replicas.to_vec());
     let partitions = vec![ReassignablePartition { partition_index: 0, replicas }];
     let topics = vec![ReassignableTopic { name: topic.into(), partitions }];

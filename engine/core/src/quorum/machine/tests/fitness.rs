@@ -1,6 +1,8 @@
-//! Brokers decline leaderships, and report broken links.
+//! Brokers decline leaderships, and report broken links and their memory for replicas.
 
 use super::*;
+use crate::metadata::name::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use crate::quorum::request::Reassignments;
 
 /// Pairs of a follower and the broker that it cannot reach.
 type Cuts = &'static [(i32, i32)];
@@ -115,5 +117,35 @@ fn a_declining_leader_yields_only_to_a_replica_that_can_stay() {
         let settled = rig.end();
         report(&mut rig, 25_000, &[1, 2, 3], &[1], cuts);
         assert_eq!((rig.partition(), rig.end()), ((leader, isr.to_vec(), vec![]), settled));
+    }
+}
+
+#[test]
+fn only_internal_topics_get_replicas_on_a_broker_without_memory() {
+    let full = Err(ControllerError::PolicyViolation);
+    for (name, expected) in [("t", full), (CONSUMER_OFFSETS, Ok(())), (TRANSACTION_STATE, Ok(()))] {
+        let mut rig = Rig::active(settings());
+        (1..=2).for_each(|id| rig.join(registration(id, 1)));
+        rig.beat(2, |beat| beat.fitness.replica_memory = Some(0));
+        let create_on = |broker| {
+            let mut command = create_topic(1, &[&[broker]]);
+            if let Command::CreateTopics(creation) = &mut command {
+                creation.topics[0].name = name.into();
+            }
+            command
+        };
+        rig.admin(create_on(1));
+        let targets = vec![(PARTITION, Some(vec![BrokerId(1), BrokerId(2)]))];
+        let request = Request::Reassign(Reassignments { targets, may_change_factor: true });
+        let Ok(Response::Reassign(mut results)) = rig.call(request) else { panic!("{name}") };
+        assert_eq!(results.remove(0).map_err(|refused| refused.error), expected, "{name}");
+        let adding = rig.image().partition(PARTITION).expect("the partition exists").adding;
+        assert_eq!(adding.contains(&BrokerId(2)), expected.is_ok(), "{name}");
+
+        let mut rig = Rig::active(settings());
+        rig.join(registration(2, 1));
+        rig.beat(2, |beat| beat.fitness.replica_memory = Some(0));
+        rig.call(Request::Admin(create_on(2))).expect("a result for each topic");
+        assert_eq!(rig.image().topic(name).is_some(), expected.is_ok(), "{name}");
     }
 }
