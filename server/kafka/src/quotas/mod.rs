@@ -11,5 +11,6 @@ pub(crate) mod controller;
 pub(crate) mod entity;
 pub(crate) mod kind;
 pub(crate) mod mutations;
+mod mute;
 pub(crate) mod stopwatch;
 pub(crate) mod throttle;

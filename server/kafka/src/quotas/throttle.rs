@@ -17,6 +17,7 @@ use crate::quotas::buckets::Buckets;
 use crate::quotas::connections::{Counted, ListenerLimits};
 use crate::quotas::entity;
 use crate::quotas::kind::QuotaKind;
+use crate::quotas::mute::Mute;
 use corelog_config::broker::Connections;
 
 /// Milliseconds after which a muted connection looks whether its quotas have changed.
@@ -40,9 +41,7 @@ pub(crate) struct Throttle {
     client_id: RefCell<Option<String>>,
     /// By kind.
     buckets: RefCell<[Option<Arc<Bucket>>; QuotaKind::OF_CLIENTS.len()]>,
-    muted_until: Cell<Option<Instant>>,
-    /// The part of the mute that is for no quota.
-    least_mute: Cell<Option<Instant>>,
+    mute: Cell<Mute>,
     /// Whether its last fetch was left empty.
     has_waited: Cell<bool>,
     hold: Cell<Option<Hold>>,
@@ -55,8 +54,7 @@ pub(crate) struct MovedThrottle {
     user: Option<Principal>,
     client_id: Option<String>,
     buckets: [Option<Arc<Bucket>>; QuotaKind::OF_CLIENTS.len()],
-    muted_until: Option<Instant>,
-    least_mute: Option<Instant>,
+    mute: Mute,
     has_waited: bool,
     hold: Option<Hold>,
     counted: Option<Counted>,
@@ -84,8 +82,7 @@ impl Throttle {
             user: RefCell::default(),
             client_id: RefCell::default(),
             buckets: RefCell::default(),
-            muted_until: Cell::new(None),
-            least_mute: Cell::new(None),
+            mute: Cell::default(),
             has_waited: Cell::new(false),
             hold: Cell::new(None),
             counted: Cell::new(None),
@@ -113,8 +110,7 @@ impl Throttle {
             user,
             client_id,
             buckets,
-            muted_until,
-            least_mute,
+            mute,
             has_waited,
             hold,
             counted,
@@ -124,8 +120,7 @@ impl Throttle {
             user: user.take(),
             client_id: client_id.take(),
             buckets: buckets.take(),
-            muted_until: muted_until.get(),
-            least_mute: least_mute.get(),
+            mute: mute.get(),
             has_waited: has_waited.get(),
             hold: hold.get(),
             counted: counted.take(),
@@ -141,8 +136,7 @@ impl Throttle {
             user: moved.user.into(),
             client_id: moved.client_id.into(),
             buckets: moved.buckets.into(),
-            muted_until: moved.muted_until.into(),
-            least_mute: moved.least_mute.into(),
+            mute: moved.mute.into(),
             has_waited: moved.has_waited.into(),
             hold: moved.hold.into(),
             counted: moved.counted.into(),
@@ -202,7 +196,7 @@ impl Throttle {
     pub(crate) fn select_none(&self) {
         self.buckets.take();
         self.client_id.take();
-        self.muted_until.set(None);
+        self.mute.take();
         self.version.set(u64::MAX);
     }
 
@@ -218,11 +212,10 @@ impl Throttle {
             })
         });
         // A mute ends with the quota that it was for.
-        if let Some(until) = self.muted_until.get() {
+        if self.mute.get().until().is_some() {
             let now = self.shard.now().instant;
             let debt_ms = buckets.iter().flatten().map(|bucket| bucket.debt_ms(now)).max();
-            let for_quotas = debt_ms.map(|ms| until.min(now.plus_ms(ms)));
-            self.muted_until.set(for_quotas.max(self.least_mute.get()));
+            self.mute.set(self.mute.get().with_new_quotas(debt_ms.map(|ms| now.plus_ms(ms))));
         }
         self.buckets.replace(buckets);
         self.client_id.replace(id.map(str::to_owned));
@@ -239,7 +232,7 @@ impl Throttle {
         let now = self.shard.now().instant;
         bucket.take(amount(), now);
         if let ms @ 1.. = bucket.debt_ms(now) {
-            self.muted_until.set(self.muted_until.get().max(Some(now.plus_ms(ms))));
+            self.mute.set(self.mute.get().with_debt(now.plus_ms(ms)));
         }
     }
 
@@ -247,8 +240,7 @@ impl Throttle {
     pub(crate) fn mute(&self, ms: u16) {
         if ms > 0 {
             let until = self.shard.instant().plus_ms(ms.into());
-            self.least_mute.set(self.least_mute.get().max(Some(until)));
-            self.muted_until.set(self.muted_until.get().max(Some(until)));
+            self.mute.set(self.mute.get().with_fixed(until));
         }
     }
 
@@ -276,7 +268,7 @@ impl Throttle {
     /// The `throttle_time_ms` of a response that is made now.
     pub(crate) fn time_ms(&self) -> i32 {
         self.record(QuotaKind::RequestTime, || 0);
-        let ms = self.muted_until.get().map_or(0, |until| self.ms_until(until));
+        let ms = self.mute.get().until().map_or(0, |until| self.ms_until(until));
         i32::try_from(ms).unwrap_or(i32::MAX)
     }
 
@@ -289,12 +281,12 @@ impl Throttle {
                 (ms, _) => return Ok(ms),
             }
         }
-        if self.muted_until.get().is_some() && self.version.get() != self.shard.image_version() {
+        if self.mute.get().until().is_some() && self.version.get() != self.shard.image_version() {
             self.look_up(&self.client_id.take().unwrap_or_default());
         }
-        let ms = self.muted_until.get().map_or(0, |until| self.ms_until(until));
+        let ms = self.mute.get().until().map_or(0, |until| self.ms_until(until));
         if ms == 0 {
-            self.muted_until.set(None);
+            self.mute.take();
         }
         Ok(ms.min(RECHECK_MS))
     }
