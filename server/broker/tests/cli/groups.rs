@@ -1,9 +1,18 @@
 //! `corelog group`, of groups with and without members.
 
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
+use corelog_wire::messages::offset_commit::{
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use corelog_wire::messages::offset_fetch::{
+    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic,
+};
 use serde_json::{Value, json};
 
 use crate::broker::{BrokerProcess, Directory};
 use crate::member::GroupMember;
+use crate::wire::RawConnection;
 use crate::{json, printed, refused, text};
 
 /// With a topic `t` of two partitions, and three records in the first.
@@ -156,4 +165,58 @@ fn members_of_consumer_groups_are_shown_and_in_the_way() {
     member.leave();
     assert_eq!(reset(&broker, &["--to", "latest"]), json!([3, 0]));
     assert_eq!(printed(broker.ask(&["group", "delete", "g"])), "deleted `g`\n");
+}
+
+/// Commits offset 0 for the first `count` partitions of a topic.
+fn commit(connection: &mut RawConnection, group: &str, topic: &str, count: i32) {
+    let partition =
+        |partition_index| OffsetCommitRequestPartition { partition_index, ..Default::default() };
+    let partitions = (0..count).map(partition).collect();
+    let topic = OffsetCommitRequestTopic { name: topic.into(), partitions, ..Default::default() };
+    let request =
+        OffsetCommitRequest { group_id: group.into(), topics: vec![topic], ..Default::default() };
+    assert_eq!(connection.call(8, &request).topics[0].partitions[0].error_code, ErrorCode::None);
+}
+
+/// The number of topics in a fetch of all offsets of group `g`.
+fn committed_topics(connection: &mut RawConnection, version: i16) -> usize {
+    if version <= 7 {
+        let request =
+            OffsetFetchRequest { group_id: "g".into(), topics: None, ..Default::default() };
+        return connection.call(version, &request).topics.len();
+    }
+    let group =
+        OffsetFetchRequestGroup { group_id: "g".into(), topics: None, ..Default::default() };
+    let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
+    connection.call(version, &request).groups[0].topics.len()
+}
+
+#[test]
+fn a_fetch_of_all_offsets_leaves_out_a_deleted_topic_before_its_sweep() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start_with(&directory, &["offsets.topic.num.partitions=1"]);
+    let mut connection = RawConnection::open(broker.address());
+    connection.call(3, &FindCoordinatorRequest { key: "g".into(), ..Default::default() });
+    for (topic, partitions) in [("kept", "100"), ("first", "1"), ("t", "1")] {
+        printed(broker.ask(&["topic", "create", topic, "--partitions", partitions]));
+        commit(&mut connection, "g", topic, 1);
+    }
+    // The first deletion's sweep begins with `g`. These offsets delay the next sweep by seconds.
+    (0..100).for_each(|number| commit(&mut connection, &format!("other-{number}"), "kept", 100));
+
+    for (action, topic, expected) in
+        [("delete", "first", 2), ("delete", "t", 1), ("create", "t", 1)]
+    {
+        printed(broker.ask(&["topic", action, topic]));
+        for version in [2, 7, 8, 10] {
+            let found = committed_topics(&mut connection, version);
+            assert_eq!(found, expected, "{action} {topic}, version {version}");
+        }
+    }
+    // A partition that the request names is still answered.
+    let named = OffsetFetchRequestTopic { name: "t".into(), partition_indexes: vec![0] };
+    let (group_id, topics) = ("g".into(), Some(vec![named]));
+    let response =
+        connection.call(7, &OffsetFetchRequest { group_id, topics, ..Default::default() });
+    assert_eq!(response.topics[0].partitions[0].committed_offset, -1);
 }
