@@ -27,7 +27,7 @@ use crate::io::request::Reply;
 use crate::io::verify::DamageNotice;
 use crate::journal::commit::Seq;
 use crate::limits::Limit;
-use crate::log::{Allocation, Expired, KeptRecords, Lack, Outline, Pages};
+use crate::log::{Allocation, Expired, FileLease, KeptRecords, Lack, Outline, Pages};
 use crate::metadata::Image;
 
 /// What one turn wants done. Reused between turns: the driver drains the vectors.
@@ -172,6 +172,9 @@ pub enum FileAction {
     WriteIndex(SegmentId, Pages),
     /// Removes a segment and its index. A missing file is no failure.
     RemoveSegment(SegmentId),
+    /// The same for a segment that is still being read. Its name goes at once, but its file is
+    /// neither truncated nor recycled while this lease is shared.
+    DetachSegment(SegmentId, FileLease),
     /// Removes a partition's directory. A missing one is no failure.
     RemovePartition(TopicPartition),
     /// Keeps damaged files, or removes kept ones. A missing file is no failure.

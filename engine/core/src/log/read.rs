@@ -33,7 +33,8 @@ pub enum Piece {
     },
 }
 
-/// Keeps a segment's file from being removed, for whoever has a piece of it on the way to a client.
+/// Keeps a segment's file from being freed, for whoever has a piece of it on the way to a client.
+/// The file's name is kept only for a limited time, after which the file cannot be opened.
 #[derive(Clone, Debug, Default)]
 pub struct FileLease(Arc<()>);
 

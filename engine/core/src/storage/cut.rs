@@ -147,7 +147,7 @@ impl Storage {
         }
         let Cutting::Begun(files) = &mut stored.cutting else { return };
         for (file, remains, lease) in std::mem::take(files) {
-            self.deleted_files.add_cut(at, file, remains, lease);
+            self.deleted_files.add(at, file, remains, lease);
         }
         stored.cutting = Cutting::No;
         self.news.push_back(StorageNews::Cut(slot));

@@ -2,8 +2,7 @@
 //! of segments that have no others go a while later, so that whoever is being sent a piece of one
 //! gets it whole; so does the end of one that was cut. A start does what is left of that.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use crate::file::{SegmentId, SnapshotId};
 use crate::id::{Instant, Offset, TopicPartition};
@@ -20,36 +19,61 @@ const REMOVALS: usize = 100;
 /// Milliseconds after which a file that somebody still reads is looked at again.
 const READ_MS: u64 = 1_000;
 
-/// Milliseconds for which such a file keeps the later ones of its log, at most.
+/// Milliseconds for which a due file waits for its readers. Then the file is detached.
 const HOLD_MS: u64 = 60_000;
 
 /// Files that are to go.
 #[derive(Debug, Default)]
 pub(crate) struct DeletedFiles {
-    /// Those of deleted segments, by when they change, and what remains of them then.
-    files: BTreeMap<(Instant, SegmentId), (Remains, Leases)>,
+    /// The files of each log's deleted segments. No queue is empty.
+    queues: BTreeMap<TopicPartition, Queue>,
+    /// Each queue's next check.
+    checks: BTreeSet<(Instant, TopicPartition)>,
     /// All of logs that are deleted or moved, and when they are looked at.
-    logs: BTreeMap<TopicPartition, (Instant, Vec<Leases>)>,
-    /// The due files that wait for a reader: since when, and when they are looked at again.
-    postponed: BTreeMap<SegmentId, (Instant, Instant)>,
+    logs: BTreeMap<TopicPartition, (Instant, Vec<FileLease>)>,
 }
 
-/// Those of all files that were deleted together: they go when nobody reads any of them. Were some
-/// of them left, a start without a manifest would take them for the log.
-type Leases = Arc<Vec<FileLease>>;
+/// A log's files go in the order of their deletion: a start without a manifest would take the gap
+/// after an earlier file for lost records.
+#[derive(Debug, Default)]
+struct Queue {
+    check: Instant,
+    /// Sorted by `due`.
+    files: VecDeque<DeletedFile>,
+}
+
+#[derive(Debug)]
+struct DeletedFile {
+    due: Instant,
+    file: SegmentId,
+    remains: Remains,
+    lease: FileLease,
+}
+
+impl DeletedFile {
+    fn into_action(self) -> FileAction {
+        match self.remains {
+            Remains::Bytes(len) => FileAction::TruncateRecords(self.file, len),
+            Remains::Nothing if self.lease.is_shared() => {
+                FileAction::DetachSegment(self.file, self.lease)
+            }
+            Remains::Nothing => FileAction::RemoveSegment(self.file),
+        }
+    }
+}
 
 impl DeletedFiles {
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        let files = self.files.first_key_value().map(|((at, _), _)| *at);
+        let files = self.checks.first().map(|(at, _)| *at);
         self.logs.values().map(|(at, _)| *at).chain(files).min()
     }
 
     /// All files of a log are to be removed, together: it may come back, with the same names.
     pub(super) fn add_log(&mut self, at: Instant, log: Log) {
         let partition = log.partition();
-        self.postponed.retain(|file, _| file.partition != partition);
-        let deleted = self.files.extract_if(.., |(_, file), _| file.partition == partition);
-        let leases = deleted.map(|(_, (_, leases))| leases).chain([Arc::new(log.into_leases())]);
+        let Queue { check, files } = self.queues.remove(&partition).unwrap_or_default();
+        self.checks.remove(&(check, partition));
+        let leases = files.into_iter().map(|deleted| deleted.lease).chain(log.into_leases());
         self.logs.entry(partition).or_insert((at, Vec::new())).1.extend(leases);
     }
 
@@ -65,56 +89,57 @@ impl DeletedFiles {
     fn take_unread(&mut self, now: Instant) -> Vec<TopicPartition> {
         let unread = self.logs.extract_if(.., |_, (at, leases)| {
             *at = now.plus_ms(READ_MS);
-            !leases.iter().flat_map(|some| some.iter()).any(FileLease::is_shared)
+            !leases.iter().any(FileLease::is_shared)
         });
         unread.map(|(partition, _)| partition).collect()
     }
 
-    /// Takes out the first file, or postpones it. A log's files go in order: a start without a
-    /// manifest would take the gap after an earlier one for lost records.
-    fn take_first(&mut self, now: Instant) -> Option<(SegmentId, Remains)> {
-        let ((_, file), (remains, leases)) = self.files.pop_first()?;
-        let since = self.postponed.remove(&file).map_or(now, |(since, _)| since);
-        let (since, again) = if leases.iter().any(FileLease::is_shared) {
-            (since, now.plus_ms(READ_MS))
-        } else if let Some((earlier, (since, again))) = self.postponed.range(..file).next_back()
-            && earlier.partition == file.partition
-            && matches!(remains, Remains::Nothing)
-            && now.ms_since(*since) < HOLD_MS
+    /// Takes out the files whose time has come. Files that are due together also wait together:
+    /// were some of them left, a start without a manifest would take those for the log.
+    fn take_due(&mut self, now: Instant) -> Vec<FileAction> {
+        let (mut actions, mut left) = (Vec::new(), REMOVALS);
+        while left > 0
+            && let Some(&(_, partition)) = self.checks.first().filter(|(at, _)| *at <= now)
         {
-            (*since, *again)
-        } else {
-            return Some((file, remains));
-        };
-        self.postponed.insert(file, (since, again));
-        self.files.insert((again, file), (remains, leases));
-        None
-    }
-
-    /// These are to be removed.
-    pub(super) fn add(&mut self, at: Instant, files: Vec<(SegmentId, FileLease)>) {
-        // Nearly always, for each log that a manifest tells of.
-        if files.is_empty() {
-            return;
+            self.checks.pop_first();
+            let Queue { check, files } = self.queues.get_mut(&partition).expect("it has a check");
+            let due = files[0].due;
+            let together = files.partition_point(|deleted| deleted.due == due);
+            let is_read = files.range(..together).any(|deleted| deleted.lease.is_shared());
+            let waits = is_read && now.ms_since(due) < HOLD_MS;
+            let count = if waits { 0 } else { together.min(left) };
+            actions.extend(files.drain(..count).map(DeletedFile::into_action));
+            left -= count.max(1);
+            if let Some(next) = files.front() {
+                *check = if waits { now.plus_ms(READ_MS) } else { next.due };
+                self.checks.insert((*check, partition));
+            } else {
+                self.queues.remove(&partition);
+            }
         }
-        let (files, leases): (Vec<_>, Vec<_>) = files.into_iter().unzip();
-        let leases = Arc::new(leases);
-        let removed =
-            files.into_iter().map(|file| ((at, file), (Remains::Nothing, leases.clone())));
-        self.files.extend(removed);
+        actions
     }
 
-    /// A file is to lose what was cut off.
-    pub(super) fn add_cut(
+    /// A file is to be removed, or to lose what was cut off.
+    pub(super) fn add(
         &mut self,
-        at: Instant,
+        due: Instant,
         file: SegmentId,
         remains: Remains,
         lease: FileLease,
     ) {
+        let Queue { check, files } = self.queues.entry(file.partition).or_default();
+        // A delay that was lowered also applies to the log's earlier files.
+        let later = files.iter_mut().rev().take_while(|earlier| earlier.due > due);
+        later.for_each(|earlier| earlier.due = due);
         // The log goes on with the lease of a file that stays.
-        let leases = matches!(remains, Remains::Nothing).then_some(lease);
-        self.files.insert((at, file), (remains, Arc::new(leases.into_iter().collect())));
+        let lease = if remains == Remains::Nothing { lease } else { FileLease::default() };
+        files.push_back(DeletedFile { due, file, remains, lease });
+        if files[0].due == due {
+            self.checks.remove(&(*check, file.partition));
+            *check = due;
+            self.checks.insert((due, file.partition));
+        }
     }
 }
 
@@ -177,8 +202,9 @@ impl Storage {
         for (segment, _) in &deleted {
             self.memory.index_unloaded(self.indexes.forget_segment(slot, segment.base));
         }
-        self.deleted_files.add(at, deleted);
-        self.deleted_files.add(at, stored.log.take_replaced());
+        for (file, lease) in deleted.into_iter().chain(stored.log.take_replaced()) {
+            self.deleted_files.add(at, file, Remains::Nothing, lease);
+        }
         let compacts = stored.log.config().compaction.compacts;
         self.cut_recorded(slot, at);
         if compacts || self.cleaner.backlog_bytes(slot) > 0 {
@@ -186,24 +212,13 @@ impl Storage {
         }
     }
 
-    /// Removes the files of deleted segments whose time has come, and that nobody reads.
+    /// Removes the files of deleted segments whose time has come.
     pub(super) fn remove_deleted(&mut self, cx: &mut Context<'_>) {
         for partition in self.deleted_files.take_unread(cx.now.instant) {
             self.remove_directory(partition, cx);
         }
-        for _ in 0..REMOVALS {
-            let due = |at: Instant| at <= cx.now.instant;
-            if !self.deleted_files.next_deadline().is_some_and(due) {
-                return;
-            }
-            let Some((file, remains)) = self.deleted_files.take_first(cx.now.instant) else {
-                continue;
-            };
+        for action in self.deleted_files.take_due(cx.now.instant) {
             let id = self.begin(Operation::Nothing, cx);
-            let action = match remains {
-                Remains::Nothing => FileAction::RemoveSegment(file),
-                Remains::Bytes(len) => FileAction::TruncateRecords(file, len),
-            };
             cx.file(id, action);
         }
     }
@@ -214,20 +229,48 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_that_is_read_keeps_later_ones_for_a_while() {
-        for (read_ms, expected) in [(0, [0, 1, 2]), (5_000, [0, 1, 2]), (2 * HOLD_MS, [1, 2, 0])] {
-            let (mut deleted, mut order) = (DeletedFiles::default(), Vec::new());
-            let leases: [FileLease; 3] = Default::default();
-            let mut reader = Some(leases[0].clone());
-            for (base, lease) in (0..).zip(leases) {
+    fn files_go_in_order_however_long_one_is_read() {
+        const HOLD: u64 = HOLD_MS / 1_000;
+        const EVER: u64 = 10 * HOLD;
+        // In seconds: when each file is due, until when it is read, and when it goes. Then the
+        // files that are detached.
+        let rows: [(&str, [u64; 3], [u64; 3], [u64; 3], &[i64]); 7] = [
+            ("unread", [1, 2, 3], [0, 0, 0], [1, 2, 3], &[]),
+            ("a slow reader", [1, 2, 9], [5, 0, 0], [5, 5, 9], &[]),
+            ("a stalled reader", [0, 1, 2], [EVER, 0, 0], [HOLD; 3], &[0]),
+            ("two of them", [0, 1, 2], [EVER, 0, EVER], [HOLD, HOLD, HOLD + 2], &[0, 2]),
+            ("deleted together", [0, 1, 1], [0, 0, 5], [0, 5, 5], &[]),
+            ("together and stalled", [0, 0, 0], [0, EVER, 0], [HOLD; 3], &[1]),
+            ("a lowered delay", [1, 9, 2], [0, 0, 0], [1, 2, 2], &[]),
+        ];
+        let at = |seconds: u64| Instant(0).plus_ms(seconds * 1_000);
+        for (name, due, read, expected, expected_detached) in rows {
+            let (mut deleted, mut readers) = (DeletedFiles::default(), Vec::new());
+            for (base, (due, read)) in (0..).zip(due.into_iter().zip(read)) {
                 let file = SegmentId::new(TopicPartition::METADATA, Offset(base));
-                deleted.add(Instant(base as u64), vec![(file, lease)]);
+                let lease = FileLease::default();
+                readers.push((at(read), lease.clone()));
+                deleted.add(at(due), file, Remains::Nothing, lease);
             }
-            while let Some(now) = deleted.next_deadline() {
-                reader.take_if(|_| now >= Instant(0).plus_ms(read_ms));
-                order.extend(deleted.take_first(now).map(|(file, _)| file.base.0));
+            let (mut now, mut gone, mut detached) = (at(0), Vec::new(), Vec::new());
+            while let Some(next) = deleted.next_deadline() {
+                now = now.max(next);
+                readers.retain(|(until, _)| *until > now);
+                for action in deleted.take_due(now) {
+                    let file = match action {
+                        FileAction::RemoveSegment(file) => file,
+                        FileAction::DetachSegment(file, _) => {
+                            detached.push(file.base.0);
+                            file
+                        }
+                        other => panic!("{name}: {other:?}"),
+                    };
+                    gone.push((file.base.0, now));
+                }
             }
-            assert_eq!((&order[..], deleted.postponed.len()), (&expected[..], 0), "{read_ms}");
+            assert_eq!(gone, Vec::from_iter((0..).zip(expected.map(at))), "{name}");
+            assert_eq!(detached, expected_detached, "{name}");
+            assert!(deleted.queues.is_empty(), "{name}");
         }
     }
 }

@@ -601,7 +601,9 @@ impl Broker {
             FileAction::RemoveSnapshot(id) => {
                 self.change(|d| drop(d.files.remove(&Name::Snapshot(id))))
             }
-            FileAction::RemoveSegment(segment) => self.change(|d| d.remove(segment)),
+            FileAction::RemoveSegment(segment) | FileAction::DetachSegment(segment, _) => {
+                self.change(|d| d.remove(segment))
+            }
             FileAction::RemovePartition(gone) => {
                 self.change(|d| drop(d.remove_partitions(|one| one == gone)))
             }

@@ -102,7 +102,9 @@ impl<S: Service> EffectHandler<S> {
 
 fn removed_by(action: &FileAction) -> Option<Removed> {
     match action {
-        FileAction::RemoveSegment(segment) => Some(Removed::Segment(*segment)),
+        FileAction::RemoveSegment(segment) | FileAction::DetachSegment(segment, _) => {
+            Some(Removed::Segment(*segment))
+        }
         FileAction::RemovePartition(partition) => Some(Removed::Partition(*partition)),
         FileAction::FormatJournal(_)
         | FileAction::Barrier

@@ -2,6 +2,7 @@
 
 pub(crate) mod aligned;
 pub(crate) mod allocator;
+pub(crate) mod detached;
 pub(crate) mod directories;
 pub(crate) mod directory;
 pub(crate) mod failure;

@@ -16,7 +16,7 @@ use std::time::Duration;
 use corelog_core::file::{JournalFile, ManifestName, SegmentId};
 use corelog_core::id::TopicPartition;
 use corelog_core::io::effect::{FileAction, FileEffect};
-use corelog_core::log::Pages;
+use corelog_core::log::{FileLease, Pages};
 use corelog_mem::{give_back_freed_slabs, prefaulted_within};
 use corelog_os::SharedFd;
 use corelog_os::file::{self, Access, Existence};
@@ -27,6 +27,7 @@ use crate::error::{IoContext, RunError};
 use crate::removed::Removed;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::storage::allocator::Allocator;
+use crate::storage::detached::DetachedFiles;
 use crate::storage::failure::outcome;
 use crate::storage::kept::keep_records;
 use crate::storage::layout::Layout;
@@ -83,7 +84,7 @@ struct SharedWorker {
     /// Never contended: the queue runs one command at a time.
     worker: Mutex<FilesWorker>,
     allocator: Allocator,
-    /// Whether truncations wait for the next measurement.
+    /// Whether truncations or detached files wait for the next measurement.
     wants_measures: AtomicBool,
 }
 
@@ -104,6 +105,7 @@ impl FilesThread {
             root,
             has_journal: false,
             truncations,
+            detached: DetachedFiles::default(),
             setup,
         };
         let (worker, wants_measures) = (Mutex::new(worker), AtomicBool::new(false));
@@ -144,7 +146,8 @@ impl FilesThread {
             let mut worker = shared.worker.lock().unwrap_or_else(PoisonError::into_inner);
             let reply = command(&mut worker);
             // Before the reply, which wakes the shard.
-            shared.wants_measures.store(!worker.truncations.is_empty(), Ordering::Release);
+            let is_waiting = !worker.truncations.is_empty() || !worker.detached.is_empty();
+            shared.wants_measures.store(is_waiting, Ordering::Release);
             if let Some(reply) = reply {
                 worker.setup.mailbox.send(reply);
             }
@@ -176,12 +179,14 @@ struct FilesWorker {
     /// Whether a journal file was formatted.
     has_journal: bool,
     truncations: PendingTruncations,
+    detached: DetachedFiles,
     growth: TailGrowth,
 }
 
 impl FilesWorker {
     fn measure(&mut self) {
         self.truncations.run(&self.setup.layout);
+        self.detached.free_unread(&self.setup.sweeper);
         let free = file::free_bytes(&self.root);
         self.setup.spares.expire(*free.as_ref().unwrap_or(&0));
         if self.setup.spares.wants_measures() {
@@ -226,7 +231,8 @@ impl FilesWorker {
             }
             FileAction::KeepRecords(piece) => keep_records(&self.setup.layout, &piece),
             FileAction::WriteIndex(segment, pages) => self.write_index(segment, &pages),
-            FileAction::RemoveSegment(segment) => self.remove_segment(segment),
+            FileAction::RemoveSegment(segment) => self.remove_segment(segment, None),
+            FileAction::DetachSegment(segment, lease) => self.remove_segment(segment, Some(lease)),
             FileAction::RemovePartition(partition) => self.remove_partition(partition),
             FileAction::Quarantine(change) => {
                 self.setup.unsynced.add_names();
@@ -298,10 +304,13 @@ impl FilesWorker {
         Ok(())
     }
 
-    fn remove_segment(&mut self, segment: SegmentId) -> io::Result<()> {
+    /// `lease` is that of a file that is still being read.
+    fn remove_segment(&mut self, segment: SegmentId, lease: Option<FileLease>) -> io::Result<()> {
         self.setup.bulk.forget(Removed::Segment(segment));
         self.truncations.forget(Removed::Segment(segment));
-        if self.setup.spares.keep(segment)? {
+        if let Some(lease) = lease {
+            self.detached.add(&self.setup.layout.segment(segment), lease, &self.setup.sweeper)?;
+        } else if self.setup.spares.keep(segment)? {
             let spares = self.setup.spares.clone();
             self.background.push(move || spares.prepare());
         }

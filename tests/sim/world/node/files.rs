@@ -136,9 +136,12 @@ impl Node {
                 let op = self.disk(shard).write(Name::Index(segment), pages.at, pages.bytes);
                 Act::Change { op, landing: Landing::Volatile, grows }
             }
-            FileAction::RemoveSegment(segment) => self.change(shard, |disk| {
-                disk.remove(|name| name == Name::Segment(segment) || name == Name::Index(segment))
-            }),
+            FileAction::RemoveSegment(segment) | FileAction::DetachSegment(segment, _) => self
+                .change(shard, |disk| {
+                    disk.remove(|name| {
+                        name == Name::Segment(segment) || name == Name::Index(segment)
+                    })
+                }),
             FileAction::Quarantine(change) => self.quarantine(shard, change),
             FileAction::RemovePartition(partition) => {
                 self.note_removal(shard, partition);

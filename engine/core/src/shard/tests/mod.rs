@@ -197,7 +197,9 @@ impl World {
         }
         let files = fx.files.drain(..).map(|FileEffect { id, action }| match action {
             FileAction::FormatJournal(_) => (id, Act::Format),
-            FileAction::RemoveSegment(segment) => (id, Act::Remove(segment)),
+            FileAction::RemoveSegment(segment) | FileAction::DetachSegment(segment, _) => {
+                (id, Act::Remove(segment))
+            }
             FileAction::KeepRecords(piece) => {
                 self.kept.push(piece);
                 (id, Act::File)
