@@ -10,8 +10,8 @@ use crate::log::LogImage;
 /// A step of a move.
 #[derive(Clone, Debug)]
 pub enum MoveStep {
-    /// Begin with an empty copy.
-    Begin,
+    /// Begin with an empty copy of a log that has so many bytes now.
+    Begin(u64),
     /// Write these bytes of a segment, from the start of a block on.
     Write(SegmentId, u64, Bytes),
     /// Give a closed segment its exact length.

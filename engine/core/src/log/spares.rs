@@ -237,6 +237,7 @@ impl<F> SparePool<F> {
     }
 
     /// Gives up the files that are not needed, or too many for a disk with so many bytes free.
+    /// `free` excludes the bytes that other work demands.
     pub fn expire(&mut self, now: Instant, free: u64) -> Vec<F> {
         self.allowance = free.saturating_sub(self.limits.scarce) / self.limits.shards;
         let age_ms = self.limits.retention_check_ms.saturating_add(PAUSE_MS);

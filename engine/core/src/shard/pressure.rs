@@ -8,7 +8,7 @@ use crate::id::ShardId;
 use crate::io::context::Context;
 use crate::io::message::{Message, Pressure};
 use crate::shard::Shard;
-use crate::storage::Storage;
+use crate::storage::{Storage, disk};
 
 /// Which shards are full.
 #[derive(Debug)]
@@ -56,6 +56,12 @@ impl Shard {
     #[must_use]
     pub fn pressure(&self) -> Pressure {
         self.full_shards.pressure(self.partitions.storage())
+    }
+
+    /// Free bytes that the spare files of all shards of its directory must leave to other work.
+    #[must_use]
+    pub fn disk_demand(&self) -> u64 {
+        disk::demand(self.partitions.storage())
     }
 
     /// Whether it should hear soon of free disk and memory, although nothing else happens.

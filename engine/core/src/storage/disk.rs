@@ -3,6 +3,10 @@
 //! Kept back are the operator's reserve and, for each shard, as much as may be in memory and
 //! journal only: what has been accepted always finds its room. That limit is the same for every
 //! batch. Each shard judges for itself.
+//!
+//! All work asks here for its room, so that a refusal makes spare files give way ([`demand`]).
+
+use std::cell::Cell;
 
 use crate::io::context::Context;
 use crate::io::disk::{Evidence, Intake, Shortage};
@@ -35,6 +39,18 @@ pub(crate) struct DiskRoom {
     margin: u64,
     writes: Writes,
     intake: Intake,
+    /// The most bytes that were refused to any work since the start. Retries may be hours apart, so
+    /// this never decreases.
+    refused: Cell<u64>,
+}
+
+/// Free bytes that spare files must leave to other work, in addition to their usual limit.
+pub(crate) fn demand(storage: &Storage) -> u64 {
+    match storage.disk.is_open() {
+        true => storage.disk.refused.get().saturating_add(storage.arrivals.bytes_to_come()),
+        // Under a quota, writes fail however much is free.
+        false => u64::MAX,
+    }
 }
 
 impl DiskRoom {
@@ -48,6 +64,7 @@ impl DiskRoom {
             margin: kept_back / MARGIN + limits.direct.room * u64::from(shards),
             writes: Writes::Taken,
             intake: Intake::Open,
+            refused: Cell::new(0),
         }
     }
 
@@ -69,7 +86,20 @@ impl DiskRoom {
     /// The same for bytes that the directory's shards write together.
     pub(super) fn has_room_in_total(&self, bytes: u64) -> bool {
         let left = if self.is_open() { self.kept_back } else { self.kept_back - self.reserve };
-        self.free.saturating_sub(left) >= bytes && !self.is_full()
+        self.grants(bytes, self.free.saturating_sub(left) >= bytes && !self.is_full())
+    }
+
+    /// Returns `fits`, and remembers a refusal.
+    pub(super) fn grants(&self, bytes: u64, fits: bool) -> bool {
+        if !fits {
+            self.refused.set(self.refused.get().max(bytes));
+        }
+        fits
+    }
+
+    /// Whether work that was refused would still be refused.
+    pub(super) fn is_short(&self) -> bool {
+        !self.is_open() || self.free.saturating_sub(self.kept_back) < self.refused.get()
     }
 
     /// Whether it is to be found out if writes are taken again.
@@ -135,7 +165,8 @@ impl Storage {
 
     /// Whether a file of this size leaves all that is kept back.
     pub(crate) fn has_disk_for(&self, bytes: u64) -> bool {
-        self.disk.is_open() && self.disk.free.saturating_sub(self.disk.kept_back) >= bytes
+        let room = self.disk.free.saturating_sub(self.disk.kept_back);
+        self.disk.grants(bytes, self.disk.is_open() && room >= bytes)
     }
 
     /// Whether a batch of `bytes` would wait until somebody else makes room on the disk: the

@@ -476,7 +476,7 @@ impl Storage {
     /// Whether it should be told again soon what is free of disk and memory, although nothing
     /// happens.
     pub(crate) fn wants_measures(&self) -> bool {
-        self.lacks_disk() || self.memory.holds_much()
+        self.disk.is_short() || self.memory.holds_much()
     }
 
     /// Bytes of slabs.

@@ -79,6 +79,8 @@ struct Arrival {
     /// What the manifest has of it. It takes no batches, and nobody reads it.
     slot: Option<LogSlot>,
     awaits: Awaits,
+    /// Bytes that the log had at the beginning, less those that were written.
+    bytes_to_come: u64,
 }
 
 #[derive(Debug)]
@@ -117,6 +119,12 @@ impl Arrivals {
         self.copies.is_empty()
     }
 
+    /// Bytes that the copies still need. A refused move is not retried, so spare files must give
+    /// way beforehand.
+    pub(super) fn bytes_to_come(&self) -> u64 {
+        self.copies.values().map(|arrival| arrival.bytes_to_come).sum()
+    }
+
     /// The owner of a partition asks for the next step.
     pub(super) fn on_move_step(
         &mut self,
@@ -132,8 +140,8 @@ impl Arrivals {
                 cx.send(from, Message::MoveDone(Err(why.to_owned())));
                 return None;
             }
-            (MoveStep::Begin, _) => {
-                let new = Arrival { from, slot: None, awaits: Awaits::Readers };
+            (MoveStep::Begin(bytes_to_come), _) => {
+                let new = Arrival { from, slot: None, awaits: Awaits::Readers, bytes_to_come };
                 let old = self.copies.insert(partition, new).and_then(|old| old.slot);
                 return old.map(ArrivalAction::Remove);
             }
@@ -165,6 +173,9 @@ impl Arrivals {
         }
         if let Some(arrival) = self.copies.get_mut(&partition) {
             arrival.awaits = awaits;
+            if let Some(ArrivalAction::Written(bytes)) = action {
+                arrival.bytes_to_come = arrival.bytes_to_come.saturating_sub(bytes);
+            }
         }
         action
     }
@@ -228,6 +239,10 @@ impl Arrivals {
 
     /// Goes on with the copies for which readers, or the manifest, were waited for.
     pub(super) fn attend_arrivals(&mut self, view: &mut ArrivalView<'_>, cx: &mut Context<'_>) {
+        // Without a copy, a refusal must not count as a demand for space.
+        if self.copies.is_empty() {
+            return;
+        }
         let refusal = self.refuses_copies(view);
         for (partition, arrival) in &mut self.copies {
             let stored = arrival.slot.and_then(|slot| view.logs.get(&slot));

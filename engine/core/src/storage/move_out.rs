@@ -217,10 +217,11 @@ impl Departures {
 
     fn begin_move(&mut self, view: &DepartureView<'_>, cx: &mut Context<'_>) {
         let Some((&slot, &to)) = self.wanted.first_key_value() else { return };
-        let Some(partition) = view.logs.get(&slot).map(|one| one.log.partition()) else { return };
+        let Some(Stored { log, .. }) = view.logs.get(&slot) else { return };
+        let partition = log.partition();
         let (copies, check, stage) = (Copies::default(), MoveCheck::default(), Stage::Copying);
         let first = Departure { slot, partition, to, copies, check, stage, is_waiting: false };
-        self.current.insert(first).ask(MoveStep::Begin, cx);
+        self.current.insert(first).ask(MoveStep::Begin(log.size()), cx);
     }
 
     /// Another rate ends a pause that followed from the old one.

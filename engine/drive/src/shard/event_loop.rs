@@ -82,6 +82,8 @@ pub(crate) struct Turn {
     effects: Effects,
     phase: ShutdownPhase,
     measured: Instant,
+    /// The shard's last demand for disk space.
+    disk_demand: u64,
     idle_poll: IdlePoll,
 }
 
@@ -95,6 +97,7 @@ impl Turn {
             effects: Effects::default(),
             phase: ShutdownPhase::Running,
             measured: now,
+            disk_demand: 0,
             idle_poll: IdlePoll::new(poll_us),
         }
     }
@@ -268,6 +271,10 @@ impl<S: Service> ShardLoop<S> {
     }
 
     fn measure(&mut self, now: Instant) {
+        let demand = self.shard.disk_demand();
+        if std::mem::replace(&mut self.turn.disk_demand, demand) != demand {
+            self.effect_handler.helpers.files.spares.set_demand(self.state.id(), demand);
+        }
         if now.ms_since(self.turn.measured) >= MEASURE_MS {
             self.turn.measured = now;
             self.state.free_images();

@@ -30,9 +30,14 @@ pub(crate) fn file_bytes(
         })
         .collect();
     let existing: Vec<u64> = journals.iter().map(|(_, len)| *len).collect();
-    let free = file::free_bytes(&directory.lock).unwrap_or(u64::MAX);
     let (wanted, shards) = (limits.journal_file_bytes, shards as u64);
     let files = u64::from(limits.journal_files) * shards;
+    let measure = || file::free_bytes(&directory.lock).unwrap_or(u64::MAX);
+    let most = wanted * files + of_metadata.unwrap_or(0) * u64::from(limits.journal_files);
+    if measure().saturating_add(existing.iter().sum()) < most {
+        directory.sweeper.free_leftovers();
+    }
+    let free = measure();
     let mut bytes = choose(wanted, files, &existing, free);
     let has_metadata = directory.meta.metadata_id == directory.meta.directory_id;
     let room = free.saturating_add(existing.iter().sum());

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use corelog_core::file::SegmentId;
-use corelog_core::id::{Instant, TopicPartition};
+use corelog_core::id::{Instant, ShardId, TopicPartition};
 use corelog_core::io::effect::WriteSegment;
 use corelog_core::io::setup::ShardSetup;
 use corelog_core::log::spares::{Need, SegmentsBegun, Spare, SpareLimits, SparePool};
@@ -250,8 +250,15 @@ impl Spares {
         self.free(self.change(|state, _| state.pool.forget(partition)));
     }
 
+    /// A shard's demand has changed. Each shard of the directory applies the demand at its next
+    /// [`expire`](Self::expire).
+    pub(crate) fn set_demand(&self, shard: ShardId, bytes: u64) {
+        self.sweeper.demands.set(shard, bytes);
+    }
+
     /// Frees those that are not needed, or too many for a disk with so many bytes free.
     pub(crate) fn expire(&self, free: u64) {
+        let free = self.sweeper.demands.left_of(free);
         self.free(self.change(|state, now| state.pool.expire(now, free)));
     }
 }

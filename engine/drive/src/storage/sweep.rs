@@ -16,6 +16,7 @@ use std::thread;
 
 use corelog_core::file::SegmentId;
 use corelog_core::finding::{Finding, Findings};
+use corelog_core::id::ShardId;
 use corelog_core::io::setup::ShardLimits;
 use corelog_os::cpu::{CoreId, pin_current_thread};
 use corelog_os::file;
@@ -54,6 +55,22 @@ pub(super) fn scarce_bytes(limits: &ShardLimits, directory_dirty_bytes: u64) -> 
     limits.disk_reserve.saturating_add(directory_dirty_bytes).saturating_mul(2)
 }
 
+/// The [`disk_demand`](corelog_core::shard::Shard::disk_demand) of each shard of a directory.
+#[derive(Debug, Default)]
+pub(crate) struct Demands(Mutex<BTreeMap<ShardId, u64>>);
+
+impl Demands {
+    pub(crate) fn set(&self, shard: ShardId, bytes: u64) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(shard, bytes);
+    }
+
+    /// The part of the free bytes that no shard demands.
+    pub(super) fn left_of(&self, free: u64) -> u64 {
+        let demands = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        demands.values().copied().fold(free, u64::saturating_sub)
+    }
+}
+
 /// Removes files and directories. One for all shards of a directory.
 #[derive(Debug)]
 pub(crate) struct Sweeper {
@@ -64,6 +81,7 @@ pub(crate) struct Sweeper {
     cores: Arc<OnceLock<Vec<CoreId>>>,
     /// Each with a clock that runs since it was given up.
     queue: Sender<(PathBuf, Clock)>,
+    pub(crate) demands: Arc<Demands>,
 }
 
 impl Sweeper {
@@ -78,6 +96,7 @@ impl Sweeper {
         let cores = Arc::new(OnceLock::<Vec<CoreId>>::new());
         let placed = cores.clone();
         let mut worker = Worker::new(removed.clone(), work, scarce);
+        let demands = worker.demands.clone();
         let sweep = move || {
             let mut is_pinned = false;
             while let Some(path) = worker.next_path() {
@@ -91,12 +110,25 @@ impl Sweeper {
             }
         };
         thread::Builder::new().name("corelog-sweep".to_owned()).spawn(sweep)?;
-        Ok(Sweeper { removed, start, next: AtomicU64::new(0), cores, queue })
+        Ok(Sweeper { removed, start, next: AtomicU64::new(0), cores, queue, demands })
     }
 
     /// Runs the thread on these cores, from its next file on. Called at most once.
     pub(crate) fn place(&self, cores: Vec<CoreId>) {
         self.cores.set(cores).expect("a sweeper is placed once");
+    }
+
+    /// Frees at once the files that an earlier run has left, such as its spares. Only for a start,
+    /// when nobody uses a file in `removed/`.
+    pub(super) fn free_leftovers(&self) {
+        for name in file::names(&self.removed).unwrap_or_default() {
+            let path = self.removed.join(name);
+            if fs::symlink_metadata(&path).is_ok_and(|facts| is_ours_alone(&facts)) {
+                // The thread unlinks the file, and reports a failure.
+                let _ =
+                    fs::File::options().write(true).open(&path).and_then(|file| file.set_len(0));
+            }
+        }
     }
 
     /// Removes a file or a directory, if it is there.
@@ -138,6 +170,7 @@ impl Sweeper {
 struct Worker {
     removed: PathBuf,
     scarce: u64,
+    demands: Arc<Demands>,
     arrivals: Receiver<(PathBuf, Clock)>,
     /// The arrivals that the backlog has counted, with their bytes.
     waiting: VecDeque<(PathBuf, Clock, u64)>,
@@ -152,7 +185,18 @@ struct Worker {
 impl Worker {
     fn new(removed: PathBuf, arrivals: Receiver<(PathBuf, Clock)>, scarce: u64) -> Worker {
         let (waiting, backlog, now) = (VecDeque::new(), Backlog::default(), Clock::start());
-        Worker { removed, scarce, arrivals, waiting, since: now, left: 0, busy: now, backlog }
+        let demands = Arc::default();
+        Worker {
+            removed,
+            scarce,
+            demands,
+            arrivals,
+            waiting,
+            since: now,
+            left: 0,
+            busy: now,
+            backlog,
+        }
     }
 
     /// Waits for the next path; `None` once the sweeper is dropped and all is freed.
@@ -189,7 +233,7 @@ impl Worker {
         backlogs().insert(self.removed.clone(), self.backlog);
         let disk = rustix::fs::statvfs(&self.removed);
         let free = disk.map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
-        self.backlog.pace(free < self.scarce)
+        self.backlog.pace(self.demands.left_of(free) < self.scarce)
     }
 
     /// Runs a step that frees `bytes`, and rests for `rest` times as long.
@@ -289,6 +333,29 @@ mod tests {
         }
         assert_eq!(reported, [300, 200, 0]);
         assert!(!backlogs().contains_key(dir.path()));
+    }
+
+    #[test]
+    fn space_that_a_shard_demands_is_freed_at_full_pace() {
+        let dir = TestDir::new();
+        let mut worker = Worker::new(dir.path().to_owned(), channel().1, 1);
+        for (demand, is_full) in [(u64::MAX, true), (0, false)] {
+            worker.demands.set(ShardId(1), demand);
+            assert_eq!(worker.pace() == Pace::FULL, is_full, "{demand}");
+        }
+    }
+
+    #[test]
+    fn leftovers_are_freed_at_once_unless_they_have_another_name() {
+        let dir = TestDir::new();
+        let layout = Layout::new(dir.path());
+        fs::create_dir_all(layout.removed()).expect("made");
+        let sweeper = Sweeper::start(&layout, 1, 0).expect("started");
+        let paths = ["spare", "linked"].map(|name| layout.removed().join(name));
+        paths.iter().try_for_each(|path| fs::write(path, [1; 100])).expect("made");
+        fs::hard_link(&paths[1], dir.path().join("backup")).expect("linked");
+        sweeper.free_leftovers();
+        assert_eq!(paths.map(|path| size(&path)), [0, 100]);
     }
 
     #[test]

@@ -6,7 +6,10 @@ use crate::file::SegmentId;
 use crate::io::disk::{DiskFull, Evidence, Intake, Shortage};
 use crate::io::event::FileName;
 use crate::io::message::Pressure;
+use crate::io::moving::MoveStep;
 use crate::io::verify::Verify;
+use crate::log::spares::{Spare, SpareLimits, SparePool};
+use crate::storage::RepairView;
 
 /// As [`setup`] has it: the reserve, and what may be dirty.
 const KEPT_BACK: u64 = 2 << 20;
@@ -134,6 +137,58 @@ fn one_line_for_all_shards_with_the_topics_of_all() {
     assert_eq!(told(&mut world), [Notice::DiskFreed { free: u64::MAX }]);
 }
 
+#[test]
+fn spares_give_way_to_work_that_lacks_room() {
+    const FREE: u64 = 10 * KEPT_BACK;
+    const SPARE: u64 = 2 * KEPT_BACK;
+    fn move_in(world: &mut World, step: MoveStep) {
+        world.step(Event::Message(ShardId(0), Message::Move(partition(1), step)));
+    }
+    let rebuild = |world: &mut World, bytes| {
+        world.shard.partitions.storage().has_disk_for(bytes);
+    };
+    // A compaction asks in the same way.
+    let repair = |world: &mut World, bytes| {
+        RepairView(world.shard.partitions.storage_mut()).has_room_for(bytes);
+    };
+    let begin = |world: &mut World, bytes| move_in(world, MoveStep::Begin(bytes));
+    let abort = |world: &mut World, bytes| {
+        move_in(world, MoveStep::Begin(bytes));
+        move_in(world, MoveStep::Abort);
+    };
+    type Work = fn(&mut World, u64);
+    // The bytes that the work needs; whether spares give way, and the shard watches the disk.
+    let rows: [(&str, Work, u64, bool, bool); 7] = [
+        ("a rebuild that fits", rebuild, FREE - KEPT_BACK, false, false),
+        ("a rebuild", rebuild, FREE, true, true),
+        ("a repair that fits", repair, FREE - KEPT_BACK, false, false),
+        ("a repair", repair, FREE, true, true),
+        ("a small move", begin, SPARE, false, false),
+        ("a move", begin, FREE, true, false),
+        ("an aborted move", abort, FREE, false, false),
+    ];
+    for (name, work, bytes, gives_way, watches) in rows {
+        let mut world = World::new(setup(1, 1));
+        let (now, was) = (world.now.instant, SegmentId::new(partition(0), Offset(0)));
+        let scarce = 2 * KEPT_BACK;
+        let limits =
+            SpareLimits { step: 1, retention_check_ms: 0, scarce, shards: 1, prewritten: 0 };
+        let mut pool = SparePool::new(limits);
+        pool.note_write(was, 0..SPARE, now);
+        pool.add(Spare { file: (), len: SPARE, was: Some(was), end: None }, now);
+        world.step(Event::DiskFree(FREE));
+        work(&mut world, bytes);
+        assert_eq!(world.shard.wants_measures(), watches, "{name}");
+        let freed = pool.expire(now, FREE.saturating_sub(world.shard.disk_demand()));
+        assert_eq!(freed.len(), usize::from(gives_way), "{name}");
+        // No new spare takes the freed space before the work is retried.
+        world.step(Event::DiskFree(FREE + SPARE));
+        pool.expire(now, (FREE + SPARE).saturating_sub(world.shard.disk_demand()));
+        assert_eq!(pool.need(was.partition, now).is_none(), gives_way, "{name}");
+        assert!(!world.shard.wants_measures(), "{name}");
+    }
+}
+
 /// A shard with one journal file, on a disk without room for a second one.
 fn with_one_file() -> World {
     let mut plan = setup(1, 1);
@@ -149,10 +204,12 @@ fn a_journal_without_room_for_a_second_file_is_a_full_disk() {
         world.step(Event::DiskFree(free));
         assert_eq!(world.produce(append(0, 1)), Some(Err(AppendError::DiskFull)), "{free}");
         assert_eq!(world.shard.pressure(), Pressure::Open);
+        assert_eq!(world.shard.disk_demand(), u64::MAX, "{free}");
     }
     world.disk = Disk::Works;
     world.step(Event::DiskFree(u64::MAX));
     assert_eq!(world.produce(append(0, 1)), Some(Ok(())));
+    assert_eq!(world.shard.disk_demand(), 1 << 20, "the file that was refused");
 }
 
 #[test]

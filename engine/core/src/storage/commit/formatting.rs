@@ -58,7 +58,9 @@ impl Storage {
     /// for those that the journal cannot do without.
     pub(in crate::storage) fn retry_formats(&mut self, free: u64, cx: &mut Context<'_>) {
         let kept_back = if self.commits.lacks_files() { 0 } else { self.limits.disk_reserve };
-        if free.saturating_sub(kept_back) >= self.limits.journal_file_bytes {
+        let bytes = self.limits.journal_file_bytes;
+        let fits = free.saturating_sub(kept_back) >= bytes;
+        if !self.commits.unmade.is_empty() && self.disk.grants(bytes, fits) {
             self.make_journal(cx);
         }
     }

@@ -46,8 +46,12 @@ fn a_deleted_file_is_filled_up_and_renamed() {
     type Act = fn(&Spares);
     let nothing: Act = |_| {};
     let link: Act = |s| fs::hard_link(s.layout.segment(OLD), s.layout.lock()).expect("linked");
+    let demand: Act = |s| {
+        s.set_demand(ShardId(1), 100 * FULL);
+        s.expire(100 * FULL);
+    };
     // What happens before the old segment is removed, and after that; the log's cut.
-    let rows: [(&str, Act, Act, u32, bool); 8] = [
+    let rows: [(&str, Act, Act, u32, bool); 10] = [
         ("the next", nothing, nothing, 0, true),
         ("below a cut", nothing, nothing, 1, true),
         ("cut off", |s| make(s, OLD, LEAST_BYTES, 20), nothing, 1, false),
@@ -55,6 +59,8 @@ fn a_deleted_file_is_filled_up_and_renamed() {
         ("small", |s| make(s, OLD, 0, 10), nothing, 0, false),
         ("in a backup", link, nothing, 0, false),
         ("little room", nothing, |s| s.expire(99), 0, false),
+        ("demanded by another shard", nothing, demand, 0, false),
+        ("demanded earlier", demand, nothing, 0, false),
         ("gone", nothing, |s| s.forget(LOG), 0, false),
     ];
     for (name, before, after, cut, expected) in rows {
