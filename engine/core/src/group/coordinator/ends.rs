@@ -162,7 +162,8 @@ impl GroupCoordinator {
     pub(super) fn remove_orphans(&mut self, now: Now) -> Output {
         let coming = self.on_their_way(|_| true);
         let keys = self.orphans.next_piece(&self.groups, &self.image, now.instant).into_iter();
-        let keys = keys.filter(|key| !coming.contains(key));
+        // A tombstone would also erase an open transaction's offset for the topic's successor.
+        let keys = keys.filter(|key| !coming.contains(key) && !self.pending.has(key));
         let records = keys.map(|key| Record::Offset(key, None)).collect();
         self.schedule_orphans(now);
         self.submit(records, Vec::new(), Vec::new(), Undo::default())

@@ -322,6 +322,23 @@ fn with_a_topic_go_its_offsets_but_not_those_of_its_successor() {
 }
 
 #[test]
+fn a_sweep_keeps_the_offset_of_an_open_transaction_for_a_recreated_topic() {
+    let mut world = World::new();
+    let commit_to_new_topic = |world: &mut World, mut request: CommitRequest| {
+        world.topics.create("t", 1);
+        world.coordinator.learn(world.topics.image());
+        request.offsets[0].topic_id = Some(world.topics.id("t"));
+        world.commit(request).expect("committed").remove(0).expect("the offset");
+    };
+    commit_to_new_topic(&mut world, commit("t", 0, 1));
+    world.topics.delete("t");
+    commit_to_new_topic(&mut world, within(commit("t", 0, 5)));
+    world.coordinator.topics_deleted(world.now);
+    world.pass(1);
+    assert_eq!(world.end_transaction(TransactionEnd::Committed), [Some(5), None]);
+}
+
+#[test]
 fn deletions_during_a_sweep_share_the_next_one() {
     let mut world = World::new();
     for (name, partitions) in [("a", 1), ("b", 1), ("c", 1), ("m", 1_500), ("z", 1)] {
