@@ -209,6 +209,14 @@ impl<F> SparePool<F> {
         log.map_or(0, |log| log.taken)
     }
 
+    /// A segment's file is truncated to its records or removed, so it holds no spare space.
+    pub fn note_closed(&mut self, segment: SegmentId) {
+        let key = Some((segment.generation.cut, segment.base));
+        if let Some(log) = self.logs.get_mut(&segment.partition).filter(|log| log.counted == key) {
+            log.taken = 0;
+        }
+    }
+
     /// The length of the zeroed file that an idle disk should get next.
     #[must_use]
     pub fn next_zeroed(&self) -> Option<u64> {

@@ -201,6 +201,7 @@ impl<S: Service> ShardLoop<S> {
                 MailboxMessage::MemoryFree(bytes) => Event::MemoryFree(bytes),
                 MailboxMessage::Removed(all) => {
                     ring.forget(&all);
+                    self.effect_handler.helpers.files.spares.note_removed(&all);
                     self.effect_handler.helpers.bulk.close(all);
                     continue;
                 }

@@ -22,6 +22,7 @@ use corelog_os::pagecache;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use crate::clock::Clock;
+use crate::removed::{Removals, Removed};
 use crate::settings::Settings;
 use crate::storage::layout::Layout;
 use crate::storage::prewrite::{Draft, IdleDisk};
@@ -122,6 +123,21 @@ impl Spares {
         let end = write.at + write.bytes.iter().map(|piece| piece.len() as u64).sum::<u64>();
         if end / STEP_BYTES > write.at / STEP_BYTES {
             self.state().pool.note_write(write.segment, write.at..end, self.clock.instant());
+        }
+    }
+
+    /// See [`SparePool::note_closed`].
+    pub(crate) fn note_closed(&self, segment: SegmentId) {
+        self.state().pool.note_closed(segment);
+    }
+
+    /// Another shard has removed files, perhaps of a log that this shard has handed over.
+    pub(crate) fn note_removed(&self, removals: &Removals) {
+        for removed in removals.0.iter() {
+            match *removed {
+                Removed::Segment(segment) => self.note_closed(segment),
+                Removed::Partition(partition) => self.forget(partition),
+            }
         }
     }
 

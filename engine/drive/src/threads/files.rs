@@ -300,6 +300,7 @@ impl FilesWorker {
         let file = Arc::new(file::open(&path, Access::Write, Existence::Present)?);
         segment_file::reaches(&file, len)?;
         file::truncate(&file, len)?;
+        self.setup.spares.note_closed(segment);
         self.setup.unsynced.add(segment, file);
         Ok(())
     }
@@ -308,6 +309,7 @@ impl FilesWorker {
     fn remove_segment(&mut self, segment: SegmentId, lease: Option<FileLease>) -> io::Result<()> {
         self.setup.bulk.forget(Removed::Segment(segment));
         self.truncations.forget(Removed::Segment(segment));
+        self.setup.spares.note_closed(segment);
         if let Some(lease) = lease {
             self.detached.add(&self.setup.layout.segment(segment), lease, &self.setup.sweeper)?;
         } else if self.setup.spares.keep(segment)? {

@@ -119,11 +119,19 @@ fn zeroed_files_follow_bulk_load_within_their_limit_and_the_free_space() {
 }
 
 #[test]
-fn the_spare_of_a_quiet_log_counts_until_its_next_segment() {
-    let mut pool = after_writing(GIB);
-    pool.note_used(segment(20, 1, 0), &Spare { file: (), len: GIB, was: None, end: None });
-    pool.expire(at(3_600), PLENTY);
-    assert_eq!(pool.held(), GIB);
-    pool.note_write(segment(30, 1, 0), 0..MIB, at(3_600));
-    assert_eq!(pool.held(), 0);
+fn the_spare_of_a_quiet_log_counts_until_its_segment_is_closed() {
+    type Change = fn(&mut Pool);
+    let rows: [(&str, Change, u64); 4] = [
+        ("no change", |_| {}, GIB),
+        ("the next segment", |pool| pool.note_write(segment(30, 1, 0), 0..MIB, at(3_600)), 0),
+        ("closed", |pool| pool.note_closed(segment(20, 1, 0)), 0),
+        ("an earlier one is closed", |pool| pool.note_closed(segment(15, 1, 0)), GIB),
+    ];
+    for (name, change, held) in rows {
+        let mut pool = after_writing(GIB);
+        pool.note_used(segment(20, 1, 0), &Spare { file: (), len: GIB, was: None, end: None });
+        pool.expire(at(3_600), PLENTY);
+        change(&mut pool);
+        assert_eq!(pool.held(), held, "{name}");
+    }
 }
