@@ -1,7 +1,9 @@
 //! A settled log that continues on another shard, in the same files.
 
+use std::collections::VecDeque;
+
 use crate::id::Offset;
-use crate::log::{Log, LogImage};
+use crate::log::{DeletedFile, Log, LogImage};
 
 /// The state of a log that has no write in flight and no unreleased journal entry.
 #[derive(Clone, Debug)]
@@ -10,6 +12,8 @@ pub struct SettledLog {
     pub image: LogImage,
     /// The state that an image does not have.
     pub unrecorded: Unrecorded,
+    /// The files that must be removed before any that the next shard deletes.
+    pub deleted: VecDeque<DeletedFile>,
 }
 
 /// The state of a log that no manifest has, and that its next shard needs.
@@ -17,20 +21,20 @@ pub struct SettledLog {
 pub struct Unrecorded {
     /// The log start offset once the pending deletions are recorded.
     log_start: Offset,
-    /// The last compaction generation in use. The previous shard may still remove a file of it.
+    /// The last compaction generation in use. A file of that generation may await removal.
     generation: u32,
 }
 
 impl Log {
     /// Gives up a settled log. It stays valid for manifest records, and must not change again.
-    pub fn hand_over(&mut self) -> SettledLog {
+    pub fn hand_over(&mut self, deleted: VecDeque<DeletedFile>) -> SettledLog {
         let mut image = self.image();
         for (new, old) in image.segments.iter_mut().zip(&mut self.segments) {
             new.lease = std::mem::take(&mut old.lease);
         }
         let (log_start, generation) = (self.pending_start(), self.cleaning.last);
         self.keep_start();
-        SettledLog { image, unrecorded: Unrecorded { log_start, generation } }
+        SettledLog { image, unrecorded: Unrecorded { log_start, generation }, deleted }
     }
 
     /// Completes a log that was created from the image of a [`SettledLog`].

@@ -10,7 +10,7 @@ use crate::io::context::Context;
 use crate::io::effect::FileAction;
 use crate::io::event::Health;
 use crate::limits::BARRIER_LOGS;
-use crate::log::{FileLease, Log, Remains, SyncPoint};
+use crate::log::{DeletedFile, FileLease, Log, Remains, SyncPoint};
 use crate::storage::{LogSlot, Operation, Storage, StorageNews, Stored};
 
 /// Files that are removed in one step at most.
@@ -42,14 +42,6 @@ struct Queue {
     files: VecDeque<DeletedFile>,
 }
 
-#[derive(Debug)]
-struct DeletedFile {
-    due: Instant,
-    file: SegmentId,
-    remains: Remains,
-    lease: FileLease,
-}
-
 impl DeletedFile {
     fn into_action(self) -> FileAction {
         match self.remains {
@@ -68,11 +60,17 @@ impl DeletedFiles {
         self.logs.values().map(|(at, _)| *at).chain(files).min()
     }
 
+    /// Takes out a log's queue.
+    pub(super) fn take_queue(&mut self, partition: TopicPartition) -> VecDeque<DeletedFile> {
+        let Queue { check, files } = self.queues.remove(&partition).unwrap_or_default();
+        self.checks.remove(&(check, partition));
+        files
+    }
+
     /// All files of a log are to be removed, together: it may come back, with the same names.
     pub(super) fn add_log(&mut self, at: Instant, log: Log) {
         let partition = log.partition();
-        let Queue { check, files } = self.queues.remove(&partition).unwrap_or_default();
-        self.checks.remove(&(check, partition));
+        let files = self.take_queue(partition);
         let leases = files.into_iter().map(|deleted| deleted.lease).chain(log.into_leases());
         self.logs.entry(partition).or_insert((at, Vec::new())).1.extend(leases);
     }

@@ -12,7 +12,7 @@ use crate::io::context::Context;
 use crate::io::event::{Adopted, Health};
 use crate::io::handover::{Delay, HandoverStep, Receipt};
 use crate::io::setup::ShardSetup;
-use crate::log::{Life, LogConfig, ManifestEntry, ReadError, SettledLog};
+use crate::log::{DeletedFile, Life, LogConfig, ManifestEntry, ReadError, SettledLog};
 use crate::manifest::parts::Part;
 use crate::manifest::record::Record;
 use crate::storage::cut::Cutting;
@@ -166,9 +166,12 @@ impl Storage {
 
     /// Sends a flushed log to its next shard. Returns the segments and producers that were copied.
     pub(crate) fn send_log(&mut self, slot: LogSlot, to: ShardId, cx: &mut Context<'_>) -> usize {
+        let partition = self.logs[&slot].log.partition();
+        let deleted = self.deleted_files.take_queue(partition);
         let log = self.any_log_mut(slot);
-        let (partition, epoch, settled) = (log.partition(), log.leader_epoch(), log.hand_over());
-        let cost = settled.image.segments.len() + settled.image.producers.len();
+        let (epoch, settled) = (log.leader_epoch(), log.hand_over(deleted));
+        let SettledLog { image, deleted, .. } = &settled;
+        let cost = image.segments.len() + image.producers.len() + deleted.len();
         self.transfers.frozen.remove(&slot);
         self.transfers.sent.insert(partition, slot);
         self.departures.note_moved(slot);
@@ -188,7 +191,10 @@ impl Storage {
         (settled, epoch): (SettledLog, LeaderEpoch),
         sender: (ShardId, Receipt),
     ) -> LogSlot {
-        let SettledLog { image: log, unrecorded } = settled;
+        let SettledLog { image: log, unrecorded, deleted } = settled;
+        for DeletedFile { due, file, remains, lease } in deleted {
+            self.deleted_files.add(due, file, remains, lease);
+        }
         let (health, entry) = (self.health, ManifestEntry::Missing);
         self.departed.forget_empty_log(partition);
         let slot = self.insert(Adopted { partition, log, config, epoch, health, entry });

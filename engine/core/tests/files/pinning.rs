@@ -150,6 +150,34 @@ fn recovery_takes_the_later_of_two_manifests() {
 }
 
 #[test]
+fn deleted_files_go_in_order_across_a_handover() {
+    let (mut broker, index) = (filled(Directory::default(), 90), index_on(0));
+    let set_delay = |broker: &mut Broker, ms: &str| {
+        let Record::Config(record) = pinned(ms) else { unreachable!("a pin is a config") };
+        let name = "file.delete.delay.ms".to_owned();
+        broker.publish(&[Record::Config(ConfigRecord { name, ..record })]);
+    };
+    let bases = |broker: &Broker| {
+        Vec::from_iter(broker.directory.files.keys().filter_map(|name| match name {
+            Name::Segment(segment) if index_of(*segment) == Some(index) => Some(segment.base),
+            _ => None,
+        }))
+    };
+    broker.pass(20_000);
+    let all = bases(&broker);
+    assert!(all.len() > 2, "{all:?}");
+    set_delay(&mut broker, "60000");
+    assert_eq!(broker.delete(index, DeletedRange::Before(Some(all[1]))), Ok(all[1]));
+    broker.publish(&[pinned("1")]);
+    broker.pass(1_000);
+    assert_eq!((serving(&broker, index), bases(&broker)), (vec![1], all.clone()));
+    set_delay(&mut broker, "0");
+    assert_eq!(broker.delete(index, DeletedRange::Before(Some(all[2]))), Ok(all[2]));
+    broker.pass(1_000);
+    assert_eq!(bases(&broker), all[2..]);
+}
+
+#[test]
 fn appends_do_not_wait_for_the_next_manifest() {
     let (mut broker, index) = (filled(Directory::default(), 3), index_on(0));
     broker.pass(20_000);
