@@ -64,10 +64,11 @@ impl Demands {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(shard, bytes);
     }
 
-    /// The part of the free bytes that no shard demands.
+    /// The free bytes beyond the largest demand. Demands are not summed, since a shard asks for the
+    /// room of the whole directory's preallocations or compactions.
     pub(super) fn left_of(&self, free: u64) -> u64 {
         let demands = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        demands.values().copied().fold(free, u64::saturating_sub)
+        free.saturating_sub(demands.values().copied().max().unwrap_or(0))
     }
 }
 
@@ -342,6 +343,15 @@ mod tests {
         for (demand, is_full) in [(u64::MAX, true), (0, false)] {
             worker.demands.set(ShardId(1), demand);
             assert_eq!(worker.pace() == Pace::FULL, is_full, "{demand}");
+        }
+    }
+
+    #[test]
+    fn only_the_largest_demand_counts() {
+        let demands = Demands::default();
+        for (shard, bytes, left) in [(0, 30, 70), (1, 40, 60), (2, 200, 0), (2, 0, 60)] {
+            demands.set(ShardId(shard), bytes);
+            assert_eq!(demands.left_of(100), left, "{bytes} of shard {shard}");
         }
     }
 
