@@ -12,10 +12,11 @@ CORELOG, BASELINE, KAFKA = "corelog", "baseline", "kafka"
 STEADY, GROWING, TMPFS, DURABLE, CACHING = "steady", "growing", "tmpfs", "durable", "caching"
 # Each tuning profile, with the row in which it should gain.
 PROFILES = {"latency": "small-requests-one-by-one", "throughput": "many-partitions"}
-# The seconds of each column's warm-up and measurement.
+# The seconds of each column's warm-up and measurement. A retained log is steady only once every
+# partition has deleted a segment, which takes some seconds after the filling.
 COLUMNS = {
-    STEADY: (3, 60), GROWING: (2, 4), TMPFS: (2, 4), DURABLE: (0.5, 4), CACHING: (1, 8),
-    **dict.fromkeys(PROFILES, (3, 10))}
+    STEADY: (8, 60), GROWING: (2, 4), TMPFS: (6, 6), DURABLE: (0.5, 4), CACHING: (1, 8),
+    **dict.fromkeys(PROFILES, (8, 10))}
 # The column in which a system takes on the other's durability, and the topic configs for that.
 EQUALISED = {
     KAFKA: (DURABLE, {"flush.messages": "1"}),

@@ -183,9 +183,9 @@ class Saved:
             seconds, rise, compiling = (middle(self.values(("warm-up", nodes, KAFKA), metric))
                                         for metric in (WARMED_FOR, LAST_RISE, COMPILING))
             if seconds:
-                lines.append(f"Kafka on {title} was warmed for {seconds} s. The last pass reached"
-                             f" {rise} of the best earlier rate, with {compiling} % of the cores"
-                             " in the JIT compilers.")
+                lines.append(f"Kafka on {title} was warmed for {seconds} s. The last two passes"
+                             f" reached {rise} of the best earlier rate, with {compiling} % of the"
+                             " cores in the JIT compilers.")
         return ["\n".join(f"- {line}" for line in lines)]
 
     def summary(self) -> list[str]:

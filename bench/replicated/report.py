@@ -48,8 +48,8 @@ from .topics import Topic
 
 # The launcher reports a node that does not start as an AssertionError.
 FAILURES = (AssertionError, NotYet, OSError, subprocess.CalledProcessError)
-# Kafka is warm after a pass over the rows that beats no earlier one by more than this factor, and
-# in which its compilers took at most this percentage of the cores.
+# Kafka is warm after two passes over the rows that beat no earlier one by more than this factor, if
+# its compilers took at most this percentage of the cores in the last.
 PASS_S, WARM_RISE, WARM_COMPILING = 10, 1.03, 10
 
 
@@ -84,7 +84,7 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
         help="the length of a measurement in steady state (default: %(default)s)")
     add("--scale", type=float, default=1,
         help="factor for all durations; below 1 also for the filling of logs (default: 1)")
-    add("--jvm-warm-up", type=int, default=150, metavar="SECONDS",
+    add("--jvm-warm-up", type=int, default=360, metavar="SECONDS",
         help="the longest warm-up of Kafka, before scaling (default: %(default)s)")
     add("--no-consumer", action="store_true", help="leave out the consumer, to see its cost")
     add("--tmpfs", type=Path, default=Path("/dev/shm"), metavar="DIR",
@@ -250,8 +250,8 @@ class Report:
                 rates.append(geometric_mean(one.load(seconds)["requests/s"][0] for one in topics))
                 compiling, elapsed = meter.percent_of_cores(), time.monotonic() - started
                 log(f"warming Kafka: {rates[-1]:,.0f} requests/s, compilers {compiling:.0f} %")
-                if len(rates) > 1:
-                    rise = rates[-1] / max(rates[:-1])
+                if len(rates) > 2:
+                    rise = max(rates[-2:]) / max(rates[:-2])
                     is_warm = rise <= WARM_RISE and compiling <= WARM_COMPILING
                     if is_warm or elapsed >= self.options.jvm_warm_up * scale:
                         break
