@@ -35,5 +35,14 @@ def lto_build(package: str) -> Path:
     return ROOT / "target/lto" / package
 
 
+def pgo_build() -> Path:
+    """The broker as the packages have it."""
+    try:
+        subprocess.run([ROOT / "scripts/pgo"], check=True)
+    except (OSError, subprocess.CalledProcessError) as error:
+        sys.exit(f"cannot build corelog: {error}")
+    return ROOT / "target/pgo/corelog"
+
+
 def log(message: str) -> None:
     print(f"[{time.monotonic() - STARTED:4.0f} s] {message}", file=sys.stderr, flush=True)

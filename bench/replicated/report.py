@@ -20,7 +20,7 @@ from statistics import geometric_mean
 from cluster.admin import NotYet
 from cluster.nodes import NEWEST_KAFKA
 
-from .common import OUT, check_options, log, lto_build
+from .common import OUT, check_options, log, lto_build, pgo_build
 from .jit import CompilerMeter, compilers_first
 from .matrix import (
     BASELINE,
@@ -74,7 +74,7 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
         help=f"{', '.join(COLUMNS)} (default: all)")
     add("--system", type=names_of((CORELOG, KAFKA)), default=[CORELOG, KAFKA], metavar="NAME,...",
         help="corelog, kafka (default: both)")
-    add("--corelog", type=Path, metavar="BINARY", help="the broker (default: a build with LTO)")
+    add("--corelog", type=Path, metavar="BINARY", help="the broker (default: from scripts/pgo)")
     add("--bench", type=Path, metavar="BINARY", help="corelog-bench (default: a build with LTO)")
     add("--baseline", type=Path, metavar="BINARY", help="also measure this build of Corelog")
     add("--corelog-set", action="append", default=[], metavar="KEY=VALUE",
@@ -131,7 +131,7 @@ class Report:
         self.bench: Path = (options.bench or lto_build("corelog-bench")).resolve()
         self.binaries: dict[str, Path] = {}
         if CORELOG in options.system and not options.render:
-            self.binaries[CORELOG] = (options.corelog or lto_build("corelog")).resolve()
+            self.binaries[CORELOG] = (options.corelog or pgo_build()).resolve()
         if options.baseline:
             self.binaries[BASELINE] = options.baseline.resolve()
         self.systems = [*self.binaries, *([KAFKA] if KAFKA in options.system else [])]
