@@ -18,7 +18,7 @@ pub(crate) fn headroom(storage: &Storage) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::io::setup::ShardSetup;
+    use crate::io::setup::{ShardLimits, ShardSetup};
     use crate::journal::ring::FileSlot;
 
     const MIB: u64 = 1 << 20;
@@ -40,7 +40,8 @@ mod tests {
             ("half of a small file is five steps", 4, 2, 5, Making::None, 5),
         ] {
             let mut setup = ShardSetup::small([]);
-            (setup.limits.dirty_bytes, setup.limits.journal_file_bytes) = (40 * MIB, file * MIB);
+            let (dirty_bytes, journal_file_bytes) = (40 * MIB, file * MIB);
+            setup.limits = ShardLimits { dirty_bytes, journal_file_bytes, ..setup.limits };
             setup.formatted = (0..files).map(FileSlot).collect();
             let mut storage = Storage::new(&setup);
             storage.commits.making = making;
