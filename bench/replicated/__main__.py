@@ -229,6 +229,8 @@ class Comparison:
 
 
 def main() -> int:
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda received, _: sys.exit(128 + received))
     comparison = (Report(sys.argv[2:]) if sys.argv[1:2] == ["--report"]
                   else Comparison(parse_options()))
     if isinstance(comparison, Comparison) and UNREACHABLE in (
@@ -236,8 +238,6 @@ def main() -> int:
         # Nothing can be downloaded afterwards.
         install()
         enter_private_namespaces()
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda received, _: sys.exit(128 + received))
     # Kafka keeps a file open for each replica.
     _, open_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (open_files, open_files))

@@ -3,6 +3,7 @@
 import argparse
 import math
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -37,10 +38,14 @@ def lto_build(package: str) -> Path:
 
 def pgo_build() -> Path:
     """The broker as the packages have it."""
-    try:
-        subprocess.run([ROOT / "scripts/pgo"], check=True)
-    except (OSError, subprocess.CalledProcessError) as error:
-        sys.exit(f"cannot build corelog: {error}")
+    with subprocess.Popen([ROOT / "scripts/pgo"], process_group=0) as build:
+        try:
+            if build.wait() != 0:
+                sys.exit("cannot build corelog: scripts/pgo has failed")
+        finally:
+            # After a signal. The build's compilers and brokers must end too.
+            if build.returncode is None:
+                os.killpg(build.pid, signal.SIGTERM)
     return ROOT / "target/pgo/corelog"
 
 
