@@ -27,6 +27,7 @@ pub struct FoundEntry {
 #[derive(Debug)]
 struct FoundCommit {
     file: JournalFile,
+    start: u64,
     at: u64,
     entries: Result<Vec<FoundEntry>, Newer>,
 }
@@ -119,7 +120,8 @@ impl Scan {
         let found = self.incarnations.entry(head.incarnation).or_default();
         found.durable = found.durable.max(head.durable);
         let entries = head.newer().map_or_else(|| Ok(entries.collect()), Err);
-        found.commits.insert(head.seq, FoundCommit { file, at: (at + size) as u64, entries });
+        let (start, at) = (at as u64, (at + size) as u64);
+        found.commits.insert(head.seq, FoundCommit { file, start, at, entries });
         Some(size)
     }
 
@@ -197,8 +199,8 @@ impl Scan {
 impl Scan {
     /// The entries of incarnations that no manifest has claimed, as far as they belong to the
     /// newest start among them: for a shard whose manifest is lost. Without that manifest nothing
-    /// tells which commits are needed, so all count that are there: files are overwritten oldest
-    /// first, so there is no gap between the oldest and the last that was durable. A start before
+    /// tells which commits are needed, so all count from `FoundCommits::oldest` on: there is no
+    /// gap between that commit and the last that was durable. A start before
     /// `manifest_start` is ignored: it was replayed, and later starts have reused its files, so its
     /// remaining entries may end before their logs do.
     pub fn unclaimed(&mut self, manifest_start: u32) -> Result<Vec<FoundEntry>, Unreplayable> {
@@ -210,7 +212,7 @@ impl Scan {
         starts.retain(|(start, _)| *start == newest && start.is_none_or(|at| at >= manifest_start));
         let mut entries = Vec::new();
         for (_, mut found) in starts {
-            if let Some(oldest) = found.commits.keys().next().copied() {
+            if let Some(oldest) = found.oldest() {
                 entries.extend(found.run(oldest, &mut self.holes)?);
             }
         }
@@ -234,6 +236,28 @@ impl FoundCommits {
             newest = newest.max(starts.max());
         }
         Ok(newest)
+    }
+
+    /// The first commit after the last gap that the reuse of files explains.
+    ///
+    /// Files are overwritten oldest first, but the ring leaves a file when the next commit does not
+    /// fit, so a stale commit can survive in the file's tail after its successors are overwritten.
+    /// A gap after a stale commit is damage only if the gap includes the head of a current file.
+    fn oldest(&self) -> Option<Seq> {
+        let mut overwritten_from: BTreeMap<JournalFile, u64> = BTreeMap::new();
+        let mut oldest = None;
+        let mut gap_is_explained = false;
+        for (seq, commit) in self.commits.iter().rev() {
+            let from = overwritten_from.entry(commit.file).or_insert(commit.start);
+            let stale = *from < commit.start;
+            *from = commit.start.min(*from);
+            if stale && gap_is_explained && oldest != Some(seq.next()) {
+                break;
+            }
+            oldest = Some(*seq);
+            gap_is_explained = stale || commit.start == 0;
+        }
+        oldest
     }
 
     /// The entries of the commits from `first` on, up to the first that is missing.
@@ -381,6 +405,24 @@ pub(crate) mod tests {
             let after_restart = seqs(scan(std::slice::from_ref(&file)).unclaimed(u32::MAX));
             assert_eq!(after_restart, Ok(Vec::new()), "{name}");
             assert_eq!(seqs(scan(&[file]).unclaimed(0)), verdict, "{name}");
+        }
+    }
+
+    #[test]
+    fn the_commit_table_of_reused_files_without_a_manifest() {
+        let c = |seq| commit(LIFE, seq, seq - 1);
+        type Row = (&'static str, [Vec<Vec<u8>>; 2], Result<Vec<i64>, u64>);
+        let rows: [Row; 7] = [
+            ("no gap", [vec![c(5), c(2)], vec![c(3), c(4)]], Ok(vec![2, 3, 4, 5])),
+            ("stale, older file", [vec![c(5), c(2)], vec![c(6), c(7)]], Ok(vec![5, 6, 7])),
+            ("stale, newest file", [vec![c(8), c(2)], vec![c(6), c(7)]], Ok(vec![6, 7, 8])),
+            ("two stale", [vec![c(6), c(2)], vec![c(7), c(5)]], Ok(vec![5, 6, 7])),
+            ("a file's head damaged", [vec![c(5), c(2)], vec![bad(c(3)), c(4)]], Err(3)),
+            ("stale, then a hole", [vec![c(5), c(2)], vec![c(7), c(8)]], Err(6)),
+            ("a hole between files", [vec![c(1), c(2)], vec![c(4), c(5)]], Err(3)),
+        ];
+        for (name, files, verdict) in rows {
+            assert_eq!(seqs(scan(&files).unclaimed(0)), verdict, "{name}");
         }
     }
 

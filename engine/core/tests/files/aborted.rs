@@ -321,3 +321,29 @@ fn a_log_that_was_cut_and_compacted_starts_without_its_manifest() {
         world.check();
     }
 }
+
+#[test]
+fn a_reused_journal_starts_without_its_manifest() {
+    use Step::{Cut, End, Plain, Rescan, Restart, Wait, Write};
+    use TransactionEnd::{Aborted, Committed};
+    #[rustfmt::skip]
+    let steps = [
+        Write(0, 3), Write(1, 4), Write(0, 0), Write(2, 4), Write(2, 4), Write(1, 2), Plain(2),
+        Write(2, 5), Write(0, 0), Write(2, 0), Write(1, 5), Write(0, 2), Write(1, 3), Write(0, 3),
+        Write(1, 4), Restart, Write(1, 1), Plain(5), End(1, Aborted), End(2, Aborted), Write(1, 2),
+        Write(2, 5), Plain(3), End(0, Aborted), Write(0, 5), End(1, Committed), Plain(5),
+        Write(2, 0), Plain(1), Write(2, 5), Write(1, 3), Wait(90000), Plain(4), Write(1, 1), Cut(8),
+        Write(2, 4), Write(1, 2), Write(1, 5), Plain(1), Write(1, 1), Wait(3000), Write(1, 2),
+        Wait(3000), Write(2, 1), End(2, Committed), Write(2, 5), Write(0, 3), End(0, Committed),
+        Write(2, 2), Write(0, 1), End(0, Aborted), Write(1, 1), Write(1, 1), Write(1, 5), Plain(3),
+        Write(2, 5), Write(1, 2), End(1, Aborted), Write(2, 4), Plain(0), Write(0, 0), Plain(1),
+        Write(1, 0), Plain(4), End(1, Aborted), Write(2, 5), Write(0, 1), End(2, Aborted),
+        Write(1, 2), Plain(4), Write(2, 3), Plain(4), Write(0, 5), Write(1, 0), Wait(90000),
+        Plain(4), Rescan,
+    ];
+    let mut world = World::new("delete");
+    for step in steps {
+        world.take(step);
+        world.check();
+    }
+}
