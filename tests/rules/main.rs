@@ -46,8 +46,8 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "server/client",
-        &["corelog-config", "corelog-security", "corelog-wire"],
-        &["glommio", "io-uring", "tokio"],
+        &["corelog-config", "corelog-core", "corelog-security", "corelog-wire"],
+        &["glommio", "io-uring"],
     ),
     (
         "server/config",
@@ -82,7 +82,26 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("server/quorum", &["corelog-core", "corelog-security"], &["glommio", "io-uring", "serde"]),
     (
         "server/http",
-        &["corelog-core", "corelog-drive", "corelog-metrics", "corelog-security"],
+        &["corelog-client", "corelog-core", "corelog-drive", "corelog-metrics", "corelog-security"],
+        &["glommio", "io-uring"],
+    ),
+    ("server/schema", &[], &["axum", "glommio", "rustix", "tokio"]),
+    // The services reach the broker only through the client.
+    (
+        "server/registry",
+        &["corelog-client", "corelog-core", "corelog-http", "corelog-schema", "corelog-wire"],
+        &["glommio", "io-uring"],
+    ),
+    (
+        "server/rest",
+        &[
+            "corelog-client",
+            "corelog-core",
+            "corelog-http",
+            "corelog-registry",
+            "corelog-schema",
+            "corelog-wire",
+        ],
         &["glommio", "io-uring"],
     ),
     (
@@ -97,6 +116,8 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-kafka",
             "corelog-metrics",
             "corelog-quorum",
+            "corelog-registry",
+            "corelog-rest",
             "corelog-security",
             "corelog-wire",
         ],
@@ -114,7 +135,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-host",
             "corelog-measure",
             "corelog-metrics",
-            "corelog-security",
+            "corelog-schema",
             "corelog-security",
             "corelog-wire",
         ],
@@ -197,8 +218,11 @@ const CLOCKS: &[&str] = &[
     "server/http/src/access.rs",
     "server/metrics/src/monitor/certificates.rs",
     "server/security/src/tls/authority.rs",
-    // When a client re-authenticates.
-    "server/client/src/stream.rs",
+    // Deadlines and timestamps of clients and of the HTTP services, which run on no shard.
+    "server/client/src/",
+    "server/http/src/service/",
+    "server/registry/src/",
+    "server/rest/src/",
     // When a client's OAuth token is due for renewal.
     "server/security/src/sasl/oauth/token.rs",
     // The deadline of a request to an identity provider, over its redirects.
@@ -295,6 +319,9 @@ const WITHOUT_CIRCLES: &[&str] = &[
     "server/kafka/src/",
     "server/quorum/src/",
     "server/http/src/",
+    "server/schema/src/",
+    "server/registry/src/",
+    "server/rest/src/",
     "server/daemon/src/",
     "server/cli/src/",
     "bench/src/",

@@ -1,0 +1,1 @@
+//! The schema registry, with Confluent's routes and `_schemas` topic.

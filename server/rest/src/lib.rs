@@ -1,0 +1,1 @@
+//! The REST proxy, with Confluent's v2 and v3 routes.

@@ -1,0 +1,9 @@
+//! JSON Schema.
+
+use std::sync::Arc;
+
+use crate::schema::{Reference, Schema, SchemaError};
+
+pub(crate) fn parse(_: &str, _: &[Reference<'_>]) -> Result<Arc<dyn Schema>, SchemaError> {
+    Err(SchemaError::Invalid("JSON Schema is not supported".to_owned()))
+}

@@ -1,0 +1,122 @@
+//! What every schema format offers.
+
+use std::any::Any;
+use std::fmt;
+
+use crate::column::Column;
+
+/// A schema language.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Format {
+    /// Apache Avro, the default of a request without `schemaType`.
+    #[default]
+    Avro,
+    /// Protocol Buffers.
+    Protobuf,
+    /// JSON Schema.
+    Json,
+}
+
+impl Format {
+    /// The value of `schemaType`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Format::Avro => "AVRO",
+            Format::Protobuf => "PROTOBUF",
+            Format::Json => "JSON",
+        }
+    }
+
+    /// The format with this `schemaType`.
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Format> {
+        [Format::Avro, Format::Protobuf, Format::Json].into_iter().find(|one| one.name() == name)
+    }
+}
+
+/// A schema that another schema refers to.
+#[derive(Clone, Copy, Debug)]
+pub struct Reference<'a> {
+    /// Avro's full name, the path of a Protobuf import, or the URI of a JSON `$ref`.
+    pub name: &'a str,
+    /// The referenced schema.
+    pub text: &'a str,
+}
+
+/// Why a schema or a record is refused.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SchemaError {
+    /// The input breaks a rule of its format, or a record does not match its schema.
+    #[error("{0}")]
+    Invalid(String),
+    /// The input exceeds a documented limit, which the text names.
+    #[error("{0}")]
+    Limit(String),
+}
+
+/// One reason why a reader's schema cannot read data of a writer's schema.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Incompatibility {
+    /// Confluent's `errorType`, such as `TYPE_MISMATCH`.
+    pub kind: &'static str,
+    /// The field, with the names of the fields around it.
+    pub path: String,
+    /// What the reader's schema has there, as a phrase: "type int", "no such field".
+    pub reader: String,
+    /// What the writer's schema has there.
+    pub writer: String,
+}
+
+/// How a decoded record is written as JSON.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JsonStyle {
+    /// The format's own JSON encoding, as in Confluent's REST proxy. Avro names a union's branch.
+    Standard,
+    /// For people and filters: an Avro union is its value, and Protobuf fields keep their names.
+    Plain,
+}
+
+/// A parsed schema with its references resolved.
+pub trait Schema: Any + fmt::Debug + Send + Sync {
+    /// The schema's language.
+    fn format(&self) -> Format;
+
+    /// The text that Confluent's registry stores for this schema.
+    fn canonical(&self) -> String;
+
+    /// The text that is stored with `normalize=true`.
+    fn normalized(&self) -> String;
+
+    /// A text that is equal for two spellings of one schema, also after Karapace has stored one
+    /// of them with sorted keys. It is never stored or served.
+    fn identity(&self) -> String;
+
+    /// The text for a `format` parameter, such as `serialized` or `resolved`. `None` if the
+    /// language has no such format.
+    fn formatted(&self, format: &str) -> Option<String>;
+
+    /// The full name of the record, or of the first message, or the title.
+    fn record_name(&self) -> Option<String>;
+
+    /// Why this schema cannot read what `writer` has written. Empty if it can.
+    ///
+    /// # Panics
+    /// `writer` has another format.
+    fn check_reads(&self, writer: &dyn Schema) -> Result<Vec<Incompatibility>, SchemaError>;
+
+    /// Appends the bytes that follow the schema id, for a record in either [`JsonStyle`].
+    /// `message` names a Protobuf message other than the first.
+    fn encode(
+        &self,
+        json: &str,
+        message: Option<&str>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), SchemaError>;
+
+    /// The record in the bytes that follow the schema id, as one line of JSON.
+    fn decode(&self, payload: &[u8], style: JsonStyle) -> Result<String, SchemaError>;
+
+    /// The schema as the columns of a table. A schema that is no record has one unnamed column.
+    fn columns(&self) -> Result<Vec<Column>, SchemaError>;
+}
