@@ -82,6 +82,12 @@ pub trait Schema: Any + fmt::Debug + Send + Sync {
     /// The schema's language.
     fn format(&self) -> Format;
 
+    /// Applies the rules that only a new schema must follow. A stored or imported schema may be
+    /// older than these rules, so parsing does not apply them.
+    fn validate_new(&self) -> Result<(), SchemaError> {
+        Ok(())
+    }
+
     /// The text that Confluent's registry stores for this schema.
     fn canonical(&self) -> String;
 

@@ -1,9 +1,99 @@
-//! Avro.
+//! Avro, with the texts and verdicts of Apache's Java library as Confluent's registry uses it.
+//!
+//! Records are a direct walk over the model. The crate apache-avro needs its own parse of the
+//! schema, which refuses schemas that Java accepts; it has one allocation limit for the whole
+//! process, and builds a tree of values that no limit on the output bounds.
 
+mod columns;
+mod compatibility;
+mod decode;
+mod defaults;
+mod encode;
+mod logical;
+mod model;
+mod number;
+mod parser;
+mod path;
+mod printer;
+#[cfg(test)]
+mod tests;
+
+use std::any::Any;
 use std::sync::Arc;
 
-use crate::schema::{Reference, Schema, SchemaError};
+use crate::column::Column;
+use crate::json::Json;
+use crate::limits::DEPTH;
+use crate::schema::{Format, Incompatibility, JsonStyle, Reference, Schema, SchemaError};
+use model::{Kind, Model};
+use printer::Form;
 
-pub(crate) fn parse(_: &str, _: &[Reference<'_>]) -> Result<Arc<dyn Schema>, SchemaError> {
-    Err(SchemaError::Invalid("Avro is not supported".to_owned()))
+pub(crate) fn parse(
+    text: &str,
+    references: &[Reference<'_>],
+) -> Result<Arc<dyn Schema>, SchemaError> {
+    let model = parser::parse(text, references)?;
+    // The stored text defines each type at its first use, and must parse again.
+    if model.may_print_deeper && Json::parse(&model.canonical()).is_err() {
+        return Err(SchemaError::Limit(format!(
+            "with each type defined at its first use, the schema has more than {DEPTH} levels"
+        )));
+    }
+    Ok(Arc::new(model))
+}
+
+impl Schema for Model {
+    fn format(&self) -> Format {
+        Format::Avro
+    }
+
+    fn validate_new(&self) -> Result<(), SchemaError> {
+        match &self.tolerated {
+            Some(fault) => Err(SchemaError::Invalid(fault.clone())),
+            None => defaults::validate(self),
+        }
+    }
+
+    fn canonical(&self) -> String {
+        printer::print(self, Form::Canonical)
+    }
+
+    fn normalized(&self) -> String {
+        printer::print(self, Form::Normalized)
+    }
+
+    fn identity(&self) -> String {
+        let canonical = self.canonical();
+        let Ok(mut json) = Json::parse(&canonical) else { return canonical };
+        json.sort_keys();
+        json.to_string()
+    }
+
+    fn formatted(&self, format: &str) -> Option<String> {
+        format.eq_ignore_ascii_case("resolved").then(|| printer::print(self, Form::Resolved))
+    }
+
+    fn record_name(&self) -> Option<String> {
+        match self.kind(self.root) {
+            Kind::Record(record) => Some(record.named.name.full().to_owned()),
+            _ => None,
+        }
+    }
+
+    fn check_reads(&self, writer: &dyn Schema) -> Result<Vec<Incompatibility>, SchemaError> {
+        let writer: &dyn Any = writer;
+        compatibility::check(self, writer.downcast_ref().expect("the writer's schema is Avro"))
+    }
+
+    fn encode(&self, json: &str, _: Option<&str>, out: &mut Vec<u8>) -> Result<(), SchemaError> {
+        encode::encode(self, json, out)
+    }
+
+    fn decode(&self, payload: &[u8], style: JsonStyle) -> Result<String, SchemaError> {
+        decode::decode(self, payload, style)
+    }
+
+    fn columns(&self) -> Result<Vec<Column>, SchemaError> {
+        columns::columns(self)
+    }
 }

@@ -1,0 +1,217 @@
+//! From Avro's binary encoding to JSON.
+//!
+//! Every value adds to the text, so the limit on the text also bounds the work. No length or
+//! count in the payload causes an allocation. Like Java, the decoder ignores bytes after the
+//! record and replaces invalid UTF-8.
+
+use std::fmt::{self, Write};
+
+use super::model::{Id, Kind, Model, Record, Type};
+use super::number::push_float;
+use super::path::Fault;
+use crate::json::Quoted;
+use crate::limits::{DECODED_BYTES, DEPTH};
+use crate::schema::{JsonStyle, SchemaError};
+
+pub(super) fn decode(model: &Model, rest: &[u8], style: JsonStyle) -> Result<String, SchemaError> {
+    let out = String::with_capacity((2 * rest.len() + 64).min(1 << 16));
+    let mut decoder = Decoder { model, is_plain: style == JsonStyle::Plain, rest, out, depth: 0 };
+    decoder.value(model.root)?;
+    decoder.make_room(0)?;
+    Ok(decoder.out)
+}
+
+struct Decoder<'a> {
+    model: &'a Model,
+    is_plain: bool,
+    rest: &'a [u8],
+    out: String,
+    depth: usize,
+}
+
+impl<'a> Decoder<'a> {
+    fn make_room(&self, bytes: usize) -> Result<(), Fault> {
+        if self.out.len().saturating_add(bytes) > DECODED_BYTES {
+            return Err(Fault::limit(format!("the JSON has more than {DECODED_BYTES} bytes")));
+        }
+        Ok(())
+    }
+
+    fn push(&mut self, text: impl fmt::Display) {
+        _ = write!(self.out, "{text}");
+    }
+
+    fn take(&mut self, length: usize) -> Result<&'a [u8], Fault> {
+        let ended = || Fault::invalid("the record ends early; it may have another schema");
+        self.rest.split_off(..length).ok_or_else(ended)
+    }
+
+    fn array<const N: usize>(&mut self) -> Result<[u8; N], Fault> {
+        Ok(self.take(N)?.try_into().expect("the length is N"))
+    }
+
+    fn long(&mut self) -> Result<i64, Fault> {
+        let mut zigzag = 0_u64;
+        for shift in (0..64).step_by(7) {
+            let [byte] = self.array()?;
+            zigzag |= u64::from(byte & 0x7f) << shift;
+            if byte < 0x80 && (shift < 63 || byte < 2) {
+                return Ok((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed());
+            }
+        }
+        Err(Fault::invalid("a number has more than 64 bits"))
+    }
+
+    fn bytes(&mut self) -> Result<&'a [u8], Fault> {
+        let length = self.long()?;
+        let negative = |_| Fault::invalid(format!("the length {length} is negative"));
+        self.take(usize::try_from(length).map_err(negative)?)
+    }
+
+    fn string(&mut self) -> Result<(), Fault> {
+        let bytes = self.bytes()?;
+        self.make_room(bytes.len())?;
+        self.push(Quoted(&String::from_utf8_lossy(bytes)));
+        Ok(())
+    }
+
+    fn choice<T>(&mut self, all: &'a [T], id: Id) -> Result<&'a T, Fault> {
+        let index = self.long()?;
+        usize::try_from(index).ok().and_then(|index| all.get(index)).ok_or_else(|| {
+            Fault::invalid(format!("{} has no index {index}", self.model.describe(id)))
+        })
+    }
+
+    fn value(&mut self, id: Id) -> Result<(), Fault> {
+        self.make_room(0)?;
+        let defined = &self.model.types[id];
+        match &defined.kind {
+            Kind::Null => self.out += "null",
+            Kind::Boolean => match self.array()? {
+                [0] => self.out += "false",
+                [1] => self.out += "true",
+                [byte] => return Err(Fault::invalid(format!("{byte} is not a boolean"))),
+            },
+            Kind::Int | Kind::Long => self.integer(defined)?,
+            Kind::Float => {
+                let value = f32::from_le_bytes(self.array()?);
+                push_float(&mut self.out, value);
+            }
+            Kind::Double => {
+                let value = f64::from_le_bytes(self.array()?);
+                push_float(&mut self.out, value);
+            }
+            Kind::String => self.string()?,
+            Kind::Bytes => self.bytes().and_then(|bytes| self.binary(defined, bytes))?,
+            Kind::Fixed(_, size) => {
+                self.take(*size).and_then(|bytes| self.binary(defined, bytes))?
+            }
+            Kind::Enum(symbols) => {
+                let symbol = self.choice(&symbols.symbols, id)?;
+                self.push(Quoted(symbol));
+            }
+            Kind::Array(items) => self.nested(['[', ']'], |inner| inner.blocks(*items, false))?,
+            Kind::Map(values) => self.nested(['{', '}'], |inner| inner.blocks(*values, true))?,
+            Kind::Record(record) => self.nested(['{', '}'], |inner| inner.fields(record))?,
+            Kind::Union(branches) => {
+                let branch = *self.choice(branches, id)?;
+                let kind = self.model.kind(branch);
+                if self.is_plain || matches!(kind, Kind::Null) {
+                    return self.value(branch);
+                }
+                self.nested(['{', '}'], |inner| {
+                    inner.push(format_args!("{}:", Quoted(kind.label())));
+                    inner.value(branch)
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    fn integer(&mut self, defined: &Type) -> Result<(), Fault> {
+        let value = self.long()?;
+        if matches!(defined.kind, Kind::Int) && i32::try_from(value).is_err() {
+            return Err(Fault::invalid(format!("{value} is too large for an int")));
+        }
+        match defined.logical.filter(|_| self.is_plain).and_then(|one| one.show_integer(value)) {
+            Some(json) => self.out += &json,
+            None => self.push(value),
+        }
+        Ok(())
+    }
+
+    /// Each byte is the character with its number.
+    fn binary(&mut self, defined: &Type, bytes: &[u8]) -> Result<(), Fault> {
+        let logical = defined.logical.filter(|_| self.is_plain);
+        if let Some(json) = logical.and_then(|logical| logical.show_bytes(bytes)) {
+            self.out += &json;
+            return Ok(());
+        }
+        self.out.push('"');
+        for character in bytes.iter().copied().map(char::from) {
+            self.make_room(0)?;
+            match character {
+                '"' | '\\' => self.out.extend(['\\', character]),
+                _ if character.is_control() => {
+                    self.push(format_args!("\\u{:04X}", u32::from(character)));
+                }
+                _ => self.out.push(character),
+            }
+        }
+        self.out.push('"');
+        Ok(())
+    }
+
+    fn nested(
+        &mut self,
+        [open, close]: [char; 2],
+        content: impl FnOnce(&mut Self) -> Result<(), Fault>,
+    ) -> Result<(), Fault> {
+        if self.depth == DEPTH {
+            return Err(Fault::limit(format!("the record has more than {DEPTH} levels")));
+        }
+        self.depth += 1;
+        self.out.push(open);
+        content(self)?;
+        self.out.push(close);
+        self.depth -= 1;
+        Ok(())
+    }
+
+    fn fields(&mut self, record: &Record) -> Result<(), Fault> {
+        for (position, field) in record.fields.iter().enumerate() {
+            // A field's name has no character to escape.
+            self.out.extend([if position == 0 { "\"" } else { ",\"" }, &field.name, "\":"]);
+            self.value(field.id).map_err(|fault| fault.within(&field.name))?;
+        }
+        Ok(())
+    }
+
+    /// The elements of an array or the entries of a map.
+    fn blocks(&mut self, id: Id, has_keys: bool) -> Result<(), Fault> {
+        let mut index = 0_usize;
+        loop {
+            let count = self.long()?;
+            if count == 0 {
+                return Ok(());
+            }
+            if count < 0 {
+                // The block's size in bytes, for readers that skip it.
+                self.long()?;
+            }
+            let count = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
+            self.make_room(count.saturating_mul(2))?;
+            for _ in 0..count {
+                if index > 0 {
+                    self.out.push(',');
+                }
+                if has_keys {
+                    self.string()?;
+                    self.out.push(':');
+                }
+                self.value(id).map_err(|fault| fault.within(&format!("[{index}]")))?;
+                index += 1;
+            }
+        }
+    }
+}
