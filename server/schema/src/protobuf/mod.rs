@@ -1,9 +1,177 @@
-//! Protobuf.
+//! Protobuf, as .proto text or as a serialized descriptor.
+//!
+//! A descriptor is first printed as text, so both forms pass through one parser (`source`) and one
+//! linker (`link`). A schema keeps its text and its linked types, and parses the text again for
+//! the rarer questions.
 
-use std::sync::Arc;
+mod builtin;
+mod columns;
+mod compatibility;
+mod cost;
+mod descriptor;
+mod index;
+mod limits;
+mod link;
+mod normal_option;
+mod option;
+mod print;
+mod record;
+mod source;
+#[cfg(test)]
+mod tests;
+mod token;
 
-use crate::schema::{Reference, Schema, SchemaError};
+use std::any::Any;
+use std::collections::HashSet;
+use std::fmt;
+use std::sync::{Arc, OnceLock};
 
-pub(crate) fn parse(_: &str, _: &[Reference<'_>]) -> Result<Arc<dyn Schema>, SchemaError> {
-    Err(SchemaError::Invalid("Protobuf is not supported".to_owned()))
+use prost_reflect::FileDescriptor;
+
+use self::cost::Rates;
+use self::index::Messages;
+use self::print::{Mode, print};
+use self::source::Source;
+use crate::column::Column;
+use crate::limits::SCHEMA_BYTES;
+use crate::schema::{Format, Incompatibility, JsonStyle, Reference, Schema, SchemaError};
+
+pub(crate) fn parse(
+    schema: &str,
+    references: &[Reference<'_>],
+) -> Result<Arc<dyn Schema>, SchemaError> {
+    let text = link::text_of(link::ROOT, schema)?.into_owned();
+    let mut source = Source::parse(link::ROOT, &text)?;
+    let file = link::link(&source.file, references)?;
+    let canonical = print(&source, Mode::Canonical, file.parent_pool());
+    limits::check(canonical.len(), SCHEMA_BYTES, "bytes in a schema's canonical text")?;
+    link::qualify(&mut source.file, &file)?;
+    let (typed, undeclared) = match exported_file(&source, &file) {
+        Some(exported) => (exported.clone(), map_entries(&exported)),
+        None => (file.clone(), undeclared(source)?),
+    };
+    let first_enum = typed.enums().next().map(|first| first.full_name().to_owned());
+    let messages = Messages::of(&typed, &undeclared);
+    let name = messages.first().ok().map(|first| first.full_name().to_owned()).or(first_enum);
+    let rates = Rates::of(file.parent_pool());
+    let (identity, serialized) = Default::default();
+    Ok(Arc::new(Protobuf { text, canonical, identity, serialized, file, name, messages, rates }))
+}
+
+/// A file that has only one public import stands for the imported file.
+fn exported_file(source: &Source, file: &FileDescriptor) -> Option<FileDescriptor> {
+    let own = &source.file;
+    let definitions =
+        own.message_type.len() + own.enum_type.len() + own.service.len() + own.extension.len();
+    match (&own.dependency[..], own.public_dependency.len(), definitions) {
+        ([import], 1, 0) => file.parent_pool().get_file_by_name(import),
+        _ => None,
+    }
+}
+
+fn map_entries(file: &FileDescriptor) -> HashSet<String> {
+    let entries = file.parent_pool().all_messages().filter(|message| message.is_map_entry());
+    entries.map(|entry| entry.full_name().to_owned()).collect()
+}
+
+/// The full names of the messages that have no `message` statement.
+fn undeclared(mut source: Source) -> Result<HashSet<String>, SchemaError> {
+    let mut names = HashSet::new();
+    source::each_message(&mut std::mem::take(&mut source.file), &mut |_, name, path| {
+        names.extend((!source.is_declared(path)).then(|| name.to_owned()));
+        Ok(())
+    })?;
+    Ok(names)
+}
+
+struct Protobuf {
+    text: String,
+    canonical: String,
+    identity: OnceLock<String>,
+    serialized: OnceLock<String>,
+    /// The first file of its pool.
+    file: FileDescriptor,
+    name: Option<String>,
+    messages: Messages,
+    rates: Rates,
+}
+
+impl Protobuf {
+    fn source(&self) -> Source {
+        Source::parse(link::ROOT, &self.text).expect("the text has been parsed before")
+    }
+
+    /// The source with full type names.
+    fn qualified(&self) -> Source {
+        let mut source = self.source();
+        link::qualify(&mut source.file, &self.file).expect("the file has been qualified before");
+        source
+    }
+}
+
+impl fmt::Debug for Protobuf {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Protobuf").field(&self.canonical).finish()
+    }
+}
+
+impl Schema for Protobuf {
+    fn format(&self) -> Format {
+        Format::Protobuf
+    }
+
+    fn canonical(&self) -> String {
+        self.canonical.clone()
+    }
+
+    fn normalized(&self) -> String {
+        print(&self.qualified(), Mode::Normalized, self.file.parent_pool())
+    }
+
+    fn identity(&self) -> String {
+        let identity = || print(&self.qualified(), Mode::Identity, self.file.parent_pool());
+        self.identity.get_or_init(identity).clone()
+    }
+
+    fn formatted(&self, format: &str) -> Option<String> {
+        let pool = self.file.parent_pool();
+        match format.to_ascii_lowercase().as_str() {
+            "default" => Some(self.canonical()),
+            "ignore_extensions" => Some(print(&self.source(), Mode::WithoutExtensions, pool)),
+            "serialized" => {
+                let serialize = || descriptor::serialize(&self.qualified(), pool);
+                Some(self.serialized.get_or_init(serialize).clone())
+            }
+            _ => None,
+        }
+    }
+
+    fn record_name(&self) -> Option<String> {
+        self.name.clone()
+    }
+
+    fn check_reads(&self, writer: &dyn Schema) -> Result<Vec<Incompatibility>, SchemaError> {
+        let writer: &Protobuf = (writer as &dyn Any).downcast_ref().expect("a Protobuf schema");
+        compatibility::check(&self.file, &writer.file)
+    }
+
+    fn encode(
+        &self,
+        json: &str,
+        message: Option<&str>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), SchemaError> {
+        let start = out.len();
+        let message = self.messages.write(message, out)?;
+        record::encode(message, json, self.rates, out).inspect_err(|_| out.truncate(start))
+    }
+
+    fn decode(&self, mut payload: &[u8], style: JsonStyle) -> Result<String, SchemaError> {
+        let message = self.messages.read(&mut payload)?;
+        record::decode(message, payload, style)
+    }
+
+    fn columns(&self) -> Result<Vec<Column>, SchemaError> {
+        columns::columns(self.messages.first()?, &self.source())
+    }
 }

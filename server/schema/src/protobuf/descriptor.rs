@@ -1,0 +1,244 @@
+//! A file as a `FileDescriptorProto` in base64, which clients send and ask for.
+
+use std::collections::HashSet;
+
+use base64::Engine;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use prost::Message;
+use prost_reflect::prost_types::FileDescriptorProto;
+use prost_reflect::{DescriptorPool, DynamicMessage, Kind, ReflectMessage, Value};
+
+use super::builtin;
+use super::cost::Cost;
+use super::limits::invalid;
+use super::normal_option::Scope;
+use super::option::{self, Assignment, Literal};
+use super::print::{Mode, print};
+use super::source::{self, NO_EDITIONS, Source, child, tag};
+use super::token::is_word;
+use crate::schema::SchemaError;
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &base64::alphabet::STANDARD,
+    GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
+);
+
+/// The options that Confluent prints first. The others follow by number.
+const FIRST_OPTIONS: [&str; 8] = [
+    "java_package",
+    "java_outer_classname",
+    "java_multiple_files",
+    "java_generate_equals_and_hash",
+    "java_string_check_utf8",
+    "ctype",
+    "packed",
+    "jstype",
+];
+
+/// Whether a schema is in base64. Any .proto text with a statement has other characters.
+pub(super) fn is_serialized(text: &str) -> bool {
+    let is_digit = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
+    !text.trim().is_empty() && !text.starts_with("//") && text.trim().bytes().all(is_digit)
+}
+
+/// The .proto text for a descriptor. As in Confluent, custom options other than its own are lost.
+pub(super) fn to_text(name: &str, serialized: &str) -> Result<String, SchemaError> {
+    let neither = |why: String| {
+        invalid(format!("{name} is neither .proto text nor a FileDescriptorProto in base64: {why}"))
+    };
+    let bytes = BASE64.decode(serialized.trim()).map_err(|error| neither(error.to_string()))?;
+    let file_type = source::file_type(builtin::descriptors());
+    Cost::default().add_encoded(&file_type, &bytes, 0).map_err(|error| match error {
+        SchemaError::Invalid(why) => neither(why),
+        limit => limit,
+    })?;
+    let decoded = FileDescriptorProto::decode(&bytes[..])
+        .and_then(|file| Ok((file, DynamicMessage::decode(file_type, &bytes[..])?)));
+    let (mut file, with_options) = decoded.map_err(|error| neither(error.to_string()))?;
+    match file.syntax() {
+        "" | "proto2" | "proto3" => {}
+        "editions" => return Err(invalid(format!("{name}: {NO_EDITIONS}"))),
+        other => return Err(invalid(format!("{name}: unknown syntax '{other}'"))),
+    }
+    if with_options.unknown_fields().next().is_some() && file.message_type.is_empty() {
+        return Err(neither("it has unknown fields and no message".to_owned()));
+    }
+    source::each_message(&mut file, &mut |message, name, _| {
+        let mut oneofs = message.field.iter().filter_map(|field| field.oneof_index);
+        match oneofs.all(|index| message.oneof_decl.get(index as usize).is_some()) {
+            true => Ok(()),
+            false => Err(invalid(format!("a field of {name} is in a oneof that does not exist"))),
+        }
+    })?;
+    let mut source = Source::of(file);
+    read_element(&with_options, &[], &mut source)?;
+    Ok(print(&source, Mode::Descriptor, builtin::descriptors()))
+}
+
+/// Collects the options of an element and of the elements in it, and checks their names.
+fn read_element(
+    element: &DynamicMessage,
+    path: &[i32],
+    source: &mut Source,
+) -> Result<(), SchemaError> {
+    for (field, value) in element.fields() {
+        match (field.name(), value) {
+            ("options", Value::Message(options)) => {
+                source.options.insert(path.to_vec(), assignments(options));
+            }
+            ("name" | "syntax", _) if path.is_empty() => {}
+            ("json_name" | "default_value", _) => {}
+            (what, Value::String(name)) if !name.bytes().all(is_word) => {
+                return Err(invalid(format!("the descriptor has the invalid {what} {name:?}")));
+            }
+            (_, Value::List(elements)) => {
+                for (at, inner) in elements.iter().filter_map(Value::as_message).enumerate() {
+                    read_element(inner, &child(path, field.number() as i32, at), source)?;
+                }
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+fn assignments(options: &DynamicMessage) -> Vec<Assignment> {
+    let mut all = Vec::new();
+    for (field, value) in options.fields() {
+        if field.number() != tag::UNINTERPRETED_OPTION as u32 {
+            let values = literal(value, &field.kind()).into_elements();
+            all.extend(values.into_iter().map(|value| Assignment::new(field.name(), value)));
+        }
+    }
+    all.sort_by_key(|one| {
+        FIRST_OPTIONS.iter().position(|name| *name == one.name[0]).unwrap_or(usize::MAX)
+    });
+    for (extension, value) in options.extensions() {
+        let value = literal(value, &extension.kind());
+        if value != Literal::Message(Vec::new()) {
+            all.push(Assignment::new(format!("({})", extension.full_name()), value));
+        }
+    }
+    all
+}
+
+fn literal(value: &Value, kind: &Kind) -> Literal {
+    match value {
+        Value::Bool(value) => Literal::Word(value.to_string()),
+        Value::I32(value) => Literal::Word(value.to_string()),
+        Value::String(text) => Literal::Text(text.clone().into_bytes()),
+        Value::EnumNumber(number) => {
+            let known = kind.as_enum().and_then(|kind| kind.get_value(*number));
+            Literal::Word(known.map_or(number.to_string(), |known| known.name().to_owned()))
+        }
+        Value::List(all) => Literal::List(all.iter().map(|one| literal(one, kind)).collect()),
+        Value::Message(message) => {
+            let fields = message.fields();
+            let fields =
+                fields.map(|(one, value)| (one.name().into(), literal(value, &one.kind())));
+            let mut fields: Vec<(String, Literal)> = fields.collect();
+            // Confluent prints these two parameters of a decimal with the value first.
+            if let [(name, Literal::Text(key)), _] = &fields[..]
+                && name == "key"
+                && matches!(&key[..], b"precision" | b"scale")
+            {
+                fields.reverse();
+            }
+            Literal::Message(fields)
+        }
+        // No standard option has another type.
+        _ => Literal::List(Vec::new()),
+    }
+}
+
+/// Serializes a file whose type names are full, with the standard options and Confluent's.
+pub(super) fn serialize(source: &Source, pool: &DescriptorPool) -> String {
+    let mut file = source.file.clone();
+    (file.name, file.source_code_info) = (Some("default".to_owned()), None);
+    if file.syntax.is_none() && source.spelling(&[tag::FILE_SYNTAX]).is_some() {
+        file.syntax = Some("proto2".to_owned());
+    }
+    // A client cannot load a file that repeats an import, or has an import without a reference.
+    let public: HashSet<_> = file.public_dependency.drain(..).collect();
+    file.weak_dependency.clear();
+    let mut seen = HashSet::new();
+    for (at, import) in std::mem::take(&mut file.dependency).into_iter().enumerate() {
+        if pool.get_file_by_name(&import).is_some() && seen.insert(import.clone()) {
+            if public.contains(&(at as i32)) {
+                file.public_dependency.push(file.dependency.len() as i32);
+            }
+            file.dependency.push(import);
+        }
+    }
+    let mut out = DynamicMessage::new(source::file_type(builtin::descriptors()));
+    out.transcode_from(&file).expect("both types are FileDescriptorProto");
+    let scope = Scope { pool: builtin::descriptors(), name: file.package() };
+    write_element(&mut out, &[], source, &scope);
+    BASE64.encode(out.encode_to_vec())
+}
+
+/// Sets the options of an element and of the elements in it, and gives messages their indexes.
+fn write_element(element: &mut DynamicMessage, path: &[i32], source: &Source, scope: &Scope<'_>) {
+    for assignment in source.options(path) {
+        let Some(Value::Message(options)) = element.get_field_by_name_mut("options") else { break };
+        let extension = assignment.extension().and_then(|name| scope.extension(name));
+        if let Some(known) =
+            extension.filter(|one| one.containing_message() == options.descriptor())
+        {
+            assign(options.get_extension_mut(&known), &known.kind(), assignment.outer_value());
+        } else if assignment.name[0] != "uninterpreted_option" {
+            assign_field(options, &assignment.name[0], assignment.outer_value());
+        }
+    }
+    for (field, value) in element.fields_mut() {
+        let Value::List(elements) = value else { continue };
+        let path = |at: usize| child(path, field.number() as i32, at);
+        for (at, inner) in elements.iter_mut().filter_map(Value::as_message_mut).enumerate() {
+            write_element(inner, &path(at), source, scope);
+        }
+        if matches!(field.name(), "message_type" | "nested_type") {
+            let mut numbered = Vec::from_iter(elements.drain(..).enumerate());
+            numbered.sort_by_cached_key(|(at, _)| !source.is_declared(&path(*at)));
+            elements.extend(numbered.into_iter().map(|(_, message)| message));
+        }
+    }
+}
+
+/// Does nothing if the field does not exist or has another type.
+fn assign_field(message: &mut DynamicMessage, name: &str, literal: Literal) {
+    if let Some(field) = message.descriptor().get_field_by_name(name) {
+        let was_set = message.has_field(&field);
+        if !assign(message.get_field_mut(&field), &field.kind(), literal) && !was_set {
+            message.clear_field(&field);
+        }
+    }
+}
+
+/// Merges a literal into a value, and returns whether their types agree.
+fn assign(value: &mut Value, kind: &Kind, literal: Literal) -> bool {
+    match (value, literal) {
+        (Value::List(list), literal) => {
+            list.extend(literal.into_elements().into_iter().filter_map(|literal| {
+                let mut element = Value::default_value(kind);
+                assign(&mut element, kind, literal).then_some(element)
+            }));
+        }
+        (Value::Message(message), Literal::Message(fields)) => {
+            fields.into_iter().for_each(|(name, literal)| assign_field(message, &name, literal));
+        }
+        (Value::String(text), Literal::Text(bytes)) => {
+            *text = String::from_utf8_lossy(&bytes).into_owned();
+        }
+        (Value::Bool(value), Literal::Word(word)) => *value = word == "true",
+        (Value::I32(value), Literal::Word(word)) => {
+            let number = option::integer(&word).and_then(|number| number.try_into().ok());
+            return number.map(|number| *value = number).is_some();
+        }
+        (Value::EnumNumber(value), Literal::Word(word)) => {
+            let known = kind.as_enum().and_then(|kind| kind.get_value_by_name(&word));
+            return known.map(|known| *value = known.number()).is_some();
+        }
+        _ => return false,
+    }
+    true
+}
