@@ -17,6 +17,7 @@ use super::protocols::Protocols;
 use super::reload::{Commit, Expiry, Loaded, Reload, Reloadable, Slot};
 use super::server::{ClientAuth, client_auth};
 use super::source::Sources;
+use super::stores::Stores;
 use super::trust::Trust;
 use super::watch::RevocationWatch;
 use super::{hosts, signature};
@@ -42,6 +43,14 @@ impl TlsClient {
     /// The first setting that cannot be used.
     pub fn new(properties: &Properties) -> Result<TlsClient, SettingError> {
         Slot::new(properties, load).map(TlsClient)
+    }
+
+    /// The same from the stores of another process.
+    ///
+    /// # Errors
+    /// The first setting that cannot be used.
+    pub fn of_stores(stores: &Stores) -> Result<TlsClient, SettingError> {
+        Slot::of_sources(&Sources::of_stores(stores)?, load).map(TlsClient)
     }
 
     /// The configuration for a new connection.
@@ -125,6 +134,14 @@ impl Reloadable for TlsClient {
 
     fn expiries(&self) -> Vec<Expiry> {
         self.0.get().expiries()
+    }
+
+    fn stores(&self) -> Arc<Stores> {
+        self.0.stores()
+    }
+
+    fn adopt(&self, stores: &Stores) -> Result<(), SettingError> {
+        self.0.adopt(stores)
     }
 }
 

@@ -20,6 +20,7 @@ mod server;
 mod signature;
 mod source;
 mod store;
+mod stores;
 mod subject;
 #[cfg(test)]
 mod tests;
@@ -32,4 +33,5 @@ pub use reload::{Commit, Expiry, Reload, Reloadable};
 pub use rustls;
 pub use server::{ClientAuth, TlsServer};
 pub use source::{DEFAULT_TRUST, Fingerprint, fingerprint};
+pub use stores::Stores;
 pub use watch::RevocationWatch;

@@ -8,6 +8,7 @@ use super::certificate::{self, Certificate, Peer};
 use super::explain::warn;
 use super::identity::Identity;
 use super::source::{Fingerprint, Sources};
+use super::stores::Stores;
 use super::trust::Trust;
 use super::watch::CurrentTrust;
 use super::{explain, hosts};
@@ -42,6 +43,15 @@ pub trait Reloadable: Send + Sync {
 
     /// The certificates in use.
     fn expiries(&self) -> Vec<Expiry>;
+
+    /// The stores in use. A reload replaces the `Arc`.
+    fn stores(&self) -> Arc<Stores>;
+
+    /// Uses stores that another process has checked.
+    ///
+    /// # Errors
+    /// They cannot be loaded.
+    fn adopt(&self, stores: &Stores) -> Result<(), SettingError>;
 }
 
 /// The end of a certificate's validity.
@@ -67,7 +77,7 @@ pub(super) struct Loaded<T> {
 
 /// The current generation.
 pub(super) struct Slot<T> {
-    current: RwLock<(Fingerprint, Arc<Loaded<T>>)>,
+    current: RwLock<(Fingerprint, Arc<Loaded<T>>, Arc<Stores>)>,
     pub(super) trust: Arc<CurrentTrust>,
     load: fn(&Sources) -> Result<Loaded<T>, SettingError>,
 }
@@ -83,12 +93,40 @@ impl<T> Slot<T> {
         properties: &Properties,
         load: fn(&Sources) -> Result<Loaded<T>, SettingError>,
     ) -> Result<Slot<T>, SettingError> {
-        let sources = Sources::read(properties)?;
-        let loaded = load(&sources)?;
-        loaded.warn_of_period();
+        let slot = Slot::of_sources(&Sources::read(properties)?, load)?;
+        slot.get().warn_of_period();
+        Ok(slot)
+    }
+
+    pub(super) fn of_sources(
+        sources: &Sources,
+        load: fn(&Sources) -> Result<Loaded<T>, SettingError>,
+    ) -> Result<Slot<T>, SettingError> {
+        let loaded = load(sources)?;
         let trust = Arc::new(CurrentTrust::default());
         trust.set(loaded.trust.clone());
-        Ok(Slot { current: RwLock::new((sources.fingerprint(), Arc::new(loaded))), trust, load })
+        let current = (sources.fingerprint(), Arc::new(loaded), Arc::new(sources.to_stores()));
+        Ok(Slot { current: RwLock::new(current), trust, load })
+    }
+
+    pub(super) fn stores(&self) -> Arc<Stores> {
+        self.current.read().unwrap_or_else(PoisonError::into_inner).2.clone()
+    }
+
+    /// Uses stores that another process has checked.
+    pub(super) fn adopt(&self, stores: &Stores) -> Result<(), SettingError> {
+        let sources = Sources::of_stores(stores)?;
+        self.commit(&sources, (self.load)(&sources)?)();
+        Ok(())
+    }
+
+    fn commit(&self, sources: &Sources, new: Loaded<T>) -> Commit<'_> {
+        let (fingerprint, stores) = (sources.fingerprint(), sources.to_stores());
+        Box::new(move || {
+            let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+            self.trust.set(new.trust.clone());
+            *current = (fingerprint, Arc::new(new), Arc::new(stores));
+        })
     }
 
     pub(super) fn get(&self) -> Arc<Loaded<T>> {
@@ -104,7 +142,7 @@ impl<T> Slot<T> {
     ) -> Result<Option<Commit<'_>>, SettingError> {
         let sources = Sources::read(properties)?;
         let fingerprint = sources.fingerprint();
-        let (known, old) = self.current.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let (known, old, _) = self.current.read().unwrap_or_else(PoisonError::into_inner).clone();
         if fingerprint == known {
             return Ok(None);
         }
@@ -115,11 +153,7 @@ impl<T> Slot<T> {
             check_successor(old.identity.as_ref(), new.identity.as_ref(), properties)?;
             check(&old, &new)?;
         }
-        Ok(Some(Box::new(move || {
-            let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
-            self.trust.set(new.trust.clone());
-            *current = (fingerprint, Arc::new(new));
-        })))
+        Ok(Some(self.commit(&sources, new)))
     }
 }
 

@@ -17,6 +17,7 @@ use super::mapping::Mapping;
 use super::protocols::Protocols;
 use super::reload::{Commit, Expiry, Loaded, Reload, Reloadable, Slot, refusal};
 use super::source::Sources;
+use super::stores::Stores;
 use super::trust::Trust;
 use super::watch::RevocationWatch;
 use super::{signature, store, subject};
@@ -54,6 +55,14 @@ impl TlsServer {
     /// The first setting that cannot be used.
     pub fn new(properties: &Properties) -> Result<TlsServer, SettingError> {
         Slot::new(properties, load).map(TlsServer)
+    }
+
+    /// The same from the stores of another process.
+    ///
+    /// # Errors
+    /// The first setting that cannot be used.
+    pub fn of_stores(stores: &Stores) -> Result<TlsServer, SettingError> {
+        Slot::of_sources(&Sources::of_stores(stores)?, load).map(TlsServer)
     }
 
     pub(crate) fn check(properties: &Properties) -> Result<(), SettingError> {
@@ -128,6 +137,14 @@ impl Reloadable for TlsServer {
 
     fn expiries(&self) -> Vec<Expiry> {
         self.0.get().expiries()
+    }
+
+    fn stores(&self) -> Arc<Stores> {
+        self.0.stores()
+    }
+
+    fn adopt(&self, stores: &Stores) -> Result<(), SettingError> {
+        self.0.adopt(stores)
     }
 }
 

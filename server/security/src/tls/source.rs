@@ -8,6 +8,7 @@ use std::path::Path;
 use ring::digest::{Context, SHA256};
 use zeroize::Zeroizing;
 
+use super::stores::Stores;
 use crate::properties::{Properties, SettingError};
 
 /// The size of a store. Debian's whole bundle of authorities has 220 KiB.
@@ -67,16 +68,35 @@ pub(super) struct Sources<'a> {
 
 impl Sources<'_> {
     pub(super) fn read(properties: &Properties) -> Result<Sources<'_>, SettingError> {
-        let [key, chain, trust] = [KEY, CHAIN, TRUST].map(|names| Source::read(properties, names));
+        Sources::find(properties, None)
+    }
+
+    /// The same from contents that were read before.
+    pub(super) fn of_stores(stores: &Stores) -> Result<Sources<'_>, SettingError> {
+        Sources::find(&stores.properties, Some(stores))
+    }
+
+    /// A copy of the settings and of the files' contents.
+    pub(super) fn to_stores(&self) -> Stores {
+        let all = [&self.key, &self.chain, &self.trust, &self.lists].into_iter().flatten();
+        let files = all.filter(|store| store.path.is_some());
+        let files = files.map(|store| (store.setting.to_owned(), store.bytes.clone())).collect();
+        Stores { properties: self.properties.clone(), files }
+    }
+
+    fn find<'a>(
+        properties: &'a Properties,
+        stores: Option<&Stores>,
+    ) -> Result<Sources<'a>, SettingError> {
+        let read = |names: &[&'static str]| Source::read(properties, names, stores);
+        let [key, chain, trust] = [KEY, CHAIN, TRUST].map(read);
         let (key, chain) = (key?, chain?);
         let trust = match trust? {
             // `ssl.ca.location=probe` asks for the system's authorities.
-            None if properties.text("ssl.ca.location").is_none() => {
-                Source::read(properties, &[DEFAULT_TRUST])?
-            }
+            None if properties.text("ssl.ca.location").is_none() => read(&[DEFAULT_TRUST])?,
             own => own,
         };
-        Ok(Sources { properties, key, chain, trust, lists: Source::read(properties, &[CRL])? })
+        Ok(Sources { properties, key, chain, trust, lists: read(&[CRL])? })
     }
 
     /// The authorities that are trusted for lack of a truststore, in words.
@@ -99,7 +119,11 @@ impl Sources<'_> {
 }
 
 impl Source {
-    fn read(p: &Properties, names: &[&'static str]) -> Result<Option<Source>, SettingError> {
+    fn read(
+        p: &Properties,
+        names: &[&'static str],
+        stores: Option<&Stores>,
+    ) -> Result<Option<Source>, SettingError> {
         let mut set = names.iter().filter_map(|name| Some((*name, p.text(name)?)));
         let Some((setting, value)) = set.next() else { return Ok(None) };
         if let Some((other, _)) = set.next() {
@@ -123,6 +147,10 @@ impl Source {
         let path = Path::new(value);
         let bytes = match setting {
             "ssl.ca.location" if value == "probe" => return Ok(None),
+            _ if let Some(stores) = stores => {
+                let kept = stores.files.get(setting).map(|bytes| bytes.to_vec());
+                kept.ok_or_else(|| io::Error::other("its content was not passed on"))
+            }
             "ssl.ca.location" if path.is_dir() => read_directory(path),
             _ => read_file(path),
         };
