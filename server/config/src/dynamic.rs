@@ -65,6 +65,8 @@ impl Config {
         let refusal = |fault, remedy: &str| Wrong::Security(SettingError::new(name, fault, remedy));
         let all = &self.security;
         let endpoints = all.listeners.iter().chain(&all.controller_listeners);
+        let services = all.services.iter().filter(|one| one.tls_of.is_none());
+        let endpoints = endpoints.chain(services.map(|one| &one.endpoint));
         let endpoints = endpoints.chain([&all.http, &all.to_controllers]);
         let mut with_tls = endpoints.filter(|one| one.protocol.uses_tls());
         let is_store = row.change == UpdateMode::PerListener;

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{self, PathBuf};
 
 use corelog_core::id::TopicId;
-use corelog_core::metadata::image::CoreSet;
+use corelog_core::metadata::image::{Address, CoreSet};
 
 use super::listener::ListenerSpec;
 use super::setting::Form;
@@ -37,6 +37,10 @@ impl Form {
             Form::ThrottledReplica => text.is_empty() || text == "*" || is_replica(text),
             Form::Listener => return listener(text).ok_or(Invalid::Malformed(self.expected())),
             Form::AddressOrOff => text == "off" || text.parse::<SocketAddr>().is_ok(),
+            Form::HostPortOrOff => text == "off" || host_and_port(text).is_some(),
+            Form::Url => url(text).is_some(),
+            Form::Origin => text == "*" || url(text).is_some_and(|(_, path)| path.is_empty()),
+            Form::HostPattern => text == "*" || is_host(text.strip_prefix("*.").unwrap_or(text)),
             Form::ProtocolMap => text.split(',').all(is_mapping),
             Form::AddressCounts => address_counts(text).is_some(),
             Form::Cores => cores(text).is_some(),
@@ -72,6 +76,10 @@ impl Form {
             Form::ThrottledReplica => "partition:broker, or `*` alone",
             Form::Listener => "NAME://host:port, or host:port",
             Form::AddressOrOff => "an IP address and a port, such as 0.0.0.0:9404, or off",
+            Form::HostPortOrOff => "HOST:PORT, such as 0.0.0.0:8081, or off",
+            Form::Url => "a URL such as https://kafka.example.com:8082",
+            Form::Origin => "an origin without a path, such as https://app.example.com, or *",
+            Form::HostPattern => "a host name without a port, *.example.com, or *",
             Form::ProtocolMap => "NAME:PROTOCOL,NAME:PROTOCOL,...",
             Form::AddressCounts => "IP addresses with numbers, such as 10.0.0.1:200,[::1]:5",
             Form::Cores => "\"all\", or numbers and ranges such as 0,1,4-7",
@@ -83,6 +91,36 @@ impl Form {
             Form::ClusterId => "at most 64 letters, digits, - and _",
         }
     }
+}
+
+fn is_host(text: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    !text.is_empty() && text.bytes().all(is_allowed)
+}
+
+/// A host without its brackets, if `text` is a name or an IP address.
+fn host(text: &str) -> Option<&str> {
+    match text.strip_prefix('[') {
+        Some(rest) => rest.strip_suffix(']').filter(|address| address.parse::<IpAddr>().is_ok()),
+        None => is_host(text).then_some(text),
+    }
+}
+
+/// `host:port`, where the host may be empty.
+pub(super) fn host_and_port(text: &str) -> Option<Address> {
+    let (name, port) = text.rsplit_once(':')?;
+    let name = if name.is_empty() { name } else { host(name)? };
+    Some(Address { host: name.into(), port: port.parse().ok()? })
+}
+
+/// The host and the path of an HTTP URL.
+pub(super) fn url(text: &str) -> Option<(&str, &str)> {
+    let rest = text.strip_prefix("http://").or_else(|| text.strip_prefix("https://"))?;
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let with_port = authority.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok());
+    let name = host(with_port.map_or(authority, |(name, _)| name))?;
+    let is_allowed = |byte: u8| byte.is_ascii_graphic() && !b"?#\"".contains(&byte);
+    path.bytes().all(is_allowed).then_some((name, path))
 }
 
 /// The core numbers in `text`, ascending; `None` when it is malformed or names one twice.

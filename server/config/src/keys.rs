@@ -7,6 +7,8 @@ use corelog_security::endpoint::{
     ClientSecurity, EndpointSettings, ListenerSecurity, NodeSecurity,
 };
 use corelog_security::properties::SettingError;
+use corelog_security::sasl::SaslServer;
+use corelog_security::tls::TlsServer;
 
 use crate::broker::Config;
 use crate::listener::optional_listener;
@@ -14,9 +16,11 @@ use crate::load::Loaded;
 use crate::notice::Notice;
 use crate::problem::{Problem, Wrong};
 use crate::security::{
-    BROKER_MECHANISM, CLIENT_AUTH, CONTROLLER_MECHANISM, HTTP, first_origin, review,
+    BROKER_MECHANISM, CLIENT_AUTH, CONTROLLER_MECHANISM, HTTP, ServiceListener, first_origin,
+    review, services,
 };
 use crate::security_names as names;
+use crate::services::Service;
 use crate::value::{HIDDEN, Value};
 
 /// Reads the files of all listeners and of the connections to other nodes. It adds warnings to
@@ -32,7 +36,7 @@ pub fn load(loaded: &mut Loaded) -> Result<NodeSecurity, Vec<Problem>> {
         Some(loaded) if loaded.name == of.listener => loaded.clone(),
         _ => or_problem(config, of, ListenerSecurity::load(of), &mut problems),
     };
-    let listeners = settings.listeners.iter().map(&mut listener).collect();
+    let listeners: Vec<_> = settings.listeners.iter().map(&mut listener).collect();
     let controller_listeners = settings.controller_listeners.iter().map(&mut listener).collect();
     let http = match config.http_listener {
         Some(_) => listener(&settings.http),
@@ -40,13 +44,55 @@ pub fn load(loaded: &mut Loaded) -> Result<NodeSecurity, Vec<Problem>> {
     };
     let [to_brokers, to_controllers] = [&settings.to_brokers, &settings.to_controllers]
         .map(|of| or_problem(config, of, client(of), &mut problems));
+    let services = settings.services.iter();
+    let services = services
+        .map(|of| or_problem(config, &of.endpoint, service(of, &listeners), &mut problems))
+        .collect();
     notices.extend(exposures(config));
+    notices.extend(settings.services.iter().filter_map(|of| without_login(config, of)));
     match problems.is_empty() {
-        true => {
-            Ok(NodeSecurity { listeners, controller_listeners, http, to_brokers, to_controllers })
-        }
+        true => Ok(NodeSecurity {
+            listeners,
+            controller_listeners,
+            http,
+            services,
+            to_brokers,
+            to_controllers,
+        }),
         false => Err(problems),
     }
+}
+
+/// Loads what a service does not share with one of the broker's listeners.
+fn service(
+    of: &ServiceListener,
+    listeners: &[ListenerSecurity],
+) -> Result<ListenerSecurity, SettingError> {
+    let EndpointSettings { listener: name, protocol, properties } = &of.endpoint;
+    let shared = |name: &String| listeners.iter().find(|one| one.name == *name);
+    let tls = match &of.tls_of {
+        Some(name) => shared(name).and_then(|one| one.tls.clone()),
+        None if protocol.uses_tls() => Some(TlsServer::new(properties)?.into()),
+        None => None,
+    };
+    let sasl = match &of.sasl_of {
+        Some(name) => shared(name).and_then(|one| one.sasl.clone()),
+        None if protocol.uses_sasl() => Some(SaslServer::new(&of.endpoint)?.into()),
+        None => None,
+    };
+    Ok(ListenerSecurity { name: name.clone(), protocol: *protocol, tls, sasl })
+}
+
+/// The warning for a service that refuses every request, since HTTP has no Kerberos here.
+fn without_login(config: &Config, of: &ServiceListener) -> Option<Notice> {
+    let (Service { title, address_setting: setting, .. }, endpoint) = (of.service, &of.endpoint);
+    let is_closed = endpoint.protocol.uses_sasl() && !services::has_http_login(endpoint);
+    let why = format!(
+        "nobody can log in to the {title} with GSSAPI; add PLAIN, SCRAM or OAUTHBEARER to \
+         {}sasl.enabled.mechanisms",
+        names::prefix(&endpoint.listener)
+    );
+    is_closed.then(|| Notice::warning(config.settings().origin(setting), setting, why))
 }
 
 /// Other nodes must be able to verify this node's certificate.
@@ -91,11 +137,15 @@ fn exposures(config: &Config) -> Vec<Notice> {
     let controllers = config.controller.iter().flat_map(|own| &own.listeners);
     let binds = config.listeners.iter().chain(controllers).map(|one| one.bind.clone());
     let http = config.http_listener.map(|address| {
-        (&security.http, Address { host: address.ip().to_string().into(), port: address.port() })
+        let bind = Address { host: address.ip().to_string().into(), port: address.port() };
+        ((&security.http, bind), "http.listener")
     });
     let all = security.listeners.iter().chain(&security.controller_listeners).zip(binds);
-    let warning = |(of, bind): (&EndpointSettings, Address)| {
-        let is_http = std::ptr::eq(of, &security.http);
+    let services = security.services.iter().filter(|of| !of.service.is_implied(config.settings()));
+    let services =
+        services.map(|of| ((&of.endpoint, of.address.clone()), of.service.address_setting));
+    let warning = |((of, bind), setting): ((&EndpointSettings, Address), &str)| {
+        let is_http = setting != "listeners";
         let (name, protocol) = (&of.listener, of.protocol);
         let client_auth = of.properties.get(CLIENT_AUTH).unwrap_or_default();
         let why = if protocol.uses_sasl() {
@@ -110,10 +160,9 @@ fn exposures(config: &Config) -> Vec<Notice> {
                  SASL_SSL or require client certificates (docs/security.md)"
             )
         };
-        let setting = if is_http { "http.listener" } else { "listeners" };
         Some(Notice::warning(config.settings().origin(setting), setting, why))
     };
-    all.chain(http).filter_map(warning).collect()
+    all.map(|one| (one, "listeners")).chain(http).chain(services).filter_map(warning).collect()
 }
 
 fn is_loopback(bind: &Address) -> bool {
@@ -149,8 +198,11 @@ impl Config {
         {
             [fault, remedy] = [fault, remedy].map(|text| text.replace(value.expose(), HIDDEN));
         }
-        let protocol =
-            if endpoint.listener == HTTP { "http.security.protocol" } else { "listeners" };
+        let protocol = match self.security.services.iter().find(|of| of.endpoint == *endpoint) {
+            Some(of) => of.service.protocol_setting,
+            None if endpoint.listener == HTTP => "http.security.protocol",
+            None => "listeners",
+        };
         let origin = first_origin(settings, &[name, protocol]);
         Problem { origin, wrong: Wrong::Security(SettingError::new(name, fault, remedy)) }
     }

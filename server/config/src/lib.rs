@@ -15,7 +15,7 @@
 pub mod setting;
 
 mod rows;
-pub use rows::broker_settings::DEFAULT_HTTP_LISTENER;
+pub use rows::operation_settings::DEFAULT_HTTP_LISTENER;
 mod fixed;
 mod security_names;
 pub mod table;
@@ -66,6 +66,7 @@ pub use mode::Alone;
 pub mod problem;
 mod roles;
 pub mod security;
+pub mod services;
 
 pub mod load;
 pub use load::security::stray_line;

@@ -6,6 +6,7 @@ use corelog_security::protocol::SecurityProtocol;
 use super::notice::Notice;
 use super::origin::Origin;
 use super::roles;
+use super::rows::service_settings;
 use super::settings::Settings;
 
 /// Whether an address stands for all those of the machine, so that it cannot be advertised.
@@ -170,7 +171,8 @@ pub(super) fn optional_listener(s: &Settings) -> Option<String> {
     let is_rest_open = !others.is_empty()
         && others.iter().all(|other| is_plain(other))
         && !roles::has_authorizer(s)
-        && s.text("http.security.protocol") == "PLAINTEXT";
+        && s.text("http.security.protocol") == "PLAINTEXT"
+        && !service_settings::has_secured_protocol(|name| s.text(name));
     (!roles::is_in_cluster(s) && !own.is_empty() && !is_plain(&name) && is_rest_open)
         .then_some(name)
 }

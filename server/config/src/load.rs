@@ -154,8 +154,10 @@ fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
 
 fn dev_entries() -> Vec<Entry> {
     let entry = |name: &str, raw| Entry { name: name.to_owned(), raw, origin: Origin::Dev };
-    let direct_io = entry("io.direct", Raw::Plain("preferred".to_owned()));
-    vec![entry("clamp.replication.factor", Raw::Bool(true)), direct_io]
+    let services = super::services::SERVICES.map(|one| (one.address_setting, one.dev_address));
+    let texts = [("io.direct", "preferred")].into_iter().chain(services);
+    let texts = texts.map(|(name, text)| entry(name, Raw::Plain(text.to_owned())));
+    [entry("clamp.replication.factor", Raw::Bool(true))].into_iter().chain(texts).collect()
 }
 
 /// Which names a source may use.

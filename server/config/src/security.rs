@@ -1,6 +1,7 @@
 //! The security settings of a node, resolved for each listener by Kafka's rules.
 
 pub(crate) mod review;
+pub(crate) mod services;
 
 use std::sync::Arc;
 
@@ -20,6 +21,7 @@ use super::security_names as names;
 pub use super::security_names::{is_secret, is_static};
 use super::settings::Settings;
 use super::{cluster, properties, roles};
+pub use services::ServiceListener;
 
 /// The listener name of `http.listener`.
 pub const HTTP: &str = "HTTP";
@@ -41,6 +43,8 @@ pub struct SecurityConfig {
     pub controller_listeners: Vec<EndpointSettings>,
     /// The HTTP listener.
     pub http: EndpointSettings,
+    /// The listeners of the HTTP services that are on.
+    pub services: Vec<ServiceListener>,
     /// For connections to other brokers; PLAINTEXT unless this is a cluster's broker.
     pub to_brokers: EndpointSettings,
     /// For connections to controllers; PLAINTEXT on a single node.
@@ -122,6 +126,7 @@ impl SecurityConfig {
             listeners,
             controller_listeners,
             http: http(s),
+            services: services::listeners(s),
             to_brokers: to_brokers(s),
             to_controllers: to_controllers(s),
             authorizer: policy(s).map(Arc::new),

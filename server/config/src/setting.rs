@@ -126,6 +126,14 @@ pub enum Form {
     Listener,
     /// An IP address with a port, or `off`.
     AddressOrOff,
+    /// `host:port`, or `off`.
+    HostPortOrOff,
+    /// An `http:` or `https:` URL without a query.
+    Url,
+    /// Such a URL without a path, or `*`.
+    Origin,
+    /// A host name, `*.` and a domain, or `*`.
+    HostPattern,
     /// `NAME:PROTOCOL`, comma-separated.
     ProtocolMap,
     /// `address:count`, comma-separated, or nothing.

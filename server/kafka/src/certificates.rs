@@ -26,9 +26,13 @@ impl<'a> TlsListener<'a> {
     #[must_use]
     pub fn all(node: &'a NodeSecurity, config: &'a Config) -> BTreeMap<&'a str, TlsListener<'a>> {
         let settings = &config.security;
+        let services = (settings.services.iter().zip(&node.services))
+            .filter(|(of, _)| of.tls_of.is_none())
+            .map(|(of, one)| (&of.endpoint, one));
         let servers = (settings.listeners.iter().zip(&node.listeners))
             .chain(settings.controller_listeners.iter().zip(&node.controller_listeners))
             .chain([(&settings.http, &node.http)])
+            .chain(services)
             .filter_map(|(settings, one)| Some((settings, one.tls.as_deref()? as &dyn Reloadable)));
         let clients = [&settings.to_brokers, &settings.to_controllers]
             .into_iter()

@@ -89,6 +89,8 @@ pub struct NodeSecurity {
     pub controller_listeners: Vec<ListenerSecurity>,
     /// The HTTP listener.
     pub http: ListenerSecurity,
+    /// The listeners of the HTTP services, in the order of their configuration.
+    pub services: Vec<ListenerSecurity>,
     /// For connections to other brokers.
     pub to_brokers: ClientSecurity,
     /// For connections to controllers.

@@ -19,6 +19,9 @@ PORTS = itertools.cycle(random.sample(range(10_000, 20_000, 2), 1_000))
 SMALL = ("memory.per.core=128MiB", "journal.file.bytes=8MiB", "journal.files=2",
          "group.initial.rebalance.delay.ms=0")
 
+# `--dev` would take the ports 8081 and 8082.
+NO_SERVICES = ("schema.registry.listener=off", "rest.listener=off")
+
 # So that what is to leave a log leaves it while a test waits.
 CLEANING = ("log.cleaner.backoff.ms=500", "log.retention.check.interval.ms=500",
             "log.segment.delete.delay.ms=500")
@@ -55,7 +58,7 @@ class Broker:
     def corelog(binary, data, log, *settings, paths=()):
         """Corelog, small."""
         port = free_port()
-        settings = SMALL + CLEANING + settings
+        settings = SMALL + CLEANING + NO_SERVICES + settings
         command = [binary, "start", "--dev", "--listen", f"127.0.0.1:{port}"]
         command += ["--data-dir", ",".join(paths) or data]
         command += [part for setting in settings for part in ("--set", setting)]

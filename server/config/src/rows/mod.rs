@@ -7,6 +7,8 @@ pub(crate) mod group_settings;
 pub(crate) mod ignored_settings;
 pub(crate) mod metadata_settings;
 pub(crate) mod network_settings;
+pub(crate) mod operation_settings;
 pub(crate) mod security_settings;
+pub(crate) mod service_settings;
 pub(crate) mod thread_settings;
 pub(crate) mod topic_settings;

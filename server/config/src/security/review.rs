@@ -11,6 +11,7 @@ use crate::notice::{Detail, Notice};
 use crate::origin::Origin;
 use crate::problem::{Problem, Wrong};
 use crate::rows::security_settings::ACCESS;
+use crate::services::{self, SERVICES};
 use crate::setting::Effect;
 use crate::settings::Settings;
 use crate::{listener, roles};
@@ -29,7 +30,14 @@ pub(crate) fn in_use(s: &Settings) -> Vec<EndpointSettings> {
         false => usize::from(roles::is_in_cluster(s)),
     };
     let all = own.chain(controllers.iter().take(used).cloned());
-    all.map(|name| super::endpoint(s, &name)).chain([super::http(s)]).collect()
+    let services = super::services::listeners(s).into_iter().filter(|one| one.loads_settings());
+    let others = [super::http(s)].into_iter().chain(services.map(|one| one.endpoint));
+    all.map(|name| super::endpoint(s, &name)).chain(others).collect()
+}
+
+/// The names of the listeners that speak HTTP.
+fn http_listeners<'a>() -> impl Iterator<Item = &'a str> {
+    SERVICES.map(|service| -> &'a str { service.listener }).into_iter().chain([HTTP])
 }
 
 /// The mechanisms that a listener offers.
@@ -47,7 +55,7 @@ fn disabled_mechanism(client: &EndpointSettings) -> Option<&str> {
 
 /// The faults that prevent a start.
 pub(crate) fn faults(s: &Settings) -> Vec<Problem> {
-    let mut faults = Vec::new();
+    let mut faults = services::faults(s);
     let mut add = |blamed: &[&str], fault: String, remedy: String| {
         let wrong = Wrong::Security(SettingError::new(blamed[0], fault, remedy));
         faults.push(Problem { origin: first_origin(s, blamed), wrong });
@@ -70,7 +78,12 @@ pub(crate) fn faults(s: &Settings) -> Vec<Problem> {
     let map = s.text(MAP).to_ascii_uppercase();
     let maps_secured =
         s.origin(MAP) != Origin::Default && (map.contains(":SSL") || map.contains(":SASL"));
-    let is_secured = maps_secured || all.iter().any(|one| one.listener != HTTP && !is_plain(one));
+    let specs = listener::specs(s, "listeners");
+    let is_kafkas = |one: &EndpointSettings| {
+        http_listeners().all(|name| name != one.listener)
+            || specs.iter().any(|spec| spec.name == one.listener)
+    };
+    let is_secured = maps_secured || all.iter().any(|one| is_kafkas(one) && !is_plain(one));
     let controllers = listener::controller_names(s);
     for name in all.iter().map(|one| &one.listener).filter(|name| controllers.contains(name)) {
         // The default of PLAINTEXT is only for nodes on which nothing is secured.
@@ -177,7 +190,7 @@ fn without_effect(s: &Settings, all: &[EndpointSettings], name: &str) -> Option<
     }
     let mapped = s.text(MAP).split(',').filter_map(|pair| Some(pair.split_once(':')?.0.trim()));
     let controllers = listener::controller_names(s);
-    let mut known = mapped.chain(controllers.iter().map(String::as_str)).chain([HTTP]);
+    let mut known = mapped.chain(controllers.iter().map(String::as_str)).chain(http_listeners());
     if name != row.name && !known.any(is_of) {
         let why = "ignored: no listener has this name; write it in lower case, and in a variable \
                    `_` as `__` and `-` as `___`";

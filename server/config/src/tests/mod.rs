@@ -15,6 +15,7 @@ mod kafka_environment;
 mod load;
 mod saved;
 mod security;
+mod services;
 mod show;
 mod topic;
 

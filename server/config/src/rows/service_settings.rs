@@ -1,0 +1,57 @@
+//! The rows for the schema registry and the REST proxy.
+
+use crate::setting::{Form, Kind, LONG_MAX, Setting, Unit, long, row};
+
+const PROTOCOLS: Kind = Kind::Choice(&["auto", "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]);
+
+pub(crate) const SERVICES: &[Setting] = &[
+    row("schema.registry.listener", Kind::Text(Form::HostPortOrOff)).default("off").doc(
+        "Where the schema registry listens. With `--dev` the default is `127.0.0.1:8081`. If \
+         that default is taken, it is a warning; any other taken address is an error.",
+    ),
+    row("schema.registry.security.protocol", PROTOCOLS).default("auto").doc(
+        "The protocol of `schema.registry.listener`. `auto` takes the TLS and the users of the \
+         most secure Kafka listener. Its own settings take the prefix `listener.name.registry.`.",
+    ),
+    row("schema.registry.group", Kind::Text(Form::Any)).default("schema-registry").doc(
+        "The group of another registry on the topic `_schemas`, such as Confluent's or Karapace. \
+         While that group has members, this registry refuses writes.",
+    ),
+    row("rest.listener", Kind::Text(Form::HostPortOrOff)).default("off").doc(
+        "Where the REST proxy listens. With `--dev` the default is `127.0.0.1:8082`. If that \
+         default is taken, it is a warning; any other taken address is an error.",
+    ),
+    row("rest.security.protocol", PROTOCOLS).default("auto").doc(
+        "The protocol of `rest.listener`. `auto` takes the TLS and the users of the most secure \
+         Kafka listener. Its own settings take the prefix `listener.name.rest.`.",
+    ),
+    row("rest.advertised.url", Kind::Text(Form::Url)).doc(
+        "The URL under which clients reach this node's proxy, for the `base_uri` of consumer \
+         instances and for links. By default each request's `Host` header gives the URL.",
+    ),
+    row("services.ports.optional", Kind::Bool).default("false").doc(
+        "Whether a taken port of the registry or the proxy is only a warning, also if it was set. \
+         The nodes of `--dev --nodes` have this.",
+    ),
+    row("services.allowed.hosts", Kind::List(Form::HostPattern)).doc(
+        "Names that a request's `Host` header may have, such as `kafka.example.com`, \
+         `*.example.com` or `*`. IP addresses, `localhost` and this node's advertised names are \
+         always allowed. If this is not set, only a listener on loopback checks the header.",
+    ),
+    row("services.allowed.origins", Kind::List(Form::Origin)).doc(
+        "Origins of web pages that may call the registry and the proxy from a browser (CORS), \
+         such as `https://app.example.com`, or `*`. Requests of other pages are refused.",
+    ),
+    row("services.memory.bytes", long(256 << 20, LONG_MAX).of(Unit::Bytes)).doc(
+        "The memory of the process that runs the registry and the proxy; beyond it that process \
+         is restarted. A quarter is for the bodies of requests and responses, and each 512 KiB \
+         allow one connection to each service. By default it is a quarter of the memory of the \
+         machine or cgroup, between 256 MiB and 4 GiB.",
+    ),
+];
+
+/// Whether the protocol of a service is set to one with TLS or SASL.
+pub(crate) fn has_secured_protocol<'a>(value_of: impl Fn(&'static str) -> &'a str) -> bool {
+    let mut protocols = SERVICES.iter().filter(|row| row.kind == PROTOCOLS);
+    protocols.any(|row| !["auto", "PLAINTEXT"].contains(&value_of(row.name)))
+}
