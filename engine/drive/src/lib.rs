@@ -29,6 +29,7 @@ mod testdir;
 
 pub use connection::close::Close;
 pub use connection::context::{ConnectionContext, Listener, Liveness};
+pub use connection::local::{LocalAcceptor, LocalConnection};
 pub use connection::service::{Answer, Execution, Response, Service, Session};
 pub use corelog_os::allocations::peak_heap_bytes;
 pub use corelog_os::cpu::CoreId;

@@ -56,6 +56,12 @@ impl Authentication {
         new
     }
 
+    /// For a local connection, whose client has its principal from the start.
+    pub(crate) fn local() -> Authentication {
+        let watch = RevocationWatch::default();
+        Authentication { sasl: None, is_authenticated: true, watch, refusal: None }
+    }
+
     /// Begins after the TLS handshake, if there is one. Without SASL that gives the principal.
     pub(crate) fn begin(
         &mut self,

@@ -11,6 +11,7 @@ use corelog_drive::{ConnectionContext, Liveness, ShardHandle};
 use corelog_security::principal::Principal;
 use corelog_security::protocol::SecurityProtocol;
 
+use crate::acting::Actor;
 use crate::fetch::follower_session::FollowerSession;
 use crate::grants::Grants;
 use crate::late_requests::CoordinatorEpoch;
@@ -30,6 +31,8 @@ pub(crate) struct Client {
     pub(crate) protocol: SecurityProtocol,
     /// ANONYMOUS until it has authenticated. Only ApiVersions is served before that.
     principal: RefCell<Principal>,
+    /// Whom the connection acts for. The principal and the address are then fixed.
+    pub(crate) actor: Option<Box<Actor>>,
     /// The client's address as Java prints it (`/127.0.0.1`), for descriptions of groups.
     pub(crate) host: Arc<str>,
     pub(crate) peer: SocketAddr,
@@ -64,6 +67,7 @@ pub(crate) struct FetchSessionKey {
 /// What a client has gathered since it connected, on its way to another shard.
 pub(crate) struct MovedClient {
     principal: Principal,
+    pub(crate) actor: Option<Box<Actor>>,
     coordinator_epoch: CoordinatorEpoch,
     refusals: PipelinedRefusals,
     id: Arc<str>,
@@ -90,6 +94,7 @@ impl Client {
             listener: listener.name.as_str().into(),
             protocol,
             principal: Principal::anonymous().into(),
+            actor: None,
             follower_session: RefCell::default(),
             host: format!("/{}", peer.ip()).into(),
             peer,
@@ -111,8 +116,22 @@ impl Client {
         self.principal.borrow().clone()
     }
 
-    /// The client has authenticated.
+    /// A new client as that of a connection that acts for `actor`.
+    pub(crate) fn acting_for(self, actor: Actor, config: &Config) -> Client {
+        self.set_principal(&actor.principal(config));
+        Client { actor: Some(Box::new(actor)), ..self }
+    }
+
+    /// Whether the connection acts for a node's services.
+    pub(crate) fn is_node(&self) -> bool {
+        matches!(self.actor.as_deref(), Some(Actor::Node(_)))
+    }
+
+    /// The client has authenticated. A node that acts for a caller renews only its SASL session.
     pub(crate) fn set_principal(&self, principal: &Principal) {
+        if self.actor.is_some() {
+            return;
+        }
         self.principal.replace(principal.clone());
         self.throttle.set_user(principal);
     }
@@ -134,6 +153,7 @@ impl Client {
         // No `..`, so that a new field has to be moved or named here.
         let Client {
             principal,
+            actor,
             coordinator_epoch,
             refusals,
             id,
@@ -157,16 +177,19 @@ impl Client {
         let (id, software) = (id.take(), software.take());
         let (refusals, coordinator_epoch) = (refusals.take(), coordinator_epoch.clone());
         let (principal, affinity) = (principal.borrow().clone(), affinity.take());
-        MovedClient { principal, coordinator_epoch, refusals, id, software, affinity }
+        let actor = actor.clone();
+        MovedClient { principal, actor, coordinator_epoch, refusals, id, software, affinity }
     }
 
     /// Continues with that state.
     pub(crate) fn with_moved(self, moved: MovedClient) -> Client {
-        let MovedClient { principal, coordinator_epoch, refusals, id, software, affinity } = moved;
+        let MovedClient { principal, actor, coordinator_epoch, refusals, id, software, affinity } =
+            moved;
         let (id, software) = (id.into(), software.into());
         let (refusals, affinity) = (refusals.into(), affinity.into());
         Client {
             principal: principal.into(),
+            actor,
             coordinator_epoch,
             refusals,
             id,

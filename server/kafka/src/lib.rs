@@ -8,6 +8,7 @@
 //! A connection's next Produce is begun once the engine has the batches of the one before. Every
 //! other request is begun when all those before it are answered.
 
+mod acting;
 mod admission;
 mod api;
 mod authentication;
@@ -67,7 +68,8 @@ use crate::session::Shared;
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
 
-pub use authorization::audit_http_denial;
+pub use acting::{Actor, LocalListener};
+pub use authorization::{audit_http_denial, audit_service_change, audit_service_denial};
 pub use certificates::{RestoreCertificates, TlsListener};
 pub use credentials::ImageCredentials;
 pub use groups::OFFSETS_TOPIC;

@@ -1,5 +1,8 @@
 //! Takes the requests of a connection from their frames to the handlers of their APIs.
 
+mod acting;
+
+use std::any::Any;
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -23,6 +26,7 @@ use corelog_wire::header::{HeaderError, RequestHeader};
 use corelog_wire::match_api;
 use corelog_wire::reader::Reader;
 
+use crate::acting::Actor;
 use crate::admission::UndecodedRequest;
 use crate::api::{Dispatch, api_versions};
 use crate::authentication::{self, Authentication, Receiver};
@@ -151,16 +155,23 @@ impl BrokerService {
         Client::new(config, context, protocol, throttle, meter, shard.shards())
     }
 
+    fn parts(&self, context: &ConnectionContext) -> acting::Parts {
+        let (buckets, counters) = (self.buckets.clone(), self.counters.clone());
+        acting::Parts { context: context.clone(), buckets, counters }
+    }
+
     fn connection(
         &self,
+        context: &ConnectionContext,
         client: Client,
         authentication: Authentication,
         payer: Payer,
     ) -> ClientConnection {
-        let for_peers =
-            self.broker.is_inter_broker(&client.listener).then(|| self.for_peers.clone());
+        let may_be_node = client.actor.is_none() && self.broker.is_inter_broker(&client.listener);
+        let for_peers = may_be_node.then(|| self.for_peers.clone());
+        let parts = may_be_node.then(|| Box::new(self.parts(context)));
         let (broker, client) = (self.broker.clone(), Rc::new(client));
-        ClientConnection { broker, for_peers, payer, client, authentication }
+        ClientConnection { broker, for_peers, parts, payer, client, authentication }
     }
 }
 
@@ -180,17 +191,25 @@ impl Service for BrokerService {
     }
 
     fn connect(&self, context: &ConnectionContext) -> ClientConnection {
-        let throttle = Throttle::new(&self.broker, self.buckets.clone(), context);
+        let throttle = Throttle::new(&self.broker, self.buckets.clone(), context, None);
         let client = self.client(context, throttle, ConnectionMeter::new);
         let authentication = Authentication::new(&self.broker, &client);
-        self.connection(client, authentication, Payer::Clients)
+        self.connection(context, client, authentication, Payer::Clients)
+    }
+
+    fn connect_local(&self, context: &ConnectionContext, actor: Box<dyn Any>) -> ClientConnection {
+        let actor = *actor.downcast::<Actor>().expect("a local connection has an actor");
+        let client = self.parts(context).client(&self.broker, actor);
+        self.connection(context, client, Authentication::local(), Payer::Clients)
     }
 
     fn adopt(&self, context: &ConnectionContext, moved: MovedSession) -> ClientConnection {
         let MovedSession { payer, client, authentication, throttle, fetch_session } = moved;
+        let peer = client.actor.as_ref().map_or(context.peer, |actor| actor.peer(context.peer));
+        let context = &ConnectionContext { peer, ..context.clone() };
         let throttle = Throttle::adopt(&self.broker, self.buckets.clone(), throttle);
         let client = self.client(context, throttle, ConnectionMeter::adopted).with_moved(client);
-        let connection = self.connection(client, authentication, payer);
+        let connection = self.connection(context, client, authentication, payer);
         if let Some((key, session)) = fetch_session {
             connection.adopt_fetch_session(key, session);
         }
@@ -217,6 +236,8 @@ pub struct ClientConnection {
     broker: Rc<Broker>,
     /// Only on the inter-broker listener.
     for_peers: Option<PeerViews>,
+    /// Present while the connection may begin to act for a caller.
+    parts: Option<Box<acting::Parts>>,
     /// The payer of the latest request.
     payer: Payer,
     client: Rc<Client>,
@@ -360,6 +381,9 @@ impl Session for ClientConnection {
             Ok(header) => header,
             Err(error) => return refuse_header(error, self, frame),
         };
+        if header.api == ApiKey::ApiVersions {
+            self.begin_acting(header.version, body.clone());
+        }
         let broker = self.broker_for(&header, &frame[frame.len() - body.remaining()..]);
         let client = self.client.clone();
         drop(frame);

@@ -19,6 +19,7 @@ use crate::connection::connection_task::{BUFFER_BYTES, ConnectionTask, Departure
 use crate::connection::context::{ConnectionContext, Listener, Liveness};
 use crate::connection::framing::Framing;
 use crate::connection::handoff::{MovedConnection, OpenConnection};
+use crate::connection::local::LocalConnection;
 use crate::connection::login::Logins;
 use crate::connection::registry::Connections;
 use crate::connection::response_sender::{ConnectionEnd, ResponseSender};
@@ -193,7 +194,11 @@ impl<S: Service> Acceptor<S> {
     }
 
     fn accept(self: &Rc<Self>, socket: OwnedFd, listener: &Arc<Listener>, peer: SocketAddr) {
-        match self.start_connection(socket, listener.clone(), peer) {
+        self.log_start(peer, self.start_connection(socket, listener.clone(), peer));
+    }
+
+    fn log_start(&self, peer: SocketAddr, started: io::Result<bool>) {
+        match started {
             Ok(true) => {}
             Ok(false) => {
                 if let Some(suppressed) = self.log_rates.refused.admit(self.clock.instant()) {
@@ -224,9 +229,26 @@ impl<S: Service> Acceptor<S> {
         Ok(true)
     }
 
-    /// Continues a connection of another shard. During a stop it is closed instead: none of its
-    /// requests is in progress.
+    /// Starts the task of a local connection; false when there are too many connections.
+    fn start_local(self: &Rc<Self>, local: LocalConnection) -> bool {
+        let LocalConnection { socket, listener, peer, client } = local;
+        let listener = self.listeners.iter().find(|one| one.listener.index == listener);
+        let listener = listener.expect("the shard accepts the listener").listener.clone();
+        let Some(slot) = self.connections.take_slot() else { return false };
+        let (transport, local) = (Transport::plain(socket), listener.address);
+        let connection = OpenConnection { transport, listener, peer, local, _slot: slot };
+        self.serve(connection, Vec::new(), |context| self.service.connect_local(context, client));
+        true
+    }
+
+    /// Continues a connection of another shard, or starts a local one. During a stop it is closed
+    /// instead: none of its requests is in progress.
     pub(crate) fn adopt(self: &Rc<Self>, moved: Box<dyn Any + Send>) {
+        let moved = match moved.downcast::<LocalConnection>() {
+            Ok(_) if self.connections.is_draining() => return,
+            Ok(local) => return self.log_start(local.peer, Ok(self.start_local(*local))),
+            Err(moved) => moved,
+        };
         let moved = moved.downcast::<MovedConnection<<S::Session as Session>::Moved>>();
         let MovedConnection { connection, unread, session } =
             *moved.expect("all shards run the same service");

@@ -1,6 +1,7 @@
 //! What the broker implements: a protocol on top of frames. It runs on the shard's thread and
 //! awaits only what its [`ShardHandle`](crate::ShardHandle) gives it.
 
+use std::any::Any;
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -37,6 +38,11 @@ pub trait Service: 'static {
 
     /// A client has connected.
     fn connect(&self, context: &ConnectionContext) -> Self::Session;
+
+    /// A [`LocalConnection`](crate::LocalConnection) has arrived, with its `client`.
+    fn connect_local(&self, context: &ConnectionContext, _client: Box<dyn Any>) -> Self::Session {
+        self.connect(context)
+    }
 
     /// Another shard has handed over a connection.
     fn adopt(

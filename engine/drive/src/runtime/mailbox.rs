@@ -37,7 +37,8 @@ pub(crate) enum MailboxMessage {
     DiskFree(u64),
     /// Bytes of memory that the shard may take, or is to give back.
     MemoryFree(i64),
-    /// Another shard hands over a connection. The type of its state depends on the service.
+    /// Another shard hands over a connection, whose type depends on the service; or another thread
+    /// a local one.
     Connection(Box<dyn Any + Send>),
     /// A task of the shard is to be woken.
     WakeTask(Waker),

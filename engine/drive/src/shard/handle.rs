@@ -18,6 +18,7 @@ use corelog_core::placement::affinity::{Affinity, ShardView, Shards};
 use corelog_os::process::thread_cpu_time;
 use futures_lite::future;
 
+use crate::connection::local::LocalAcceptor;
 use crate::memory::budget::{Budget, Charge};
 use crate::memory::budgets::Payer;
 use crate::memory::response_memory::response_memory;
@@ -169,6 +170,12 @@ impl ShardHandle {
         let handoff = affinity.decide(now, &shards).filter(|handoff| loads.admit(*handoff, now))?;
         affinity.moved(now, handoff.reason);
         Some(handoff.to)
+    }
+
+    /// Lets other threads hand this shard connections.
+    #[must_use]
+    pub fn local_acceptor(&self) -> LocalAcceptor {
+        LocalAcceptor(self.0.mailbox().clone())
     }
 
     /// Facts about the directory and the run.

@@ -16,6 +16,7 @@ use corelog_wire::messages::api_versions::{
 };
 use corelog_wire::text::Str;
 
+use crate::acting::Actor;
 use crate::api::Handler;
 use crate::broker::Broker;
 use crate::call::Call;
@@ -45,6 +46,11 @@ impl Handler for ApiVersionsRequest {
         }
         let mut response = answer(&call.broker);
         identify(&self, (&call.broker.cluster_id(), call.broker.id()), &mut response);
+        // The session has changed the identity before this request began, or has refused to.
+        if let Some(asked) = Actor::of_request(&self) {
+            response.is_acting = asked.is_ok_and(|one| call.client.actor.as_deref() == Some(&one));
+            response.refuses_acting = !response.is_acting;
+        }
         if call.header.version < LEVEL_ZERO_FROM {
             response.supported_features.retain(|feature| feature.min_version > 0);
         }

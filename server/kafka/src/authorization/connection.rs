@@ -25,7 +25,8 @@ impl Access {
     /// For a request on a broker's connection.
     pub(crate) fn of(broker: &Broker, client: &Client, api: ApiKey) -> Access {
         let address = client.peer.ip().to_canonical();
-        let authorizer = broker.config.security.authorizer.as_ref().map(|policy| Authorizer {
+        let policy = broker.config.security.authorizer.as_ref().filter(|_| !client.is_node());
+        let authorizer = policy.map(|policy| Authorizer {
             policy: policy.clone(),
             acls: broker.image().acls().clone(),
             host: client.grants.host.get_or_init(|| host_text(address).into()).clone(),

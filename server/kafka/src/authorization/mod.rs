@@ -5,6 +5,7 @@ mod access;
 mod admin;
 mod audit;
 mod connection;
+mod services;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -17,6 +18,7 @@ pub(crate) use access::Access;
 pub use audit::audit_http_denial;
 pub(crate) use audit::{NOT_LOADED, audit_denial};
 pub(crate) use connection::is_broker;
+pub use services::{audit_service_change, audit_service_denial};
 
 /// The parts of the check of a whole request that depend on its API.
 pub(crate) struct Denial<R: Request> {

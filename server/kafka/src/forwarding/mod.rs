@@ -50,7 +50,13 @@ pub(crate) struct Origin {
 
 impl Origin {
     pub(crate) fn of(client: &Client) -> Origin {
-        Origin { principal: encode_principal(&client.principal()), address: client.peer.ip() }
+        let (principal, address) = (client.principal(), client.peer.ip());
+        // The controllers know no principal of a node's services, but this broker's own.
+        let is_own = client.is_node() && !principal.is_anonymous();
+        Origin {
+            principal: if is_own { Bytes::new() } else { encode_principal(&principal) },
+            address,
+        }
     }
 
     /// For the creation of an internal topic. An authorizer must see the broker's own principal.

@@ -11,6 +11,7 @@ use corelog_core::metadata::record::QuotaEntity;
 use corelog_drive::{Close, ConnectionContext, ShardHandle};
 use corelog_security::principal::Principal;
 
+use crate::acting::Actor;
 use crate::broker::Broker;
 use crate::quotas::bucket::Bucket;
 use crate::quotas::buckets::Buckets;
@@ -74,6 +75,7 @@ impl Throttle {
         broker: &Broker,
         shared: Arc<Buckets>,
         context: &ConnectionContext,
+        actor: Option<&Actor>,
     ) -> Throttle {
         let mut throttle = Throttle {
             shard: broker.shard.clone(),
@@ -89,8 +91,13 @@ impl Throttle {
         };
         let (config, address) = (broker.live_config(), context.peer.ip().to_canonical());
         // As in Kafka, clients of other listeners cannot use up the inter-broker listener.
-        let is_protected = config.listeners.len() > 1
-            && broker.is_inter_broker(&config.listeners[context.listener.index].name);
+        let is_protected = match actor {
+            Some(actor) => matches!(actor, Actor::Node(_)),
+            None => {
+                config.listeners.len() > 1
+                    && broker.is_inter_broker(&config.listeners[context.listener.index].name)
+            }
+        };
         let limits = &config.connections;
         let unlimited =
             is_protected.then(|| Connections { max: u32::MAX, per_second: None, ..limits.clone() });

@@ -15,6 +15,11 @@ messages! {
         node_id: i32 [5..] = -1,
         // Ours: a broker asks its peer for its identity.
         32_030 => sender_cluster_id: Option<Str> [3..],
+        // Ours: the connection is to act for a caller of this node's services from now on, or
+        // without a principal for the services themselves.
+        32_031 => acting_node_id: i32 [3..] = -1,
+        32_032 => caller_principal: Option<Str> [3..],
+        32_033 => caller_address: Option<Str> [3..],
     }
 
     /// The served APIs and the features that are switched on.
@@ -29,6 +34,9 @@ messages! {
         // Ours. Only a sender that knows the cluster's id gets the node's.
         32_030 => own_node_id: i32 [3..] = -1,
         32_031 => is_other_cluster: bool [3..],
+        // Ours. A broker that lacks the request's fields sets neither.
+        32_032 => is_acting: bool [3..],
+        32_033 => refuses_acting: bool [3..],
     }
 
     /// An API with its versions.
