@@ -15,6 +15,7 @@ mod label;
 pub mod monitor;
 pub mod prometheus;
 pub mod report;
+pub mod services;
 pub mod shard;
 pub mod telemetry;
 pub mod traffic;

@@ -10,6 +10,7 @@ use crate::audit::{DENIALS, SUPPRESSED};
 use crate::collect::{NodeScrape, Scrape};
 use crate::monitor::DAMAGE_AT_START;
 use crate::report::{Check, Summary};
+use crate::services;
 use crate::version::VERSION;
 
 const COMMIT: Labels = &["group", "topic", "partition"];
@@ -219,6 +220,12 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_tls_refused_listeners", &[])
         .help("Listeners that keep old certificates, because the current files are refused.")
         .of_node(|n, out| out.add(&[], n.certificates.refused)),
+    gauge("corelog_services_running", &[])
+        .help("1 while the process of the registry and the proxy serves; it starts at first use.")
+        .of(|_, out| out.add(&[], u8::from(services::IS_RUNNING.load(Ordering::Relaxed)))),
+    counter("corelog_services_restarts_total", &[])
+        .help("How often that process has ended, or has failed to start.")
+        .of(|_, out| out.add(&[], services::RESTARTS.load(Ordering::Relaxed))),
     counter("process_cpu_seconds_total", &[])
         .help("Processor time of all threads.")
         .of_node(|n, out| out.add_known(&[], n.process.cpu_seconds)),
