@@ -7,6 +7,7 @@
 //! - [`compress`]: the five codecs, read under a cap
 //! - [`builder`]: batches made here
 //! - `parse`, `walk`: the fields of a record, and all records of a batch in bounded memory
+//! - [`schema_ids`]: the schemas that the records of a batch name
 //! - [`validate`](mod@validate): what a client may append
 //! - [`records`]: reading and searching what was appended
 //! - [`retain`](mod@retain): batches that lose some of their records
@@ -20,6 +21,7 @@ mod parse;
 mod recompress;
 pub mod records;
 pub mod retain;
+pub mod schema_ids;
 mod sequence;
 pub mod stale;
 pub mod validate;

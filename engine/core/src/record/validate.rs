@@ -20,7 +20,8 @@ use super::batch::{
 };
 use super::compress::{Codec, MAX_DECOMPRESSED, Strictness, UnknownCodec};
 use super::parse::RecordFault;
-use super::walk::{Facts, RecordsError, walk};
+use super::schema_ids::SchemaIds;
+use super::walk::{Facts, Probe, RecordsError, walk_probing};
 use crate::id::{LeaderEpoch, Offset, Timestamp};
 
 /// The most rejected records that are listed; the others are rejected all the same.
@@ -41,6 +42,8 @@ pub struct Rules {
     pub max_decompressed: u64,
     /// `max.decompressed.message.bytes`: the largest record of a compressed batch.
     pub max_record_bytes: usize,
+    /// Whether the base offset is the condition of the append, and so need not be 0.
+    pub is_conditional: bool,
 }
 
 /// Records may always expand to so many bytes.
@@ -73,6 +76,7 @@ impl Default for Rules {
             zstd_allowed: true,
             max_decompressed: MAX_DECOMPRESSED,
             max_record_bytes: usize::MAX,
+            is_conditional: false,
         }
     }
 }
@@ -222,8 +226,30 @@ pub enum BrokenRule {
 /// # Errors
 /// [`Invalid`] names the first thing that is wrong, or all records that break the topic's rules.
 pub fn validate(bytes: &[u8], rules: &Rules, now: Timestamp) -> Result<Validated, Invalid> {
+    validate_probing(bytes, rules, now, &mut ())
+}
+
+/// As [`validate`], and collects the batch's schema ids in the same pass.
+///
+/// # Errors
+/// Those of [`validate`].
+pub fn validate_with_schema_ids(
+    bytes: &[u8],
+    rules: &Rules,
+    now: Timestamp,
+    ids: &mut SchemaIds,
+) -> Result<Validated, Invalid> {
+    validate_probing(bytes, rules, now, ids)
+}
+
+fn validate_probing(
+    bytes: &[u8],
+    rules: &Rules,
+    now: Timestamp,
+    probe: &mut impl Probe,
+) -> Result<Validated, Invalid> {
     let (header, batch) = only_batch(bytes, rules)?;
-    if header.base_offset != Offset::ZERO {
+    if header.base_offset != Offset::ZERO && !rules.is_conditional {
         return Err(Invalid::BaseOffset(header.base_offset));
     }
     if batch.len() > rules.max_batch_bytes {
@@ -235,7 +261,7 @@ pub fn validate(bytes: &[u8], rules: &Rules, now: Timestamp) -> Result<Validated
     }
     let codec = header.codec().map_err(Invalid::UnknownCodec)?;
     check_header(&header).map_err(Invalid::Header)?;
-    let latest = check_records(&header, batch, rules, now)?;
+    let latest = check_records(&header, batch, rules, now, probe)?;
     let (timestamps, max_timestamp) = match rules.timestamps {
         TimestampRule::Create { .. } => (TimestampType::Create, latest),
         TimestampRule::LogAppend => (TimestampType::LogAppend, now),
@@ -308,13 +334,14 @@ fn check_records(
     batch: &[u8],
     rules: &Rules,
     now: Timestamp,
+    probe: &mut impl Probe,
 ) -> Result<Timestamp, Invalid> {
     let mut latest = Timestamp::NONE;
     let mut rejected = Vec::new();
     let mut by_timestamp = false;
     let most = EXPANDED.max(batch.len() as u64 * EXPANSION).min(rules.max_decompressed);
     let max = if header.codec() == Ok(Codec::None) { usize::MAX } else { rules.max_record_bytes };
-    let refused = walk(header, batch, most, Strictness::Strict, |record| {
+    let refused = walk_probing(header, batch, most, Strictness::Strict, probe, |record| {
         if i64::from(record.offset_delta) != i64::from(record.index) || record.len > max {
             return ControlFlow::Break((record.index, record.len));
         }

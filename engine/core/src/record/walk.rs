@@ -26,6 +26,31 @@ pub(super) struct Facts {
     pub(super) has_key: bool,
 }
 
+/// Where the fast path has found the fields of a record.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Layout {
+    /// The position and the length, which is negative for null.
+    pub(super) key: (usize, i16),
+    pub(super) value: (usize, i16),
+    /// The position of the number of headers.
+    pub(super) headers: usize,
+}
+
+/// Looks into each record during a walk. `()` looks at nothing, and costs nothing.
+pub(super) trait Probe {
+    /// Takes a well-formed record of the fast path.
+    #[inline(always)]
+    fn short(&mut self, _index: u32, _record: &[u8], _layout: Layout) {}
+
+    /// Reads any other record.
+    #[inline]
+    fn long(&mut self, index: u32, body: &mut impl Source) -> Result<Facts, ParseError> {
+        facts(index, body)
+    }
+}
+
+impl Probe for () {}
+
 /// Why the records of a batch cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordsError {
@@ -75,11 +100,23 @@ pub(super) fn walk<B>(
     strictness: Strictness,
     visit: impl FnMut(Facts) -> ControlFlow<B>,
 ) -> Result<Option<B>, RecordsError> {
+    walk_probing(header, batch, limit, strictness, &mut (), visit)
+}
+
+/// As [`walk`], and shows each record to `probe` first.
+pub(super) fn walk_probing<B>(
+    header: &BatchHeader,
+    batch: &[u8],
+    limit: u64,
+    strictness: Strictness,
+    probe: &mut impl Probe,
+    visit: impl FnMut(Facts) -> ControlFlow<B>,
+) -> Result<Option<B>, RecordsError> {
     match open(header, batch, limit, strictness)? {
-        Opened::Plain(records) => walk_records(records, header.count(), visit),
+        Opened::Plain(records) => walk_records(records, header.count(), probe, visit),
         Opened::Compressed(decoder) => {
             let window = (8 * batch.len()).clamp(WINDOW_MIN, WINDOW_MAX);
-            walk_records(Window::new(decoder, window), header.count(), visit)
+            walk_records(Window::new(decoder, window), header.count(), probe, visit)
         }
     }
 }
@@ -112,15 +149,16 @@ pub(super) fn open<'a>(
 fn walk_records<B>(
     mut payload: impl Payload,
     count: u32,
+    probe: &mut impl Probe,
     mut visit: impl FnMut(Facts) -> ControlFlow<B>,
 ) -> Result<Option<B>, RecordsError> {
     for index in 0..count {
-        let facts = match short_record(index, payload.buffered()) {
+        let facts = match short_record(index, payload.buffered(), probe) {
             Some((facts, len)) => {
                 payload.consume(len);
                 facts
             }
-            None => payload.next_record(index).map_err(|e| RecordsError::at(index, e))?,
+            None => payload.next_record(index, probe).map_err(|e| RecordsError::at(index, e))?,
         };
         if let ControlFlow::Break(found) = visit(facts) {
             return Ok(Some(found));
@@ -136,20 +174,23 @@ fn walk_records<B>(
 /// The fast path: the first record of `bytes` and its size with the length in front. `None` leaves
 /// the record to [`parse`]: it is damaged, incomplete, or has an integer of more than two bytes.
 #[inline(always)]
-fn short_record(index: u32, bytes: &[u8]) -> Option<(Facts, usize)> {
+fn short_record(index: u32, bytes: &[u8], probe: &mut impl Probe) -> Option<(Facts, usize)> {
     // Five fields of bounded size need only one bounds check.
     let head = bytes.first_chunk::<9>()?;
     let (len, start) = short_varint(head, 0)?;
     let (timestamp_delta, at) = short_varint(head, start + 1)?;
     let (offset_delta, at) = short_varint(head, at)?;
-    let (key_len, at) = short_varint(head, at)?;
+    let (key_len, key_at) = short_varint(head, at)?;
     let len = usize::try_from(len).ok()?;
     let record = bytes.get(..start + len)?;
-    let (value_len, at) = short_varint(record, at + key_len.max(0) as usize)?;
-    let headers = record.get(at + value_len.max(0) as usize..)?;
+    let (value_len, value_at) = short_varint(record, key_at + key_len.max(0) as usize)?;
+    let headers_at = value_at + value_len.max(0) as usize;
+    let headers = record.get(headers_at..)?;
     if !matches!(headers, [0]) {
         short_headers(headers)?;
     }
+    let (key, value) = ((key_at, key_len), (value_at, value_len));
+    probe.short(index, record, Layout { key, value, headers: headers_at });
     let (timestamp_delta, offset_delta) = (timestamp_delta.into(), offset_delta.into());
     Some((Facts { index, len, offset_delta, timestamp_delta, has_key: key_len >= 0 }, record.len()))
 }
@@ -178,7 +219,7 @@ trait Payload {
     /// The next bytes, as far as they are in memory.
     fn buffered(&self) -> &[u8];
     fn consume(&mut self, len: usize);
-    fn next_record(&mut self, index: u32) -> Result<Facts, ParseError>;
+    fn next_record(&mut self, index: u32, probe: &mut impl Probe) -> Result<Facts, ParseError>;
     fn at_end(&mut self) -> Result<bool, ParseError>;
 }
 
@@ -193,10 +234,10 @@ impl Payload for &[u8] {
     }
 
     #[cold]
-    fn next_record(&mut self, index: u32) -> Result<Facts, ParseError> {
+    fn next_record(&mut self, index: u32, probe: &mut impl Probe) -> Result<Facts, ParseError> {
         let len = parse::length(|| self.byte())?;
         let mut body = self.span(len)?;
-        facts(index, &mut body)
+        probe.long(index, &mut body)
     }
 
     fn at_end(&mut self) -> Result<bool, ParseError> {
@@ -216,9 +257,9 @@ impl Payload for Window<'_> {
     }
 
     #[cold]
-    fn next_record(&mut self, index: u32) -> Result<Facts, ParseError> {
+    fn next_record(&mut self, index: u32, probe: &mut impl Probe) -> Result<Facts, ParseError> {
         let left = parse::length(|| self.byte())?;
-        facts(index, &mut Body { window: self, left })
+        probe.long(index, &mut Body { window: self, left })
     }
 
     fn at_end(&mut self) -> Result<bool, ParseError> {
@@ -318,14 +359,14 @@ mod tests {
         let with_headers = vec![28, 0, 3, 2, 2, 7, 2, 8, 4, 2, 9, 1, 0, 2, 9];
         for record in [long, nulls, with_headers] {
             let intact = [&record[..], &[0; 4]].concat();
-            assert_eq!(short_record(5, &intact).map(|(_, len)| len), Some(record.len()));
-            assert_eq!(short_record(5, &record[..record.len() - 1]), None);
+            assert_eq!(short_record(5, &intact, &mut ()).map(|(_, len)| len), Some(record.len()));
+            assert_eq!(short_record(5, &record[..record.len() - 1], &mut ()), None);
             for (at, byte) in (0..record.len()).flat_map(|at| (0..=255).map(move |b| (at, b))) {
                 let mut bytes = intact.clone();
                 bytes[at] = byte;
-                if let Some((facts, len)) = short_record(5, &bytes) {
+                if let Some((facts, len)) = short_record(5, &bytes, &mut ()) {
                     let mut rest = &bytes[..];
-                    assert_eq!(rest.next_record(5), Ok(facts), "{bytes:?}");
+                    assert_eq!(rest.next_record(5, &mut ()), Ok(facts), "{bytes:?}");
                     assert_eq!(rest, &bytes[len..]);
                 }
             }

@@ -6,6 +6,7 @@ mod clients;
 mod frames;
 mod hostile;
 mod records;
+mod schema_ids;
 mod validate;
 
 use bytes::Bytes;
