@@ -160,7 +160,10 @@ pub fn describe_topic(config: &Config, overrides: &BTreeMap<String, String>) -> 
         let synonyms = own.into_iter().chain(inherited_synonyms(settings, setting)).collect();
         entry(setting, setting.name, values.effective(setting).as_ref(), synonyms)
     };
-    table::topic().map(describe).collect()
+    // Tools copy described configs to clusters of Apache Kafka, which refuses Confluent's.
+    let is_shown =
+        |row: &&Setting| !row.name.starts_with("confluent.") || values.own(row.name).is_some();
+    table::topic().filter(is_shown).map(describe).collect()
 }
 
 /// The settings of a group that sets `overrides`, by name.

@@ -42,6 +42,21 @@ pub struct TopicConfig {
     pub caching: Caching,
     /// Let a replica that is behind become leader.
     pub unclean_leader_election: bool,
+    /// The subjects of the schemas that keys must name; `None` if keys are not validated.
+    pub key_subjects: Option<SubjectNameStrategy>,
+    /// The same for values.
+    pub value_subjects: Option<SubjectNameStrategy>,
+}
+
+/// How a serializer names the subject of a schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SubjectNameStrategy {
+    /// `TOPIC-key` and `TOPIC-value`.
+    Topic,
+    /// The full name of the record type.
+    Record,
+    /// `TOPIC-`, followed by the full name of the record type.
+    TopicRecord,
 }
 
 /// What happens to old records.
@@ -235,6 +250,21 @@ impl TopicValues<'_> {
                 flush_ms: self.count("flush.ms"),
             },
             unclean_leader_election: self.bool("unclean.leader.election.enable"),
+            key_subjects: self
+                .bool("confluent.key.schema.validation")
+                .then(|| self.strategy("confluent.key.subject.name.strategy")),
+            value_subjects: self
+                .bool("confluent.value.schema.validation")
+                .then(|| self.strategy("confluent.value.subject.name.strategy")),
+        }
+    }
+
+    fn strategy(&self, name: &'static str) -> SubjectNameStrategy {
+        match self.text(name).rsplit('.').next() {
+            Some("TopicNameStrategy") => SubjectNameStrategy::Topic,
+            Some("RecordNameStrategy") => SubjectNameStrategy::Record,
+            Some("TopicRecordNameStrategy") => SubjectNameStrategy::TopicRecord,
+            other => unreachable!("{name} is one of three classes, not {other:?}"),
         }
     }
 

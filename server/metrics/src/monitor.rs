@@ -85,6 +85,10 @@ pub(super) struct Totals {
     pub(super) adopted: u64,
     pub(super) rebalances: u64,
     pub(super) damaged_batches: u64,
+    /// Batches that name no schema of their topic's subject.
+    pub(super) invalid_schema_batches: u64,
+    /// Batches whose schema ids could not be checked.
+    pub(super) unchecked_schema_batches: u64,
     pub(super) late_transactions: u64,
     pub(super) committed_truncations: u64,
     pub(super) repairs: u64,

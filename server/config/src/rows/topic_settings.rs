@@ -10,6 +10,14 @@ use crate::setting::{
 
 const NO_TIERS: Effect = Effect::Later("there is no tiered storage, all data is local");
 
+const TOPIC_NAME: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
+
+const STRATEGIES: Kind = Kind::Choice(&[
+    TOPIC_NAME,
+    "io.confluent.kafka.serializers.subject.RecordNameStrategy",
+    "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy",
+]);
+
 /// Everything that a topic may set.
 pub(crate) const TOPIC: &[Setting] = &[
     topic_row(
@@ -51,6 +59,19 @@ pub(crate) const TOPIC: &[Setting] = &[
     )
     .default("3")
     .doc("How hard to try when `compression.type` is `zstd`."),
+    topic_row("confluent.key.schema.validation", Kind::Bool, &[])
+        .default("false")
+        .doc("As `confluent.value.schema.validation`, for keys."),
+    topic_row("confluent.key.subject.name.strategy", STRATEGIES, &[])
+        .default(TOPIC_NAME)
+        .doc("As `confluent.value.subject.name.strategy`, for keys."),
+    topic_row("confluent.value.schema.validation", Kind::Bool, &[]).default("false").doc(
+        "Refuse a batch unless each value is null or names a schema of the topic's subject in the \
+         schema registry. The `confluent.` configs are described only while they are set.",
+    ),
+    topic_row("confluent.value.subject.name.strategy", STRATEGIES, &[])
+        .default(TOPIC_NAME)
+        .doc("The subjects whose schemas `confluent.value.schema.validation` accepts."),
     topic_row(
         "delete.retention.ms",
         long(0, LONG_MAX).of(Unit::Millis),

@@ -160,7 +160,17 @@ fn every_setting_and_alias_is_described_once() {
     assert_eq!(entries.len(), all - ONLY_WHEN_SET.len() - CONTROLLER.len() + FIXED.len());
     let topic: Vec<_> =
         describe_topic(&toml(""), &map(&[])).into_iter().map(|entry| entry.name).collect();
-    assert_eq!(topic, table::topic().map(|row| row.name).collect::<Vec<_>>());
+    let rows = table::topic().map(|row| row.name).filter(|name| !name.starts_with("confluent."));
+    assert_eq!(topic, rows.collect::<Vec<_>>());
+}
+
+#[test]
+fn schema_validation_is_described_while_it_is_set() {
+    let name = "confluent.value.schema.validation";
+    let entries = describe_topic(&toml(""), &map(&[(name, "false")]));
+    let shown = entries.iter().filter(|entry| entry.name.starts_with("confluent."));
+    let shown = Vec::from_iter(shown.map(|entry| (&*entry.name, entry.value.as_deref())));
+    assert_eq!(shown, [(name, Some("false"))]);
 }
 
 #[test]

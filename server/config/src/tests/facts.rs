@@ -190,10 +190,15 @@ const KAFKA_BROKER: &[(&str, &str, Option<&str>)] = &[
 ];
 
 #[test]
-fn topic_settings_are_kafkas_and_three_of_ours() {
+fn topic_settings_are_kafkas_and_a_few_of_ours() {
+    let strategy = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
     let ours = table::topic()
         .map(|row| (row.name, format!("{:?}", row.kind.config_type()), default_text(row).unwrap()));
     let own = [
+        ("confluent.key.schema.validation", "Boolean", "false"),
+        ("confluent.key.subject.name.strategy", "String", strategy),
+        ("confluent.value.schema.validation", "Boolean", "false"),
+        ("confluent.value.subject.name.strategy", "String", strategy),
         ("pinned.cores", "List", ""),
         ("write.caching", "Boolean", "false"),
         ("write.delay.ms", "Long", "0"),

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::super::topic::{
-    Caching, Cleanup, Compaction, Compression, Retention, Segment, Timestamps, TopicConfig,
-    without_nulls,
+    Caching, Cleanup, Compaction, Compression, Retention, Segment, SubjectNameStrategy, Timestamps,
+    TopicConfig, without_nulls,
 };
 use super::{map, properties, toml};
 
@@ -36,6 +36,8 @@ fn a_topic_that_sets_nothing() {
         index_interval_bytes: 4096,
         caching: Caching::OFF,
         unclean_leader_election: false,
+        key_subjects: None,
+        value_subjects: None,
     };
     assert_eq!(topic(&[]), expected);
 }
@@ -65,6 +67,7 @@ fn its_own_settings_count() {
         ("flush.messages", "10"),
         ("flush.ms", "11"),
         ("pinned.cores", "2, 4-5"),
+        ("confluent.value.schema.validation", "true"),
         ("unclean.leader.election.enable", "true"),
     ]);
     let expected = TopicConfig {
@@ -86,6 +89,8 @@ fn its_own_settings_count() {
         index_interval_bytes: 7,
         caching: Caching { is_requested: true, max_delay_ms: 9, flush_messages: 10, flush_ms: 11 },
         unclean_leader_election: true,
+        key_subjects: None,
+        value_subjects: Some(SubjectNameStrategy::Topic),
     };
     assert_eq!(set, expected);
 }
@@ -104,6 +109,24 @@ fn each_policy_and_codec_is_read() {
     ];
     for (name, codec) in codecs {
         assert_eq!(topic(&[("compression.type", name)]).compression, codec);
+    }
+}
+
+#[test]
+fn only_confluents_subject_name_strategies_are_accepted() {
+    for (class, expected) in [
+        ("TopicNameStrategy", Some(SubjectNameStrategy::Topic)),
+        ("RecordNameStrategy", Some(SubjectNameStrategy::Record)),
+        ("TopicRecordNameStrategy", Some(SubjectNameStrategy::TopicRecord)),
+        ("own.TopicNameStrategy", None),
+    ] {
+        let class = format!("io.confluent.kafka.serializers.subject.{class}");
+        let own = map(&[
+            ("confluent.key.schema.validation", "true"),
+            ("confluent.key.subject.name.strategy", &class),
+        ]);
+        let found = TopicConfig::validate(&toml(""), &own).ok();
+        assert_eq!(found.map(|topic| topic.key_subjects), expected.map(Some), "{class}");
     }
 }
 

@@ -251,7 +251,9 @@ mod tests {
     fn settings_are_charged_for() {
         // An allocation takes at least 32 bytes; a name and a value some fifty when encoded.
         let setting = size_of::<CreatableTopicConfigs>() + 32 + 50;
-        let settings = table::topic().count() * setting;
+        // The others are described only if the request has them, and is charged for them.
+        let described = table::topic().filter(|row| !row.name.starts_with("confluent."));
+        let settings = described.count() * setting;
         assert!(settings as u64 <= SETTINGS, "{settings}");
     }
 }

@@ -151,6 +151,12 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_damaged_batches_total", &[])
         .help("Ranges of stored batches that were found damaged, unreadable or missing.")
         .of(|s, out| out.sum(s, |shard| shard.totals.damaged_batches)),
+    counter("corelog_schema_invalid_batches_total", &[])
+        .help("Batches refused because a record names no schema of its topic's subject.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.invalid_schema_batches)),
+    counter("corelog_schema_unchecked_batches_total", &[])
+        .help("Batches refused with a retriable error because `_schemas` could not be read.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.unchecked_schema_batches)),
     gauge("corelog_findings", &["kind", "severity"])
         .help("Conditions that this broker reports to `corelog cluster status`: fault or note.")
         .of(findings),

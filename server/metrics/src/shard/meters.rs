@@ -130,6 +130,16 @@ impl RequestMeter {
         self.add(topic, more);
     }
 
+    /// A batch is refused because a record names no schema of the topic's subject.
+    pub fn invalid_schema(&self) {
+        self.counters.totals.borrow_mut().invalid_schema_batches += 1;
+    }
+
+    /// A batch is refused because its schema ids cannot be checked now.
+    pub fn unchecked_schema(&self) {
+        self.counters.totals.borrow_mut().unchecked_schema_batches += 1;
+    }
+
     fn elapsed_us(&self) -> u64 {
         self.counters.shard.instant().0.saturating_sub(self.began.0)
     }
