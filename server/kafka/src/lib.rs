@@ -74,6 +74,7 @@ pub use certificates::{RestoreCertificates, TlsListener};
 pub use credentials::ImageCredentials;
 pub use groups::OFFSETS_TOPIC;
 pub use peers::blocking::{BlockingLink, fetch_metadata};
+pub use produce::conditional::SCHEMAS_TOPIC;
 pub use session::{BrokerService, LogNotice};
 
 /// Makes the broker of one shard, on that shard's thread.

@@ -35,11 +35,17 @@ impl PipelinedRefusals {
         sequence: Sequence,
         result: &mut Result<T, AppendError>,
     ) {
-        use AppendError::{Busy, DiskFull, NotEnoughReplicas, NotLeader, OutOfOrder, Undecided};
+        use AppendError::{
+            Busy, DiskFull, NotEnoughReplicas, NotLeader, OutOfOrder, Unchecked, Undecided,
+        };
         let refusal = match (&*result, self.0.remove(&partition)) {
-            (Err(error @ (NotLeader | NotEnoughReplicas | Busy | DiskFull | Undecided)), _) => {
-                Refusal { error: error.clone(), sequence, pipelined: 0 }
-            }
+            (
+                Err(
+                    error @ (NotLeader | NotEnoughReplicas | Busy | DiskFull | Undecided
+                    | Unchecked),
+                ),
+                _,
+            ) => Refusal { error: error.clone(), sequence, pipelined: 0 },
             (Err(OutOfOrder { .. }), Some(earlier))
                 if earlier.sequence.precedes(sequence) && earlier.pipelined < MAX_PIPELINED =>
             {
@@ -65,12 +71,13 @@ mod tests {
         TopicPartition { topic: TopicId::default(), index: PartitionIndex(index) }
     }
 
-    /// Results as letters: not leader, busy, undecided, gap, accepted.
+    /// Results as letters: not leader, busy, undecided, unchecked schemas, gap, accepted.
     fn result(letter: char) -> Result<(), AppendError> {
         match letter {
             'n' => Err(AppendError::NotLeader),
             'b' => Err(AppendError::Busy),
             'u' => Err(AppendError::Undecided),
+            's' => Err(AppendError::Unchecked),
             'g' => Err(AppendError::OutOfOrder { expected: Sequence(0), got: Sequence(0) }),
             _ => Ok(()),
         }
@@ -78,10 +85,11 @@ mod tests {
 
     #[test]
     fn only_a_gap_behind_a_refused_batch_gets_its_error() {
-        let rows: [(&str, &[i32], &str, &str); 9] = [
+        let rows: [(&str, &[i32], &str, &str); 10] = [
             ("a takeover between batches", &[1, 2, 3, 4], "nngg", "nnnn"),
             ("a takeover without memory", &[1, 2, 3], "nbg", "nbb"),
             ("the coordinator moves", &[1, 2], "ug", "uu"),
+            ("the schemas are loaded between batches", &[1, 2], "sg", "ss"),
             ("sequences wrap", &[i32::MAX, 0], "ng", "nn"),
             ("no refusal", &[1, 3], "ag", "ag"),
             ("the refused batch is out of order", &[5, 6, 5, 6], "nggg", "nngg"),

@@ -172,6 +172,17 @@ pub(crate) fn group_state(state: GroupState) -> &'static str {
     }
 }
 
+fn conflict(end: i64) -> ApiError {
+    let why = format!("The log ends at offset {end}, not at the batch's base offset; read on.");
+    ApiError::new(ErrorCode::OffsetOutOfRange, why)
+}
+
+fn unchecked() -> ApiError {
+    let why = "The topic validates schema ids, and the broker has not caught up with the topic \
+               _schemas; retry after a pause. If the error persists, see `corelog cluster status`.";
+    ApiError::new(ErrorCode::NotEnoughReplicas, why)
+}
+
 /// Why an append failed.
 pub(crate) fn append(error: &AppendError) -> ApiError {
     match error {
@@ -203,6 +214,8 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
         ),
         // No client's: the offsets of its batches are not kept.
         AppendError::Misplaced { .. } => ApiError::from(ErrorCode::UnknownServerError),
+        AppendError::Conflict { end } => conflict(end.0),
+        AppendError::Unchecked => unchecked(),
         AppendError::Busy => ApiError::new(
             // Every client retries a produce with this code, and knows that nothing was stored.
             ErrorCode::NotEnoughReplicas,

@@ -110,6 +110,8 @@ impl Model {
             AppendError::NotInTransaction
             | AppendError::TimedOut
             | AppendError::Undecided
+            | AppendError::Conflict { .. }
+            | AppendError::Unchecked
             | AppendError::Unverified(_)
             | AppendError::NotLeader
             | AppendError::NotEnoughReplicas

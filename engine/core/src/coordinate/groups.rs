@@ -148,6 +148,8 @@ fn why(error: &AppendError) -> GroupError {
         AppendError::TooLarge { .. }
         | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }
+        | AppendError::Conflict { .. }
+        | AppendError::Unchecked
         | AppendError::OutOfOrder { .. } => GroupError::Unknown,
         AppendError::Unverified(why) => GroupError::Unverified(*why),
         AppendError::NotInTransaction => GroupError::NotInTransaction,

@@ -150,6 +150,8 @@ fn why(error: &AppendError) -> TransactionError {
         AppendError::TooLarge { .. }
         | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }
+        | AppendError::Conflict { .. }
+        | AppendError::Unchecked
         | AppendError::NotInTransaction
         | AppendError::Unverified(_)
         | AppendError::OutOfOrder { .. }

@@ -2,6 +2,7 @@
 //! shards say to each other, and the work that others do for them. Data alone.
 
 mod acks;
+mod append_error;
 pub mod cluster;
 pub(crate) mod context;
 pub mod disk;
@@ -20,6 +21,7 @@ pub mod message;
 pub mod moving;
 pub mod notice;
 pub mod peer;
+pub mod precondition;
 pub mod request;
 pub mod role;
 pub mod setup;

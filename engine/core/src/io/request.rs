@@ -8,25 +8,27 @@ use bytes::Bytes;
 use crate::group::request as group;
 use crate::group::request::GroupError;
 use crate::id::{
-    BrokerEpoch, DirectoryIndex, Instant, LeaderEpoch, Offset, ProducerEpoch, ProducerId,
-    Timestamp, TopicPartition,
+    BrokerEpoch, DirectoryIndex, Instant, LeaderEpoch, Offset, ProducerId, Timestamp,
+    TopicPartition,
 };
 use crate::io::disk::Health;
 use crate::io::followers::ClusterFacts;
 use crate::io::peer::{Envelope, PeerFailure};
+use crate::io::precondition::Precondition;
 use crate::io::role::{ReplicaCounts, Role};
 use crate::io::traffic::LogTraffic;
 use crate::io::verify::{Verified, Verify};
 use crate::log::{EpochEnd, Isolation, LogDescription, Offsets, Piece, ReadError};
 use crate::metadata;
 use crate::metadata::record::BrokerId;
-use crate::producer::{ActiveProducer, Decision, Unverified};
-use crate::record::{BatchHeader, Sequence};
+use crate::producer::{ActiveProducer, Decision};
+use crate::record::BatchHeader;
 use crate::transaction::request as transaction;
 use crate::transaction::request::TransactionError;
 use crate::transaction::state::TransactionalId;
 
 pub use crate::io::acks::Acks;
+pub use crate::io::append_error::AppendError;
 
 /// One request. Parts are answered in the order given.
 #[derive(Clone, Debug)]
@@ -171,6 +173,8 @@ pub struct Append {
     /// When it is acknowledged. Transactional batches and markers wait for the high watermark in
     /// any case, and a batch with [kept](Offsets::Kept) offsets only until it is durable.
     pub acks: Acks,
+    /// What else must hold.
+    pub precondition: Precondition,
 }
 
 impl Append {
@@ -188,6 +192,7 @@ impl Append {
             decided,
             transaction: None,
             acks: Acks::All,
+            precondition: Precondition::None,
         }
     }
 }
@@ -203,64 +208,6 @@ pub struct Appended {
     pub log_start: Offset,
     /// Milliseconds for which the producer must pause, so that compaction keeps up.
     pub throttle_ms: u16,
-}
-
-/// Why a batch was not appended, or may not be durable (`Offline`).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AppendError {
-    /// No such partition (any more).
-    UnknownPartition,
-    /// It is just going over to another directory; try again.
-    Moved,
-    /// This broker does not lead the partition, or has lost the leadership before the batch was
-    /// acknowledged.
-    NotLeader,
-    /// The ISR is smaller than `min.insync.replicas`. Nothing was appended.
-    NotEnoughReplicas,
-    /// The batch was replicated, but to fewer replicas than `min.insync.replicas`.
-    NotEnoughReplicasAfterAppend,
-    /// The request has timed out before the batch was acknowledged. It may still be committed.
-    TimedOut,
-    /// Batches of this idempotent producer are missing before this one.
-    OutOfOrder {
-        /// The sequence that must come next.
-        expected: Sequence,
-        /// The batch's first sequence.
-        got: Sequence,
-    },
-    /// A later incarnation of the producer has written.
-    Fenced {
-        /// The epoch of that incarnation.
-        current: ProducerEpoch,
-    },
-    /// A later coordinator than that of this marker has ended a transaction of its producer.
-    CoordinatorFenced,
-    /// The batch is part of no open transaction, or of none though its producer has one open.
-    NotInTransaction,
-    /// The coordinator of its transaction could not be asked; try again.
-    Undecided,
-    /// The coordinator of its transaction has refused.
-    Unverified(Unverified),
-    /// Its producer is unknown, and an earlier batch may have been refused before the log was
-    /// here; try again, in order of sequence.
-    Unconfirmed,
-    /// A batch whose offsets are [kept](Offsets::Kept) is damaged, or does not follow the log's
-    /// end, or is of an earlier leader epoch than what it would follow.
-    Misplaced {
-        /// Where the log ends.
-        end: Offset,
-    },
-    /// Too much is unwritten; try again.
-    Busy,
-    /// The disk is full; try again when there is space.
-    DiskFull,
-    /// The partition, its shard or the directory is offline after an I/O error.
-    Offline,
-    /// The batch does not fit into a commit; `max` bytes would.
-    TooLarge {
-        /// Bytes of the largest batch.
-        max: u32,
-    },
 }
 
 /// A read over any partitions.

@@ -6,6 +6,7 @@ use crate::io::context::Context;
 use crate::io::effect::{Notice, ReadFile};
 use crate::io::event::{Failure, FileName, Health, Outcome};
 use crate::io::job::{Job, RunJob};
+use crate::io::precondition::Precondition;
 use crate::io::request::{Append, AppendError, Appended};
 use crate::journal::commit::largest_batch;
 use crate::limits::Limit;
@@ -58,6 +59,16 @@ fn is_intact(append: &Append, copied: Option<&CopiedBatch>) -> bool {
     checked.unwrap_or_else(|| crc_matches(&append.header, &append.batch))
 }
 
+/// Refuses a conditional batch unless the log ends at the batch's base offset.
+fn check_log_end(log: &Log, append: &Append) -> Result<(), AppendError> {
+    let end = log.watermarks().end().offset;
+    let is_conditional = append.precondition == Precondition::EndsAtBaseOffset;
+    match is_conditional && append.header.base_offset != end {
+        true => Err(AppendError::Conflict { end }),
+        false => Ok(()),
+    }
+}
+
 impl Storage {
     /// Appends a batch. `None` if something must be done first: then the batch has its room, and is
     /// to come again through [`append_waiting`](Self::append_waiting) after
@@ -79,6 +90,7 @@ impl Storage {
                 _ => AppendError::Undecided,
             }),
             Verification::Failed(why) => Err(AppendError::Unverified(why)),
+            _ if append.precondition == Precondition::Unchecked => Err(AppendError::Unchecked),
             _ => self.admit_and_append(slot, append, source, admission, cx),
         };
         result.inspect_err(|error| self.refused(slot, append, error, cx.now))
@@ -87,6 +99,7 @@ impl Storage {
     /// Notes a batch that will come again, so that none overtakes it.
     fn refused(&mut self, slot: LogSlot, append: &Append, error: &AppendError, now: Now) {
         if let AppendError::Undecided
+        | AppendError::Unchecked
         | AppendError::Busy
         | AppendError::DiskFull
         | AppendError::Moved = error
@@ -276,14 +289,14 @@ impl Storage {
                 return Err(AppendError::Misplaced { end: log.watermarks().end().offset });
             }
         } else {
+            check_log_end(log, append)?;
             if log.needs_retry(&append.header, append.decided, cx.now) {
                 return Err(AppendError::Unconfirmed);
             }
             match log.producers().check(&append.header, append.decided) {
                 Verdict::Accept => {}
                 Verdict::Duplicate(known) => {
-                    let base = known.base_offset();
-                    let stamped = append_time > Timestamp::NONE;
+                    let (base, stamped) = (known.base_offset(), append_time > Timestamp::NONE);
                     let append_time = if stamped { known.timestamp } else { append_time };
                     let answer = Appended { base, append_time, log_start, throttle_ms: 0 };
                     return Ok(Appending { end: known.last_offset.plus(1), answer });

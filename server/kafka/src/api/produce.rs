@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use corelog_core::acl::Operation;
 use corelog_core::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
+use corelog_core::io::precondition::Precondition;
 use corelog_core::io::request::{
     Acks, Append, AppendError, Appended, Lookup, Reply, Request, Target,
 };
@@ -15,8 +16,8 @@ use corelog_core::record::{Compression, Invalid, Rules, Sequence, TimestampType}
 use corelog_drive::{Answer, Charge, Close, Response};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::produce::{
-    BatchIndexAndErrorMessage, PartitionProduceResponse, ProduceRequest, ProduceResponse,
-    TopicProduceData, TopicProduceResponse,
+    BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceRequest,
+    ProduceResponse, TopicProduceData, TopicProduceResponse,
 };
 use corelog_wire::text::Str;
 
@@ -28,6 +29,7 @@ use crate::cluster_view::LeaderHints;
 use crate::cost::Cost;
 use crate::limits::Limit;
 use crate::produce::check::{Checked, check, is_other, recompress};
+use crate::produce::conditional::is_conditional;
 use crate::produce::oversized;
 use crate::produce::replicated_appends::ReplicatedAppends;
 use crate::produce::transactional_appends::{self, may_write_transaction};
@@ -182,7 +184,7 @@ async fn draft(
         for partition in &data.partition_data {
             call.broker.shard.yield_if_needed().await;
             let append = match &topic {
-                Ok(topic) => prepare(call, topic, partition.index, &partition.records).await,
+                Ok(topic) => prepare(call, topic, partition, level).await,
                 Err(error) => Err(error.clone().into()),
             };
             let mut answer = unanswered(partition.index);
@@ -195,7 +197,7 @@ async fn draft(
                     let sequence = append.header.producer().map(|producer| producer.first);
                     let at = draft.response.responses.len();
                     draft.places.push((at, partitions.len(), batch, sequence));
-                    appends.push(Append { acks: level, ..append });
+                    appends.push(append);
                 }
                 Err(refused) => {
                     let topic = topic.as_ref().ok().map(|known| known.topic.id);
@@ -250,15 +252,20 @@ fn find_topic(
 async fn prepare(
     call: &mut Call,
     topic: &KnownTopic,
-    index: i32,
-    records: &Option<Bytes>,
+    data: &PartitionProduceData,
+    acks: Acks,
 ) -> Result<Append, RefusedBatch> {
+    let (name, index) = (&topic.topic.name, data.index);
     let partition = topic.partition(index).map_err(ApiError::from)?;
-    let bytes = records.as_ref().filter(|bytes| !bytes.is_empty());
+    let bytes = data.records.as_ref().filter(|bytes| !bytes.is_empty());
     let Some(bytes) = bytes else { return Err(RefusedBatch::from(&Invalid::NoBatch)) };
     let (mut rules, now) = (topic.rules(call.header.version), call.broker.shard.now().wall);
     let of_topic = rules.max_batch_bytes;
     rules.max_batch_bytes = of_topic.min(call.broker.config.batch_limit.bytes as usize);
+    let mut precondition = Precondition::None;
+    if acks == Acks::All && is_conditional(call, (name, index), bytes) {
+        (rules.is_conditional, precondition) = (true, Precondition::EndsAtBaseOffset);
+    }
     let checked = match topic.compression().filter(|to| is_other(bytes, *to)) {
         Some(to) => compress(call, bytes, rules, to).await?,
         None => check(&call.broker, bytes, rules, now).await,
@@ -268,7 +275,6 @@ async fn prepare(
     {
         return Err(oversized::batch(&call.broker, &call.client, &call.client_id, size).into());
     }
-    let name = &topic.topic.name;
     let Checked { facts, header, batch, .. } = checked.map_err(|invalid| {
         if let Some(limit) = Limit::of_batch(&invalid) {
             call.log_limit(limit, format_args!("partition {name}-{index}: {invalid}"));
@@ -283,7 +289,7 @@ async fn prepare(
     }
     let log_append = facts.timestamps == TimestampType::LogAppend;
     let append_time = if log_append { facts.max_timestamp } else { Timestamp::NONE };
-    Ok(Append { append_time, ..Append::new(partition, header, batch) })
+    Ok(Append { append_time, acks, precondition, ..Append::new(partition, header, batch) })
 }
 
 /// Validates a batch and compresses it as its topic says. Memory for the copy is charged before it

@@ -1,6 +1,7 @@
 //! The parts of the Produce handler: validation, refusals, and appends that wait.
 
 pub(crate) mod check;
+pub(crate) mod conditional;
 pub(crate) mod oversized;
 pub(crate) mod replicated_appends;
 pub(crate) mod transactional_appends;
