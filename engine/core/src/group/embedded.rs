@@ -13,7 +13,7 @@ use crate::little_endian::length_of;
 const NEWEST: i16 = 3;
 
 /// Partitions by their topics' names.
-pub(crate) type Named = BTreeMap<Arc<str>, BTreeSet<i32>>;
+pub type Named = BTreeMap<Arc<str>, BTreeSet<i32>>;
 
 /// What a consumer says of itself when it joins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -87,6 +87,36 @@ impl Assignment {
         out.put_i32(-1);
         out.freeze()
     }
+}
+
+/// The subscription with which a client joins, in version 0.
+#[must_use]
+pub fn write_subscription(topics: &BTreeSet<Arc<str>>) -> Bytes {
+    let mut out = BytesMut::new();
+    out.put_i16(0);
+    out.put_i32(length_of(topics.len()));
+    topics.iter().for_each(|topic| put_fixed_string(&mut out, topic));
+    // No user data.
+    out.put_i32(-1);
+    out.freeze()
+}
+
+/// The topics of a subscription, for the client that leads a group.
+#[must_use]
+pub fn read_subscription(bytes: &[u8]) -> Option<BTreeSet<Arc<str>>> {
+    Subscription::read_topics(bytes).ok()
+}
+
+/// An assignment in version 0, which every consumer reads.
+#[must_use]
+pub fn write_assignment(partitions: &Named) -> Bytes {
+    Assignment::write(partitions, 0)
+}
+
+/// The partitions of an assignment.
+#[must_use]
+pub fn read_assignment(bytes: &[u8]) -> Option<Named> {
+    Assignment::read(bytes).ok().map(|assignment| assignment.partitions)
 }
 
 fn topics(fields: &mut Reader<'_>) -> Result<BTreeSet<Arc<str>>, DecodeError> {

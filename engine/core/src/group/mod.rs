@@ -25,7 +25,7 @@
 
 pub mod assignor;
 pub mod coordinator;
-mod embedded;
+pub mod embedded;
 pub mod history;
 pub mod lookup;
 pub mod name;
