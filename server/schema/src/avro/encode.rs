@@ -148,15 +148,13 @@ impl Encoder<'_> {
     }
 
     fn integer(&mut self, defined: &Type, json: &Json) -> Option<()> {
+        self.guesses += usize::from(defined.logical.is_some());
         let value = match json {
             Json::Number(digits) => digits.parse().ok().or_else(|| {
                 self.guesses += 2;
                 unscaled(digits, 0)?.try_into().ok()
             })?,
-            Json::String(text) => {
-                self.guesses += 1;
-                defined.logical?.read_integer(text)?
-            }
+            Json::String(text) => defined.logical?.read_integer(text)?,
             _ => return None,
         };
         let fits = matches!(defined.kind, Kind::Long) || i32::try_from(value).is_ok();

@@ -266,6 +266,7 @@ fn plain_values_and_defaults_are_encoded() {
         ),
         ("['double','int','long']", "1", "{'int':1}"),
         ("['double','int','long']", "9007199254740993", "{'long':9007199254740993}"),
+        ("[{'type':'int','logicalType':'date'},'long']", "1", "{'long':1}"),
         ("['float','double']", "0.1", "{'double':0.1}"),
         ("['bytes','string']", "'x'", "{'string':'x'}"),
         (&records, "{'A':1}", "{'A':{'A':1}}"),
