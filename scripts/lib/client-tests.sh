@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what tests/clients needs into its cache, each part only when its pins changed.
 # Usage: client-tests.sh CACHE PART...
-# Parts: jars reference-jars java go python kcat ecosystem old-kafka
+# Parts: jars reference-jars java go python kcat ecosystem old-kafka avro
 set -euo pipefail
 
 clients=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../tests/clients" && pwd)
@@ -57,6 +57,10 @@ install_ecosystem() {
 }
 
 install_old-kafka() { fetch_jars old-kafka "$clients/../cluster/migration/kafka-3.9"; }
+
+install_avro-jars() { fetch_jars avro-jars "$clients/services/avro"; }
+
+install_avro() { compile avro-java "$clients/services/avro" avro-jars; }
 
 install_go() {
     need go
