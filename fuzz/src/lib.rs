@@ -1,5 +1,7 @@
 //! The listener and the users that the targets share.
 
+pub mod schemas;
+
 use std::sync::LazyLock;
 
 use corelog_security::endpoint::{EndpointSettings, ListenerSecurity};
