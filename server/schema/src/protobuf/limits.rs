@@ -21,6 +21,10 @@ pub(super) const NESTING: usize = 31;
 /// Reserved ranges and extension ranges of one message or enum.
 pub(super) const RANGES: usize = 1000;
 
+/// Up to so many source locations, an error has a line. prost-reflect searches all of them for
+/// each error.
+pub(super) const LOCATIONS: usize = 10_000;
+
 /// Levels of messages in a record, as in Protobuf's own libraries.
 pub(super) const RECORD_NESTING: usize = 100;
 

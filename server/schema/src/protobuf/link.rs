@@ -9,7 +9,7 @@ use prost_reflect::prost_types::{
 };
 use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
 
-use super::limits::{self, DEFINITIONS, NAME_BYTES, PACKAGE_PARTS, RANGES, invalid};
+use super::limits::{self, DEFINITIONS, LOCATIONS, NAME_BYTES, PACKAGE_PARTS, RANGES, invalid};
 use super::source::{Source, each_message, full_name, is_map_entry};
 use super::{builtin, descriptor};
 use crate::limits::SCHEMA_BYTES;
@@ -17,10 +17,6 @@ use crate::schema::{Reference, SchemaError};
 
 /// The name of the schema's own file in the pool and in errors.
 pub(super) const ROOT: &str = "<schema>";
-
-/// Up to so many source locations, an error has a line. prost-reflect searches all of them for
-/// each error.
-const LOCATIONS: usize = 10_000;
 
 /// A schema in either form as .proto text.
 pub(super) fn text_of<'a>(name: &str, schema: &'a str) -> Result<Cow<'a, str>, SchemaError> {

@@ -10,9 +10,9 @@ use prost_reflect::prost_types::{
 use prost_reflect::{DescriptorPool, MessageDescriptor};
 use protox::file::File;
 
-use super::limits::{self, NAME_BYTES, NESTING, WORDS, invalid};
+use super::limits::{self, LOCATIONS, NAME_BYTES, NESTING, WORDS, invalid};
 use super::option::{self, Assignment, Literal};
-use super::token::{Token, Tokens};
+use super::token::{Token, Tokens, push_ascii};
 use crate::limits::SCHEMA_BYTES;
 use crate::schema::SchemaError;
 
@@ -36,6 +36,8 @@ pub(super) mod tag {
     pub(crate) const ENUM_RESERVED_RANGE: i32 = 4;
     pub(crate) const ENUM_RESERVED_NAME: i32 = 5;
     pub(crate) const SERVICE_METHOD: i32 = 2;
+    /// Up to this one, an element's fields are names and numbers, whose places nothing needs.
+    pub(crate) const NUMBER: i32 = 3;
     pub(crate) const UNINTERPRETED_OPTION: i32 = 999;
 }
 
@@ -107,7 +109,11 @@ impl Source {
     /// Parses a .proto text. `name` is for errors.
     pub(super) fn parse(name: &str, text: &str) -> Result<Source, SchemaError> {
         let (text, range_options) = prepare(name, text.trim_start_matches('\u{feff}'))?;
-        let file = File::from_source(name, &text).map_err(|error| invalid(format!("{error:?}")))?;
+        let file = File::from_source(name, &text).map_err(|error| {
+            // `Debug` has the name, the line and the column, except at the end of the text.
+            let why = format!("{error:?}");
+            invalid(if why.starts_with(name) { why } else { format!("{name}: {why}") })
+        })?;
         let mut source = Source { file: file.into(), text, ..Source::default() };
         source.read_places()?;
         let mut file = std::mem::take(&mut source.file);
@@ -160,7 +166,9 @@ impl Source {
         let lines = Vec::from_iter([0].into_iter().chain(ends));
         let offset = |line: i32, column: i32| lines[line as usize] + column as usize;
         let root = file_type(&DescriptorPool::global());
-        for location in self.file.source_code_info.iter().flat_map(|info| &info.location) {
+        let info = self.file.source_code_info.take().unwrap_or_default();
+        self.file.source_code_info = (info.location.len() <= LOCATIONS).then(|| info.clone());
+        for location in info.location {
             let place = match location.span[..] {
                 [line, start, end] => offset(line, start)..offset(line, end),
                 [line, start, last, end] => offset(line, start)..offset(last, end),
@@ -174,8 +182,8 @@ impl Source {
                 let body = text.strip_suffix(';').and_then(|text| text.strip_prefix("option"));
                 let parsed = option::parse(body.unwrap_or(text))?;
                 self.options.entry(owner.to_vec()).or_default().extend(parsed);
-            } else {
-                self.places.entry(location.path.clone()).or_default().push(place);
+            } else if location.path.len() % 2 == 0 || location.path.last() > Some(&tag::NUMBER) {
+                self.places.entry(location.path).or_default().push(place);
             }
         }
         self.places.values_mut().for_each(|places| places.sort_by_key(|place| place.start));
@@ -193,6 +201,7 @@ impl Source {
         message.options =
             is_entry.then(|| MessageOptions { map_entry: Some(true), ..Default::default() });
         message.oneof_decl.iter_mut().for_each(|oneof| oneof.options = None);
+        remove_prefixes(&mut message.reserved_name);
         self.reduce_fields(&mut message.field, path, tag::MESSAGE_FIELD);
         self.reduce_fields(&mut message.extension, path, tag::MESSAGE_EXTENSION);
         self.reduce_enums(&mut message.enum_type, path, tag::MESSAGE_ENUM);
@@ -210,6 +219,7 @@ impl Source {
             let allow_alias = self.flag(&child(parent, list, index), "allow_alias");
             one.options = allow_alias.map(|_| EnumOptions { allow_alias, ..Default::default() });
             one.value.iter_mut().for_each(|value| value.options = None);
+            remove_prefixes(&mut one.reserved_name);
         }
     }
 }
@@ -229,17 +239,27 @@ fn is_options(root: MessageDescriptor, owner: &[i32], list: i32) -> bool {
     field.is_some_and(|field| field.name() == "options")
 }
 
+/// protox refuses a reserved name that starts with an underscore, so it gets each after a letter.
+const RESERVED_PREFIX: char = 'x';
+
+fn remove_prefixes(reserved: &mut [String]) {
+    for name in reserved {
+        *name = name.strip_prefix(RESERVED_PREFIX).unwrap_or(name).to_owned();
+    }
+}
+
 type RangeOptions = BTreeMap<usize, Vec<Assignment>>;
 
 /// Applies the limits that must hold before protox runs, and blanks the comments. Also takes out
 /// the options of extension ranges, which protox refuses after a single number.
 fn prepare(name: &str, text: &str) -> Result<(String, RangeOptions), SchemaError> {
-    let blank = text.bytes().map(|byte| if byte == b'\n' { byte } else { b' ' });
-    let (mut out, mut range_options) = (Vec::from_iter(blank), RangeOptions::new());
-    let (mut words, mut name_bytes, mut copied) = (0, 0, 0);
+    let blank = |byte: u8| if byte == b'\n' { '\n' } else { ' ' };
+    let (mut out, mut range_options) = (String::new(), RangeOptions::new());
+    let (mut words, mut name_bytes, mut copied, mut done) = (0, 0, 0, 0);
     // The ranges so far, within an `extensions` statement.
     let mut ranges: Option<usize> = None;
     let (mut tokens, mut previous) = (Tokens::new(text), "");
+    let mut in_reserved = false;
     while let Some((token, place)) = tokens.next() {
         let spelling = &text[place.clone()];
         match (token, ranges) {
@@ -255,7 +275,7 @@ fn prepare(name: &str, text: &str) -> Result<(String, RangeOptions), SchemaError
                 let list = &text[place.end..closing_bracket(&mut tokens).unwrap_or(text.len())];
                 copied += count * list.len();
                 limits::check(copied, SCHEMA_BYTES, "bytes in the options of extension ranges")?;
-                range_options.insert(place.start, option::parse(list)?);
+                range_options.insert(out.len(), option::parse(list)?);
                 ranges = None;
                 continue;
             }
@@ -272,10 +292,19 @@ fn prepare(name: &str, text: &str) -> Result<(String, RangeOptions), SchemaError
         }
         words += usize::from(matches!(token, Token::Word | Token::Text));
         limits::check(words, WORDS, "names, numbers and strings in a file")?;
-        out[place].copy_from_slice(spelling.as_bytes());
-        previous = spelling;
+        out.extend(text[done..place.start].bytes().map(blank));
+        let start = out.len();
+        push_ascii(spelling, &mut out);
+        in_reserved = match token {
+            Token::Text => in_reserved || previous == "reserved",
+            _ => in_reserved && spelling == ",",
+        };
+        if in_reserved && token == Token::Text && matches!(previous, "reserved" | ",") {
+            out.insert(start + 1, RESERVED_PREFIX);
+        }
+        (previous, done) = (spelling, place.end);
     }
-    Ok((String::from_utf8(out).expect("tokens are whole characters"), range_options))
+    Ok((out, range_options))
 }
 
 fn closing_bracket(tokens: &mut Tokens<'_>) -> Option<usize> {

@@ -141,6 +141,18 @@ pub(super) fn quote(bytes: &[u8]) -> String {
     out + "\""
 }
 
+/// Appends a token, with escapes for what is not ASCII. protox's lexer recurses for each such
+/// character, and a long string would overflow the stack.
+pub(super) fn push_ascii(token: &str, out: &mut String) {
+    for character in token.chars() {
+        // After a backslash, an escape could turn an invalid string into a valid one.
+        match character.is_ascii() || out.ends_with('\\') {
+            true => out.push(character),
+            false => character.encode_utf8(&mut [0; 4]).bytes().for_each(|byte| octal(byte, out)),
+        }
+    }
+}
+
 fn octal(byte: u8, out: &mut String) {
     write!(out, "\\{byte:03o}").expect("a string takes any text");
 }

@@ -83,6 +83,8 @@ fn the_canonical_text_has_confluents_layout() {
     assert_eq!(parse(PROTO2).canonical(), CANONICAL);
     assert_eq!(parse(&format!("\u{feff}{PROTO2}")).formatted("default").unwrap(), CANONICAL);
     assert_eq!(parse("message A {}").canonical(), "\nmessage A {}\n");
+    let reserved = "\nenum E {\n  reserved \"_a\", \"x\";\n  A = 1;\n}\n";
+    assert_eq!(parse(reserved).canonical(), reserved);
 }
 
 #[test]
@@ -284,6 +286,7 @@ fn invalid_schemas_say_what_is_wrong_and_where() {
         ("IgUKA2EgYg==", "invalid name \"a b\""),
         ("IgcKAUESAkgB", "a oneof that does not exist"),
         ("message A { \u{1b} }", "1:13: unexpected character '\\u{1b}'"),
+        ("message A {", "<schema>: expected"),
         ("/* message", "the comment has no end"),
         ("option (a) = { b: };", "expected a value, but found '}'"),
         ("message A { optional A a = 1; optional A b = 1; }", "field number '1' is already used"),
