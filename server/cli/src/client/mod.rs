@@ -12,16 +12,27 @@
 //! - [`retries`]: when to retry
 //! - [`units`]: config values such as `7d`
 
+#[path = "../../../client/src/blocking/cluster.rs"]
 mod cluster;
+#[path = "../../../client/src/blocking/configs.rs"]
 mod configs;
+#[path = "../../../client/src/blocking/connection.rs"]
 mod connection;
+#[path = "../../../client/src/blocking/coordinator.rs"]
 mod coordinator;
+#[path = "../../../client/src/blocking/features.rs"]
 mod features;
+#[path = "../../../client/src/blocking/fetch.rs"]
 mod fetch;
+#[path = "../../../client/src/blocking/offsets.rs"]
 mod offsets;
+#[path = "../../../client/src/blocking/producers.rs"]
 mod producers;
+#[path = "../../../client/src/blocking/propagation.rs"]
 mod propagation;
+#[path = "../../../client/src/blocking/retries.rs"]
 mod retries;
+#[path = "../../../client/src/blocking/units.rs"]
 mod units;
 
 pub(super) use cluster::{Cluster, Partition, Topic, address, topics_at};

@@ -3,10 +3,13 @@
 //! Lines that are available are sent together, one batch for each partition and one request at a
 //! time for each leader; then the next lines are read.
 
+#[path = "../../../client/src/produce/batches.rs"]
 mod batches;
 mod input;
 mod lines;
+#[path = "../../../client/src/produce/partitioner.rs"]
 mod partitioner;
+#[path = "../../../client/src/blocking/send.rs"]
 mod send;
 mod summary;
 
