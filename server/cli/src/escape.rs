@@ -3,22 +3,8 @@
 //! Quotes and backslashes stay as they are: ordinary text is unchanged, and escaping twice is
 //! harmless. `-o json` has the exact text.
 
-use std::fmt::{self, Display, Write};
-
+pub(super) use corelog_client::escape::Escaped;
 pub(super) use corelog_daemon::escape::json;
-use corelog_daemon::escape::needs_escape;
-
-/// Displays a value on one line, with escapes such as `\n` and `\u{1b}`.
-pub(super) struct Escaped<T>(pub(super) T);
-
-impl<T: Display> Display for Escaped<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.to_string().chars().try_for_each(|character| match needs_escape(character) {
-            true => write!(f, "{}", character.escape_default()),
-            false => f.write_char(character),
-        })
-    }
-}
 
 /// Escapes everything but the newlines.
 pub(super) fn lines(text: &str) -> String {

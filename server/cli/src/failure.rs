@@ -7,6 +7,7 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
 
 use corelog_client::ClientError;
+use corelog_client::failure::{self, Cause, Fault, refusal};
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {
@@ -34,10 +35,9 @@ pub(super) enum Failure {
     Replica(String),
     #[error("there is no topic `{0}`; create it with `corelog topic create {0}`")]
     NoTopic(String),
-    #[error("topic `{topic}` has no partition {partition}, it has {count}, from 0 on")]
-    NoPartition { topic: String, partition: i32, count: usize },
-    #[error("partition {partition} of `{topic}` has no leader; its brokers are down or starting")]
-    NoLeader { topic: String, partition: i32 },
+    /// A failure of the client that the command line neither words differently nor creates.
+    #[error(transparent)]
+    Cluster(failure::Failure),
     #[error("there is no group `{0}`; `corelog group list` shows all there are")]
     NoGroup(String),
     #[error(
@@ -65,8 +65,6 @@ pub(super) enum Failure {
     NoTransactionAt { topic: String, partition: i32, offset: i64 },
     #[error("the brokers are too old for {0}: leave it out")]
     NoFilter(&'static str),
-    #[error("there is no broker `{name}`; the numbers of those there are: {brokers:?}")]
-    NoBroker { name: String, brokers: Vec<i32> },
     /// With the evidence.
     #[error("no active controller responds: {0}; `corelog cluster status` shows the quorum")]
     NoQuorum(String),
@@ -81,8 +79,6 @@ pub(super) enum Failure {
     Bench(String),
     #[error("there is no setting `{name}` of {resource}; --all shows all there are")]
     NoSetting { resource: String, name: String },
-    #[error("`{name}={value}`: the value must be whole, and {expected}")]
-    BadUnit { name: String, value: String, expected: &'static str },
     #[error("line {line} {why}; only the lines before it were sent")]
     BadLine { line: u64, why: String },
     #[error(
@@ -157,16 +153,32 @@ pub(super) fn check(
     message: Option<Str>,
     what: impl FnOnce() -> String,
 ) -> Result<(), Failure> {
-    match code {
-        ErrorCode::None => Ok(()),
-        code => Err(Failure::Refused { what: what(), code, message }),
+    Ok(failure::check(code, message, what)?)
+}
+
+impl From<failure::Failure> for Failure {
+    fn from(failure: failure::Failure) -> Failure {
+        use failure::Failure as Shared;
+        match failure {
+            Shared::Client(error) => Failure::Client(error),
+            Shared::Refused { what, code, message } => Failure::Refused { what, code, message },
+            Shared::NoAnswer { what } => Failure::NoAnswer { what },
+            Shared::NoTopic(name) => Failure::NoTopic(name),
+            other => Failure::Cluster(other),
+        }
     }
 }
 
-/// The broker's message, or the general one of the code if the broker has sent none.
-fn refusal(code: ErrorCode, message: Option<&Str>) -> String {
-    let words = message.map_or(code.message(), |message| message);
-    format!("{words} ({})", code.name())
+impl Fault for Failure {
+    fn cause(&self) -> Cause<'_> {
+        match self {
+            Failure::Client(error) => Cause::Client(error),
+            Failure::Refused { code, .. } => Cause::Code(*code),
+            Failure::Cluster(failure) => failure.cause(),
+            Failure::NoQuorum(_) => Cause::Leaderless,
+            _ => Cause::Final,
+        }
+    }
 }
 
 #[cfg(test)]

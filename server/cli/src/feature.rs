@@ -8,7 +8,7 @@ use corelog_core::quorum::settings::CORELOG_VERSION;
 use corelog_wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster, Connection, feature_levels};
+use crate::client::{ClientArguments, Connection, connect, feature_levels};
 use crate::cluster::voters::Route;
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
@@ -104,7 +104,7 @@ fn list(target: &Target) -> Result<Features, Failure> {
         let (levels, nodes) = Route::through(addresses).at_leader(ask)?;
         return Ok(Features::new(levels, &nodes));
     }
-    let mut cluster = Cluster::connect(&target.client.bootstrap)?;
+    let mut cluster = connect(&target.client.bootstrap)?;
     let (levels, mut nodes) = cluster.retrying(|cluster| ask(cluster.any()?))?;
     for id in cluster.brokers()? {
         match cluster.broker(id) {
@@ -153,7 +153,7 @@ fn change(arguments: &ChangeArguments, upgrade_type: i8) -> Result<(), Failure> 
     if let Some(addresses) = &target.controller {
         Route::through(addresses).at_leader(attempt)?;
     } else {
-        let mut cluster = Cluster::connect(&target.client.bootstrap)?;
+        let mut cluster = connect(&target.client.bootstrap)?;
         cluster.retrying(|cluster| attempt(cluster.any()?))?;
         if !dry_run {
             cluster.await_brokers(|_, broker| {

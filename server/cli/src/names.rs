@@ -1,7 +1,7 @@
 //! Names that brokers store and compare exactly, so that a stray character goes unnoticed: those
 //! in ACLs, credentials and quotas.
 
-use corelog_daemon::escape::needs_escape;
+use corelog_client::escape::needs_escape;
 
 use crate::progress;
 

@@ -11,7 +11,7 @@ use corelog_wire::messages::alter_client_quotas::{AlterClientQuotasRequest, Entr
 use corelog_wire::messages::describe_client_quotas::{DescribeClientQuotasRequest, EntityData};
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster, Connection};
+use crate::client::{ClientArguments, Cluster, Connection, connect};
 use crate::failure::{Failure, check};
 use crate::output::{Table, counted, print};
 use crate::separator::pair;
@@ -124,8 +124,7 @@ pub(super) fn run(command: QuotaCommand) -> Result<(), Failure> {
 }
 
 fn list(target: &Target) -> Result<(), Failure> {
-    let mut stored =
-        Cluster::connect(&target.client.bootstrap)?.retrying(|at| describe(at.any()?))?;
+    let mut stored = connect(&target.client.bootstrap)?.retrying(|at| describe(at.any()?))?;
     let parts = target.entity(&stored);
     stored.retain(|entity, _| parts.iter().all(|(kind, name)| entity.get(kind) == Some(name)));
     let quotas = stored.into_iter().map(|(entity, values)| Quotas { entity, values }).collect();
@@ -194,13 +193,13 @@ impl ChangeArguments {
         for (kind, name) in &entity {
             name.iter().try_for_each(|name| check_name(kind, name))?;
         }
-        let mut cluster = Cluster::connect(&self.target.client.bootstrap)?;
+        let mut cluster = connect(&self.target.client.bootstrap)?;
         self.apply(&mut cluster, Quotas { entity, values }, false)
     }
 
     /// A broker accepts the removal of a quota that is not set, which would hide a typing error.
     fn remove(&self, keys: &[String]) -> Result<(), Failure> {
-        let mut cluster = Cluster::connect(&self.target.client.bootstrap)?;
+        let mut cluster = connect(&self.target.client.bootstrap)?;
         let mut stored = cluster.retrying(|cluster| describe(cluster.any()?))?;
         let entity = self.entity(&stored)?;
         let mut values = stored.remove(&entity).unwrap_or_default();

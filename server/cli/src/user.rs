@@ -16,7 +16,7 @@ use corelog_wire::messages::describe_user_scram_credentials::{
 };
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster, Connection};
+use crate::client::{ClientArguments, Cluster, Connection, connect};
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
@@ -90,7 +90,7 @@ struct Changed<'a> {
 pub(super) fn run(command: UserCommand) -> Result<(), Failure> {
     match command {
         UserCommand::List { client } => {
-            let mut cluster = Cluster::connect(&client.bootstrap)?;
+            let mut cluster = connect(&client.bootstrap)?;
             let users = cluster.retrying(|cluster| describe(cluster.any()?, None))?;
             print(client.output, &Users { users })
         }
@@ -132,7 +132,7 @@ impl Target {
     }
 
     fn add(&self, password: &str, iterations: u16) -> Result<(), Failure> {
-        let mut cluster = Cluster::connect(&self.client.bootstrap)?;
+        let mut cluster = connect(&self.client.bootstrap)?;
         // A request may change only one credential of a user.
         for mechanism in self.mechanisms() {
             let salt = random_salt();
@@ -151,7 +151,7 @@ impl Target {
     }
 
     fn remove(mut self) -> Result<(), Failure> {
-        let mut cluster = Cluster::connect(&self.client.bootstrap)?;
+        let mut cluster = connect(&self.client.bootstrap)?;
         if names::trim(&self.name) != self.name
             && cluster.retrying(|at| describe(at.any()?, Some(&self.name)))?.is_empty()
         {

@@ -21,8 +21,9 @@ use corelog_wire::messages::sasl_handshake::SaslHandshakeRequest;
 use crate::error::ClientError;
 use crate::socket::tls_error;
 use crate::stream::{RESPONSE_MAX, Stream, StreamError};
+use crate::versions;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The settings that differ between programs.
 #[derive(Clone, Debug)]
@@ -221,47 +222,19 @@ impl Connection {
 
     /// The newest version of an API that both sides speak.
     pub fn version<R: Message>(&self) -> Result<i16, ClientError> {
-        let (min, max) = self
-            .served
-            .iter()
-            .find(|served| served.api_key == R::API as i16)
-            .map_or((0, -1), |served| (served.min_version, served.max_version));
-        let (ours, newest) = (R::SERVED, max.min(R::SERVED.max));
-        match newest >= min.max(ours.min) {
-            true => Ok(newest),
-            false => Err(ClientError::Versions {
-                address: self.address.clone(),
-                api: R::API,
-                theirs: if max < 0 { "none".to_owned() } else { format!("{min} to {max}") },
-                ours: format!("{} to {}", ours.min, ours.max),
-            }),
-        }
+        versions::newest(&self.address, &self.served, R::API, R::SERVED)
     }
 
     /// Asks for the served APIs and the current features.
-    ///
-    /// A broker that does not know our version of `ApiVersions` answers in version 0, saying so,
-    /// and lists the versions of that API, if anything (KIP-511).
     pub fn api_versions(&mut self) -> Result<ApiVersionsResponse, ClientError> {
-        let newest = ApiVersionsRequest::SERVED.max;
-        let answer = self.api_versions_in(newest)?;
-        if answer.error_code != ErrorCode::UnsupportedVersion {
-            return Ok(answer);
-        }
-        let own = answer.api_keys.iter().find(|row| row.api_key == ApiKey::ApiVersions as i16);
-        let version = own.map_or(0, |row| row.max_version.clamp(0, newest));
-        self.api_versions_in(version)
+        let answer = self.api_versions_in(ApiVersionsRequest::SERVED.max)?;
+        versions::fallback(&answer).map_or(Ok(answer), |version| self.api_versions_in(version))
     }
 
     fn api_versions_in(&mut self, version: i16) -> Result<ApiVersionsResponse, ClientError> {
-        let request = ApiVersionsRequest {
-            client_software_name: self.options.client_id.into(),
-            client_software_version: env!("CARGO_PKG_VERSION").into(),
-            ..Default::default()
-        };
-        self.send_version(&request, version)?;
+        self.send_version(&versions::request(self.options.client_id), version)?;
         let frame = self.receive_into(ApiKey::ApiVersions, BytesMut::new())?;
-        let version = if is_unsupported_version(&frame) { 0 } else { version };
+        let version = versions::of_response(&frame, version);
         self.decode::<ApiVersionsRequest>(frame, version)
     }
 
@@ -299,26 +272,17 @@ impl Connection {
     }
 
     fn closed(&self, api: ApiKey) -> ClientError {
-        let (address, uses_tls) = (self.address.clone(), self.options.security.tls.is_some());
-        let why = match api {
-            ApiKey::SaslAuthenticate => "closed the connection during the login; see its log",
-            ApiKey::ApiVersions if uses_tls => {
-                "closed the connection after the TLS handshake: does it require a client \
-                 certificate (ssl.keystore.location)? See its log"
-            }
-            _ => {
-                let Some(mechanisms) = self.required_mechanisms() else {
-                    return ClientError::Closed { address, api };
-                };
-                let protocol = if uses_tls { "SASL_SSL" } else { "SASL_PLAINTEXT" };
-                let why = format!(
-                    "the listener requires SASL; set security.protocol={protocol}, credentials, \
-                     and sasl.mechanism to one of {mechanisms}"
-                );
-                return ClientError::Authentication { address, why };
-            }
+        let address = self.address.clone();
+        let Some(mechanisms) = self.required_mechanisms() else {
+            return ClientError::Closed { address, api };
         };
-        ClientError::Handshake { address, why: why.to_owned() }
+        let uses_tls = self.options.security.tls.is_some();
+        let protocol = if uses_tls { "SASL_SSL" } else { "SASL_PLAINTEXT" };
+        let why = format!(
+            "the listener requires SASL; set security.protocol={protocol}, credentials, and \
+             sasl.mechanism to one of {mechanisms}"
+        );
+        ClientError::Authentication { address, why }
     }
 
     fn decode<R: Request>(
@@ -334,44 +298,63 @@ impl Connection {
 
     fn failed(&mut self, api: ApiKey, error: StreamError) -> ClientError {
         self.is_broken |= !matches!(error, StreamError::Encode(_));
-        let address = self.address.clone();
-        match error {
-            StreamError::Io(error) => match error.kind() {
-                ErrorKind::WouldBlock | ErrorKind::TimedOut => {
-                    ClientError::Silent { address, api, after: self.options.timeout }
-                }
-                ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => {
-                    self.closed(api)
-                }
-                _ => match tls_error(&error) {
-                    Some(error) => ClientError::Tls { address, why: explain(error) },
-                    None => ClientError::Io { address, api, error },
-                },
-            },
-            StreamError::Login(error) => {
-                ClientError::Authentication { address, why: error.to_string() }
-            }
-            // The first bytes of a TLS alert, read as a size.
-            StreamError::Frame(FrameError::TooLarge { size, .. }) if size >> 16 == 0x1503 => {
-                let why = format!(
-                    "{error}, which is a TLS alert; set security.protocol to SSL or SASL_SSL"
-                );
-                ClientError::NotKafka { address, why }
-            }
-            StreamError::Encode(error) => ClientError::Request { address, api, error },
-            StreamError::Frame(_) | StreamError::Decode(_) | StreamError::Correlation { .. } => {
-                ClientError::NotKafka { address, why: error.to_string() }
-            }
+        match failure(&self.address, &self.options, api, error) {
+            ClientError::Closed { .. } => self.closed(api),
+            error => error,
         }
     }
 }
 
-/// In every version the error code follows the correlation id.
-fn is_unsupported_version(frame: &[u8]) -> bool {
-    frame.get(4..6) == Some(&ErrorCode::UnsupportedVersion.code().to_be_bytes())
+/// What an error of the connection to `address` means during a request of `api`.
+pub(crate) fn failure(
+    address: &str,
+    options: &Options,
+    api: ApiKey,
+    error: StreamError,
+) -> ClientError {
+    let address = address.to_owned();
+    match error {
+        StreamError::Io(error) => match error.kind() {
+            ErrorKind::WouldBlock | ErrorKind::TimedOut => {
+                ClientError::Silent { address, api, after: options.timeout }
+            }
+            ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => {
+                closure(address, options, api)
+            }
+            _ => match tls_error(&error) {
+                Some(error) => ClientError::Tls { address, why: explain(error) },
+                None => ClientError::Io { address, api, error },
+            },
+        },
+        StreamError::Login(error) => {
+            ClientError::Authentication { address, why: error.to_string() }
+        }
+        // The first bytes of a TLS alert, read as a size.
+        StreamError::Frame(FrameError::TooLarge { size, .. }) if size >> 16 == 0x1503 => {
+            let why =
+                format!("{error}, which is a TLS alert; set security.protocol to SSL or SASL_SSL");
+            ClientError::NotKafka { address, why }
+        }
+        StreamError::Encode(error) => ClientError::Request { address, api, error },
+        StreamError::Frame(_) | StreamError::Decode(_) | StreamError::Correlation { .. } => {
+            ClientError::NotKafka { address, why: error.to_string() }
+        }
+    }
 }
 
-fn handshake_failure(address: &str, error: &io::Error) -> ClientError {
+fn closure(address: String, options: &Options, api: ApiKey) -> ClientError {
+    let why = match api {
+        ApiKey::SaslAuthenticate => "closed the connection during the login; see its log",
+        ApiKey::ApiVersions if options.security.tls.is_some() => {
+            "closed the connection after the TLS handshake: does it require a client \
+             certificate (ssl.keystore.location)? See its log"
+        }
+        _ => return ClientError::Closed { address, api },
+    };
+    ClientError::Handshake { address, why: why.to_owned() }
+}
+
+pub(crate) fn handshake_failure(address: &str, error: &io::Error) -> ClientError {
     let address = address.to_owned();
     let what = match (tls_error(error), error.kind()) {
         (Some(error), _) => return ClientError::Tls { address, why: explain(error) },
@@ -390,7 +373,6 @@ fn handshake_failure(address: &str, error: &io::Error) -> ClientError {
 
 /// Tries every address of the name; the last failure counts.
 fn connect(address: &str, options: &Options) -> Result<Stream, ClientError> {
-    let named = || address.to_owned();
     let mut failure = None;
     for candidate in look_up(address)? {
         match open(candidate, options) {
@@ -398,17 +380,23 @@ fn connect(address: &str, options: &Options) -> Result<Stream, ClientError> {
             Err(error) => failure = Some(error),
         }
     }
-    Err(match failure {
+    Err(connect_failure(address, failure))
+}
+
+/// Of the last attempt, or of none if the name has no address.
+pub(crate) fn connect_failure(address: &str, failure: Option<io::Error>) -> ClientError {
+    let named = || address.to_owned();
+    match failure {
         Some(error) if error.kind() == ErrorKind::ConnectionRefused => {
             ClientError::Refused { address: named() }
         }
         Some(error) => ClientError::Unreachable { address: named(), error },
         None => ClientError::Unknown { address: named(), error: ErrorKind::NotFound.into() },
-    })
+    }
 }
 
 /// The host, without the brackets of an IPv6 address, and the port.
-fn split(address: &str) -> Result<(&str, u16), ClientError> {
+pub(crate) fn split(address: &str) -> Result<(&str, u16), ClientError> {
     let (host, port) = address
         .rsplit_once(':')
         .and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)))

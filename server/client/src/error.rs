@@ -44,6 +44,52 @@ pub enum ClientError {
     Versions { address: String, api: ApiKey, theirs: String, ours: String },
     #[error("{api} cannot be asked of {address}: {error}")]
     Request { address: String, api: ApiKey, error: EncodeError },
+    /// The broker cannot give a connection the rights of a service's caller.
+    #[error("{address} cannot act for the caller: {why}")]
+    Caller { address: String, why: String },
+}
+
+/// One failure can be the result of many records. An `io::Error` keeps its kind and its text.
+impl Clone for ClientError {
+    fn clone(&self) -> ClientError {
+        use ClientError::*;
+        let io = |error: &io::Error| io::Error::new(error.kind(), error.to_string());
+        match self {
+            NotAnAddress(address) => NotAnAddress(address.clone()),
+            Unknown { address, error } => Unknown { address: address.clone(), error: io(error) },
+            Refused { address } => Refused { address: address.clone() },
+            Unreachable { address, error } => {
+                Unreachable { address: address.clone(), error: io(error) }
+            }
+            Advertised { node, address, error } => {
+                Advertised { node: *node, address: address.clone(), error: error.clone() }
+            }
+            NoBroker(node) => NoBroker(*node),
+            Silent { address, api, after } => {
+                Silent { address: address.clone(), api: *api, after: *after }
+            }
+            Closed { address, api } => Closed { address: address.clone(), api: *api },
+            Io { address, api, error } => {
+                Io { address: address.clone(), api: *api, error: io(error) }
+            }
+            NotKafka { address, why } => NotKafka { address: address.clone(), why: why.clone() },
+            Handshake { address, why } => Handshake { address: address.clone(), why: why.clone() },
+            Tls { address, why } => Tls { address: address.clone(), why: why.clone() },
+            Authentication { address, why } => {
+                Authentication { address: address.clone(), why: why.clone() }
+            }
+            Versions { address, api, theirs, ours } => Versions {
+                address: address.clone(),
+                api: *api,
+                theirs: theirs.clone(),
+                ours: ours.clone(),
+            },
+            Request { address, api, error } => {
+                Request { address: address.clone(), api: *api, error: *error }
+            }
+            Caller { address, why } => Caller { address: address.clone(), why: why.clone() },
+        }
+    }
 }
 
 impl ClientError {

@@ -1,5 +1,9 @@
-//! Blocking connections to Kafka brokers: the one connection layer of the command line, the load
-//! generator and the tests.
+//! The one Kafka client of the command line, the services, the load generator and the tests.
+//!
+//! [`blocking`] is for commands and admin queries, [`nonblocking`] for services on tokio. They
+//! share what has no I/O: [`topic`], [`produce`], [`fetch`], [`retry`] and [`failure`].
+//!
+//! A blocking connection has these layers:
 //!
 //! - [`Socket`] carries bytes, with or without TLS.
 //! - [`Stream`] owns the socket: timeouts, frames, correlation ids and the SASL login. Its caller
@@ -7,13 +11,23 @@
 //! - [`Connection`] adds name lookup, version negotiation, and errors that name the broker.
 //! - [`SecurityFlags`] are the TLS and SASL settings of a command.
 
+pub mod blocking;
+pub mod escape;
+pub mod failure;
+pub mod fetch;
+pub mod produce;
+pub mod retry;
+pub mod topic;
+
 mod bootstrap;
 mod connection;
 mod error;
+mod lookup;
 mod password;
 mod settings;
 mod socket;
 mod stream;
+mod versions;
 
 pub use bootstrap::with_bootstrap;
 pub use connection::{Connection, Options, Pending};

@@ -3,6 +3,7 @@
 
 use std::fmt::{self, Write};
 
+use corelog_client::escape::needs_escape;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
@@ -38,15 +39,4 @@ pub fn json(text: &str) -> String {
         }
     }
     escaped
-}
-
-/// Control characters, line separators, and invisible characters that hide or reorder text.
-#[must_use]
-pub fn needs_escape(c: char) -> bool {
-    c.is_control()
-        || matches!(
-            c,
-            '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}'
-                | '\u{2066}'..='\u{2069}' | '\u{feff}'
-        )
 }

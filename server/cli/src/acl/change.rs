@@ -9,7 +9,7 @@ use corelog_wire::messages::acls::{
 
 use super::binding::{Listing, describe};
 use super::selection::Selection;
-use crate::client::{ClientArguments, Cluster, Connection};
+use crate::client::{ClientArguments, Cluster, Connection, connect};
 use crate::confirm::confirm;
 use crate::failure::{Failure, check};
 use crate::output::{counted, print};
@@ -20,7 +20,7 @@ const PER_REQUEST: usize = 500;
 pub(super) fn add(mut selection: Selection, client: &ClientArguments) -> Result<(), Failure> {
     selection.trim(&[]);
     let acls = selection.acls()?;
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     for some in acls.chunks(PER_REQUEST) {
         cluster.retrying(|cluster| create(cluster.any()?, some))?;
     }
@@ -34,7 +34,7 @@ pub(super) fn remove(
     client: &ClientArguments,
     is_confirmed: bool,
 ) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     let mut acls = cluster.retrying(|cluster| describe(cluster.any()?))?;
     selection.trim(&acls);
     let matcher = selection.matcher();

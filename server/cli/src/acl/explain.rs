@@ -16,7 +16,7 @@ use serde::Serialize;
 
 use super::binding::{self, Row, check_operation, describe, table};
 use super::suspect;
-use crate::client::{ClientArguments, Cluster, Config, Resource, feature_levels};
+use crate::client::{ClientArguments, Cluster, Config, Resource, connect, feature_levels};
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::print;
@@ -106,12 +106,12 @@ pub(super) fn run(
     ExplainArguments { question, client }: &ExplainArguments,
 ) -> Result<ExitCode, Failure> {
     check_operation(question.resource.0, question.operation)?;
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     let explanation = match cluster.retrying(|cluster| describe(cluster.any()?)) {
         Ok(acls) => {
             suspect::warn(&acls);
             let mut acls = Acls::from_iter(acls);
-            let levels = cluster.retrying(|cluster| feature_levels(cluster.any()?))?;
+            let levels = cluster.retrying(|cluster| Ok(feature_levels(cluster.any()?)?))?;
             acls.set_metadata_version(levels.get(METADATA_VERSION).copied().unwrap_or(0));
             question.explain(&acls, &settings(&mut cluster)?)
         }

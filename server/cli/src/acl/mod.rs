@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 
-use crate::client::{ClientArguments, Cluster};
+use crate::client::{ClientArguments, connect};
 use crate::failure::Failure;
 use crate::output::print;
 use binding::{Listing, describe};
@@ -58,7 +58,7 @@ pub(super) fn run(command: AclCommand) -> Result<ExitCode, Failure> {
 }
 
 fn list(AclArguments { mut selection, client }: AclArguments) -> Result<(), Failure> {
-    let mut acls = Cluster::connect(&client.bootstrap)?.retrying(|at| describe(at.any()?))?;
+    let mut acls = connect(&client.bootstrap)?.retrying(|at| describe(at.any()?))?;
     selection.trim(&acls);
     let matcher = selection.matcher();
     acls.retain(|acl| matcher.lists(acl));

@@ -11,7 +11,7 @@ use super::moves::{self, MoveArguments};
 use super::reassignments::Move;
 use super::some_partitions;
 use super::survey::Survey;
-use crate::client::{ClientArguments, Cluster};
+use crate::client::{ClientArguments, connect};
 use crate::failure::Failure;
 use crate::output::{counted, print};
 
@@ -37,7 +37,7 @@ struct Cancelled {
 
 pub(super) fn run(arguments: &BalanceArguments) -> Result<(), Failure> {
     let BalanceArguments { moves, cancel, client } = arguments;
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     let survey = cluster.retrying(Survey::complete)?;
     if !cancel {
         return print(client.output, &moves::relocate(&mut cluster, survey, Goal::Balance, moves)?);

@@ -18,7 +18,7 @@ use super::quorum::Quorum;
 use super::survey::{Survey, describe_brokers};
 use super::voters::{self, Route};
 use super::{NodeArguments, nodes};
-use crate::client::Cluster;
+use crate::client::{Cluster, connect};
 use crate::failure::{Failure, check};
 use crate::output::print;
 use crate::progress;
@@ -66,7 +66,7 @@ struct Decommissioned {
 
 pub(super) fn run(arguments: &DecommissionArguments) -> Result<(), Failure> {
     let NodeArguments { node, client } = &arguments.common;
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     print(client.output, &decommission(&mut cluster, *node, arguments)?)
 }
 

@@ -18,7 +18,7 @@ use super::quorum::{Quorum, majority};
 use super::reassignments::elect_preferred;
 use super::survey::Survey;
 use super::{NodeArguments, ids, print_verdict, some_partitions};
-use crate::client::{Cluster, open_within};
+use crate::client::{Cluster, connect, open_within};
 use crate::failure::Failure;
 use crate::output::{counted, print};
 use crate::progress;
@@ -54,7 +54,7 @@ struct Undrained {
 }
 
 pub(super) fn drain(NodeArguments { node, client }: &NodeArguments) -> Result<ExitCode, Failure> {
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     let survey = cluster.retrying(Survey::complete)?;
     check(&survey, *node)?;
     if !try_drain(&mut cluster, &survey, *node)? {
@@ -105,7 +105,7 @@ fn check(survey: &Survey, node: i32) -> Result<(), Failure> {
 }
 
 pub(super) fn undrain(NodeArguments { node, client }: &NodeArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     let was_drained = set_drained(&mut cluster, *node, false)?;
     let survey = cluster.retrying(Survey::complete)?;
     if !was_drained {

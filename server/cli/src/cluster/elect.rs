@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::reassignments::{self, Election, Move, PARTITIONS_PER_REQUEST};
 use super::{ids, some_partitions};
-use crate::client::{ClientArguments, Cluster, Partition};
+use crate::client::{ClientArguments, Cluster, Partition, connect};
 use crate::confirm::confirm;
 use crate::failure::Failure;
 use crate::output::{Table, counted, print};
@@ -64,7 +64,7 @@ impl Row {
 pub(super) fn run(arguments: &ElectArguments) -> Result<(), Failure> {
     let &ElectArguments { unclean, yes, dry_run, ref client, .. } = arguments;
     let election = if unclean { Election::Unclean } else { Election::Preferred };
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     let partitions = select(&mut cluster, arguments, election)?;
     let mut found = Elections { unclean, dry_run, partitions };
     if dry_run || found.partitions.is_empty() {

@@ -7,6 +7,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use corelog_client::failure::Fault;
+use corelog_client::retry::is_transient;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::add_raft_voter::{AddRaftVoterRequest, Listener};
@@ -17,7 +19,7 @@ use serde::Serialize;
 use super::nodes::{self, BULK, View, symptom};
 use super::quorum::{Quorum, Replica, State, majority};
 use super::{NodeArguments, ids};
-use crate::client::{Connection, address, is_transient};
+use crate::client::{Connection, address};
 use crate::failure::{Failure, check};
 use crate::output::print;
 use crate::progress;
@@ -119,7 +121,7 @@ impl Route {
                 Err(failure) if untried == Some(0) || Instant::now() > deadline => {
                     return Err(failure);
                 }
-                Err(failure) if is_transient(&failure, true) => {
+                Err(failure) if is_transient(failure.cause(), true) => {
                     progress::set(format_args!("trying again: {}", symptom(&failure)));
                 }
                 done => return done,
@@ -131,7 +133,7 @@ impl Route {
     /// A controller that does not lead adds the other voters to the route, the leader in front.
     fn describe(&mut self, node: &mut Connection) -> Result<Quorum, Failure> {
         let failure = match Quorum::confirmed(node) {
-            Err(failure) if is_transient(&failure, true) => failure,
+            Err(failure) if is_transient(failure.cause(), true) => failure,
             done => return done,
         };
         if !nodes::is_broker(node) {

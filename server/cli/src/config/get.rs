@@ -5,7 +5,7 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster, Config, Resource};
+use crate::client::{ClientArguments, Config, Resource, connect};
 use crate::failure::Failure;
 use crate::output::print;
 
@@ -32,7 +32,7 @@ struct Configs<'a> {
 
 pub(super) fn run(arguments: &GetArguments) -> Result<(), Failure> {
     let GetArguments { resource, keys, all, client } = arguments;
-    let mut configs = Cluster::connect(&client.bootstrap)?.configs(resource)?;
+    let mut configs = connect(&client.bootstrap)?.configs(resource)?;
     if let Some(key) = keys.iter().find(|key| configs.iter().all(|config| config.name != **key)) {
         return Err(Failure::NoSetting { resource: resource.to_string(), name: key.clone() });
     }

@@ -8,7 +8,7 @@ use corelog_client::read_properties;
 use corelog_config::security::is_secret;
 use serde::Serialize;
 
-use crate::client::{Changes, ClientArguments, Cluster, Resource};
+use crate::client::{Changes, ClientArguments, Resource, connect};
 use crate::failure::Failure;
 use crate::output::print;
 use crate::progress;
@@ -55,7 +55,7 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
     all.retain(|(name, _)| set.iter().all(|(argument, _)| argument != name));
     all.extend_from_slice(set);
     let changes = Changes::new(&all, unset)?;
-    Cluster::connect(&client.bootstrap)?.alter_configs(resource, &changes, *dry_run)?;
+    connect(&client.bootstrap)?.alter_configs(resource, &changes, *dry_run)?;
     let changes = changes.hiding_secrets();
     print(client.output, &Altered { resource, changes, dry_run: *dry_run })
 }

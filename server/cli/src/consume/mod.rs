@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use super::client::{ClientArguments, Cluster, Refusal, Retries, records};
+use super::client::{ClientArguments, Refusal, Retries, connect, records};
 use super::failure::Failure;
 use super::format::{self, Encoding, Field, Format, Piece};
 use super::output::{self, OutputFormat};
@@ -99,12 +99,12 @@ const PARTITION_MAX_BYTES: i32 = 4 << 20;
 const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
 
 pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
+    let mut cluster = connect(&arguments.client.bootstrap)?;
     let mut topic = cluster.topic(&arguments.topic)?;
     let mut positions = Positions::find(&mut cluster, &topic, arguments)?;
     let mut printer = Printer::new(output::stream(), arguments.text_style(), &arguments.filters);
     let total = positions.remaining();
-    let mut retries = Retries::of_records();
+    let mut retries = Retries::of_records(&cluster);
     let mut checked = Instant::now();
     // While one leader has records, the others must not hold up the next round.
     let mut is_idle = true;
@@ -136,8 +136,8 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
                 Err(Refusal::OutOfRange) => {
                     return Err(positions.out_of_range(&mut cluster, &topic, partition));
                 }
-                Err(Refusal::ForNow(failure)) => refused = Some(failure),
-                Err(Refusal::ForGood(failure)) => return Err(failure),
+                Err(Refusal::ForNow(failure)) => refused = Some(failure.into()),
+                Err(Refusal::ForGood(failure)) => return Err(failure.into()),
             }
         }
         printer.flush()?;

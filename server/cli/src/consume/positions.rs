@@ -3,9 +3,10 @@
 use std::fmt::Display;
 
 use bytes::Bytes;
-use corelog_core::record::batch::{BatchHeader, FrameError, crc_matches, split};
+use corelog_client::fetch::unread;
+use corelog_core::record::Record;
+use corelog_core::record::batch::{BatchHeader, FrameError, split};
 use corelog_core::record::compress::MAX_DECOMPRESSED;
-use corelog_core::record::{Record, Records};
 
 use super::ConsumeArguments;
 use super::bound::Bound;
@@ -205,13 +206,9 @@ impl Position {
         left: &mut Option<u64>,
         printer: &mut impl Print,
     ) -> Result<(), Failure> {
-        if !crc_matches(header, batch) {
-            return Err(self.bad_batch(&"its checksum does not match"));
-        }
-        // Consumers skip transaction markers.
-        if header.next_offset().0 > self.next && !header.is_control() {
-            let records = Records::open(header, batch, MAX_DECOMPRESSED);
-            for record in records.map_err(|error| self.bad_batch(&error))?.iter() {
+        let records = unread(header, batch, self.next, MAX_DECOMPRESSED);
+        if let Some(records) = records.map_err(|why| self.bad_batch(&why))? {
+            for record in records.iter() {
                 let record = record.map_err(|error| self.bad_batch(&error))?;
                 if !self.wants(&record) {
                     continue;

@@ -6,7 +6,7 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster};
+use crate::client::{ClientArguments, Cluster, connect};
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
 use crate::output::{print, print_error};
@@ -23,7 +23,7 @@ struct DeletedGroup {
 
 /// Deletes each group by itself: a failure does not prevent the others from being deleted.
 pub(super) fn run(names: &[String], client: &ClientArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     let (mut groups, mut failures) = (Vec::new(), Vec::new());
     for name in names {
         match delete(&mut cluster, name) {

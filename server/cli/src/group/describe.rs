@@ -10,7 +10,7 @@ use super::committed::{self, Committed};
 use super::members::{self, Group, Member};
 use super::rebalances::{self, Rebalance};
 use super::{number, word};
-use crate::client::{ClientArguments, Cluster, Start, Topic};
+use crate::client::{ClientArguments, Cluster, Start, Topic, connect};
 use crate::clock;
 use crate::escape::Escaped;
 use crate::failure::Failure;
@@ -45,7 +45,7 @@ struct PartitionLag {
 }
 
 pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     let group = members::find(&mut cluster, name)?;
     let topics = cluster.topics()?;
     let committed = committed::find(&mut cluster, name, &topics)?;

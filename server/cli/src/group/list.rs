@@ -8,7 +8,7 @@ use corelog_wire::messages::list_groups::{ListGroupsRequest, ListedGroup};
 use serde::Serialize;
 
 use super::{some, word};
-use crate::client::{ClientArguments, Cluster};
+use crate::client::{ClientArguments, Cluster, connect};
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
 
@@ -68,7 +68,7 @@ struct GroupListing {
 }
 
 pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
+    let mut cluster = connect(&arguments.client.bootstrap)?;
     // By name: a group that moves meanwhile is told of by two brokers.
     let mut groups = BTreeMap::new();
     for listed in cluster.ask_all(|cluster, node| groups_of(cluster, node, arguments))? {

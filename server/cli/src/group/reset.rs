@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::committed::{self, Committed};
 use super::number;
-use crate::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Topic};
+use crate::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Topic, connect};
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
 use crate::place::Place;
@@ -75,7 +75,7 @@ struct Ends {
 }
 
 pub(super) fn run(arguments: &ResetArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
+    let mut cluster = connect(&arguments.client.bootstrap)?;
     let topic = cluster.topic(&arguments.topic)?;
     let partitions = match arguments.partition {
         Some(index) => vec![topic.partition(index)?.index],

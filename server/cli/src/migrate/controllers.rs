@@ -12,7 +12,7 @@ use corelog_daemon::migrate::{BrokerView, Check, Migration, Target};
 use corelog_daemon::{Refusal, shell_word};
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster};
+use crate::client::{ClientArguments, Cluster, connect};
 use crate::cluster::nodes::{Report, symptom};
 use crate::cluster::survey::describe_brokers;
 use crate::escape::Escaped;
@@ -160,7 +160,7 @@ fn declined(refusals: &[Refusal]) -> Failure {
 /// Asks the brokers that the log or the cluster has as unfenced. None of it needs a controller.
 fn ask_brokers(bootstrap: &str, image: &Image) -> BTreeMap<i32, Result<BrokerView, String>> {
     let mut ids = BTreeSet::from_iter(image.brokers().filter(|it| !it.is_fenced).map(|it| it.id.0));
-    let mut cluster = Cluster::connect(bootstrap)
+    let mut cluster = connect(bootstrap)
         .and_then(|mut cluster| {
             ids.extend(cluster.brokers()?);
             Ok(cluster)

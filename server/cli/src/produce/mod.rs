@@ -3,36 +3,29 @@
 //! Lines that are available are sent together, one batch for each partition and one request at a
 //! time for each leader; then the next lines are read.
 
-#[path = "../../../client/src/produce/batches.rs"]
-mod batches;
 mod input;
 mod lines;
-#[path = "../../../client/src/produce/partitioner.rs"]
-mod partitioner;
-#[path = "../../../client/src/blocking/send.rs"]
-mod send;
 mod summary;
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, IsTerminal, Read};
 
 use clap::Args;
+use corelog_client::blocking::{Sender, producer_id};
+use corelog_client::produce::{Acks, Batches, Partitioner, record_len};
 use corelog_config::setting::Unit;
 use corelog_config::units;
 use corelog_core::id::Timestamp;
 use corelog_core::record::{Codec, NewRecord};
 
-use super::client::{ClientArguments, Cluster};
+use super::client::{ClientArguments, connect};
 use super::clock::now;
 use super::failure::Failure;
 use super::output::{counted, print, print_error};
 use super::place::Place;
 use super::{format, progress, separator};
-use batches::{Batches, record_len};
 use input::{InputFormat, InputRecord};
 use lines::{LineRules, Lines};
-use partitioner::Partitioner;
-use send::{Acks, Sender};
 use summary::Summary;
 
 /// Bytes that text does not have inside a line. Binary values do, so they are only warned of.
@@ -104,13 +97,13 @@ fn time(text: &str) -> Result<i64, &'static str> {
 }
 
 pub(super) fn run(arguments: &ProduceArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
+    let mut cluster = connect(&arguments.client.bootstrap)?;
     let topic = cluster.topic(&arguments.topic)?;
     let partitioner = match arguments.partition {
         Some(index) => Partitioner::Fixed(topic.partition(index)?.index),
         None => Partitioner::by_key(&topic, RandomState::new().hash_one(())),
     };
-    let id = send::producer_id(&mut cluster, arguments.acks)?;
+    let id = producer_id(&mut cluster, arguments.acks)?;
     let plain = || InputFormat::plain(arguments.key_separator.as_deref());
     let mut producer = Producer {
         arguments,
@@ -144,7 +137,7 @@ struct Producer<'a> {
     partitioner: Partitioner,
     batches: Batches,
     summary: Summary,
-    sender: Sender,
+    sender: Sender<Failure>,
 }
 
 impl Producer<'_> {

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use corelog_client::blocking::Written;
 use serde::Serialize;
 
-use super::send::Written;
 use crate::escape::Escaped;
 use crate::output::{Table, counted};
 

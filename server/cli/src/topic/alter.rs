@@ -5,7 +5,7 @@ use std::fmt;
 use clap::{ArgGroup, Args};
 use serde::Serialize;
 
-use crate::client::{Changes, ClientArguments, Cluster, Resource};
+use crate::client::{Changes, ClientArguments, Resource, connect};
 use crate::cluster::moves::{self, Outcome};
 use crate::failure::Failure;
 use crate::output::print;
@@ -52,7 +52,7 @@ struct AlteredTopic {
 pub(super) fn run(arguments: &AlterArguments) -> Result<(), Failure> {
     let AlterArguments { name, configs, unset, replication_factor, throttle, client } = arguments;
     let changes = Changes::new(configs, unset)?;
-    let (mut cluster, topic) = (Cluster::connect(&client.bootstrap)?, Resource::topic(name));
+    let (mut cluster, topic) = (connect(&client.bootstrap)?, Resource::topic(name));
     let has_configs = !configs.is_empty() || !unset.is_empty();
     let mut reassignment = None;
     // The replicas come first: a higher min.insync.replicas would refuse writes during the copy.

@@ -10,7 +10,7 @@ use corelog_wire::messages::create_topics::{
 use serde::Serialize;
 
 use super::TIMEOUT_MS;
-use crate::client::{ClientArguments, Cluster, Topic, plain_value};
+use crate::client::{ClientArguments, Topic, connect, plain_value};
 use crate::failure::{Failure, check};
 use crate::output::{counted, print};
 use crate::separator::pair;
@@ -44,7 +44,7 @@ struct Created {
 
 pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
     let request = request(arguments)?;
-    let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
+    let mut cluster = connect(&arguments.client.bootstrap)?;
     let name = arguments.name.as_str();
     cluster.brokers()?;
     let is_new = cluster.has_several_brokers() && matches!(cluster.find_topic(name), Ok(None));

@@ -9,7 +9,7 @@ use corelog_wire::messages::delete_topics::{
 use serde::Serialize;
 
 use super::TIMEOUT_MS;
-use crate::client::{ClientArguments, Cluster};
+use crate::client::{ClientArguments, connect};
 use crate::failure::{Failure, check};
 use crate::output::print;
 
@@ -22,7 +22,7 @@ struct DeletedTopic {
 }
 
 pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     // For its words: a broker refuses a topic that does not exist too.
     let id = cluster.topic(name)?.id;
     cluster.changing(

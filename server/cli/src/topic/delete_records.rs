@@ -11,7 +11,7 @@ use corelog_wire::messages::delete_records::{
 use serde::Serialize;
 
 use super::TIMEOUT_MS;
-use crate::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Topic};
+use crate::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Topic, connect};
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
 use crate::place::Place;
@@ -48,7 +48,7 @@ struct Start {
 }
 
 pub(super) fn run(arguments: &DeleteRecordsArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
+    let mut cluster = connect(&arguments.client.bootstrap)?;
     let topic = cluster.topic(&arguments.name)?;
     let partitions = match arguments.partition {
         Some(index) => vec![topic.partition(index)?.index],

@@ -8,7 +8,7 @@ use super::cores::{self, Cores, ReplicaCore};
 use super::open::{self, OpenTransaction};
 use super::replicas::{self, Replicas, Survey};
 use crate::client::{
-    ClientArguments, Cluster, Config, EARLIEST, Found, Partition, Resource, Topic,
+    ClientArguments, Config, EARLIEST, Found, Partition, Resource, Topic, connect,
 };
 use crate::escape::Escaped;
 use crate::failure::Failure;
@@ -45,7 +45,7 @@ struct PartitionRow {
 }
 
 pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     let topic = cluster.topic(name)?;
     let survey = Survey::take(&mut cluster, &topic)?;
     let led: Vec<i32> = led_partitions(&topic, &survey.silent);

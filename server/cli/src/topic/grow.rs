@@ -10,7 +10,7 @@ use corelog_wire::messages::create_partitions::{
 use serde::Serialize;
 
 use super::TIMEOUT_MS;
-use crate::client::{ClientArguments, Cluster};
+use crate::client::{ClientArguments, connect};
 use crate::failure::{Failure, check};
 use crate::output::{counted, print};
 
@@ -33,7 +33,7 @@ struct GrownTopic {
 
 pub(super) fn run(arguments: &GrowArguments) -> Result<(), Failure> {
     let GrowArguments { name, partitions, client } = arguments;
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     // For its words: a broker refuses a topic that does not exist too.
     let before = cluster.topic(name)?.partitions.len();
     let wanted = partitions.unsigned_abs() as usize;

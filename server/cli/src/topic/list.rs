@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster, Topic};
+use crate::client::{ClientArguments, Topic, connect};
 use crate::failure::Failure;
 use crate::output::{Table, print};
 
@@ -24,7 +24,7 @@ struct TopicListing {
 }
 
 pub(super) fn run(client: &ClientArguments) -> Result<(), Failure> {
-    let topics = Cluster::connect(&client.bootstrap)?.topics()?;
+    let topics = connect(&client.bootstrap)?.topics()?;
     print(client.output, &TopicList { topics: topics.iter().map(TopicListing::new).collect() })
 }
 

@@ -64,7 +64,7 @@ impl Survey {
         for &node in &brokers {
             let hosted = topic.partitions.iter().filter(|one| one.replicas.contains(&node));
             let hosted: Vec<i32> = hosted.map(|partition| partition.index).collect();
-            match cluster.briefly(node, |broker| log_end_offsets(broker, topic, &hosted)) {
+            match cluster.briefly(node, |broker| Ok(log_end_offsets(broker, topic, &hosted)?)) {
                 Ok(ends) => survey.log_ends.extend([(node, ends)]),
                 Err(failure) => {
                     print_error(format_args!("warning: broker {node} does not respond: {failure}"));

@@ -11,7 +11,7 @@ use corelog_wire::messages::describe_log_dirs::{
 };
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster, Topic};
+use crate::client::{ClientArguments, Topic, connect};
 use crate::failure::{Failure, check};
 use crate::output::{Table, duration, print, size};
 
@@ -53,7 +53,7 @@ struct Compaction {
 }
 
 pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     let topic = cluster.topic(name)?;
     let led = topic.partitions.iter().filter(|partition| partition.leader.is_some());
     let indexes: Vec<i32> = led.map(|partition| partition.index).collect();

@@ -8,7 +8,7 @@ use corelog_wire::messages::delete_records::DAMAGED_OFFSETS;
 use serde::Serialize;
 
 use super::delete_records::request;
-use crate::client::{ClientArguments, Cluster, Topic};
+use crate::client::{ClientArguments, Cluster, Topic, connect};
 use crate::failure::{Failure, check};
 use crate::output::print;
 
@@ -38,7 +38,7 @@ struct Replica {
 }
 
 pub(super) fn run(arguments: &SkipDamageArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
+    let mut cluster = connect(&arguments.client.bootstrap)?;
     let (topic, index) = (cluster.topic(&arguments.name)?, arguments.partition);
     let (partition, leader) = (topic.partition(index)?, topic.leader(index)?);
     let running = cluster.brokers()?;

@@ -12,7 +12,7 @@ use corelog_wire::messages::write_txn_markers::{
 use serde::Serialize;
 
 use super::describe;
-use crate::client::{ClientArguments, Cluster, Connection, Topic, producers_at};
+use crate::client::{ClientArguments, Cluster, Connection, Topic, connect, producers_at};
 use crate::failure::{Failure, check};
 use crate::output::{partitions_words, print};
 
@@ -58,7 +58,7 @@ struct Aborted {
 }
 
 pub(super) fn run(arguments: &AbortArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
+    let mut cluster = connect(&arguments.client.bootstrap)?;
     let aborted = match &arguments.hanging {
         Some(hanging) => end(&mut cluster, hanging)?,
         None => fence(&mut cluster, arguments.id.as_deref().unwrap_or_default())?,

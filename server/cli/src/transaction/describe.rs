@@ -9,7 +9,7 @@ use corelog_wire::messages::describe_transactions::{
 };
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster};
+use crate::client::{ClientArguments, Cluster, connect};
 use crate::clock;
 use crate::failure::{Failure, check};
 use crate::output::{Table, duration, partitions_words, print};
@@ -35,7 +35,7 @@ pub(super) struct Transaction {
 }
 
 pub(super) fn run(ids: &[String], client: &ClientArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&client.bootstrap)?;
+    let mut cluster = connect(&client.bootstrap)?;
     let transactions: Result<_, Failure> = ids.iter().map(|id| find(&mut cluster, id)).collect();
     print(client.output, &Transactions { transactions: transactions? })
 }

@@ -7,7 +7,7 @@ use clap::Args;
 use corelog_wire::messages::list_transactions::{ListTransactionsRequest, TransactionState};
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster};
+use crate::client::{ClientArguments, Cluster, connect};
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
 use corelog_config::setting::Unit;
@@ -63,7 +63,7 @@ struct TransactionListing {
 }
 
 pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
+    let mut cluster = connect(&arguments.client.bootstrap)?;
     // By id: one whose coordinator moves meanwhile is told of by two brokers.
     let mut transactions = BTreeMap::new();
     for listed in cluster.ask_all(|cluster, node| transactions_of(cluster, node, arguments))? {

@@ -15,10 +15,10 @@ use corelog_wire::text::Str;
 use serde::Serialize;
 
 use super::cluster::Cluster;
-use super::connection::Connection;
 use super::units::plain_value;
+use crate::connection::Connection;
 use crate::escape::Escaped;
-use crate::failure::{Failure, check};
+use crate::failure::{Failure, Fault, check};
 
 /// Kafka's numbers for what is done to a setting.
 const SET: i8 = 0;
@@ -30,7 +30,7 @@ const DEFAULT: &str = "default";
 /// The kinds of things that have settings. The number is the one on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum ResourceType {
+pub enum ResourceType {
     /// A topic
     Topic = 2,
     /// A broker, or all of them
@@ -43,7 +43,7 @@ pub(crate) enum ResourceType {
 
 /// Something that has settings.
 #[derive(Debug, Args, Serialize)]
-pub(crate) struct Resource {
+pub struct Resource {
     /// What has the settings
     #[arg(value_enum)]
     kind: ResourceType,
@@ -53,8 +53,9 @@ pub(crate) struct Resource {
 
 /// A setting of a resource.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Config {
-    pub(crate) name: String,
+pub struct Config {
+    /// Such as `retention.ms`.
+    pub name: String,
     /// Null when it is secret, or has none.
     value: Option<String>,
     source: &'static str,
@@ -64,31 +65,35 @@ pub(crate) struct Config {
 
 /// A value that a setting is to have.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Setting {
-    pub(crate) name: String,
-    pub(crate) value: String,
+pub struct Setting {
+    /// Such as `retention.ms`.
+    pub name: String,
+    /// Without a unit.
+    pub value: String,
 }
 
 /// What is to change of a resource's settings; the others stay.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Changes {
-    pub(crate) set: Vec<Setting>,
-    pub(crate) unset: Vec<String>,
+pub struct Changes {
+    /// The new values.
+    pub set: Vec<Setting>,
+    /// The names that are to have their defaults.
+    pub unset: Vec<String>,
 }
 
-impl Cluster {
+impl<E: Fault> Cluster<E> {
     /// All settings of a resource, by name.
-    pub(crate) fn configs(&mut self, resource: &Resource) -> Result<Vec<Config>, Failure> {
-        self.retrying(|cluster| configs_at(cluster.broker_for(resource)?, resource))
+    pub fn configs(&mut self, resource: &Resource) -> Result<Vec<Config>, E> {
+        self.retrying(|cluster| Ok(configs_at(cluster.broker_for(resource)?, resource)?))
     }
 
     /// Makes all of the changes, or none.
-    pub(crate) fn alter_configs(
+    pub fn alter_configs(
         &mut self,
         resource: &Resource,
         changes: &Changes,
         validate_only: bool,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), E> {
         let resources = vec![AlterConfigsResource {
             resource_type: resource.kind as i8,
             resource_name: resource.wire_name(),
@@ -98,8 +103,8 @@ impl Cluster {
         let what = || format!("{resource} cannot be altered");
         self.retrying(|cluster| {
             match cluster.broker_for(resource)?.call(&request)?.responses.into_iter().next() {
-                Some(answer) => check(answer.error_code, answer.error_message, what),
-                None => Err(Failure::NoAnswer { what: what() }),
+                Some(answer) => Ok(check(answer.error_code, answer.error_message, what)?),
+                None => Err(Failure::NoAnswer { what: what() }.into()),
             }
         })?;
         if !validate_only && resource.kind != ResourceType::Logger {
@@ -113,7 +118,7 @@ impl Cluster {
     }
 
     /// Only a broker itself knows its own settings; any broker knows the others.
-    fn broker_for(&mut self, resource: &Resource) -> Result<&mut Connection, Failure> {
+    fn broker_for(&mut self, resource: &Resource) -> Result<&mut Connection, E> {
         match resource.kind {
             ResourceType::Topic => {
                 // For its words: a broker refuses a topic that does not exist too.
@@ -124,7 +129,7 @@ impl Cluster {
                 let brokers = self.brokers()?;
                 match resource.name.parse().ok().filter(|node| brokers.contains(node)) {
                     Some(node) => Ok(self.broker(node)?),
-                    None => Err(Failure::NoBroker { name: resource.name.clone(), brokers }),
+                    None => Err(Failure::NoBroker { name: resource.name.clone(), brokers }.into()),
                 }
             }
             _ => Ok(self.any()?),
@@ -157,12 +162,12 @@ fn described(
 
 impl Resource {
     /// The topic of this name.
-    pub(crate) fn topic(name: &str) -> Resource {
+    pub fn topic(name: &str) -> Resource {
         Resource { kind: ResourceType::Topic, name: name.to_owned() }
     }
 
     /// The broker of this id.
-    pub(crate) fn broker(node: i32) -> Resource {
+    pub fn broker(node: i32) -> Resource {
         Resource { kind: ResourceType::Broker, name: node.to_string() }
     }
 
@@ -190,12 +195,12 @@ impl fmt::Display for Resource {
 
 impl Config {
     /// The value, which is empty for null. `None` if the broker hides it.
-    pub(crate) fn text(&self) -> Option<&str> {
+    pub fn text(&self) -> Option<&str> {
         (!self.sensitive).then(|| self.value.as_deref().unwrap_or_default())
     }
 
     /// Whether nobody has set it.
-    pub(crate) fn is_default(&self) -> bool {
+    pub fn is_default(&self) -> bool {
         self.source == DEFAULT
     }
 }
@@ -241,7 +246,7 @@ impl Changes {
     ///
     /// # Errors
     /// A value has an invalid unit.
-    pub(crate) fn new(set: &[(String, String)], unset: &[String]) -> Result<Changes, Failure> {
+    pub fn new(set: &[(String, String)], unset: &[String]) -> Result<Changes, Failure> {
         let setting = |(name, value): &(String, String)| {
             plain_value(name, value).map(|value| Setting { name: name.clone(), value })
         };
@@ -252,7 +257,7 @@ impl Changes {
     }
 
     /// The same for printing, without passwords and keys.
-    pub(crate) fn hiding_secrets(mut self) -> Changes {
+    pub fn hiding_secrets(mut self) -> Changes {
         for setting in self.set.iter_mut().filter(|setting| is_secret(&setting.name)) {
             setting.value = "(hidden)".to_owned();
         }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
-use corelog_wire::error_code::ErrorCode;
-use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
+use corelog_wire::messages::fetch::{FetchRequest, PartitionData};
 
-use super::cluster::{Cluster, Topic};
-use super::connection::Connection;
+use super::cluster::Cluster;
 use super::offsets::COMMITTED;
-use crate::failure::{Failure, check};
+use crate::connection::Connection;
+use crate::failure::{Failure, Fault, check};
+use crate::fetch::{Start, wanted};
+use crate::topic::Topic;
 
 /// How long a broker without records may wait for some.
 const MAX_WAIT_MS: i32 = 500;
@@ -17,46 +17,25 @@ const MAX_BYTES: i32 = 32 << 20;
 /// The first version in which a broker reports that its log diverges.
 const DIVERGENCE_FROM: i16 = 12;
 
-/// From where to read in a partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Start {
-    pub(crate) partition: i32,
-    pub(crate) offset: i64,
-    /// The leader epoch of the record before it, for the detection of a truncation.
-    pub(crate) last_epoch: Option<i32>,
-}
-
 /// The results of one fetch from each leader.
-#[derive(Default)]
-pub(crate) struct Fetched {
-    pub(crate) partitions: Vec<(i32, PartitionData)>,
+pub struct Fetched<E> {
+    /// The response of each partition.
+    pub partitions: Vec<(i32, PartitionData)>,
     /// Why some partitions are missing until their leaders are looked up again.
-    pub(crate) outage: Option<Failure>,
+    pub outage: Option<E>,
 }
 
-/// Why there are no records.
-pub(crate) enum Refusal {
-    /// The log does not have the offset.
-    OutOfRange,
-    /// The log was truncated: its records of this leader epoch end at this offset.
-    Diverged { epoch: i32, end: i64 },
-    /// Another broker, or this one a little later, has them.
-    ForNow(Failure),
-    /// Nobody does.
-    ForGood(Failure),
-}
-
-impl Cluster {
+impl<E: Fault> Cluster<E> {
     /// One request to each leader, all at once; the answers by partition. More than `most` bytes of
     /// a partition are only in an answer that would have no whole batch else.
-    pub(crate) fn fetch(
+    pub fn fetch(
         &mut self,
         topic: &Topic,
         starts: Vec<Start>,
         most: i32,
         waits: bool,
-    ) -> Result<Fetched, Failure> {
-        let mut failures = Vec::new();
+    ) -> Result<Fetched<E>, E> {
+        let mut failures: Vec<Failure> = Vec::new();
         let mut leaders: BTreeMap<i32, Vec<Start>> = BTreeMap::new();
         for start in starts {
             match topic.leader(start.partition) {
@@ -80,7 +59,7 @@ impl Cluster {
                 Err(error) => failures.push(error.into()),
             }
         }
-        let mut fetched = Fetched::default();
+        let mut fetched = Fetched { partitions: Vec::new(), outage: None };
         for (leader, pending) in sent {
             match self.broker(leader)?.receive(pending) {
                 Ok(response) => {
@@ -92,7 +71,7 @@ impl Cluster {
                 Err(error) => failures.push(error.into()),
             }
         }
-        for failure in failures {
+        for failure in failures.into_iter().map(E::from) {
             if !self.is_transient(&failure) {
                 return Err(failure);
             }
@@ -103,7 +82,7 @@ impl Cluster {
 }
 
 /// Committed batches of a broker's replica, leader or not (KIP-392).
-pub(crate) fn committed_at(
+pub fn committed_at(
     broker: &mut Connection,
     topic: &Topic,
     partition: i32,
@@ -118,47 +97,10 @@ pub(crate) fn committed_at(
 }
 
 fn request(topic: &Topic, starts: &[Start], most: i32, has_epochs: bool) -> FetchRequest {
-    let epoch = |epoch: Option<i32>| epoch.filter(|_| has_epochs).unwrap_or(-1);
-    let partition = |start: &Start| FetchPartition {
-        partition: start.partition,
-        current_leader_epoch: epoch(
-            topic.partition(start.partition).ok().and_then(|one| one.leader_epoch),
-        ),
-        fetch_offset: start.offset,
-        last_fetched_epoch: epoch(start.last_epoch),
-        partition_max_bytes: most,
-        ..Default::default()
-    };
     FetchRequest {
         min_bytes: 1,
         max_bytes: MAX_BYTES,
-        topics: vec![FetchTopic {
-            topic: topic.wire_name(),
-            topic_id: topic.id,
-            partitions: starts.iter().map(partition).collect(),
-        }],
+        topics: vec![wanted(topic, starts, most, has_epochs)],
         ..Default::default()
-    }
-}
-
-/// The batches in an answer.
-pub(crate) fn records(
-    topic: &Topic,
-    partition: i32,
-    answer: PartitionData,
-) -> Result<Bytes, Refusal> {
-    let what = || format!("partition {partition} of `{}`", topic.name);
-    let PartitionData { error_code, records, diverging_epoch: diverging, .. } = answer;
-    match (error_code, check(error_code, None, what)) {
-        (ErrorCode::OffsetOutOfRange, _) => Err(Refusal::OutOfRange),
-        (code, Err(failure)) if code.retriable() => Err(Refusal::ForNow(failure)),
-        (_, Err(failure)) => Err(Refusal::ForGood(failure)),
-        _ if diverging.end_offset >= 0 => {
-            Err(Refusal::Diverged { epoch: diverging.epoch, end: diverging.end_offset })
-        }
-        (_, Ok(())) => {
-            let bytes = records.as_ref().and_then(|records| records.as_bytes());
-            Ok(bytes.cloned().unwrap_or_default())
-        }
     }
 }

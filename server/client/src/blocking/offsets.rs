@@ -7,14 +7,14 @@ use corelog_wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
 };
 
-use super::cluster::{Cluster, Topic};
-use super::connection::{ANSWER_TIMEOUT, Connection};
-use crate::failure::{Failure, check};
+use super::cluster::Cluster;
+use crate::connection::Connection;
+use crate::failure::{Failure, Fault, check};
+use crate::fetch::LATEST;
+use crate::topic::Topic;
 
-/// Stands for the first offset, where a timestamp is asked for.
-pub(crate) const EARLIEST: i64 = -2;
-/// Stands for the offset of the next record.
-pub(crate) const LATEST: i64 = -1;
+/// How long a broker may search.
+const TIMEOUT_MS: i32 = 30_000;
 
 const CONSUMER: i32 = -1;
 /// The replica id to which any replica reports its log end offset.
@@ -27,7 +27,7 @@ pub(super) const COMMITTED: i8 = 1;
 const ISOLATION_FROM: i16 = 2;
 
 /// The offset found in each partition; none where no record is so late, or the end is unknown.
-pub(crate) type Found = BTreeMap<i32, Option<i64>>;
+pub type Found = BTreeMap<i32, Option<i64>>;
 
 /// What to do about OFFSET_NOT_AVAILABLE: a new leader reports no end until its high watermark has
 /// reached the start of its epoch (KIP-207). Under `min.insync.replicas` that can take any time.
@@ -37,34 +37,26 @@ enum Unavailable {
     Skip,
 }
 
-impl Cluster {
+impl<E: Fault> Cluster<E> {
     /// The offsets of the first records that are not before `timestamp` (milliseconds, or
-    /// [`EARLIEST`] or [`LATEST`]) in these partitions.
-    pub(crate) fn offsets(
+    /// [`EARLIEST`](crate::fetch::EARLIEST) or [`LATEST`]) in these partitions.
+    pub fn offsets(
         &mut self,
         topic: &Topic,
         partitions: &[i32],
         timestamp: i64,
-    ) -> Result<Found, Failure> {
+    ) -> Result<Found, E> {
         self.isolated_offsets(topic, partitions, timestamp, UNCOMMITTED, Unavailable::Retry)
     }
 
     /// The offsets of the next records, without waiting for those that a new leader withholds.
-    pub(crate) fn known_ends(
-        &mut self,
-        topic: &Topic,
-        partitions: &[i32],
-    ) -> Result<Found, Failure> {
+    pub fn known_ends(&mut self, topic: &Topic, partitions: &[i32]) -> Result<Found, E> {
         self.isolated_offsets(topic, partitions, LATEST, UNCOMMITTED, Unavailable::Skip)
     }
 
     /// Where those have to stop who read only what is committed: at the first record of an open
     /// transaction, or at the end. None where a new leader withholds it.
-    pub(crate) fn stable_offsets(
-        &mut self,
-        topic: &Topic,
-        partitions: &[i32],
-    ) -> Result<Found, Failure> {
+    pub fn stable_offsets(&mut self, topic: &Topic, partitions: &[i32]) -> Result<Found, E> {
         self.isolated_offsets(topic, partitions, LATEST, COMMITTED, Unavailable::Skip)
     }
 
@@ -75,7 +67,7 @@ impl Cluster {
         timestamp: i64,
         isolation: i8,
         unavailable: Unavailable,
-    ) -> Result<Found, Failure> {
+    ) -> Result<Found, E> {
         let mut found = Found::new();
         self.ask_leaders(topic, partitions, |broker, partitions| {
             let mut request = request(topic, partitions, timestamp);
@@ -83,17 +75,17 @@ impl Cluster {
                 request.isolation_level = isolation;
             }
             let response = broker.call(&request)?;
-            take(topic, response, unavailable, &mut found)
+            Ok(take(topic, response, unavailable, &mut found)?)
         })?;
         match partitions.iter().find(|index| !found.contains_key(index)) {
             None => Ok(found),
-            Some(index) => Err(Failure::NoAnswer { what: name(topic, *index) }),
+            Some(index) => Err(Failure::NoAnswer { what: name(topic, *index) }.into()),
         }
     }
 }
 
 /// The log end offsets of a broker's replicas, leaders or not; without those that are offline.
-pub(crate) fn log_end_offsets(
+pub fn log_end_offsets(
     broker: &mut Connection,
     topic: &Topic,
     partitions: &[i32],
@@ -102,7 +94,7 @@ pub(crate) fn log_end_offsets(
 }
 
 /// The same for the offsets of any timestamp.
-pub(crate) fn replica_offsets(
+pub fn replica_offsets(
     broker: &mut Connection,
     topic: &Topic,
     partitions: &[i32],
@@ -127,7 +119,7 @@ fn request(topic: &Topic, partitions: &[i32], timestamp: i64) -> ListOffsetsRequ
             name: topic.wire_name(),
             partitions: partitions.iter().map(partition).collect(),
         }],
-        timeout_ms: i32::try_from(ANSWER_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
+        timeout_ms: TIMEOUT_MS,
         ..Default::default()
     }
 }

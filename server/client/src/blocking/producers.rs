@@ -6,20 +6,17 @@ use corelog_wire::messages::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, ProducerState, TopicRequest,
 };
 
-use super::cluster::{Cluster, Topic};
-use super::connection::Connection;
-use crate::failure::{Failure, check};
+use super::cluster::Cluster;
+use crate::connection::Connection;
+use crate::failure::{Failure, Fault, check};
+use crate::topic::Topic;
 
 /// By partition.
-pub(crate) type Producers = BTreeMap<i32, Vec<ProducerState>>;
+pub type Producers = BTreeMap<i32, Vec<ProducerState>>;
 
-impl Cluster {
+impl<E: Fault> Cluster<E> {
     /// Who has written to these partitions, and may have a transaction open there.
-    pub(crate) fn producers(
-        &mut self,
-        topic: &Topic,
-        partitions: &[i32],
-    ) -> Result<Producers, Failure> {
+    pub fn producers(&mut self, topic: &Topic, partitions: &[i32]) -> Result<Producers, E> {
         let mut found = Producers::new();
         self.ask_leaders(topic, partitions, |broker, partitions| {
             found.extend(producers_at(broker, topic, partitions)?);
@@ -30,7 +27,7 @@ impl Cluster {
 }
 
 /// The same from one leader, without a retry.
-pub(crate) fn producers_at(
+pub fn producers_at(
     leader: &mut Connection,
     topic: &Topic,
     partitions: &[i32],

@@ -4,32 +4,29 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::cluster::{Cluster, Topic, topic_at};
-use super::connection::Connection;
-use crate::failure::Failure;
-use crate::progress;
+use super::cluster::{Cluster, topic_at};
+use crate::connection::Connection;
+use crate::failure::Fault;
+use crate::topic::Topic;
 
 /// For all brokers together. The change is committed, so a slow broker does not fail the command.
 const PATIENCE: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(20);
 
-impl Cluster {
+impl<E: Fault> Cluster<E> {
     /// Until each broker that responds has the topic as expected, or does not have it.
-    pub(crate) fn await_topic(&mut self, name: &str, is_expected: impl Fn(Option<&Topic>) -> bool) {
+    pub fn await_topic(&mut self, name: &str, is_expected: impl Fn(Option<&Topic>) -> bool) {
         self.await_brokers(|_, broker| Ok(is_expected(topic_at(broker, name)?.as_ref())));
     }
 
     /// Until `has_applied` holds for each broker that responds.
-    pub(crate) fn await_brokers(
-        &mut self,
-        has_applied: impl Fn(i32, &mut Connection) -> Result<bool, Failure>,
-    ) {
+    pub fn await_brokers(&mut self, has_applied: impl Fn(i32, &mut Connection) -> Result<bool, E>) {
         if !self.has_several_brokers() {
             return;
         }
         let deadline = Instant::now() + PATIENCE;
         for node in self.brokers().unwrap_or_default() {
-            progress::set(format_args!("waiting for broker {node} to apply the change"));
+            (self.context.progress)(format_args!("waiting for broker {node} to apply the change"));
             while Instant::now() < deadline
                 && matches!(self.briefly(node, |broker| has_applied(node, broker)), Ok(false))
             {
@@ -39,15 +36,16 @@ impl Cluster {
     }
 
     /// For a request whose result is optional: a broker gets a few seconds and no second attempt.
-    pub(crate) fn briefly<T>(
+    pub fn briefly<T>(
         &mut self,
         node: i32,
-        ask: impl FnOnce(&mut Connection) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
+        ask: impl FnOnce(&mut Connection) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let timeout = self.context.options.timeout;
         let broker = self.broker(node)?;
         broker.set_timeout(PATIENCE)?;
         let result = ask(broker);
-        broker.set_timeout(super::connection::ANSWER_TIMEOUT)?;
+        broker.set_timeout(timeout)?;
         result
     }
 }

@@ -4,57 +4,52 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use corelog_client::ClientError;
 use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::init_producer_id::InitProducerIdRequest;
 use corelog_wire::messages::metadata::MetadataRequest;
-use corelog_wire::messages::produce::{
-    PartitionProduceData, PartitionProduceResponse, ProduceRequest, TopicProduceData,
-};
+use corelog_wire::messages::produce::PartitionProduceResponse;
 
-use super::batches::Batch;
-use crate::client::{Cluster, Retries, Topic};
-use crate::failure::{Failure, check};
+use super::cluster::Cluster;
+use super::retries::Retries;
+use crate::error::ClientError;
+use crate::failure::{Cause, Failure, Fault, check};
+use crate::produce::{Acks, Batch, Verdict, request, verdict};
+use crate::retry::is_transient;
+use crate::topic::Topic;
 
 const TIMEOUT_MS: i32 = 20_000;
 
-/// When a broker says that it has a batch. The number is the one on the wire.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Acks {
-    /// When all replicas in sync have it, and for Corelog when it is on disk.
-    All = -1,
-    /// Never.
-    #[value(name = "0")]
-    Nobody = 0,
-    /// When the leader has it.
-    #[value(name = "1")]
-    Leader = 1,
-}
-
 /// A batch that its broker has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Written {
-    pub(super) partition: i32,
-    pub(super) records: usize,
+pub struct Written {
+    /// Where it is.
+    pub partition: i32,
+    /// How many records it has.
+    pub records: usize,
     /// Unknown without acknowledgements.
-    pub(super) first_offset: Option<i64>,
+    pub first_offset: Option<i64>,
 }
 
-pub(super) struct Sender {
-    pub(super) cluster: Cluster,
-    pub(super) topic: Topic,
-    pub(super) acks: Acks,
-    pub(super) is_idempotent: bool,
+/// Sends the batches of one topic.
+pub struct Sender<E = Failure> {
+    /// The brokers.
+    pub cluster: Cluster<E>,
+    /// With the leaders known so far.
+    pub topic: Topic,
+    /// For all batches.
+    pub acks: Acks,
+    /// Whether the batches have a producer id.
+    pub is_idempotent: bool,
 }
 
 /// The id for idempotent batches. `None` where no leader can change, without `acks=all`, and if the
 /// brokers give none to this client.
-pub(super) fn producer_id(
-    cluster: &mut Cluster,
+pub fn producer_id<E: Fault>(
+    cluster: &mut Cluster<E>,
     acks: Acks,
-) -> Result<Option<(ProducerId, ProducerEpoch)>, Failure> {
+) -> Result<Option<(ProducerId, ProducerEpoch)>, E> {
     if acks != Acks::All || !cluster.has_several_brokers() {
         return Ok(None);
     }
@@ -63,17 +58,17 @@ pub(super) fn producer_id(
         check(response.error_code, None, || "no producer id is available".to_owned())?;
         Ok((ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch)))
     });
-    match result {
-        Err(Failure::Client(ClientError::Versions { .. })) => Ok(None),
-        Err(failure) if failure.has_code(ErrorCode::ClusterAuthorizationFailed) => Ok(None),
-        result => result.map(Some),
+    match result.as_ref().err().map(Fault::cause) {
+        Some(Cause::Client(ClientError::Versions { .. })) => Ok(None),
+        Some(Cause::Code(ErrorCode::ClusterAuthorizationFailed)) => Ok(None),
+        _ => result.map(Some),
     }
 }
 
-impl Sender {
+impl<E: Fault> Sender<E> {
     /// Sends batches, at most one for each partition, until their brokers have them.
-    pub(super) fn send(&mut self, batches: Vec<Batch>) -> Result<Vec<Written>, Failure> {
-        let mut retries = Retries::of_records();
+    pub fn send(&mut self, batches: Vec<Batch>) -> Result<Vec<Written>, E> {
+        let mut retries = Retries::of_records(&self.cluster);
         let (mut left, mut written) = (batches, Vec::new());
         while !left.is_empty() {
             let Round { answers, missed, outage } = self.exchange(&left)?;
@@ -83,14 +78,14 @@ impl Sender {
                 settle(&self.topic.name, sent, &answers, self.is_idempotent, &mut written)?;
             left = [missed, again].concat();
             if let Some(failure) = failure.or(outage) {
-                self.topic = retries.refresh(&mut self.cluster, &self.topic, failure)?;
+                self.topic = retries.refresh(&mut self.cluster, &self.topic, failure.into())?;
             }
         }
         Ok(written)
     }
 
     /// Waits until brokers have seen what was sent without an acknowledgement.
-    pub(super) fn finish(&mut self) -> Result<(), Failure> {
+    pub fn finish(&mut self) -> Result<(), E> {
         if self.acks != Acks::Nobody {
             return Ok(());
         }
@@ -117,7 +112,7 @@ impl Sender {
         }
         let mut sent = Vec::new();
         for (leader, batches) in leaders {
-            let request = request(&self.topic, &batches, self.acks);
+            let request = request(&self.topic, &batches, self.acks, TIMEOUT_MS);
             // A request that was not sent completely has no effect.
             let pending = self.cluster.broker(leader).and_then(|broker| {
                 // Reconnecting is not enough: with `acks=0`, a former leader refuses by closing.
@@ -163,13 +158,13 @@ struct Round {
 }
 
 impl Round {
-    fn miss(
+    fn miss<E: Fault>(
         &mut self,
-        cluster: &Cluster,
+        cluster: &Cluster<E>,
         batches: &[&Batch],
         failure: Failure,
     ) -> Result<(), Failure> {
-        if !cluster.is_transient(&failure) {
+        if !is_transient(failure.cause(), cluster.has_several_brokers()) {
             return Err(failure);
         }
         self.missed.extend(batches.iter().map(|batch| batch.partition));
@@ -185,23 +180,6 @@ fn no_answer(partition: i32) -> PartitionProduceResponse {
     PartitionProduceResponse { index: partition, base_offset: -1, ..Default::default() }
 }
 
-fn request(topic: &Topic, batches: &[&Batch], acks: Acks) -> ProduceRequest {
-    let data = |batch: &&Batch| PartitionProduceData {
-        index: batch.partition,
-        records: Some(batch.bytes.clone()),
-    };
-    ProduceRequest {
-        transactional_id: None,
-        acks: acks as i16,
-        timeout_ms: TIMEOUT_MS,
-        topic_data: vec![TopicProduceData {
-            name: topic.wire_name(),
-            topic_id: topic.id,
-            partition_data: batches.iter().map(data).collect(),
-        }],
-    }
-}
-
 /// Notes what was written; the batches to send again, and why the last of them was refused.
 fn settle(
     topic: &str,
@@ -215,30 +193,21 @@ fn settle(
         let what = || format!("partition {} of `{topic}`", batch.partition);
         let answer =
             answers.get(&batch.partition).ok_or_else(|| Failure::NoAnswer { what: what() })?;
-        let code = match answer.error_code {
-            ErrorCode::DuplicateSequenceNumber if is_idempotent => ErrorCode::None,
-            code => code,
-        };
-        match check(code, answer.error_message.clone(), what) {
-            Ok(()) => written.push(Written {
+        let (code, message) = (answer.error_code, answer.error_message.clone());
+        match verdict(code, is_idempotent) {
+            Verdict::Written => written.push(Written {
                 partition: batch.partition,
                 records: batch.records,
                 first_offset: (answer.base_offset >= 0).then_some(answer.base_offset),
             }),
-            Err(refused) if certainly_not_written(code) || is_idempotent && code.retriable() => {
+            Verdict::Again => {
+                failure = Some(Failure::Refused { what: what(), code, message });
                 again.push(batch);
-                failure = Some(refused);
             }
-            Err(refused) => return Err(refused),
+            Verdict::Refused => return Err(Failure::Refused { what: what(), code, message }),
         }
     }
     Ok((again, failure))
-}
-
-fn certainly_not_written(code: ErrorCode) -> bool {
-    use ErrorCode::{NetworkException, NotEnoughReplicasAfterAppend, RequestTimedOut};
-    let uncertain = [NetworkException, NotEnoughReplicasAfterAppend, RequestTimedOut];
-    code.retriable() && !uncertain.contains(&code)
 }
 
 #[cfg(test)]

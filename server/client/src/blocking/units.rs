@@ -10,7 +10,7 @@ use crate::failure::Failure;
 ///
 /// # Errors
 /// The suffix is not one of the config's unit, or the number is not whole or too large.
-pub(crate) fn plain_value(name: &str, value: &str) -> Result<String, Failure> {
+pub fn plain_value(name: &str, value: &str) -> Result<String, Failure> {
     let text = value.trim();
     let has_suffix = text.starts_with(|first: char| first.is_ascii_digit())
         && text.ends_with(char::is_alphabetic);

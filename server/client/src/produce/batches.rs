@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::record::builder::BatchTooLarge;
-use corelog_core::record::{BatchBuilder, Codec, NewRecord, Sequence};
+use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence};
 
 /// Bytes of a batch, before compression: half of what brokers take by default.
 const BATCH_BYTES: usize = 512 << 10;
@@ -17,15 +17,16 @@ const RECORD_OVERHEAD: usize = 32;
 const HEADER_OVERHEAD: usize = 10;
 
 /// Bytes of a record's key, value and headers.
-pub(super) fn record_len(record: &NewRecord<'_>) -> usize {
+pub fn record_len(record: &NewRecord<'_>) -> usize {
     let len = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
     let headers =
         record.headers.iter().map(|(name, value)| HEADER_OVERHEAD + name.len() + len(*value));
     len(record.key) + len(record.value) + headers.sum::<usize>()
 }
 
+/// The open batches of one producer in one topic.
 #[derive(Debug)]
-pub(super) struct Batches {
+pub struct Batches {
     codec: Codec,
     builders: BTreeMap<i32, BatchBuilder>,
     bytes: usize,
@@ -37,27 +38,40 @@ pub(super) struct Batches {
 
 /// Ready to be sent.
 #[derive(Clone, Debug)]
-pub(super) struct Batch {
-    pub(super) partition: i32,
-    pub(super) records: usize,
-    pub(super) bytes: Bytes,
+pub struct Batch {
+    /// Where it goes.
+    pub partition: i32,
+    /// How many records it has.
+    pub records: usize,
+    /// The whole batch.
+    pub bytes: Bytes,
+}
+
+impl Batch {
+    /// Whether a broker recognises the batch if it is sent twice.
+    #[must_use]
+    pub fn is_idempotent(&self) -> bool {
+        BatchHeader::parse(&self.bytes).is_ok_and(|header| header.producer().is_some())
+    }
 }
 
 impl Batches {
-    pub(super) fn new(codec: Codec, producer: Option<(ProducerId, ProducerEpoch)>) -> Batches {
+    /// Batches are idempotent if they have a `producer`.
+    pub fn new(codec: Codec, producer: Option<(ProducerId, ProducerEpoch)>) -> Batches {
         Batches { codec, builders: BTreeMap::new(), bytes: 0, producer, sequences: BTreeMap::new() }
     }
 
     /// Whether a record of `len` bytes can be added before what there is is sent. A record that is
     /// larger than a batch is one by itself.
-    pub(super) fn has_room(&self, partition: i32, len: usize) -> bool {
+    pub fn has_room(&self, partition: i32, len: usize) -> bool {
         let len = len + RECORD_OVERHEAD;
         let batch = self.builders.get(&partition).map_or(0, BatchBuilder::uncompressed_len);
         (batch == 0 || batch + len <= BATCH_BYTES)
             && (self.bytes == 0 || self.bytes + len <= ALL_BYTES)
     }
 
-    pub(super) fn add(&mut self, partition: i32, record: NewRecord<'_>) {
+    /// Appends a record to its partition's batch.
+    pub fn add(&mut self, partition: i32, record: NewRecord<'_>) {
         let codec = self.codec;
         let builder = self.builders.entry(partition).or_insert_with(|| BatchBuilder::new(codec));
         let before = builder.uncompressed_len();
@@ -66,7 +80,7 @@ impl Batches {
     }
 
     /// All batches; none are left.
-    pub(super) fn take(&mut self) -> Result<Vec<Batch>, BatchTooLarge> {
+    pub fn take(&mut self) -> Result<Vec<Batch>, BatchTooLarge> {
         self.bytes = 0;
         let built =
             std::mem::take(&mut self.builders).into_iter().map(|(partition, mut builder)| {
@@ -80,12 +94,21 @@ impl Batches {
             });
         built.collect()
     }
+
+    /// The last batch of its partition was certainly not written: the next one gets its sequence.
+    pub fn rewind(&mut self, batch: &Batch) {
+        let fields = BatchHeader::parse(&batch.bytes).ok().and_then(|header| header.producer());
+        match fields.filter(|fields| Some((fields.id, fields.epoch)) == self.producer) {
+            // Partitions that do not exist leave no entry.
+            Some(fields) if fields.first == Sequence(0) => self.sequences.remove(&batch.partition),
+            Some(fields) => self.sequences.insert(batch.partition, fields.first),
+            None => None,
+        };
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use corelog_core::record::BatchHeader;
-
     use super::*;
 
     fn add(batches: &mut Batches, partition: i32, len: usize) {

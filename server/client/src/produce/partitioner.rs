@@ -3,11 +3,11 @@
 
 use corelog_wire::keys::partition_of;
 
-use crate::client::Topic;
+use crate::topic::Topic;
 
 /// Chooses among the partitions of one topic.
 #[derive(Clone, Debug)]
-pub(super) enum Partitioner {
+pub enum Partitioner {
     /// Everything goes to one.
     Fixed(i32),
     /// Records with a key go where its hash says.
@@ -23,7 +23,7 @@ pub(super) enum Partitioner {
 
 impl Partitioner {
     /// Among all partitions of `topic`; records without a key begin anywhere, at `start`.
-    pub(super) fn by_key(topic: &Topic, start: u64) -> Partitioner {
+    pub fn by_key(topic: &Topic, start: u64) -> Partitioner {
         let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
         let led = topic.partitions.iter().filter(|partition| partition.leader.is_some());
         let mut led: Vec<i32> = led.map(|partition| partition.index).collect();
@@ -36,7 +36,7 @@ impl Partitioner {
     }
 
     /// The partition of a record.
-    pub(super) fn partition(&self, key: Option<&[u8]>) -> i32 {
+    pub fn partition(&self, key: Option<&[u8]>) -> i32 {
         match (self, key) {
             (Partitioner::Fixed(partition), _) => *partition,
             (Partitioner::ByKey { count, .. }, Some(key)) => partition_of(key, *count),
@@ -45,7 +45,7 @@ impl Partitioner {
     }
 
     /// A batch was sent: the next one goes elsewhere.
-    pub(super) fn next_batch(&mut self) {
+    pub fn next_batch(&mut self) {
         if let Partitioner::ByKey { led, at, .. } = self {
             *at = (*at + 1) % led.len();
         }
@@ -55,7 +55,7 @@ impl Partitioner {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::Partition;
+    use crate::topic::Partition;
     use corelog_wire::uuid::Uuid;
 
     fn topic(leaders: &[Option<i32>]) -> Topic {

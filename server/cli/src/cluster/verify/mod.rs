@@ -16,7 +16,7 @@ use serde::Serialize;
 use super::configs::{self, Kind};
 use super::nodes::symptom;
 use super::{print_verdict, size};
-use crate::client::{ClientArguments, Cluster, Partition, Topic};
+use crate::client::{ClientArguments, Cluster, Partition, Topic, connect};
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::counted;
@@ -71,7 +71,7 @@ struct Target<'a> {
 }
 
 pub(super) fn run(arguments: &VerifyArguments) -> Result<ExitCode, Failure> {
-    let mut cluster = Cluster::connect(&arguments.client.bootstrap)?;
+    let mut cluster = connect(&arguments.client.bootstrap)?;
     let topics = match &arguments.topic {
         Some(name) => vec![cluster.topic(name)?],
         None => cluster.topics()?,

@@ -16,7 +16,7 @@ use corelog_wire::messages::list_groups::ListGroupsRequest;
 use corelog_wire::messages::metadata::MetadataRequest;
 
 use super::facts::{Cause, Facts, Gap, Group, Node, VOTERS, Values};
-use crate::client::{Cluster, Connection, address, feature_levels, open_within};
+use crate::client::{Connection, address, connect, feature_levels, open_within};
 use crate::cluster::configs::{Kind, RESOURCES_PER_REQUEST};
 use crate::cluster::nodes::{self, BULK, CORELOG_QUORUM_KEY, CORELOG_SETTING, Disks, symptom};
 use crate::cluster::quorum::Quorum;
@@ -27,7 +27,7 @@ const CONNECT: Duration = Duration::from_secs(10);
 const NODES_AT_ONCE: usize = 32;
 
 pub(super) fn cluster(bootstrap: &str, skips_controllers: bool) -> Result<Facts, Failure> {
-    let mut cluster = Cluster::connect(bootstrap)?;
+    let mut cluster = connect(bootstrap)?;
     let first = cluster.any()?;
     let mut facts = Facts { address: first.address().to_owned(), ..Facts::default() };
     if !nodes::is_broker(first) {

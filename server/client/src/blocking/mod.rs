@@ -1,0 +1,37 @@
+//! A small blocking Kafka client: one connection per broker, one request at a time on each.
+//!
+//! - `connection`: credentials, deadlines and progress
+//! - `cluster`: which broker to ask
+//! - `coordinator`: which broker to ask about a group or a transactional id
+//! - `configs`: settings of topics, brokers and groups
+//! - `features`: the cluster's feature levels
+//! - `offsets`: where a partition begins and ends
+//! - `producers`: who has written to it
+//! - `fetch`, `send`: its records
+//! - `propagation`: when all brokers know of a change
+//! - `retries`: how long to retry
+//! - `units`: config values such as `7d`
+
+mod cluster;
+mod configs;
+mod connection;
+mod coordinator;
+mod features;
+mod fetch;
+mod offsets;
+mod producers;
+mod propagation;
+mod retries;
+mod send;
+mod units;
+
+pub use cluster::{Cluster, topics_at};
+pub use configs::{Changes, Config, Resource, ResourceType, Setting};
+pub use connection::Context;
+pub use features::feature_levels;
+pub use fetch::{Fetched, committed_at};
+pub use offsets::{Found, log_end_offsets, replica_offsets};
+pub use producers::{Producers, producers_at};
+pub use retries::Retries;
+pub use send::{Sender, Written, producer_id};
+pub use units::plain_value;

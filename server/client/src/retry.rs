@@ -1,0 +1,124 @@
+//! Decides which failures are retried.
+//!
+//! With several brokers, broken connections and Kafka's retriable errors pass when another broker
+//! takes over. A single node has no such broker, so they end the command.
+
+use std::time::Duration;
+
+use corelog_wire::error_code::ErrorCode;
+
+use crate::error::ClientError;
+use crate::failure::Cause;
+
+/// An attempt that fails after this long has probably waited for servers that its broker cannot
+/// reach.
+const SLOW_ATTEMPT: Duration = Duration::from_secs(1);
+/// Of quick failures, so many in a row make the metadata suspect.
+const FAILURES_PER_BROKER: u32 = 10;
+
+/// A broker that is cut off from the controllers keeps naming the old leaders.
+pub(crate) fn suggests_stale_metadata(failures: u32, last_attempt: Duration) -> bool {
+    last_attempt > SLOW_ATTEMPT || failures.is_multiple_of(FAILURES_PER_BROKER)
+}
+
+/// Whether a later attempt may succeed.
+#[must_use]
+pub fn is_transient(cause: Cause<'_>, has_several_brokers: bool) -> bool {
+    use ErrorCode::{
+        ConcurrentTransactions, CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator,
+    };
+    match cause {
+        Cause::Code(
+            ConcurrentTransactions
+            | CoordinatorLoadInProgress
+            | CoordinatorNotAvailable
+            | NotCoordinator,
+        ) => true,
+        _ if !has_several_brokers => false,
+        Cause::Code(code) => code.retriable(),
+        Cause::Client(error) => is_outage(error),
+        Cause::Leaderless => true,
+        Cause::Final => false,
+    }
+}
+
+fn is_outage(error: &ClientError) -> bool {
+    use ClientError::{Advertised, Caller, NotAnAddress, NotKafka, Request, Versions};
+    match error {
+        Advertised { error, .. } => is_outage(error),
+        NotAnAddress(_) | NotKafka { .. } | Versions { .. } | Request { .. } | Caller { .. } => {
+            false
+        }
+        _ => !error.is_security_failure(),
+    }
+}
+
+/// Whether the request may have taken effect.
+pub(crate) fn leaves_doubt(cause: Cause<'_>) -> bool {
+    use ClientError::{Closed, Io, Silent};
+    use ErrorCode::{NotController, NotCoordinator, RequestTimedOut};
+    matches!(
+        cause,
+        Cause::Client(Closed { .. } | Io { .. } | Silent { .. })
+            | Cause::Code(NotController | NotCoordinator | RequestTimedOut)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_wire::api::ApiKey;
+
+    use super::*;
+    use crate::failure::{Failure, Fault};
+
+    #[test]
+    fn one_slow_failure_or_ten_quick_ones_change_the_broker() {
+        for (failures, ms, expected) in
+            [(1, 5, false), (9, 900, false), (10, 5, true), (11, 5, false), (1, 5_000, true)]
+        {
+            let found = suggests_stale_metadata(failures, Duration::from_millis(ms));
+            assert_eq!(found, expected, "{failures} {ms}");
+        }
+    }
+
+    #[test]
+    fn only_a_cluster_outlasts_the_loss_of_a_broker() {
+        let refused = |code| Failure::Refused { what: String::new(), code, message: None };
+        let advertised = |error| ClientError::Advertised {
+            node: 1,
+            address: String::new(),
+            error: Box::new(error),
+        };
+        let address = String::new;
+        // Transient on a single node, transient in a cluster, in doubt.
+        for (failure, expected) in [
+            (refused(ErrorCode::CoordinatorLoadInProgress), [true, true, false]),
+            (refused(ErrorCode::NotCoordinator), [true, true, true]),
+            (refused(ErrorCode::NotLeaderOrFollower), [false, true, false]),
+            (refused(ErrorCode::RequestTimedOut), [false, true, true]),
+            (refused(ErrorCode::InvalidConfig), [false; 3]),
+            (Failure::NoLeader { topic: address(), partition: 0 }, [false, true, false]),
+            (Failure::NoTopic(address()), [false; 3]),
+            (
+                ClientError::Closed { address: address(), api: ApiKey::Fetch }.into(),
+                [false, true, true],
+            ),
+            (advertised(ClientError::Refused { address: address() }).into(), [false, true, false]),
+            (advertised(ClientError::NotAnAddress(address())).into(), [false; 3]),
+            (ClientError::Caller { address: address(), why: String::new() }.into(), [false; 3]),
+            (ClientError::Tls { address: address(), why: String::new() }.into(), [false; 3]),
+            (
+                advertised(ClientError::Authentication { address: address(), why: String::new() })
+                    .into(),
+                [false; 3],
+            ),
+        ] {
+            let found = [
+                is_transient(failure.cause(), false),
+                is_transient(failure.cause(), true),
+                leaves_doubt(failure.cause()),
+            ];
+            assert_eq!(found, expected, "{failure}");
+        }
+    }
+}
