@@ -243,7 +243,7 @@ impl Collector {
         Previous { ages, leaders, .. }: &mut Previous,
     ) -> Result<Lag, Problem> {
         if let Some(leaders) = leaders {
-            leaders.prune(image);
+            leaders.forget_failures();
         }
         let (topic, most) = (self.offsets_topic, self.max_series);
         let mut lag = groups::survey(shards, image, logs, leaders.as_mut(), topic, most).await?;
