@@ -1,0 +1,158 @@
+//! Verdicts, error types and paths.
+
+use super::support::{faults, parse_with, rows, schema};
+
+/// A narrow schema, a wider one that reads its data, and what stops the narrow one from reading
+/// the wider one's data.
+const WIDENED: &str = r"
+false | {'type':'string'} | TYPE_CHANGED #/
+{'type':'string'} | {} | TYPE_CHANGED #/
+{'type':'integer'} | {'type':'number'} | TYPE_NARROWED #/
+{'type':'string','maxLength':1,'minLength':1,'pattern':'a'} | {'type':'string'}
+  | MAX_LENGTH_ADDED #/maxLength | MIN_LENGTH_ADDED #/minLength | PATTERN_ADDED #/pattern
+{'maxLength':2,'minLength':2} | {'maxLength':3,'minLength':1}
+  | MAX_LENGTH_DECREASED #/maxLength | MIN_LENGTH_INCREASED #/minLength
+{'type':'number','maximum':1,'minimum':1,'multipleOf':1} | {'type':'number'}
+  | MAXIMUM_ADDED #/maximum | MINIMUM_ADDED #/minimum | MULTIPLE_OF_ADDED #/multipleOf
+{'exclusiveMaximum':2,'exclusiveMinimum':0} | {'exclusiveMaximum':2.5,'exclusiveMinimum':-1}
+  | EXCLUSIVE_MAXIMUM_DECREASED #/exclusiveMaximum | EXCLUSIVE_MINIMUM_INCREASED #/exclusiveMinimum
+{'multipleOf':0.3} | {'multipleOf':0.1} | MULTIPLE_OF_EXPANDED #/multipleOf
+{'multipleOf':1e30} | {'multipleOf':0.25} | MULTIPLE_OF_EXPANDED #/multipleOf
+{'enum':[1]} | {'enum':['a',1.0]} | ENUM_ARRAY_NARROWED #/enum
+{'type':'string','enum':['a']} | {'enum':['a','b'],'type':'string'}
+  | COMBINED_TYPE_SUBSCHEMAS_CHANGED #/ | ENUM_ARRAY_NARROWED #/allOf/0/enum
+{'type':'string','enum':['a']} | {'type':'string'} | TYPE_CHANGED #/
+{'not':{'type':'number'}} | {'not':{'type':'integer'}} | NOT_TYPE_EXTENDED #/not
+// Objects
+{'properties':{'a':{'type':'null'}}} | {'type':'object'}
+  | OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL #/properties/a
+{'properties':{'a':{'type':'null'},'b':{'type':'null','default':null}},'required':['a','b']}
+  | {'type':'object'} | REQUIRED_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL #/properties/a
+  | REQUIRED_PROPERTY_WITH_DEFAULT_ADDED_TO_OPEN_CONTENT_MODEL #/properties/b
+{'properties':{'a':{}},'required':['a']} | {'properties':{'a':{}}}
+  | REQUIRED_ATTRIBUTE_ADDED #/required/a
+{'additionalProperties':false} | {'properties':{'a':{}},'additionalProperties':false}
+  | PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL #/properties/a
+{'additionalProperties':false}
+  | {'properties':{'a':{'default':1}},'required':['a'],'additionalProperties':false}
+  | PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL #/properties/a
+{@2020,'unevaluatedProperties':false} | {@2020,'properties':{'a':{}},'unevaluatedProperties':false}
+  | PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL #/properties/a
+{'additionalProperties':false} | {'additionalProperties':true}
+  | ADDITIONAL_PROPERTIES_REMOVED #/additionalProperties
+{'additionalProperties':{'type':'null'}} | {'type':'object'}
+  | ADDITIONAL_PROPERTIES_NARROWED #/additionalProperties
+{@2020,'unevaluatedProperties':false} | {@2020,'unevaluatedProperties':{}}
+  | UNEVALUATED_PROPERTIES_REMOVED #/unevaluatedProperties
+{'additionalProperties':{'type':'integer'}}
+  | {'properties':{'a':{'type':'number'}},'additionalProperties':{'type':'integer'}}
+  | TYPE_NARROWED #/properties/a
+  | PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL #/properties/a
+{'properties':{'n1':{'type':'integer'}},'patternProperties':{'^s':false,'^n':{'type':'number'}}}
+  | {'patternProperties':{'^s':false,'^n':{'type':'number'}}} | TYPE_NARROWED #/properties/n1
+  | PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL #/properties/n1
+{'maxProperties':1,'minProperties':1} | {'maxProperties':2}
+  | MAX_PROPERTIES_DECREASED #/maxProperties | MIN_PROPERTIES_ADDED #/minProperties
+{'dependencies':{'a':['x','y'],'b':['x'],'c':{}}} | {@2020,'dependentRequired':{'a':['x']}}
+  | DEPENDENCY_ARRAY_EXTENDED #/dependencies/a | DEPENDENCY_ARRAY_ADDED #/dependencies/b
+  | DEPENDENCY_SCHEMA_ADDED #/dependencies/c
+{'dependencies':{'a':{'maxProperties':1}}} | {'dependencies':{'a':{'maxProperties':2}}}
+  | MAX_PROPERTIES_DECREASED #/dependencies/a/maxProperties
+// Arrays
+{'items':{'type':'null'}} | {'type':'array'} | SCHEMA_ADDED #/items
+{'items':{'type':'integer'}} | {'items':{'type':'number'}} | TYPE_NARROWED #/items
+{'maxItems':1,'minItems':1,'uniqueItems':true} | {'minItems':0} | MAX_ITEMS_ADDED #/maxItems
+  | MIN_ITEMS_INCREASED #/minItems | UNIQUE_ITEMS_ADDED #/uniqueItems
+{'items':[{},{'type':'null'}]} | {'items':[{}]} | ITEM_ADDED_TO_OPEN_CONTENT_MODEL #/items/1
+{'items':[{}],'additionalItems':false} | {@2020,'prefixItems':[{},{}],'items':false}
+  | ITEM_REMOVED_FROM_CLOSED_CONTENT_MODEL #/items/1
+{@2020,'prefixItems':[{}],'items':false} | {@2020,'prefixItems':[{}]}
+  | ADDITIONAL_ITEMS_REMOVED #/additionalItems
+{'items':[],'additionalItems':{'type':'null'}} | {'items':[{}],'additionalItems':{'type':'null'}}
+  | TYPE_CHANGED #/items/0 | ITEM_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL #/items/0
+{'items':[false],'additionalItems':{'type':'null'}} | {'items':[],'additionalItems':{'type':'null'}}
+  | TYPE_CHANGED #/items/0 | ITEM_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL #/items/0
+{@2020,'contains':{},'minContains':2} | {@2020,'contains':{}} | MIN_CONTAINS_INCREASED #/minContains
+{@2020,'unevaluatedItems':{'type':'null'}} | {'type':'array'}
+  | UNEVALUATED_ITEMS_NARROWED #/unevaluatedItems
+// Combined schemas
+{'type':'string'} | {'type':['null','string']} | TYPE_CHANGED #/
+{'type':['null','string']} | {'anyOf':[{'type':'string'},{'type':'integer'},{'type':'null'}]}
+  | SUM_TYPE_NARROWED #/
+{'type':'integer'} | {'oneOf':[{'type':'null'},{'type':'number'}]} | TYPE_CHANGED #/
+{'oneOf':[{'const':1},{'const':2}]} | {'anyOf':[{'const':2},{'const':1}]} | COMBINED_TYPE_CHANGED #/
+{'allOf':[{'minimum':1},{'maximum':2}]} | {'allOf':[{'maximum':2}]} | PRODUCT_TYPE_EXTENDED #/
+{'oneOf':[{'type':'null'},{'properties':{'a':{'type':'integer'}}}]}
+  | {'oneOf':[{'properties':{'a':{'type':'number'}}},{'type':'null'}]}
+  | COMBINED_TYPE_SUBSCHEMAS_CHANGED #/ | TYPE_NARROWED #/oneOf/0/properties/a
+// The first member must give its partner to the second.
+{'anyOf':[{'maximum':1},{'maximum':5}]} | {'anyOf':[{'maximum':5},{'maximum':2}]}
+  | COMBINED_TYPE_SUBSCHEMAS_CHANGED #/ | MAXIMUM_DECREASED #/anyOf/1/maximum
+// References
+{'properties':{'a':{'$ref':'#/n'},'b':{'$ref':'#/n'}},'n':{'type':'integer'}}
+  | {'properties':{'a':{'type':'number'},'b':{'type':'number'}}}
+  | TYPE_NARROWED #/properties/a | TYPE_NARROWED #/properties/b
+{'properties':{'next':{'$ref':'#'},'v':{'type':'integer'}}}
+  | {'properties':{'next':{'$ref':'#'},'v':{'type':'number'}}} | TYPE_NARROWED #/properties/v
+{@2020,'$ref':'#/n','maximum':1,'n':{'type':'integer'}} | {'type':'integer'} | TYPE_CHANGED #/
+";
+
+/// A writer's schema, a reader's, and the incompatibilities.
+const CHANGED: &str = r"
+{'type':'string','title':'a','default':'a'} | {'type':'string','$id':'b','description':'c'}
+{'type':'object'} | {'properties':{'a':{'description':'anything'}}}
+{'properties':{'a':{'default':1}}} | {'properties':{'a':{'default':1}},'required':['a']}
+{'properties':{'a':false},'additionalProperties':false} | {'additionalProperties':false}
+{'multipleOf':0.5} | {'multipleOf':0.50}
+{'allOf':[{'type':'null'}]} | {'oneOf':[{'type':'null'},{'type':'null'}]}
+{'type':'string','connect.type':'bytes'} | {'type':'number','connect.type':'bytes'}
+{'oneOf':[{'$ref':'#'},{'type':'null'}]} | {'oneOf':[{'type':'null'},{'$ref':'#'}]}
+{'type':'string'} | {'type':'integer'} | TYPE_CHANGED #/
+{'pattern':'a'} | {'pattern':'b'} | PATTERN_CHANGED #/pattern
+{'multipleOf':0.2} | {'multipleOf':0.3} | MULTIPLE_OF_CHANGED #/multipleOf
+{'enum':[1,2]} | {'enum':[2,3]} | ENUM_ARRAY_CHANGED #/enum
+{'const':1} | {'const':2} | ENUM_ARRAY_CHANGED #/const
+{'dependencies':{'a':['b']}} | {'dependencies':{'a':['c']}}
+  | DEPENDENCY_ARRAY_CHANGED #/dependencies/a
+{'additionalProperties':false}
+  | {'properties':{'a':{}},'required':['a'],'additionalProperties':false}
+  | REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL #/properties/a
+{'allOf':[{'type':'string'},{'maxLength':1}]} | {'allOf':[{'maxLength':1},{'type':'null'}]}
+  | COMBINED_TYPE_SUBSCHEMAS_CHANGED #/
+// `b` seems compatible while `a` is being judged, and is not.
+{'properties':{'x':{'$ref':'#/a'},'y':{'$ref':'#/b'}},
+  'a':{'items':{'$ref':'#/b'},'maxItems':2},'b':{'items':{'$ref':'#/a'}}}
+  | {'properties':{'x':{'anyOf':[{'$ref':'#/a'},{}]},'y':{'$ref':'#/b'}},
+  'a':{'items':{'$ref':'#/b'},'maxItems':1},'b':{'items':{'$ref':'#/a'}}}
+  | MAX_ITEMS_DECREASED #/properties/y/items/maxItems
+";
+
+#[test]
+fn a_schema_may_widen_and_may_not_narrow() {
+    for row in rows(WIDENED) {
+        let (narrow, wide) = (schema(&row[0]), schema(&row[1]));
+        assert_eq!(faults(&*narrow, &*wide), [""; 0], "{row:?}");
+        assert_eq!(faults(&*wide, &*narrow), row[2..], "{row:?}");
+    }
+}
+
+#[test]
+fn other_changes_have_confluents_verdicts() {
+    for row in rows(CHANGED) {
+        assert_eq!(faults(&*schema(&row[0]), &*schema(&row[1])), row[2..], "{row:?}");
+    }
+}
+
+#[test]
+fn a_change_within_a_reference_shows_both_sides() {
+    let with = |text| parse_with("{'items':{'$ref':'n'}}", &[("n", text)]).expect(text);
+    for (old, new, writer, reader) in [
+        ("{'type':'string'}", "{'type':['null']}", "type string", "type [\"null\"]"),
+        ("{'type':'string'}", "{'maxLength':3}", "no maxLength", "maxLength 3"),
+        ("{'enum':[1,2]}", "{'enum':[1]}", "an enum with 2", "an enum without 2"),
+    ] {
+        let found = with(new).check_reads(&*with(old)).expect("a verdict");
+        assert_eq!((&*found[0].writer, &*found[0].reader), (writer, reader));
+        assert!(found[0].path.starts_with("#/items"), "{found:?}");
+    }
+}
