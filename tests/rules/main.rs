@@ -220,6 +220,7 @@ const CLOCKS: &[&str] = &[
     "server/security/src/tls/authority.rs",
     // Deadlines and timestamps of clients and of the HTTP services, which run on no shard.
     "server/client/src/",
+    "server/http/src/log_gate.rs",
     "server/http/src/service/",
     "server/registry/src/",
     "server/rest/src/",

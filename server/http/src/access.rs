@@ -69,22 +69,40 @@ impl Access {
         if !self.authenticates() {
             return None;
         }
-        if self.client_auth() == ClientAuth::Required && peer.certificate.is_none() {
-            return Some(forbid(peer, "a client certificate is required; send one"));
-        }
         let has_acls = self.monitor.has_current_image();
-        let (principal, image) = match (&self.security.sasl, &peer.certificate) {
-            (Some(sasl), _) => match self.login(sasl, peer, header).await {
-                Some(found) => found,
-                None => return Some(challenge(sasl)),
-            },
-            (None, Some(Err(why))) => return Some(forbid(peer, why)),
-            (None, Some(Ok(principal))) => (principal.clone(), self.monitor.image().await),
-            (None, None) => (Principal::anonymous(), self.monitor.image().await),
+        match self.login(peer, header).await {
+            Ok(principal) => self.denial(peer, &principal, has_acls).await,
+            Err(refusal) => Some(*refusal),
+        }
+    }
+
+    /// The caller, or the response that refuses its credentials.
+    async fn login(
+        &self,
+        peer: &Peer,
+        header: Option<HeaderValue>,
+    ) -> Result<Principal, Box<Response>> {
+        if self.client_auth() == ClientAuth::Required && peer.certificate.is_none() {
+            return Err(forbid(peer, "a client certificate is required; send one").into());
+        }
+        let Some(sasl) = &self.security.sasl else {
+            let principal = peer.certificate.clone().unwrap_or_else(|| Ok(Principal::anonymous()));
+            return principal.map_err(|why| forbid(peer, &why).into());
         };
+        if let Some(login) = header.and_then(|header| HttpLogin::parse(header.to_str().ok()?)) {
+            match self.check(peer.address, login).await {
+                Some(principal) => return Ok(principal),
+                None => sleep(self.failure_delay).await,
+            }
+        }
+        Err(challenge(sasl).into())
+    }
+
+    /// The response that refuses a caller without Describe on the cluster.
+    async fn denial(&self, peer: &Peer, principal: &Principal, has_acls: bool) -> Option<Response> {
         let policy =
             self.policy.as_ref().filter(|p| !p.super_users.contains(principal.as_str()))?;
-        let Some(image) = image.filter(|_| has_acls) else {
+        let Some(image) = self.monitor.image().await.filter(|_| has_acls) else {
             (self.audit_denial)(principal.as_str(), peer.address.ip(), None);
             let text = "the ACLs are not loaded yet; wait, or ask as a super user\n";
             return Some((StatusCode::SERVICE_UNAVAILABLE, text).into_response());
@@ -100,18 +118,11 @@ impl Access {
         })
     }
 
-    /// The principal, and the metadata if they are loaded.
-    async fn login(
-        &self,
-        sasl: &Arc<SaslServer>,
-        peer: &Peer,
-        header: Option<HeaderValue>,
-    ) -> Option<(Principal, Option<Arc<Image>>)> {
+    /// The principal of a password or a token. `None` if it is wrong, which is logged.
+    pub async fn check(&self, peer: SocketAddr, login: HttpLogin) -> Option<Principal> {
         static LOG: LogGate = LogGate::new();
-        let login = HttpLogin::parse(header?.to_str().ok()?)?;
-        let image = self.monitor.image().await;
-        let (sasl, credentials) =
-            (sasl.clone(), (self.credentials)(image.clone().unwrap_or_default()));
+        let sasl = self.security.sasl.clone()?;
+        let credentials = (self.credentials)(self.monitor.image().await.unwrap_or_default());
         let permit = CHECKS.acquire().await.ok()?;
         let check = move || {
             let _permit = permit;
@@ -123,12 +134,11 @@ impl Access {
             }
         };
         match spawn_blocking(check).await.ok()? {
-            Ok(principal) => Some((principal, image)),
+            Ok(principal) => Some(principal),
             Err(error) => {
                 if LOG.opens() {
-                    tracing::warn!(peer = %peer.address, "an HTTP login has failed: {error}");
+                    tracing::warn!(%peer, "an HTTP login has failed: {error}");
                 }
-                sleep(self.failure_delay).await;
                 None
             }
         }
@@ -143,8 +153,12 @@ fn now_ms() -> i64 {
 /// Status 401. It is the same for missing and for wrong credentials.
 fn challenge(sasl: &SaslServer) -> Response {
     let text = "credentials are missing or wrong; send a user's password or token\n";
-    let mut response = (StatusCode::UNAUTHORIZED, text).into_response();
     let bearer = sasl.mechanisms().contains(&Mechanism::OauthBearer);
+    add_challenges((StatusCode::UNAUTHORIZED, text).into_response(), bearer)
+}
+
+/// Names the schemes of login that a listener accepts.
+pub(crate) fn add_challenges(mut response: Response, bearer: bool) -> Response {
     let schemes = [r#"Basic realm="corelog", charset="UTF-8""#, r#"Bearer realm="corelog""#];
     for scheme in schemes.into_iter().take(if bearer { 2 } else { 1 }) {
         response.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));

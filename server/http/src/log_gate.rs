@@ -1,28 +1,30 @@
 //! The rate limit of a kind of log line.
 
-use std::time::Duration;
-
-use tokio::sync::Semaphore;
-use tokio::time::sleep;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 /// The pause between two warnings about connections that a limit has closed.
 const LOG_PAUSE: Duration = Duration::from_secs(60);
 
-/// Limits one kind of log line to one in [`LOG_PAUSE`].
-pub(crate) struct LogGate(Semaphore);
+/// Limits one kind of log line to one a minute.
+#[derive(Debug, Default)]
+pub struct LogGate(Mutex<Option<Instant>>);
 
 impl LogGate {
-    pub(crate) const fn new() -> LogGate {
-        LogGate(Semaphore::const_new(1))
+    /// A gate that is open.
+    #[must_use]
+    pub const fn new() -> LogGate {
+        LogGate(Mutex::new(None))
     }
 
     /// Whether a line may be logged now.
-    pub(crate) fn opens(&'static self) -> bool {
-        let Ok(line) = self.0.try_acquire() else { return false };
-        tokio::spawn(async move {
-            sleep(LOG_PAUSE).await;
-            drop(line);
-        });
-        true
+    pub fn opens(&self) -> bool {
+        let (mut last, now) =
+            (self.0.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
+        let is_open = last.is_none_or(|last| now - last >= LOG_PAUSE);
+        if is_open {
+            *last = Some(now);
+        }
+        is_open
     }
 }

@@ -1,0 +1,237 @@
+//! One connection: its TLS handshake, and each request's way to the router.
+
+use std::convert::Infallible;
+use std::future::poll_fn;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::{Body, Bytes, HttpBody};
+use axum::http::header::{
+    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
+    ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, EXPECT, VARY,
+};
+use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Version};
+use axum::response::{IntoResponse, Response};
+use corelog_client::nonblocking::Caller;
+use corelog_security::tls::explain;
+use hyper::body::{Frame, Incoming, SizeHint};
+use hyper::server::conn::http1;
+use hyper::service::{Service, service_fn};
+use hyper_util::rt::TokioIo;
+use hyper_util::service::TowerToHyperService;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, copy, sink};
+use tokio::net::TcpStream;
+use tokio::task::yield_now;
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+
+use super::activity::{Activity, Phase, Recorded};
+use super::admission::Admission;
+use super::error::ApiError;
+use super::origin::OriginPolicy;
+use crate::log_gate::LogGate;
+
+/// Bytes of a request's head, and of each of a connection's two buffers.
+const BUFFER_BYTES: usize = 64 << 10;
+
+/// How long the input of a finished connection is discarded. Closing a socket with unread input
+/// resets it, and the client would lose the response that refuses its large body.
+const LINGER: Duration = Duration::from_secs(5);
+
+/// What the connections of a listener share.
+pub(super) struct Site {
+    pub(super) name: &'static str,
+    pub(super) router: TowerToHyperService<Router>,
+    pub(super) admission: Admission,
+    pub(super) origins: OriginPolicy,
+}
+
+/// Logs that a limit has closed a connection, unless that was logged recently.
+pub(super) fn log_closed(site: &Site, peer: SocketAddr, why: &str) {
+    static LOG: LogGate = LogGate::new();
+    if LOG.opens() {
+        tracing::warn!(service = site.name, %peer, why, "closed an HTTP connection");
+    }
+}
+
+pub(super) async fn serve(
+    site: Arc<Site>,
+    socket: std::net::TcpStream,
+    peer: SocketAddr,
+    activity: Arc<Activity>,
+) {
+    let socket = match TcpStream::from_std(socket) {
+        Ok(socket) => Recorded { socket, activity: activity.clone() },
+        Err(error) => return log_closed(&site, peer, &error.to_string()),
+    };
+    let Some(tls) = &site.admission.tls else {
+        let principal = site.admission.of_connection(None);
+        return Box::pin(Connection { site, peer, activity, principal }.run(socket)).await;
+    };
+    // A client without a certificate gets a response that says so.
+    match Box::pin(TlsAcceptor::from(tls.config_allowing_anonymous()).accept(socket)).await {
+        Ok(stream) => {
+            let chain = stream.get_ref().1.peer_certificates();
+            activity.watch(tls.watch(chain));
+            activity.enter(Phase::Idle);
+            let principal = site.admission.of_connection(chain);
+            Box::pin(Connection { site, peer, activity, principal }.run(stream)).await;
+        }
+        Err(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+            Some(error) => log_closed(&site, peer, &explain(error)),
+            None => tracing::debug!(%peer, %error, "an HTTP connection has failed"),
+        },
+    }
+}
+
+struct Connection {
+    site: Arc<Site>,
+    peer: SocketAddr,
+    activity: Arc<Activity>,
+    /// `None` if each request logs in.
+    principal: Result<Option<Arc<str>>, ApiError>,
+}
+
+impl Connection {
+    async fn run(self, mut stream: impl AsyncRead + AsyncWrite + Unpin) {
+        let this = Arc::new(self);
+        let service = service_fn(|request| this.clone().respond(request));
+        let mut http = http1::Builder::new();
+        // A vectored write keeps a response's own buffer, and so its charge, until it is sent.
+        http.max_buf_size(BUFFER_BYTES).writev(true);
+        match http.serve_connection(TokioIo::new(&mut stream), service).await {
+            Ok(()) => {}
+            Err(error) if error.is_parse_too_large() => {
+                log_closed(&this.site, this.peer, "its request head is too large");
+            }
+            Err(error) => {
+                tracing::debug!(peer = %this.peer, %error, "an HTTP connection has failed")
+            }
+        }
+        let linger = async {
+            stream.shutdown().await?;
+            copy(&mut stream, &mut sink()).await
+        };
+        _ = timeout(LINGER, linger).await;
+    }
+
+    async fn respond(
+        self: Arc<Self>,
+        request: Request<Incoming>,
+    ) -> Result<Response<Outgoing>, Infallible> {
+        let response = match self.site.origins.check(request.headers()) {
+            Ok(None) => self.route(request).await,
+            Ok(Some(origin)) => {
+                let is_preflight = request.method() == Method::OPTIONS
+                    && request.headers().contains_key(ACCESS_CONTROL_REQUEST_METHOD);
+                let mut response = match is_preflight {
+                    true => preflight(request.headers()),
+                    false => Box::pin(self.route(request)).await,
+                };
+                response.headers_mut().insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+                response.headers_mut().append(VARY, HeaderValue::from_static("Origin"));
+                response
+            }
+            Err(error) => self.refuse(error),
+        };
+        Ok(response.map(|body| Outgoing { body, connection: self }))
+    }
+
+    async fn route(&self, mut request: Request<Incoming>) -> Response {
+        let (admission, header) = (&self.site.admission, request.headers().get(AUTHORIZATION));
+        let known = match &self.principal {
+            Ok(principal) => principal.clone().or_else(|| admission.known(header)),
+            Err(error) => return self.refuse(error.clone()),
+        };
+        let principal = match known {
+            Some(principal) => principal,
+            None => match Box::pin(admission.log_in(self.peer, header.cloned())).await {
+                Ok(principal) => principal,
+                Err(refusal) => return *refusal,
+            },
+        };
+        self.activity.enter(Phase::Busy);
+        request.extensions_mut().insert(Caller { principal, address: self.peer.ip() });
+        request.extensions_mut().insert(admission.scheme());
+        if awaits_continue(&request) {
+            send_continue(request.body_mut()).await;
+        }
+        let Ok(response) = self.site.router.call(request).await;
+        response
+    }
+
+    fn refuse(&self, error: ApiError) -> Response {
+        static LOG: LogGate = LogGate::new();
+        if LOG.opens() {
+            let (service, why) = (self.site.name, error.message.as_str());
+            tracing::warn!(service, peer = %self.peer, why, "denied an HTTP request");
+        }
+        error.into_response()
+    }
+}
+
+/// Whether the client waits for `100 Continue` before a body of unknown length.
+fn awaits_continue(request: &Request<Incoming>) -> bool {
+    let is_continue = |value: &HeaderValue| value.as_bytes().eq_ignore_ascii_case(b"100-continue");
+    request.body().size_hint().exact().is_none()
+        && request.version() == Version::HTTP_11
+        && request.headers().get_all(EXPECT).iter().next_back().is_some_and(is_continue)
+}
+
+/// hyper sends `100 Continue` when the body is first polled, but not after the response's head.
+/// A stream responds before it reads.
+async fn send_continue(body: &mut Incoming) {
+    // Nothing is read before the first poll, so this poll takes no data.
+    _ = poll_fn(|context| Poll::Ready(Pin::new(&mut *body).poll_frame(context))).await;
+    yield_now().await;
+}
+
+/// Allows what a browser asks for on behalf of an allowed origin. It sends no credentials here.
+fn preflight(request: &HeaderMap) -> Response {
+    let mut response = StatusCode::NO_CONTENT.into_response();
+    for (asked, allowed) in [
+        (ACCESS_CONTROL_REQUEST_METHOD, ACCESS_CONTROL_ALLOW_METHODS),
+        (ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_ALLOW_HEADERS),
+    ] {
+        if let Some(value) = request.get(asked) {
+            response.headers_mut().insert(allowed, value.clone());
+        }
+    }
+    response
+}
+
+/// The body of a response. Its end is the end of the request.
+struct Outgoing {
+    body: Body,
+    connection: Arc<Connection>,
+}
+
+impl HttpBody for Outgoing {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        Pin::new(&mut self.body).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+impl Drop for Outgoing {
+    fn drop(&mut self) {
+        self.connection.activity.enter(Phase::Idle);
+    }
+}

@@ -1,0 +1,31 @@
+//! The listeners of the schema registry and the REST proxy, and what their routes share.
+//!
+//! ```text
+//! accept -> TLS -> request head -> Host and Origin -> login -> router
+//! ```
+//!
+//! A request that reaches a router has the extensions `Caller` and [`Scheme`].
+
+mod activity;
+mod admission;
+mod cache;
+mod compute;
+mod connection;
+mod error;
+mod listener;
+mod memory;
+mod origin;
+mod rights;
+mod workers;
+
+pub use admission::{Admission, Logins, Scheme};
+pub use cache::BriefCache;
+pub use compute::{COMPUTE_STACK_BYTES, compute};
+pub use error::ApiError;
+pub use listener::Listener;
+pub use memory::{Charged, Reservation, charged_body, read_body, reserve, set_budget};
+pub use origin::OriginPolicy;
+pub use rights::{Right, Rights};
+pub use workers::Workers;
+
+pub use crate::log_gate::LogGate;
