@@ -1,1 +1,32 @@
 //! The schema registry, with Confluent's routes and `_schemas` topic.
+//!
+//! Every node follows the topic into a `State`. A request that changes something is a pure
+//! decision (`decide`), whose records are appended on condition that the log has not grown since
+//! (`store`). `http` and the REST proxy reach both through [`Registry`], which checks rights.
+
+mod http;
+mod registry;
+
+mod access;
+mod store;
+
+mod catalog;
+mod decide;
+pub mod index;
+mod state;
+
+mod config;
+mod contract;
+mod definition;
+mod error;
+mod lenient;
+mod limits;
+mod record;
+mod subject;
+
+#[cfg(test)]
+mod tests;
+
+pub use http::router;
+pub use registry::{Registered, Registry};
+pub use store::Settings;

@@ -1,0 +1,96 @@
+//! What a schema id stands for: a text with its references, metadata and rules.
+
+use corelog_schema::Format;
+use md5::{Digest, Md5};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use crate::contract::Contract;
+
+/// The MD5 of a definition, as Confluent computes it.
+pub(crate) type Guid = [u8; 16];
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
+pub(crate) struct Reference {
+    pub(crate) name: String,
+    /// Without a context, the subject lies in the context of the referring schema.
+    pub(crate) subject: String,
+    /// In a request, -1 is the latest.
+    pub(crate) version: i32,
+}
+
+/// An unparsed schema. Versions with the same id share one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Definition {
+    pub(crate) format: Format,
+    pub(crate) text: Box<str>,
+    pub(crate) references: Box<[Reference]>,
+    contract: Option<Box<Contract>>,
+    pub(crate) guid: Guid,
+    /// The other fields of another registry's record, if ours would differ from them.
+    pub(crate) foreign: Option<Box<Map<String, Value>>>,
+}
+
+impl Definition {
+    pub(crate) fn new(
+        format: Format,
+        text: &str,
+        references: &[Reference],
+        contract: Contract,
+    ) -> Definition {
+        let mut md5 = Md5::new_with_prefix(text);
+        for reference in references {
+            md5.update(&reference.name);
+            md5.update(&reference.subject);
+            md5.update(reference.version.to_be_bytes());
+        }
+        contract.digest(&mut md5);
+        Definition {
+            format,
+            text: text.into(),
+            references: references.into(),
+            contract: (contract != *Contract::NONE).then(|| Box::new(contract)),
+            guid: md5.finalize().into(),
+            foreign: None,
+        }
+    }
+
+    /// A definition that has nothing but its GUID.
+    pub(crate) fn hollow(guid: Guid) -> Definition {
+        let (format, text, references) = Default::default();
+        Definition { format, text, references, contract: None, guid, foreign: None }
+    }
+
+    pub(crate) fn contract(&self) -> &Contract {
+        self.contract.as_deref().unwrap_or(Contract::NONE)
+    }
+
+    /// The same references, metadata and rules with another text.
+    pub(crate) fn with_text(&self, text: &str) -> Definition {
+        Definition::new(self.format, text, &self.references, self.contract().clone())
+    }
+
+    /// Equal GUIDs are not enough: a GUID leaves out the format, and MD5 has collisions.
+    pub(crate) fn is_same(&self, other: &Definition) -> bool {
+        self.format == other.format
+            && self.text == other.text
+            && self.references == other.references
+            && self.contract == other.contract
+    }
+}
+
+/// Prints a GUID as a UUID.
+pub(crate) fn print_guid(guid: Guid) -> String {
+    let mut text = format!("{:032x}", u128::from_be_bytes(guid));
+    for at in [20, 16, 12, 8] {
+        text.insert(at, '-');
+    }
+    text
+}
+
+/// The hyphens are optional.
+pub(crate) fn parse_guid(text: &str) -> Option<Guid> {
+    let digits = text.replace('-', "");
+    let is_hex = digits.len() == 32 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+    u128::from_str_radix(&digits, 16).ok().filter(|_| is_hex).map(u128::to_be_bytes)
+}

@@ -1,0 +1,140 @@
+//! The routes under `/config`, `/mode` and `/contexts`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use corelog_core::acl::Operation;
+use corelog_http::service::ApiError;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::call::Call;
+use super::reply::{Reply, json};
+use super::routes::context_name;
+use crate::access::Page;
+use crate::catalog::Catalog;
+use crate::config::{self, ConfigUpdate, Mode};
+use crate::decide::{delete, describe, settings};
+use crate::error::{Code, Result};
+use crate::store::doubt;
+use crate::subject::{self, DEFAULT_CONTEXT};
+
+/// The scope, and why the state may be behind. Any user may read what all subjects inherit.
+async fn readable(call: &Call) -> Result<(String, Option<ApiError>)> {
+    let scope = call.subject();
+    if !subject::is_wide(&scope) {
+        call.access().require(Operation::Describe, &scope).await?;
+    }
+    Ok((scope, call.registry.refresh().await?))
+}
+
+async fn changeable(call: &Call) -> Result<String> {
+    let scope = call.subject();
+    call.access().require(Operation::AlterConfigs, &scope).await?;
+    Ok(scope)
+}
+
+fn unset(code: Code, what: &str, scope: &str) -> ApiError {
+    code.error(format!(
+        "No {what} is configured for {}. Add defaultToGlobal=true for the {what} that applies.",
+        describe(scope)
+    ))
+}
+
+pub(super) async fn config(call: &Call) -> Reply {
+    let (scope, behind) = readable(call).await?;
+    let state = call.registry.catalog.read();
+    if call.flag("defaultToGlobal")? {
+        return json(state.effective_config(&scope));
+    }
+    let missing = || doubt(unset(Code::NoConfig, "compatibility level", &scope), behind.as_ref());
+    json(settings::own_config(&state, &scope).ok_or_else(missing)?)
+}
+
+pub(super) async fn set_config(call: &Call) -> Reply {
+    let scope = changeable(call).await?;
+    subject::check_scope(&scope)?;
+    let update = ConfigUpdate::parse(call.json()?)?;
+    let what = format!("set the config of {}: {}", describe(&scope), update.summary());
+    let decide = move |all: &Catalog| settings::set_config(&all.read(), &scope, &update);
+    json(call.registry.change(&call.caller, decide, |_| what).await?)
+}
+
+pub(super) async fn delete_config(call: &Call) -> Reply {
+    let scope = changeable(call).await?;
+    let what = format!("delete the config of {}", describe(&scope));
+    let decide = move |all: &Catalog| settings::delete_config(&all.read(), &scope);
+    json(call.registry.change(&call.caller, decide, |_| what).await?)
+}
+
+pub(super) async fn mode(call: &Call) -> Reply {
+    let (scope, behind) = readable(call).await?;
+    let state = call.registry.catalog.read();
+    let missing = || doubt(unset(Code::NoMode, "mode", &scope), behind.as_ref());
+    let mode = match call.flag("defaultToGlobal")? {
+        true => state.effective_mode(&scope),
+        false => settings::own_mode(&state, &scope).ok_or_else(missing)?,
+    };
+    json(json!({"mode": mode}))
+}
+
+pub(super) async fn set_mode(call: &Call) -> Reply {
+    #[derive(Deserialize)]
+    struct Update {
+        mode: Option<String>,
+    }
+    let scope = changeable(call).await?;
+    subject::check_scope(&scope)?;
+    let mode = Mode::parse(&call.json::<Update>()?.mode.unwrap_or_default())?;
+    if mode == Mode::Import {
+        call.access().require(Operation::AlterConfigs, "").await?;
+    }
+    let force = call.flag("force")?;
+    let what = format!("set the mode of {} to {}", describe(&scope), config::name(mode));
+    let decide = move |all: &Catalog| settings::set_mode(&all.read(), &scope, mode, force);
+    call.registry.change(&call.caller, decide, |_| what).await?;
+    json(json!({"mode": mode}))
+}
+
+pub(super) async fn delete_mode(call: &Call) -> Reply {
+    let (scope, is_recursive) = (changeable(call).await?, call.flag("recursive")?);
+    let how = if is_recursive { " recursively" } else { "" };
+    let what = format!("delete the mode of {}{how}", describe(&scope));
+    let decide = move |all: &Catalog| settings::delete_mode(&all.read(), &scope, is_recursive);
+    let old = call.registry.change(&call.caller, decide, |_| what).await?;
+    json(BTreeMap::from_iter(old.map(|mode| ("mode", mode))))
+}
+
+/// Without Describe on the cluster, a caller sees the contexts of the visible subjects.
+pub(super) async fn contexts(call: &Call) -> Reply {
+    let (prefix, page) = (call.text("contextPrefix").unwrap_or_default(), call.page(usize::MAX)?);
+    call.registry.refresh().await?;
+    let all = Vec::from_iter(call.registry.catalog.read().contexts().map(str::to_owned));
+    let (sees_all, mut seen) = (call.access().sees("").await?, Vec::new());
+    for context in all {
+        if context.starts_with(prefix)
+            && (sees_all || context == DEFAULT_CONTEXT || sees_into(call, &context).await?)
+        {
+            seen.push(context);
+        }
+    }
+    json(page.of(seen))
+}
+
+async fn sees_into(call: &Call, context: &str) -> Result<bool> {
+    let scope = subject::join(context, "");
+    let names = {
+        let state = call.registry.catalog.read();
+        Vec::from_iter(state.subjects_from(&scope).map(|(name, _)| Arc::clone(name)))
+    };
+    Ok(!call.access().visible(names, |name| name, Page::FIRST).await?.is_empty())
+}
+
+pub(super) async fn delete_context(call: &Call) -> Reply {
+    call.access().require(Operation::AlterConfigs, "").await?;
+    let context = context_name(call.parameter("{context}").expect("the route has a context"))?;
+    let what = format!("delete the context {context}");
+    let decide = move |all: &Catalog| delete::context(&all.read(), &context);
+    call.registry.change(&call.caller, decide, |_| what).await?;
+    Ok(Vec::new())
+}
