@@ -1,0 +1,155 @@
+//! The consumer instances of v2, which live in this process.
+
+mod instance;
+mod positions;
+mod reader;
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use axum::body::Body;
+use corelog_http::service::ApiError;
+use tokio::time::{Instant, sleep};
+
+pub(crate) use instance::{Config, Instance, Reset};
+pub(crate) use reader::Demand;
+use reader::Reader;
+
+use crate::admin::offsets;
+use crate::context::Context;
+use crate::error::{self, Result, brief};
+use crate::limits;
+
+/// The time between two automatic commits, as Kafka's `auto.commit.interval.ms`.
+const UPKEEP: Duration = Duration::from_secs(5);
+
+/// The creator's principal, the group, and the instance's name. So no user can reach, or take the
+/// name of, another user's instance.
+type Key = (Arc<str>, String, String);
+
+/// An instance with its connections for fetches.
+pub(crate) struct Consumer {
+    pub(crate) instance: Arc<Instance>,
+    /// Held during a read.
+    reader: tokio::sync::Mutex<Option<Reader>>,
+}
+
+impl Consumer {
+    /// The next records as a JSON array.
+    pub(crate) async fn read(&self, context: &Context, demand: Demand) -> Result<Body> {
+        let Ok(mut slot) = tokio::time::timeout_at(demand.deadline, self.reader.lock()).await
+        else {
+            return Ok(Body::from("[]"));
+        };
+        Reader::of(&mut slot, context, &self.instance).read(context, &self.instance, demand).await
+    }
+}
+
+/// All instances of this node, each with the time of its last use.
+pub(crate) struct Consumers {
+    node_id: i32,
+    table: Mutex<HashMap<Key, (Arc<Consumer>, Instant)>>,
+}
+
+impl Consumers {
+    pub(crate) fn new(node_id: i32) -> Arc<Consumers> {
+        Arc::new(Consumers { node_id, table: Mutex::default() })
+    }
+
+    fn table(&self) -> MutexGuard<'_, HashMap<Key, (Arc<Consumer>, Instant)>> {
+        self.table.lock().expect("a panic ends the process")
+    }
+
+    pub(crate) async fn create(
+        self: &Arc<Self>,
+        context: &Context,
+        group: &str,
+        name: &str,
+        config: Config,
+    ) -> Result<()> {
+        // A user without rights takes no place in the table.
+        offsets::check_group(&context.client, group).await?;
+        let (key, mut table) = (key(context, group, name), self.table());
+        if table.contains_key(&key) {
+            let message = format!("the group has a consumer instance `{}` already", brief(name));
+            return Err(ApiError::new(error::INSTANCE_EXISTS, message));
+        }
+        if table.len() >= limits::INSTANCES {
+            let message = format!(
+                "this node has {} consumer instances; delete those that are not used",
+                limits::INSTANCES
+            );
+            return Err(limits::exceeded(error::TOO_MANY, message));
+        }
+        let instance = Instance::new(context.caller.clone(), context.client.clone(), group, config);
+        let instance = Arc::new(instance);
+        tokio::spawn(Arc::clone(self).keep(key.clone(), Arc::clone(&instance)));
+        let consumer = Consumer { instance, reader: tokio::sync::Mutex::default() };
+        table.insert(key, (Arc::new(consumer), Instant::now()));
+        Ok(())
+    }
+
+    pub(crate) async fn get(
+        &self,
+        context: &Context,
+        group: &str,
+        name: &str,
+    ) -> Result<Arc<Consumer>> {
+        let found = self.table().get_mut(&key(context, group, name)).map(|(consumer, used)| {
+            *used = Instant::now();
+            Arc::clone(consumer)
+        });
+        let consumer = found.ok_or_else(|| self.missing(group, name))?;
+        // ACLs may tell the addresses of one user apart.
+        if consumer.instance.creator != context.caller {
+            offsets::check_group(&context.client, group).await?;
+        }
+        Ok(consumer)
+    }
+
+    /// Commits if the instance does so automatically, and leaves the group.
+    pub(crate) async fn delete(&self, context: &Context, group: &str, name: &str) -> Result<()> {
+        self.get(context, group, name).await?;
+        let removed = self.table().remove(&key(context, group, name));
+        let (consumer, _) = removed.ok_or_else(|| self.missing(group, name))?;
+        consumer.instance.release(true).await;
+        Ok(())
+    }
+
+    fn missing(&self, group: &str, name: &str) -> ApiError {
+        let message = format!(
+            "you have no consumer instance `{}` of group `{}` on node {}. An instance lives on the \
+             node of its base_uri, until a restart or {} s without a request; use base_uri and no \
+             load balancer, or create the instance again",
+            brief(name),
+            brief(group),
+            self.node_id,
+            limits::IDLE.as_secs()
+        );
+        ApiError::new(error::INSTANCE_NOT_FOUND, message)
+    }
+
+    /// Commits for an instance, until the instance is deleted or expires.
+    async fn keep(self: Arc<Self>, key: Key, instance: Arc<Instance>) {
+        loop {
+            sleep(UPKEEP).await;
+            {
+                let mut table = self.table();
+                let own = table.get(&key).filter(|row| Arc::ptr_eq(&row.0.instance, &instance));
+                let Some((_, used)) = own else { return };
+                if used.elapsed() >= limits::IDLE {
+                    table.remove(&key);
+                    break;
+                }
+            }
+            instance.auto_commit().await;
+        }
+        tracing::info!(group = ?key.1, instance = ?key.2, "a consumer instance has expired");
+        instance.release(true).await;
+    }
+}
+
+fn key(context: &Context, group: &str, name: &str) -> Key {
+    (Arc::clone(&context.caller.principal), group.to_owned(), name.to_owned())
+}

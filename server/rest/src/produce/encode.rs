@@ -1,0 +1,92 @@
+//! From a key or value in JSON to its bytes.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::alphabet::STANDARD;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use corelog_schema::framing;
+
+use super::schema::Chosen;
+use crate::error::brief;
+use crate::json;
+use crate::limits;
+use crate::media::Embedded;
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &STANDARD,
+    GeneralPurposeConfig::new()
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+        .with_decode_allow_trailing_bits(true),
+);
+
+/// How keys or values are encoded.
+#[derive(Clone, Debug)]
+pub(crate) enum Encoder {
+    Binary,
+    Json,
+    String,
+    Schema(Arc<Chosen>),
+}
+
+impl Encoder {
+    /// The encoder of a format that has no schema.
+    pub(crate) fn plain(format: Embedded) -> Option<Encoder> {
+        match format {
+            Embedded::Binary => Some(Encoder::Binary),
+            Embedded::Json => Some(Encoder::Json),
+            Embedded::String => Some(Encoder::String),
+            Embedded::Avro | Embedded::JsonSchema | Embedded::Protobuf => None,
+        }
+    }
+
+    pub(crate) fn format(&self) -> Embedded {
+        match self {
+            Encoder::Binary => Embedded::Binary,
+            Encoder::Json => Embedded::Json,
+            Encoder::String => Embedded::String,
+            Encoder::Schema(chosen) => chosen.schema.format().into(),
+        }
+    }
+
+    pub(crate) fn chosen(&self) -> Option<&Chosen> {
+        if let Encoder::Schema(chosen) = self { Some(chosen) } else { None }
+    }
+
+    /// Appends the bytes of a valid JSON value, and returns their place. All records of a request
+    /// share `out`, so that a record costs no allocation. The error completes "the value ...".
+    pub(crate) fn encode(&self, data: &str, out: &mut Vec<u8>) -> Result<Range<usize>, String> {
+        let start = out.len();
+        // Defaults of a schema can make a record far longer than its JSON.
+        let appended = self.append(data, out).and_then(|()| match out.len() > ENCODED {
+            true => Err(format!("brings the encoded records above {} MiB", ENCODED >> 20)),
+            false => Ok(start..out.len()),
+        });
+        appended.inspect_err(|_| out.truncate(start))
+    }
+
+    fn append(&self, data: &str, out: &mut Vec<u8>) -> Result<(), String> {
+        match self {
+            Encoder::Json => json::compact(data.as_bytes(), out),
+            Encoder::String => {
+                out.extend_from_slice(json::string(data).ok_or("is not a string")?.as_bytes());
+            }
+            Encoder::Binary => {
+                let text = json::string(data).ok_or("is not a base64 string")?;
+                let decoded = BASE64.decode_vec(text.as_bytes(), out);
+                decoded.map_err(|why| format!("is not valid base64: {why}"))?;
+            }
+            Encoder::Schema(chosen) => {
+                out.extend_from_slice(&framing::prefix(chosen.id));
+                let encoded = chosen.schema.encode(data, None, out);
+                encoded.map_err(|why| {
+                    format!("does not match schema {}: {}", chosen.id, brief(why))
+                })?;
+            }
+        }
+        Ok(())
+    }
+}
+
+const ENCODED: usize = 2 * limits::RECORDS_BODY;

@@ -1,0 +1,28 @@
+//! From the JSON of a produce request to records in a topic.
+
+pub(crate) mod encode;
+pub(crate) mod entry;
+pub(crate) mod schema;
+pub(crate) mod splitter;
+
+use corelog_client::nonblocking::{Client, Error, Produced, ProducerRecord};
+use corelog_core::metadata::name;
+use corelog_http::service::ApiError;
+
+use crate::error::{self, Result, from_client};
+
+/// Checks the name of a topic that a produce may create.
+pub(crate) fn check_topic(topic: &str) -> Result<()> {
+    name::check(topic).map_err(|fault| ApiError::new(error::REFUSED_BY_KAFKA, fault.to_string()))
+}
+
+/// Produces records, and returns the result of each.
+pub(crate) async fn send(
+    client: &Client,
+    topic: &str,
+    records: Vec<ProducerRecord>,
+) -> Result<Vec<Result<Produced>>> {
+    let results = Box::pin(client.produce(topic, records)).await.map_err(from_client)?;
+    let convert = |result: std::result::Result<_, Error>| result.map_err(from_client);
+    Ok(results.into_iter().map(convert).collect())
+}

@@ -1,0 +1,123 @@
+//! Follows a topic as server-sent events.
+
+use std::io::Write;
+use std::time::Duration;
+
+use axum::body::Body;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use super::cursor::Cursor;
+use super::scan::Scan;
+use crate::decode::Line;
+use crate::error::{self, Result};
+use crate::gather::Gathering;
+use crate::json::Object;
+use crate::limits;
+use crate::window::Outlet;
+
+/// The bytes that wait for a slow reader, and those of the records that are fetched meanwhile.
+const WINDOW: usize = 256 << 10;
+
+/// The longest silence, and the time between two looks for new partitions.
+const KEEP_ALIVE: Duration = Duration::from_secs(5);
+
+/// With more partitions an id is longer than most records, so not every event has one.
+const FEW_PARTITIONS: usize = 64;
+
+/// When a stream ends although the reader is still there.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct End {
+    pub(super) records: usize,
+    pub(super) deadline: Option<Instant>,
+}
+
+/// Starts the stream. Its first event has only an id, so that a reader resumes at the start.
+pub(super) async fn start(mut scan: Scan, end: End) -> Result<Body> {
+    static PLACES: Semaphore = Semaphore::const_new(limits::FOLLOWERS);
+    let place = PLACES.try_acquire().map_err(|_| {
+        let message = format!("this node has {} event streams; close some", limits::FOLLOWERS);
+        limits::exceeded(error::TOO_MANY, message)
+    })?;
+    let (outlet, body) = Outlet::new(WINDOW);
+    outlet.send(format!("id: {}\n\n", scan.cursor()).into_bytes()).await?;
+    // The first fetch decides the status of a reader without rights.
+    let mut first = Gathering::new(end.records, WINDOW);
+    scan.poll(&mut first, Duration::from_millis(100)).await?;
+    tokio::spawn(async move {
+        let result = tokio::select! {
+            result = Box::pin(follow(scan, first, end, &outlet)) => result,
+            () = outlet.closed() => Ok(()),
+        };
+        if let Err(error) = result {
+            let json = Object::new().with("error_code", error.code).with("message", error.message);
+            outlet.finish([&b"event: error\ndata: "[..], &json.finish(), b"\n\n"].concat());
+        }
+        drop(place);
+    });
+    Ok(body)
+}
+
+async fn follow(
+    mut scan: Scan,
+    mut gathering: Gathering,
+    mut end: End,
+    out: &Outlet,
+) -> Result<()> {
+    let (mut sent, mut looked) = (Instant::now(), Instant::now());
+    loop {
+        let before = scan.cursor().clone();
+        let lines = scan.take(&mut gathering).await?;
+        end.records -= lines.len();
+        let text = match lines.is_empty() {
+            true => (sent.elapsed() >= KEEP_ALIVE).then(|| b": keep-alive\n\n".to_vec()),
+            false => Some(events(before, &lines)),
+        };
+        drop((lines, gathering));
+        if let Some(text) = text {
+            out.send(text).await?;
+            sent = Instant::now();
+        }
+        if end.records == 0 || end.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+            return Ok(());
+        }
+        if looked.elapsed() >= KEEP_ALIVE {
+            scan.add_partitions().await?;
+            looked = Instant::now();
+        }
+        let until = end.deadline.into_iter().fold(sent + KEEP_ALIVE, Instant::min);
+        gathering = Gathering::new(end.records, WINDOW);
+        scan.poll(&mut gathering, until.saturating_duration_since(Instant::now())).await?;
+    }
+}
+
+/// An event for each record. `cursor` is the place before the first.
+fn events(mut cursor: Cursor, lines: &[Line]) -> Vec<u8> {
+    let mut text = Vec::new();
+    for (index, line) in lines.iter().enumerate() {
+        cursor.0.insert(line.partition, line.offset + 1);
+        if cursor.0.len() <= FEW_PARTITIONS || index + 1 == lines.len() {
+            writeln!(text, "id: {cursor}").expect("memory takes every write");
+        }
+        text.extend_from_slice(b"data: ");
+        text.extend_from_slice(&line.json);
+        text.extend_from_slice(b"\n\n");
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_is_the_place_after_its_record() {
+        let line =
+            |(partition, offset)| Line { topic: "t".into(), partition, offset, json: "{}".into() };
+        let lines = [(1, 4), (0, 9)].map(line);
+        let few = events(Cursor([(0, 7), (1, 4)].into()), &lines);
+        assert_eq!(few, b"id: 0:7,1:5\ndata: {}\n\nid: 0:10,1:5\ndata: {}\n\n");
+        let many = events(Cursor((0..65).map(|index| (index, 0)).collect()), &lines);
+        assert!(many.starts_with(b"data: {}\n\nid: 0:10,1:5,2:0,"));
+    }
+}
