@@ -35,6 +35,10 @@ pub(crate) struct BatchArgs {
     /// How batches are compressed, before the measurement
     #[arg(long, value_enum, default_value_t = Compression::None)]
     compression: Compression,
+    /// Values begin with this schema id, for a topic that validates schema ids
+    #[arg(long)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    schema_id: Option<i32>,
 }
 
 /// A batch to be made.
@@ -44,6 +48,8 @@ pub(crate) struct BatchSpec {
     pub(crate) record_size: u64,
     pub(crate) fill: Fill,
     pub(crate) compression: Compression,
+    /// Takes the first five bytes of each value.
+    schema_id: Option<i32>,
 }
 
 /// When a batch is full. It has at least one record.
@@ -93,19 +99,20 @@ impl BatchArgs {
             (None, Some(bytes)) => Fill::Bytes(bytes),
             (None, None) => default,
         };
-        BatchSpec { record_size: self.record_size, fill, compression: self.compression }
+        let BatchArgs { record_size, compression, schema_id, .. } = *self;
+        BatchSpec { record_size, fill, compression, schema_id }
     }
 }
 
 impl BatchSpec {
     /// An uncompressed batch.
     pub(crate) fn plain(record_size: u64, fill: Fill) -> BatchSpec {
-        BatchSpec { record_size, fill, compression: Compression::None }
+        BatchSpec { record_size, fill, compression: Compression::None, schema_id: None }
     }
 
     /// Whether records can be changed in the batch.
     pub(crate) fn is_plain(&self) -> bool {
-        self.compression == Compression::None
+        self.compression == Compression::None && self.schema_id.is_none()
     }
 
     /// Makes the batch.
@@ -128,7 +135,11 @@ impl BatchSpec {
         let timestamp = now();
         while !self.is_full(&builder) {
             value.clear();
-            value.extend(digits.by_ref().take(size));
+            if let Some(id) = self.schema_id {
+                value.push(0);
+                value.extend(id.to_be_bytes());
+            }
+            value.extend(digits.by_ref().take(size.saturating_sub(value.len())));
             let key = keys.get(builder.count() % keys.len().max(1)).map(Vec::as_slice);
             let value = Some(value.as_slice());
             let record = NewRecord { timestamp, key, value, ..NewRecord::default() };
@@ -212,6 +223,17 @@ mod tests {
         }
         let counted = BatchSpec::plain(10, Fill::Records(7));
         assert_eq!(counted.build().expect("a batch").records, 7);
+    }
+
+    #[test]
+    fn a_schema_id_begins_each_value() {
+        let spec = BatchSpec { schema_id: Some(258), ..BatchSpec::plain(20, Fill::Records(2)) };
+        let batch = spec.build().expect("a batch").bytes;
+        let header = BatchHeader::parse(&batch).expect("a header");
+        let records = Records::open(&header, &batch, u64::MAX).expect("records");
+        let values = records.iter().filter_map(|record| record.ok()?.value);
+        let found = Vec::from_iter(values.map(|value| (&value[..5], value.len())));
+        assert_eq!(found, [(&[0, 0, 0, 1, 2][..], 20); 2]);
     }
 
     #[test]

@@ -19,7 +19,7 @@ pub(crate) enum Failure {
     Batch(#[from] BatchTooLarge),
     #[error("records need at least {0} bytes for the time they were sent at")]
     NoRoomForMark(usize),
-    #[error("consumers follow only records that are neither compressed nor idempotent")]
+    #[error("consumers follow only records that are not compressed, idempotent or of a schema")]
     NoMark,
     #[error("a consumer reads from one broker here, and the topic has {0} leaders")]
     SeveralLeaders(usize),
