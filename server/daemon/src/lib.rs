@@ -41,6 +41,7 @@ mod ready;
 mod reload;
 mod repair_notice;
 mod run_settings;
+mod schema_index;
 mod storage;
 mod voter_features;
 

@@ -167,6 +167,7 @@ impl Node {
             config.clone(),
             monitor.clone(),
             super::notice::log,
+            super::schema_index::start(config, monitor, &self.security.to_brokers)?,
             self.security.clone(),
             self.restore.clone(),
         );
@@ -404,11 +405,15 @@ mod tests {
         let settings = run_settings::of(&config).expect("a machine for it");
         let monitor = Monitor::new(Stop::new());
         let listeners = vec![Default::default(); config.listeners.len()];
+        let security = Arc::new(NodeSecurity { listeners, ..NodeSecurity::default() });
+        let config = Arc::new(config);
+        let schemas = crate::schema_index::start(&config, &monitor, &security.to_brokers);
         let service = corelog_kafka::service(
-            Arc::new(config.clone()),
+            config.clone(),
             monitor.clone(),
             crate::notice::log,
-            Arc::new(NodeSecurity { listeners, ..NodeSecurity::default() }),
+            schemas.expect("a thread"),
+            security,
             None,
         );
         let broken = move |shard: ShardHandle| {

@@ -22,6 +22,7 @@ use crate::fetch_sessions::SessionCache;
 use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
 use crate::peer_versions::ControllerVersions;
+use crate::schema_index::SchemaIndex;
 use crate::topics::{KnownTopic, TopicCache};
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
@@ -58,6 +59,7 @@ pub(crate) struct Broker {
     pub(crate) telemetry: Arc<Telemetry>,
     pub(crate) monitor: Arc<Monitor>,
     pub(crate) limits: LimitLog,
+    pub(crate) schemas: Arc<dyn SchemaIndex>,
     /// The active controller's API versions, on all shards.
     pub(crate) controller_versions: Arc<ControllerVersions>,
     /// Whether this is the shard's view for the fetches of followers. It has memory and

@@ -49,6 +49,7 @@ mod quotas;
 mod remedy;
 mod replica_id;
 mod response;
+mod schema_index;
 mod security_changes;
 mod security_upkeep;
 mod session;
@@ -75,6 +76,7 @@ pub use credentials::ImageCredentials;
 pub use groups::OFFSETS_TOPIC;
 pub use peers::blocking::{BlockingLink, fetch_metadata};
 pub use produce::conditional::SCHEMAS_TOPIC;
+pub use schema_index::{CatchUp, SchemaIndex, SchemaLookup, Subjects};
 pub use session::{BrokerService, LogNotice};
 
 /// Makes the broker of one shard, on that shard's thread.
@@ -100,12 +102,13 @@ pub fn service(
     config: Arc<Config>,
     monitor: Arc<Monitor>,
     log: LogNotice,
+    schemas: Arc<dyn SchemaIndex>,
     security: Arc<NodeSecurity>,
     restore: Option<RestoreCertificates>,
 ) -> ServiceFactory {
     assert_eq!(security.listeners.len(), config.listeners.len(), "each listener has its security");
     let shared = Shared::new(security, restore);
     Arc::new(move |shard| {
-        BrokerService::new(config.clone(), shared.clone(), shard, monitor.clone(), log)
+        BrokerService::new(config.clone(), shared.clone(), shard, monitor.clone(), log, &schemas)
     })
 }

@@ -20,6 +20,7 @@ use crate::translate::ApiError;
 pub(crate) enum Limit {
     BatchExpansion,
     BatchMemory,
+    BatchSchemas,
     BatchSize,
     BatchStream,
     Configs,
@@ -47,6 +48,7 @@ impl Limit {
         match self {
             Limit::BatchExpansion => "batch-expansion",
             Limit::BatchMemory => "batch-memory",
+            Limit::BatchSchemas => "batch-schemas",
             Limit::BatchSize => "batch-size",
             Limit::BatchStream => "batch-stream",
             Limit::Configs => "configs",

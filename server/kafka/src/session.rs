@@ -49,6 +49,7 @@ use crate::quotas::buckets::Buckets;
 use crate::quotas::kind::QuotaKind;
 use crate::quotas::stopwatch::Stopwatch;
 use crate::quotas::throttle::{MovedThrottle, Throttle};
+use crate::schema_index::SchemaIndex;
 use crate::topics::TopicCache;
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::{LoginEvent, Monitor};
@@ -102,6 +103,7 @@ impl BrokerService {
         shard: ShardHandle,
         monitor: Arc<Monitor>,
         log: LogNotice,
+        schemas: &Arc<dyn SchemaIndex>,
     ) -> BrokerService {
         let counters = ShardCounters::new(shard.clone());
         let live = Rc::new(LiveConfig::new(config.clone(), &shard));
@@ -126,6 +128,7 @@ impl BrokerService {
                 telemetry: monitor.telemetry.clone(),
                 monitor: monitor.clone(),
                 limits: LimitLog::default(),
+                schemas: schemas.clone(),
                 controller_versions: shared.controller_versions.clone(),
                 serves_followers,
                 creations: shared.creations.clone(),

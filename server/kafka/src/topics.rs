@@ -8,12 +8,14 @@ use std::sync::Arc;
 use corelog_core::id::{PartitionIndex, TopicId, TopicPartition};
 use corelog_core::metadata::command::TopicRef;
 use corelog_core::metadata::{Image, Topic};
+use corelog_core::record::schema_ids::Part;
 use corelog_core::record::{Codec, Compression, Rules, TimestampRule};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_topics::DeletableTopicResult;
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
+use crate::schema_index::Subjects;
 use crate::translate::ApiError;
 use corelog_config::broker::Config;
 use corelog_config::topic::{self, Cleanup, Timestamps, TopicConfig};
@@ -25,9 +27,18 @@ const CACHED: usize = 10_000;
 pub(crate) struct KnownTopic {
     pub(crate) topic: Arc<Topic>,
     pub(crate) config: TopicConfig,
+    /// By [`Part`], the subjects of the schemas that records must name.
+    pub(crate) subjects: [Option<Subjects>; 2],
 }
 
+/// Whether the schema ids of keys, and of values, are validated.
+pub(crate) type ValidatedParts = [bool; 2];
+
 impl KnownTopic {
+    pub(crate) fn validated_parts(&self) -> ValidatedParts {
+        self.subjects.each_ref().map(Option::is_some)
+    }
+
     /// The rules for batches of requests of this Produce version.
     pub(crate) fn rules(&self, produce_version: i16) -> Rules {
         let compacted = matches!(self.config.cleanup, Cleanup::Compact | Cleanup::CompactAndDelete);
@@ -124,7 +135,9 @@ impl TopicCache {
             known.clear();
         }
         let (config, _) = TopicConfig::restore(config, &topic.configs);
-        let fresh = Rc::new(KnownTopic { topic: topic.clone(), config });
+        let subjects = [(Part::Key, config.key_subjects), (Part::Value, config.value_subjects)]
+            .map(|(part, strategy)| Some(Subjects::new(strategy?, &topic.name, part)));
+        let fresh = Rc::new(KnownTopic { topic: topic.clone(), config, subjects });
         known.insert(topic.id, fresh.clone());
         fresh
     }

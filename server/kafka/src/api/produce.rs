@@ -16,8 +16,8 @@ use corelog_core::record::{Compression, Invalid, Rules, Sequence, TimestampType}
 use corelog_drive::{Answer, Charge, Close, Response};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::produce::{
-    BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceRequest,
-    ProduceResponse, TopicProduceData, TopicProduceResponse,
+    PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
+    TopicProduceData, TopicProduceResponse,
 };
 use corelog_wire::text::Str;
 
@@ -31,9 +31,11 @@ use crate::limits::Limit;
 use crate::produce::check::{Checked, check, is_other, recompress};
 use crate::produce::conditional::is_conditional;
 use crate::produce::oversized;
+use crate::produce::refusal::{REJECTION, RefusedBatch};
 use crate::produce::replicated_appends::ReplicatedAppends;
+use crate::produce::schemas::{self, Freshness};
 use crate::produce::transactional_appends::{self, may_write_transaction};
-use crate::topics::KnownTopic;
+use crate::topics::{KnownTopic, ValidatedParts};
 use crate::translate::{self, ApiError};
 use corelog_metrics::shard::Batch;
 
@@ -41,8 +43,6 @@ const COST: Cost<ProduceRequest> = Cost { per_element: 640, ..Cost::DEFAULT };
 
 /// Rejected records that a response lists. Any further ones are rejected without being listed.
 const MAX_REJECTIONS: usize = 1_000;
-/// Memory for one of them, before and after it is encoded.
-const REJECTION: usize = 512;
 
 /// From this version on a response names the current leader (KIP-951).
 const LEADER_HINTS_FROM: i16 = 10;
@@ -57,14 +57,6 @@ enum RequiredAcks {
     None,
     Leader,
     All,
-}
-
-/// The error of a batch, as the response has it.
-struct RefusedBatch {
-    error: ApiError,
-    records: Vec<BatchIndexAndErrorMessage>,
-    /// Kafka's log would have refused it, and told its start (`ReplicaManager.appendToLocalLog`).
-    tells_start: bool,
 }
 
 /// A response that waits for the engine's results.
@@ -172,7 +164,7 @@ async fn draft(
     let mut draft = ProduceDraft { places: Vec::with_capacity(batches), ..ProduceDraft::default() };
     draft.response.responses.reserve_exact(request.topic_data.len());
     let mut appends = Vec::with_capacity(batches);
-    let level = level(acks, request);
+    let (level, mut freshness) = (level(acks, request), Freshness::default());
     let is_denied = call.has_authorizer() && !may_write_transaction(call, request);
     for data in &request.topic_data {
         call.broker.shard.yield_if_needed().await;
@@ -184,7 +176,7 @@ async fn draft(
         for partition in &data.partition_data {
             call.broker.shard.yield_if_needed().await;
             let append = match &topic {
-                Ok(topic) => prepare(call, topic, partition, level).await,
+                Ok(topic) => prepare(call, topic, partition, level, &mut freshness).await,
                 Err(error) => Err(error.clone().into()),
             };
             let mut answer = unanswered(partition.index);
@@ -254,6 +246,7 @@ async fn prepare(
     topic: &KnownTopic,
     data: &PartitionProduceData,
     acks: Acks,
+    freshness: &mut Freshness,
 ) -> Result<Append, RefusedBatch> {
     let (name, index) = (&topic.topic.name, data.index);
     let partition = topic.partition(index).map_err(ApiError::from)?;
@@ -267,15 +260,15 @@ async fn prepare(
         (rules.is_conditional, precondition) = (true, Precondition::EndsAtBaseOffset);
     }
     let checked = match topic.compression().filter(|to| is_other(bytes, *to)) {
-        Some(to) => compress(call, bytes, rules, to).await?,
-        None => check(&call.broker, bytes, rules, now).await,
+        Some(to) => compress(call, bytes, (rules, topic.validated_parts()), to).await?,
+        None => check(&call.broker, bytes, (rules, topic.validated_parts()), now).await,
     };
     if let Err(Invalid::TooLarge { size, max }) = checked
         && max < of_topic
     {
         return Err(oversized::batch(&call.broker, &call.client, &call.client_id, size).into());
     }
-    let Checked { facts, header, batch, .. } = checked.map_err(|invalid| {
+    let Checked { facts, header, batch, schema_ids } = checked.map_err(|invalid| {
         if let Some(limit) = Limit::of_batch(&invalid) {
             call.log_limit(limit, format_args!("partition {name}-{index}: {invalid}"));
         }
@@ -287,6 +280,12 @@ async fn prepare(
         call.log_limit(Limit::BatchSize, format_args!("partition {name}-{index}: {why}"));
         return Err(ApiError::new(ErrorCode::RecordListTooLarge, why).into());
     }
+    if let Some(ids) = schema_ids
+        // Boxed, so that the future of other topics stays small.
+        && !Box::pin(schemas::check(call, topic, &ids, freshness)).await?
+    {
+        precondition = Precondition::Unchecked;
+    }
     let log_append = facts.timestamps == TimestampType::LogAppend;
     let append_time = if log_append { facts.max_timestamp } else { Timestamp::NONE };
     Ok(Append { append_time, acks, precondition, ..Append::new(partition, header, batch) })
@@ -297,7 +296,7 @@ async fn prepare(
 async fn compress(
     call: &mut Call,
     bytes: &Bytes,
-    rules: Rules,
+    (rules, parts): (Rules, ValidatedParts),
     to: Compression,
 ) -> Result<Result<Checked, Invalid>, ApiError> {
     if !call.may_grow() {
@@ -306,7 +305,7 @@ async fn compress(
     let (most, before) = (rules.max_batch_bytes as u64, call.charge.bytes());
     call.grow(most).await;
     let now = call.broker.shard.now().wall;
-    let checked = recompress(&call.broker, bytes, rules, to, now).await;
+    let checked = recompress(&call.broker, bytes, (rules, parts), to, now).await;
     let taken = checked.as_ref().map_or(0, |checked| checked.batch.len() as u64);
     call.grown -= most.saturating_sub(taken);
     // An exempt charge has not counted the earlier copies. It stays exempt until all of them fit.
@@ -434,50 +433,11 @@ fn is_of_producer(error: &AppendError) -> bool {
     matches!(error, OutOfOrder { .. } | Fenced { .. } | NotInTransaction)
 }
 
-impl RefusedBatch {
-    fn write_to(self, answer: &mut PartitionProduceResponse) {
-        answer.error_code = self.error.code;
-        answer.error_message = self.error.message;
-        answer.record_errors = self.records;
-    }
-}
-
-impl From<ApiError> for RefusedBatch {
-    fn from(error: ApiError) -> RefusedBatch {
-        RefusedBatch { error, records: Vec::new(), tells_start: false }
-    }
-}
-
-impl From<&Invalid> for RefusedBatch {
-    fn from(invalid: &Invalid) -> RefusedBatch {
-        let rejections = match invalid {
-            Invalid::Rejected(rejections) | Invalid::RejectedTimestamp(rejections) => {
-                rejections.as_slice()
-            }
-            _ => &[],
-        };
-        let records = rejections.iter().map(|rejection| BatchIndexAndErrorMessage {
-            batch_index: rejection.index as i32,
-            batch_index_error_message: Some(Str::from(rejection.rule.to_string())),
-        });
-        let tells_start = matches!(
-            invalid,
-            Invalid::BaseOffset(_)
-                | Invalid::UnknownCodec(_)
-                | Invalid::Header(_)
-                | Invalid::Records(_)
-                | Invalid::RecordTooLarge { .. }
-                | Invalid::Rejected(_)
-                | Invalid::RejectedTimestamp(_)
-        );
-        RefusedBatch { error: translate::invalid(invalid), records: records.collect(), tells_start }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use corelog_core::record::validate::{BrokenRule, Rejection};
+    use corelog_wire::messages::produce::BatchIndexAndErrorMessage;
 
     #[test]
     fn partitions_are_charged_for() {

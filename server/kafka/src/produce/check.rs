@@ -4,11 +4,14 @@
 use bytes::Bytes;
 use corelog_core::id::Timestamp;
 use corelog_core::record::compress::DecompressError;
+use corelog_core::record::schema_ids::SchemaIds;
+use corelog_core::record::validate::validate_with_schema_ids;
 use corelog_core::record::{
     self, BatchHeader, Codec, Compression, Invalid, RecordsError, Rules, Validated, validate,
 };
 
 use crate::broker::Broker;
+use crate::topics::ValidatedParts;
 
 /// Bytes of a batch that is validated on the shard's thread: two milliseconds if it is full of the
 /// smallest records.
@@ -31,19 +34,24 @@ pub(crate) struct Checked {
     pub(crate) facts: Validated,
     pub(crate) header: BatchHeader,
     pub(crate) batch: Bytes,
+    /// Only if the topic validates them.
+    pub(crate) schema_ids: Option<Box<SchemaIds>>,
 }
 
 /// Validates what a producer has sent for one partition.
 pub(crate) async fn check(
     broker: &Broker,
     bytes: &Bytes,
-    rules: Rules,
+    (rules, parts): (Rules, ValidatedParts),
     now: Timestamp,
 ) -> Result<Checked, Invalid> {
-    if bytes.len() <= if codec(bytes) == Some(Codec::None) { QUICK } else { QUICK_COMPRESSED } {
-        let limit = QUICK_EXPANDED.min(rules.max_decompressed);
+    // Records that each name another schema take four times as long.
+    let shift = if parts == [false; 2] { 0 } else { 2 };
+    let is_plain = codec(bytes) == Some(Codec::None);
+    if bytes.len() <= if is_plain { QUICK >> shift } else { QUICK_COMPRESSED } {
+        let limit = (QUICK_EXPANDED >> shift).min(rules.max_decompressed);
         let quick = Rules { max_decompressed: limit, ..rules.clone() };
-        match checked(bytes, &quick, now) {
+        match checked(bytes, &quick, parts, now) {
             Err(Invalid::Records(RecordsError::Decompress(DecompressError::TooLarge {
                 ..
             }))) => {}
@@ -51,7 +59,7 @@ pub(crate) async fn check(
         }
     }
     let bytes = bytes.clone();
-    Box::pin(broker.shard.offload(move || checked(&bytes, &rules, now))).await
+    Box::pin(broker.shard.offload(move || checked(&bytes, &rules, parts, now))).await
 }
 
 /// Whether a batch is to be compressed otherwise than its producer did.
@@ -67,13 +75,13 @@ fn codec(bytes: &Bytes) -> Option<Codec> {
 pub(crate) async fn recompress(
     broker: &Broker,
     bytes: &Bytes,
-    rules: Rules,
+    (rules, parts): (Rules, ValidatedParts),
     to: Compression,
     now: Timestamp,
 ) -> Result<Checked, Invalid> {
     if bytes.len() <= QUICK_RECOMPRESSED {
         let quick = Rules { max_decompressed: QUICK_RECOMPRESSED as u64, ..rules.clone() };
-        match recompressed(bytes, &quick, to, now) {
+        match recompressed(bytes, &quick, parts, to, now) {
             Err(Invalid::Records(RecordsError::Decompress(DecompressError::TooLarge {
                 ..
             }))) => {}
@@ -81,29 +89,48 @@ pub(crate) async fn recompress(
         }
     }
     let bytes = bytes.clone();
-    let work = move || recompressed(&bytes, &rules, to, now);
+    let work = move || recompressed(&bytes, &rules, parts, to, now);
     Box::pin(broker.shard.offload(work)).await
 }
 
-fn checked(bytes: &Bytes, rules: &Rules, now: Timestamp) -> Result<Checked, Invalid> {
-    let facts = validate(bytes, rules, now)?;
+fn validated(
+    bytes: &[u8],
+    rules: &Rules,
+    [of_keys, of_values]: ValidatedParts,
+    now: Timestamp,
+) -> Result<(Validated, Option<Box<SchemaIds>>), Invalid> {
+    if !of_keys && !of_values {
+        return Ok((validate(bytes, rules, now)?, None));
+    }
+    let mut ids = Box::new(SchemaIds::new(of_keys, of_values));
+    Ok((validate_with_schema_ids(bytes, rules, now, &mut ids)?, Some(ids)))
+}
+
+fn checked(
+    bytes: &Bytes,
+    rules: &Rules,
+    parts: ValidatedParts,
+    now: Timestamp,
+) -> Result<Checked, Invalid> {
+    let (facts, schema_ids) = validated(bytes, rules, parts, now)?;
     let batch = bytes.slice(..facts.total_len());
     let as_sent = facts.header.timestamp_type() == facts.timestamps
         && facts.header.max_timestamp == facts.max_timestamp;
     if as_sent {
-        return Ok(Checked { facts, header: facts.header, batch });
+        return Ok(Checked { facts, header: facts.header, batch, schema_ids });
     }
-    Ok(stamped(facts, batch.to_vec()))
+    Ok(stamped(facts, batch.to_vec(), schema_ids))
 }
 
 /// The same of a batch that is to be compressed otherwise. It may become larger than is allowed.
 fn recompressed(
     bytes: &Bytes,
     rules: &Rules,
+    parts: ValidatedParts,
     to: Compression,
     now: Timestamp,
 ) -> Result<Checked, Invalid> {
-    let facts = validate(bytes, rules, now)?;
+    let (facts, schema_ids) = validated(bytes, rules, parts, now)?;
     let max = rules.max_batch_bytes;
     let limit = match to.codec {
         Codec::None => rules.max_decompressed.min(max as u64),
@@ -111,7 +138,7 @@ fn recompressed(
     };
     let batch = record::recompress(&facts.header, &bytes[..facts.total_len()], to, limit);
     match batch {
-        Ok(batch) if batch.len() <= max => Ok(stamped(facts, batch)),
+        Ok(batch) if batch.len() <= max => Ok(stamped(facts, batch, schema_ids)),
         Ok(batch) => Err(Invalid::TooLarge { size: batch.len(), max }),
         // It was read once, so that only this limit can be exceeded.
         Err(_) if limit < rules.max_decompressed => Err(Invalid::TooLarge { size: max + 1, max }),
@@ -119,7 +146,7 @@ fn recompressed(
     }
 }
 
-fn stamped(facts: Validated, mut batch: Vec<u8>) -> Checked {
+fn stamped(facts: Validated, mut batch: Vec<u8>, schema_ids: Option<Box<SchemaIds>>) -> Checked {
     let header = facts.stamp(&mut batch, facts.header.base_offset, facts.header.leader_epoch);
-    Checked { facts, header, batch: batch.into() }
+    Checked { facts, header, batch: batch.into(), schema_ids }
 }

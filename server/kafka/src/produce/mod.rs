@@ -3,5 +3,7 @@
 pub(crate) mod check;
 pub(crate) mod conditional;
 pub(crate) mod oversized;
+pub(crate) mod refusal;
 pub(crate) mod replicated_appends;
+pub(crate) mod schemas;
 pub(crate) mod transactional_appends;
