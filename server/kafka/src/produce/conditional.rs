@@ -5,6 +5,7 @@
 
 use corelog_core::record::BatchHeader;
 
+use crate::authorization::is_broker;
 use crate::call::Call;
 
 /// The topic of the schema registry. Only its first partition is used.
@@ -18,5 +19,5 @@ pub(crate) fn is_conditional(call: &Call, (topic, index): (&str, i32), batch: &[
     };
     (topic, index) == (SCHEMAS_TOPIC, 0)
         && BatchHeader::parse(batch).is_ok_and(has_condition)
-        && call.allows_cluster_action()
+        && is_broker(&call.broker, &call.client)
 }
