@@ -178,6 +178,9 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
     if let Some(commit) = commit {
         version::set_commit(commit);
     }
+    if std::env::args_os().nth(1).is_some_and(|word| word == corelog_daemon::SERVICES_COMMAND) {
+        return corelog_daemon::run_services();
+    }
     let mut root = Cli::command();
     let line = consume::short_flag::resolve(std::env::args_os().collect());
     let mut matches = root.try_get_matches_from_mut(&line).unwrap_or_else(|error| error.exit());

@@ -12,7 +12,7 @@ use corelog_http::Access;
 use corelog_kafka::{ImageCredentials, OFFSETS_TOPIC, audit_http_denial};
 use corelog_metrics::collect::Collector;
 use corelog_metrics::monitor::Monitor;
-use corelog_security::endpoint::NodeSecurity;
+use corelog_security::endpoint::{ListenerSecurity, NodeSecurity};
 
 /// Starts the control thread, unless the listener is off.
 ///
@@ -28,15 +28,7 @@ pub(super) fn start(
     if address.is_ipv4() && address.ip().is_unspecified() {
         address.set_ip(any_address(config));
     }
-    let access = Access {
-        security: security.http.clone(),
-        policy: config.security.authorizer.clone(),
-        monitor: monitor.clone(),
-        credentials: |image| Box::new(ImageCredentials(image)),
-        audit_denial: audit_http_denial,
-        handshake_timeout: Duration::from_millis(config.security.authentication_timeout_ms),
-        failure_delay: Duration::from_millis(config.security.failed_authentication_delay_ms),
-    };
+    let access = access(config, monitor.clone(), security.http.clone());
     let scheme = if security.http.tls.is_some() { "https" } else { "http" };
     let mut collector = Collector::new(monitor, OFFSETS_TOPIC, config.max_series);
     if let Some(cluster) = &config.cluster {
@@ -56,4 +48,17 @@ pub(super) fn start(
         }
     }
     Ok(())
+}
+
+/// The logins and rights of an HTTP listener.
+pub(super) fn access(config: &Config, monitor: Arc<Monitor>, security: ListenerSecurity) -> Access {
+    Access {
+        security,
+        policy: config.security.authorizer.clone(),
+        monitor,
+        credentials: |image| Box::new(ImageCredentials(image)),
+        audit_denial: audit_http_denial,
+        handshake_timeout: Duration::from_millis(config.security.authentication_timeout_ms),
+        failure_delay: Duration::from_millis(config.security.failed_authentication_delay_ms),
+    }
 }

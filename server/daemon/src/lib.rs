@@ -18,6 +18,7 @@ mod grow;
 pub mod migrate;
 mod preflight;
 mod recover;
+mod services;
 mod start;
 pub use cores::machine;
 pub use dev_cluster::{start_dev_cluster, stop_with_parent};
@@ -28,6 +29,7 @@ pub use preflight::{Preflight, Requirement, preflight, preflight_directory};
 pub use recover::{OldVoter, Recovery, VoterState};
 pub use refusal::{MISCONFIGURED, Refusal};
 pub use remedy::shell_word;
+pub use services::{SERVICES_COMMAND, run_services};
 pub use start::start;
 
 mod control;

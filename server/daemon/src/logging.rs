@@ -33,9 +33,9 @@ enum Style {
 }
 
 impl Style {
-    fn of_standard_error() -> Style {
+    fn of_output(out: &impl IsTerminal) -> Style {
         let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-        match (io::stderr().is_terminal(), no_color) {
+        match (out.is_terminal(), no_color) {
             (false, _) => Style::Plain,
             (true, true) => Style::Compact,
             (true, false) => Style::Coloured,
@@ -46,13 +46,23 @@ impl Style {
 /// Starts logging. Dropping the returned value writes what is queued.
 #[must_use]
 pub(super) fn start(config: &Config) -> Flush {
-    let (style, warning): (_, lines::Warning) = match config.logs_json {
-        true => (Style::Json, json_lines::warning),
-        false => (Style::of_standard_error(), lines::text_warning),
-    };
     Logger::ROOT.set_level(Some(max_level(config.log_level).into()));
     Logger::of_module("openraft").set_level(Some(library_level(config.log_level)));
-    let (lines, flush) = lines::start(io::stderr(), QUEUED_LINES, warning);
+    start_on(io::stderr(), config.logs_json)
+}
+
+/// The same in the process of the services, whose standard output is the broker's standard error.
+#[must_use]
+pub(super) fn start_in_child(is_json: bool) -> Flush {
+    start_on(io::stdout(), is_json)
+}
+
+fn start_on(out: impl io::Write + IsTerminal + Send + 'static, is_json: bool) -> Flush {
+    let (style, warning): (_, lines::Warning) = match is_json {
+        true => (Style::Json, json_lines::warning),
+        false => (Style::of_output(&out), lines::text_warning),
+    };
+    let (lines, flush) = lines::start(out, QUEUED_LINES, warning);
     let to_all = subscriber(|module| Logger::of_module(module).level(), style, Sink(lines));
     // Only tests start twice in a process; the first logger stays.
     let _ = tracing::subscriber::set_global_default(to_all);

@@ -206,7 +206,7 @@ fn addresses(
 }
 
 /// The first address of a name, IPv4 before IPv6, as Java looks it up.
-fn address(bind: &Address, any: IpAddr) -> io::Result<SocketAddr> {
+pub(super) fn address(bind: &Address, any: IpAddr) -> io::Result<SocketAddr> {
     if matches!(&*bind.host, "" | "0.0.0.0") {
         return Ok(SocketAddr::new(any, bind.port));
     }

@@ -14,6 +14,7 @@ use super::ownership::{self, Home};
 use super::probe::retry_pause;
 use super::ready::{ReadyLine, shown_addresses};
 use super::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
+use super::services::Services;
 use super::systemd::Systemd;
 use super::{
     control, cores, directories, grow, initial_topics, join, logging, panic_hook, reload, remedy,
@@ -100,10 +101,11 @@ impl Node {
             clients.iter().flat_map(|client| &client.sasl).for_each(|sasl| sasl.prepare());
         }
         control::start(config, monitor.clone(), &self.security)?;
+        let services = &Services::start(config, &self.security, monitor, stop)?;
         corelog_drive::replace_metadata_directory(&settings)
             .map_err(|error| remedy::of_run(&error, true))?;
         if let Some(own) = &config.controller {
-            return self.run_voter(own, settings);
+            return self.run_voter(own, settings, services);
         }
         if config.cluster.is_some() {
             systemd.starting("waiting for a controller");
@@ -112,7 +114,7 @@ impl Node {
         if config.cluster.is_some() && stop.is_requested() {
             return Ok(());
         }
-        self.run_broker(settings)
+        self.run_broker(settings, services)
     }
 
     /// The controller starts first and stops last: the broker needs the quorum for both.
@@ -120,6 +122,7 @@ impl Node {
         &self,
         own: &ControllerConfig,
         mut settings: Settings,
+        services: &Services,
     ) -> Result<(), Vec<Refusal>> {
         if let Some(single) = ownership::single_node(&settings).filter(|_| own.has_broker) {
             let grown = grow::found(&self.config, &settings, &single)?;
@@ -146,7 +149,7 @@ impl Node {
         )?;
         self.systemd.starting("waiting for a leader of the quorum");
         let ended = match controller.identify(&mut settings, &self.stop) {
-            Ok(true) if own.has_broker => self.run_broker(settings),
+            Ok(true) if own.has_broker => self.run_broker(settings, services),
             Ok(true) => self.run_controller(own, &controller, &settings),
             Ok(false) => Ok(()),
             Err(refusal) => Err(refusal.into()),
@@ -155,7 +158,7 @@ impl Node {
         ended
     }
 
-    fn run_broker(&self, mut settings: Settings) -> Result<(), Vec<Refusal>> {
+    fn run_broker(&self, mut settings: Settings, services: &Services) -> Result<(), Vec<Refusal>> {
         let Node { config, monitor, stop, systemd, .. } = self;
         systemd.starting(match config.cluster {
             Some(_) => "recovering the data, then registering with the controllers",
@@ -171,8 +174,8 @@ impl Node {
             self.security.clone(),
             self.restore.clone(),
         );
-        let ended =
-            run(config, settings, stop.clone(), monitor, systemd, self.dev.as_ref(), service);
+        let (dev, service) = (self.dev.as_ref(), (services.attach(service), services));
+        let ended = run(config, settings, stop.clone(), monitor, systemd, dev, service);
         match ended {
             Ok(()) | Err(RunError::Stopped) => Ok(()),
             Err(error) => Err(remedy::of_run(&error, config.cluster.is_some())),
@@ -214,7 +217,7 @@ fn run(
     monitor: &Monitor,
     systemd: &Systemd,
     dev: Option<&DevSecurity>,
-    service: corelog_kafka::ServiceFactory,
+    (service, services): (corelog_kafka::ServiceFactory, &Services),
 ) -> Result<(), RunError> {
     let (seen, stopping) = (settings.clone(), stop.clone());
     let ready = |ready: &Ready| {
@@ -234,6 +237,7 @@ fn run(
             dev.add_admin(addresses, &stopping);
         }
         initial_topics::create(config, &ready.addresses, &stopping);
+        services.set_ready();
         let addresses = &shown_addresses(&config.listeners, &ready.addresses);
         ReadyLine { addresses, ..ReadyLine::of_broker(ready, &cores) }.announce(systemd);
         if let Some((dev, [address])) = &dev {
@@ -421,8 +425,8 @@ mod tests {
             service(shard)
         };
         let systemd = Systemd::start(monitor.clone(), Stop::new());
-        run(&config, settings, Stop::new(), &monitor, &systemd, None, Arc::new(broken))
-            .expect("it goes on");
+        let service = (Arc::new(broken) as _, &Services::default());
+        run(&config, settings, Stop::new(), &monitor, &systemd, None, service).expect("it goes on");
     }
 
     fn backwards() -> Append {

@@ -167,6 +167,8 @@ impl Cluster {
         for (index, child) in &self.children {
             let node @ Node { id, address, .. } = &self.nodes[*index];
             let http = node.http.map(|http| format!(", metrics {http}")).unwrap_or_default();
+            let services = node.services.iter().map(|(one, at)| format!(", {} {at}", one.name));
+            let http = http + &String::from_iter(services);
             let (pid, log) = (child.id(), node.log());
             writeln!(out, "node {id}: {address}, pid {pid}{http}, log {}", log.display())?;
         }

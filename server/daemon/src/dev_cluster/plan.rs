@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use corelog_config::broker::Config;
 use corelog_config::load::{Flags, Mode, Sources, load_voter};
 use corelog_config::origin::{Origin, Source};
+use corelog_config::services::{PORTS_OPTIONAL, SERVICES, Service};
 use corelog_config::table;
 use corelog_core::metadata::image::Address;
 use corelog_security::protocol::SecurityProtocol;
@@ -17,6 +18,8 @@ use crate::refusal::Refusal;
 
 /// The distance of a node's controller port from its client port.
 const CONTROLLER_PORTS: u16 = 100;
+/// The distance between the ports of a service on two nodes.
+const SERVICE_PORTS: u16 = 10;
 const LEAST_MEMORY: u64 = 64 << 20;
 const VOTERS: &str = "controller.quorum.voters";
 
@@ -27,6 +30,8 @@ pub(super) struct Node {
     /// Its address for clients.
     pub(super) address: Address,
     pub(super) http: Option<SocketAddr>,
+    /// The services that are on.
+    pub(super) services: Vec<(Service, Address)>,
     pub(super) directory: PathBuf,
     /// The contents of its file of settings.
     pub(super) text: String,
@@ -95,8 +100,10 @@ pub(super) fn nodes(
             ("cores", comma_separated(&Vec::from_iter(own))),
             ("http.listener", http.map_or("off".to_owned(), |http| http.to_string())),
         ];
+        let services = services(base, index);
+        let fixed = Vec::from_iter(fixed.into_iter().chain(service_settings(base, &services)));
         let text = settings(sources, &fixed, &defaults(count, memory))?;
-        Ok(Node { id, address, http, directory, text })
+        Ok(Node { id, address, http, services, directory, text })
     };
     (0..count).map(node).collect()
 }
@@ -106,6 +113,10 @@ fn check_divisible(base: &Config) -> Result<(), Refusal> {
     if base.layout().has_core_settings() || has_metadata_dir {
         let fact = "--nodes needs settings without core.N.* and metadata.log.dir: it chooses those";
         return Err(Refusal::new(fact, "leave them out"));
+    }
+    if base.settings().origin("rest.advertised.url") != Origin::Default {
+        let fact = "--nodes needs settings without rest.advertised.url: each node has its own";
+        return Err(Refusal::new(fact, "leave it out"));
     }
     Ok(())
 }
@@ -126,6 +137,35 @@ fn http(base: &Config, index: u16) -> Option<SocketAddr> {
     }
     let is_default = base.settings().origin("http.listener") == Origin::Default;
     (!is_default || TcpListener::bind(address).is_ok()).then_some(address)
+}
+
+/// As on a single node, a service whose port of `--dev` is taken is off.
+fn services(base: &Config, index: u16) -> Vec<(Service, Address)> {
+    let shifted = |service: Service| {
+        let Address { host, port } = service.address(base.settings())?;
+        let port = if port == 0 { 0 } else { port.checked_add(SERVICE_PORTS * index)? };
+        let address = Address { host, port };
+        if service.is_optional(base.settings())
+            && let Err(error) = TcpListener::bind(address.to_string())
+        {
+            let (id, Service { title, address_setting, .. }) = (index + 1, service);
+            let remedy = format!("choose another port with {address_setting}");
+            tracing::warn!("node {id} runs no {title} on {address}: {error}; {remedy}");
+            return None;
+        }
+        Some((service, address))
+    };
+    SERVICES.into_iter().filter_map(shifted).collect()
+}
+
+/// A port of `--dev` may also be taken later, before a node is restarted.
+fn service_settings(base: &Config, on: &[(Service, Address)]) -> Vec<(&'static str, String)> {
+    let are_optional = on.iter().all(|(service, _)| service.is_optional(base.settings()));
+    let addresses = SERVICES.map(|service| {
+        let address = on.iter().find(|(one, _)| *one == service);
+        (service.address_setting, address.map_or("off".to_owned(), |(_, it)| it.to_string()))
+    });
+    addresses.into_iter().chain([(PORTS_OPTIONAL, are_optional.to_string())]).collect()
 }
 
 /// The quorum stores its voters with their addresses.
@@ -197,7 +237,10 @@ mod tests {
     use super::*;
 
     fn plan(set: &[&str], cores: &[usize], count: u16) -> Result<Vec<Node>, Refusal> {
-        let set = set.iter().chain(&["http.listener=off"]).map(|pair| (*pair).to_owned());
+        let off = ["http.listener=off", "schema.registry.listener=off"];
+        let has_proxy = set.iter().any(|pair| pair.starts_with("rest."));
+        let off = off.into_iter().chain((!has_proxy).then_some("rest.listener=off"));
+        let set = set.iter().copied().chain(off).map(str::to_owned);
         let sources = Sources {
             mode: Mode::Dev,
             file: None,
@@ -228,16 +271,22 @@ mod tests {
                 "cores=2,3 default.replication.factor=2 min.insync.replicas=1",
             ),
             (
-                &["min.insync.replicas=3", "replica.lag.time.max.ms=2s", "log.dirs=/d"],
+                &[
+                    "min.insync.replicas=3",
+                    "replica.lag.time.max.ms=2s",
+                    "log.dirs=/d",
+                    "rest.listener=:7",
+                ],
                 &[0],
                 3,
-                "min.insync.replicas=3 replica.lag.time.max.ms=2000 log.dirs=/d/node-3",
+                "min.insync.replicas=3 replica.lag.time.max.ms=2000 log.dirs=/d/node-3 \
+                 rest.listener=:27",
             ),
             (
                 &["listeners=:1"],
                 &[0],
                 1,
-                "advertised.listeners=PLAINTEXT://localhost:1 \
+                "advertised.listeners=PLAINTEXT://localhost:1 rest.listener=off \
                  controller.quorum.voters=1@127.0.0.1:101",
             ),
         ];

@@ -15,10 +15,9 @@ use super::error::ApiError;
 use crate::log_gate::LogGate;
 
 const MAX_THREADS: usize = 4;
-const STACK_BYTES: usize = 64 << 20;
 
-/// The address space of all stacks. Only the pages in use take memory.
-pub const COMPUTE_STACK_BYTES: usize = MAX_THREADS * STACK_BYTES;
+/// The address space of each thread's stack. Only the pages in use take memory.
+pub const COMPUTE_STACK_BYTES: usize = 64 << 20;
 
 /// How long a job may wait for a thread, and how long it may run.
 const QUEUE_TIME: Duration = Duration::from_secs(20);
@@ -31,12 +30,18 @@ struct Pool {
 }
 
 static POOL: LazyLock<Pool> = LazyLock::new(|| {
-    let threads = thread::available_parallelism().map_or(1, usize::from).clamp(2, MAX_THREADS);
+    let threads = compute_threads();
     let mut builder = Builder::new_current_thread();
-    builder.max_blocking_threads(threads).thread_stack_size(STACK_BYTES);
+    builder.max_blocking_threads(threads).thread_stack_size(COMPUTE_STACK_BYTES);
     let runtime = builder.thread_name("corelog-compute").build();
     Pool { runtime: runtime.expect("it opens no descriptor"), threads: Semaphore::new(threads) }
 });
+
+/// How many jobs run at a time.
+#[must_use]
+pub fn compute_threads() -> usize {
+    thread::available_parallelism().map_or(1, usize::from).clamp(2, MAX_THREADS)
+}
 
 /// Runs a job on one of the threads. The job runs to its end even if the future is dropped.
 ///

@@ -20,7 +20,7 @@ mod workers;
 
 pub use admission::{Admission, Logins, Scheme};
 pub use cache::BriefCache;
-pub use compute::{COMPUTE_STACK_BYTES, compute};
+pub use compute::{COMPUTE_STACK_BYTES, compute, compute_threads};
 pub use error::ApiError;
 pub use listener::Listener;
 pub use memory::{Charged, Reservation, charged_body, read_body, reserve, set_budget};

@@ -1,0 +1,95 @@
+//! What the broker does for the child: logins, decisions of the authorizer, audit lines, and local
+//! connections.
+
+use std::net::IpAddr;
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+
+use corelog_config::broker::Config;
+use corelog_core::acl::{CLUSTER, Operation, Policy, ResourceType, Subject, host_text};
+use corelog_http::Access;
+use corelog_kafka::{Actor, LocalListener, audit_service_denial};
+use corelog_metrics::monitor::Monitor;
+use corelog_security::principal::Principal;
+use corelog_security::sasl::HttpLogin;
+
+use super::messages::{Answer, CallerName, Question};
+use super::ports::Port;
+use crate::control;
+
+pub(super) struct Answers {
+    node_id: i32,
+    /// For each listener.
+    logins: Vec<Access>,
+    policy: Option<Arc<Policy>>,
+    monitor: Arc<Monitor>,
+    local: Arc<LocalListener>,
+}
+
+impl Answers {
+    pub(super) fn new(
+        config: &Config,
+        ports: &[Port],
+        monitor: &Arc<Monitor>,
+        local: Arc<LocalListener>,
+    ) -> Arc<Answers> {
+        let access = |port: &Port| control::access(config, monitor.clone(), port.security.clone());
+        Arc::new(Answers {
+            node_id: config.node_id,
+            logins: ports.iter().map(access).collect(),
+            policy: config.security.authorizer.clone(),
+            monitor: monitor.clone(),
+            local,
+        })
+    }
+
+    pub(super) async fn answer(&self, question: Question) -> Answer {
+        match question {
+            Question::Login { listener, peer, header } => {
+                let Some(login) = HttpLogin::parse(&header) else { return Answer::Login(None) };
+                let principal = self.logins[listener].check(peer, login).await;
+                Answer::Login(principal.map(|principal| principal.to_string()))
+            }
+            Question::Rights { caller: (principal, address), rights, is_audited } => {
+                let decisions = self.decide((&principal, address), &rights, is_audited).await;
+                decisions.map_or(Answer::Unavailable, Answer::Rights)
+            }
+        }
+    }
+
+    async fn decide(
+        &self,
+        caller: (&str, IpAddr),
+        rights: &[(i8, Option<String>)],
+        is_audited: bool,
+    ) -> Option<Vec<bool>> {
+        let (policy, image) = (self.policy.as_ref()?, self.monitor.image().await?);
+        let host = host_text(caller.1);
+        let subject = Subject { principal: caller.0, host: &host };
+        let decide = |(code, topic): &(i8, Option<String>)| {
+            let operation = Operation::from_code(*code)?;
+            let (kind, name) = match topic {
+                Some(name) => (ResourceType::Topic, name.as_str()),
+                None => (ResourceType::Cluster, CLUSTER),
+            };
+            let decision = image.acls().authorize(policy, subject, operation, kind, name);
+            if is_audited && !decision.is_allowed() {
+                audit_service_denial(caller, (operation, kind, name), &decision);
+            }
+            Some(decision.is_allowed())
+        };
+        rights.iter().map(decide).collect()
+    }
+
+    /// Hands a socket to a shard. A malformed caller closes the socket.
+    pub(super) fn connect(&self, caller: Option<CallerName>, socket: OwnedFd) {
+        let actor = match caller {
+            Some((name, address)) => Principal::parse(&name).map(|it| Actor::Caller(it, address)),
+            None => Some(Actor::Node(self.node_id)),
+        };
+        // A shard must never wait for a socket.
+        if let (Some(actor), Ok(())) = (actor, rustix::io::ioctl_fionbio(&socket, true)) {
+            self.local.accept(socket, actor);
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! The child process. Its standard input is the control socket, and it ends when that closes.
+
+mod connector;
+mod link;
+mod process;
+mod rights;
+mod routers;
+
+use std::error::Error;
+use std::io;
+use std::os::fd::{AsFd, OwnedFd};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use corelog_config::loggers::Logger;
+use corelog_http::service::{self, Admission, Listener, Logins, OriginPolicy, Workers};
+use corelog_security::tls::{Reloadable, Stores, TlsClient, TlsServer};
+use tokio::runtime;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::channel::Channel;
+use super::messages::{EncodedStores, ListenerSetup, Setup, ToBroker, ToChild};
+use crate::logging;
+use connector::NodeConnector;
+use link::{BrokerLogins, Link};
+use rights::BrokerRights;
+use routers::Routers;
+
+/// The time between two signs of life.
+const HEARTBEAT: Duration = Duration::from_secs(2);
+
+/// Bytes of `services.memory.bytes` for each connection of a listener.
+const CONNECTION_BYTES: u64 = 512 << 10;
+
+/// The part of `services.memory.bytes` for the bodies of requests and responses.
+const BODIES_DIVISOR: u64 = 4;
+
+type Failure = Box<dyn Error>;
+
+/// The users of the stores in a `Live` message, in its order.
+type TlsUsers = Vec<Option<Arc<dyn Reloadable>>>;
+
+/// Runs the services for the broker that has started this process.
+#[must_use]
+pub fn run() -> ExitCode {
+    let runtime = runtime::Builder::new_current_thread().enable_all().build();
+    let ended = runtime.map_err(Failure::from).and_then(|runtime| {
+        let ended = runtime.block_on(Box::pin(serve()));
+        runtime.shutdown_background();
+        ended
+    });
+    match ended {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => {
+            eprintln!("{failure}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+async fn serve() -> Result<(), Failure> {
+    let (channel, mut setup, sockets) = greet().await.map_err(|error| {
+        format!("only `corelog start` runs this command: its control socket has failed: {error}")
+    })?;
+    let _flush = logging::start_in_child(setup.logs_json);
+    set_levels(&setup.live.levels);
+    process::prepare(setup.memory_bytes)?;
+    service::set_budget(usize::try_from(setup.memory_bytes / BODIES_DIVISOR)?);
+    let mut stores = Vec::from_iter(decode(std::mem::take(&mut setup.live.stores)));
+    let to_brokers = stores.pop().flatten().map(|one| TlsClient::of_stores(&one).map(Arc::new));
+    let to_brokers = to_brokers.transpose()?;
+    let (outbox, queue) = mpsc::unbounded_channel();
+    let link = Link::new(outbox);
+    let connector = NodeConnector::new(&setup, to_brokers.clone(), link.clone())?;
+    let rights = BrokerRights::new(link.clone(), setup.super_users.clone());
+    let routers = Routers::new(&setup, Arc::new(connector), Arc::new(rights));
+    let (workers, mut listeners, mut tls_users) = (Workers::start()?, JoinSet::new(), Vec::new());
+    for (index, (socket, stores)) in sockets.into_iter().zip(stores).enumerate() {
+        let tls = stores.map(|one| TlsServer::of_stores(&one).map(Arc::new)).transpose()?;
+        tls_users.push(tls.clone().map(|tls| tls as Arc<dyn Reloadable>));
+        let admission = Admission::new(tls, logins(&setup, index, &link));
+        let listener = listener(&setup, &setup.listeners[index], socket, admission, &routers)?;
+        listeners.spawn(listener.serve(workers.clone()));
+    }
+    tls_users.push(to_brokers.map(|tls| tls as Arc<dyn Reloadable>));
+    tokio::select! {
+        _ = channel.send_all(queue) => Ok(()),
+        ended = receive_all(&channel, &link, &tls_users) => ended,
+        Some(ended) = listeners.join_next() => Ok(ended??),
+        () = beat(&workers, &link) => Ok(()),
+    }
+}
+
+async fn greet() -> io::Result<(Channel, Setup, Vec<OwnedFd>)> {
+    let socket = io::stdin().as_fd().try_clone_to_owned()?;
+    // A terminal must not be left non-blocking.
+    rustix::net::sockopt::socket_type(&socket)?;
+    let channel = Channel::new(socket.into())?;
+    let (setup, sockets) = channel.receive::<Setup>().await?;
+    if sockets.len() != setup.listeners.len() {
+        return Err(io::Error::other("the listening sockets have not arrived"));
+    }
+    Ok((channel, setup, sockets))
+}
+
+fn decode(stores: Vec<Option<EncodedStores>>) -> impl Iterator<Item = Option<Stores>> {
+    stores.into_iter().map(|one| one.map(EncodedStores::decode))
+}
+
+fn logins(setup: &Setup, listener: usize, link: &Arc<Link>) -> Option<Box<dyn Logins>> {
+    let ListenerSetup { has_logins, takes_tokens, .. } = setup.listeners[listener];
+    let failure_delay = Duration::from_millis(setup.failure_delay_ms);
+    let logins = BrokerLogins { link: link.clone(), listener, takes_tokens, failure_delay };
+    has_logins.then(|| Box::new(logins) as Box<dyn Logins>)
+}
+
+fn listener(
+    setup: &Setup,
+    own: &ListenerSetup,
+    socket: OwnedFd,
+    admission: Admission,
+    routers: &Routers,
+) -> Result<Listener, Failure> {
+    let (name, router) = routers.of(&own.service);
+    let (hosts, origins) = (own.allowed_hosts.clone(), setup.allowed_origins.clone());
+    let origins = OriginPolicy { hosts, origins };
+    let max_connections = usize::try_from(setup.memory_bytes / CONNECTION_BYTES)?;
+    let max_connections = max_connections.min(process::descriptors() / 4);
+    Ok(Listener { name, socket: socket.into(), router, admission, origins, max_connections })
+}
+
+fn set_levels(levels: &[String]) {
+    for (logger, level) in Logger::all().zip(levels) {
+        logger.set_level(level.parse().ok());
+    }
+}
+
+/// Returns when the broker has closed the socket.
+async fn receive_all(channel: &Channel, link: &Link, tls_users: &TlsUsers) -> Result<(), Failure> {
+    while let Ok((message, _)) = channel.receive().await {
+        match message {
+            ToChild::Answer(number, answer) => link.answered(number, answer),
+            ToChild::Live(live) => {
+                set_levels(&live.levels);
+                for (user, stores) in tls_users.iter().zip(decode(live.stores)) {
+                    user.iter().zip(stores).try_for_each(|(user, stores)| user.adopt(&stores))?;
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Tells the broker that no thread is stuck.
+async fn beat(workers: &Workers, link: &Link) {
+    loop {
+        workers.ping().await;
+        link.tell(ToBroker::Alive, None);
+        sleep(HEARTBEAT).await;
+    }
+}

@@ -1,0 +1,123 @@
+//! The messages of the control socket. Both ends are the same binary, so they have no versions.
+//! Several hold secrets, so none has `Debug`.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use corelog_security::properties::Properties;
+use corelog_security::tls::Stores;
+use serde::{Deserialize, Serialize};
+
+/// The only argument of the child. It is no command for users.
+pub const SERVICES_COMMAND: &str = "run-services";
+
+/// The first message to the child, with a listening socket for each listener.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Setup {
+    pub(super) node_id: i32,
+    pub(super) logs_json: bool,
+    pub(super) memory_bytes: u64,
+    /// `None` without an authorizer.
+    pub(super) super_users: Option<Vec<String>>,
+    pub(super) failure_delay_ms: u64,
+    pub(super) allowed_origins: Vec<String>,
+    pub(super) registry_group: String,
+    pub(super) replication_factor: i16,
+    pub(super) advertised_url: Option<String>,
+    pub(super) listeners: Vec<ListenerSetup>,
+    pub(super) to_brokers: NodeLogin,
+    pub(super) live: Live,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct ListenerSetup {
+    /// The name of the service.
+    pub(super) service: String,
+    pub(super) has_logins: bool,
+    pub(super) takes_tokens: bool,
+    pub(super) allowed_hosts: Vec<String>,
+}
+
+/// The settings with which the node logs in to other brokers.
+#[derive(Serialize, Deserialize)]
+pub(super) struct NodeLogin {
+    pub(super) listener: String,
+    pub(super) protocol: String,
+    pub(super) properties: BTreeMap<String, String>,
+}
+
+/// The settings that change while the broker runs.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Live {
+    /// The level of each logger.
+    pub(super) levels: Vec<String>,
+    /// For each listener, and then for the connections to brokers.
+    pub(super) stores: Vec<Option<EncodedStores>>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct EncodedStores {
+    properties: BTreeMap<String, String>,
+    /// In Base64.
+    files: BTreeMap<String, String>,
+}
+
+impl EncodedStores {
+    pub(super) fn new(stores: &Stores) -> EncodedStores {
+        let files = stores.files.iter().map(|(name, bytes)| (name.clone(), STANDARD.encode(bytes)));
+        EncodedStores { properties: exposed(&stores.properties), files: files.collect() }
+    }
+
+    pub(super) fn decode(self) -> Stores {
+        let decode = |text| STANDARD.decode(text).expect("the broker has encoded it").into();
+        let files = self.files.into_iter().map(|(name, text)| (name, decode(text))).collect();
+        Stores { properties: self.properties.into_iter().collect(), files }
+    }
+}
+
+/// Settings with their secrets.
+pub(super) fn exposed(properties: &Properties) -> BTreeMap<String, String> {
+    let value = |name| properties.get(name).unwrap_or_default().to_owned();
+    properties.names().map(|name| (name.to_owned(), value(name))).collect()
+}
+
+/// The later messages to the child.
+#[derive(Serialize, Deserialize)]
+pub(super) enum ToChild {
+    Live(Live),
+    /// For the question with this number.
+    Answer(u64, Answer),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum ToBroker {
+    /// All threads of the child serve. It says so at its start, and then every few seconds.
+    Alive,
+    Question(u64, Question),
+    /// For the audit log.
+    Change(CallerName, String),
+    /// With one end of a socket pair. Without a caller the connection acts for the node.
+    Connect(Option<CallerName>),
+}
+
+/// A principal and its address.
+pub(super) type CallerName = (String, IpAddr);
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum Question {
+    /// The principal of an `Authorization` header on the listener with this index.
+    Login { listener: usize, peer: SocketAddr, header: String },
+    /// Whether the caller may perform each operation, by its code, on a topic or on the cluster.
+    Rights { caller: CallerName, rights: Vec<(i8, Option<String>)>, is_audited: bool },
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum Answer {
+    /// `None` for wrong credentials.
+    Login(Option<String>),
+    Rights(Vec<bool>),
+    /// The broker stops, or its shard does not respond.
+    Unavailable,
+}

@@ -1,0 +1,110 @@
+//! Runs the schema registry and the REST proxy in one child process, so that no schema and no
+//! request can end the broker. `docs/design/services.md` describes the design.
+//!
+//! ```text
+//! broker: ports -> supervisor -> answers  == control socket ==  link <- listeners :child
+//! ```
+
+mod answers;
+mod channel;
+mod child;
+mod messages;
+mod ports;
+mod restarts;
+mod setup;
+mod supervisor;
+
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+
+use corelog_config::broker::Config;
+use corelog_drive::Stop;
+use corelog_kafka::{LocalListener, ServiceFactory};
+use corelog_metrics::monitor::Monitor;
+use corelog_security::endpoint::NodeSecurity;
+use tokio::runtime;
+use tokio::sync::watch;
+
+use crate::refusal::Refusal;
+use answers::Answers;
+pub use child::run as run_services;
+pub use messages::SERVICES_COMMAND;
+use setup::SetupSource;
+use supervisor::Supervisor;
+
+/// The broker's side of the services. Dropping it ends the child.
+#[derive(Default)]
+pub(crate) struct Services(Option<Running>);
+
+struct Running {
+    local: Arc<LocalListener>,
+    /// Whether the broker serves. The thread ends when this is dropped.
+    is_ready: watch::Sender<bool>,
+    thread: JoinHandle<()>,
+}
+
+impl Services {
+    /// Binds the ports, and starts the supervisor's thread unless all services are off. The child
+    /// inherits the cores of the calling thread, which must not be pinned.
+    ///
+    /// # Errors
+    /// An address that was asked for cannot be had, or no thread can be started.
+    pub(crate) fn start(
+        config: &Arc<Config>,
+        security: &Arc<NodeSecurity>,
+        monitor: &Arc<Monitor>,
+        stop: &Stop,
+    ) -> Result<Services, Refusal> {
+        let ports = ports::bind(config, security)?;
+        if ports.is_empty() {
+            return Ok(Services(None));
+        }
+        let local = LocalListener::new(config);
+        let answers = Answers::new(config, &ports, monitor, local.clone());
+        let source = SetupSource { config: config.clone(), security: security.clone(), ports };
+        let supervisor = Supervisor::new(source, answers, monitor, stop.clone());
+        let (is_ready, readiness) = watch::channel(false);
+        let mut builder = runtime::Builder::new_current_thread();
+        let thread =
+            builder.enable_all().thread_name("corelog-logins").build().and_then(|runtime| {
+                let run = move || {
+                    runtime.block_on(supervisor.run(readiness));
+                    // A login may wait for an identity provider.
+                    runtime.shutdown_background();
+                };
+                thread::Builder::new().name("corelog-parent".to_owned()).spawn(run)
+            });
+        let thread = thread.map_err(|error| {
+            let remedy = "see what limits this process, such as its container";
+            Refusal::new(format!("the thread for the services cannot start: {error}"), remedy)
+        })?;
+        Ok(Services(Some(Running { local, is_ready, thread })))
+    }
+
+    /// The same brokers, which also serve the child's local connections.
+    pub(crate) fn attach(&self, service: ServiceFactory) -> ServiceFactory {
+        let Some(local) = self.0.as_ref().map(|running| running.local.clone()) else {
+            return service;
+        };
+        Arc::new(move |shard| {
+            local.register(&shard);
+            service(shard)
+        })
+    }
+
+    /// The broker serves. Connections to the services have queued up so far.
+    pub(crate) fn set_ready(&self) {
+        if let Some(running) = &self.0 {
+            running.is_ready.send_replace(true);
+        }
+    }
+}
+
+impl Drop for Services {
+    fn drop(&mut self) {
+        if let Some(Running { is_ready, thread, .. }) = self.0.take() {
+            drop(is_ready);
+            thread.join().expect("a panic ends the process");
+        }
+    }
+}

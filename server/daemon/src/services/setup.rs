@@ -1,0 +1,101 @@
+//! Makes the child's settings from the broker's.
+
+use std::sync::Arc;
+
+use corelog_config::broker::Config;
+use corelog_config::loggers::Logger;
+use corelog_config::services::ServiceSettings;
+use corelog_security::endpoint::NodeSecurity;
+use corelog_security::sasl::Mechanism;
+use corelog_security::tls::{Reloadable, Stores};
+use tracing::level_filters::LevelFilter;
+
+use super::messages::{EncodedStores, ListenerSetup, Live, NodeLogin, Setup, exposed};
+use super::ports::Port;
+use crate::cores::machine;
+
+/// The bounds of the default of `services.memory.bytes`.
+const LEAST_MEMORY: u64 = 256 << 20;
+const MOST_MEMORY: u64 = 4 << 30;
+
+/// Everything that a child is started from.
+pub(super) struct SetupSource {
+    pub(super) config: Arc<Config>,
+    pub(super) security: Arc<NodeSecurity>,
+    pub(super) ports: Vec<Port>,
+}
+
+/// The current log levels and stores. Cheap to take and to compare.
+pub(super) struct LiveState {
+    levels: Vec<LevelFilter>,
+    stores: Vec<Option<Arc<Stores>>>,
+}
+
+impl LiveState {
+    pub(super) fn differs_from(&self, other: &LiveState) -> bool {
+        let address = |stores: &Option<Arc<Stores>>| stores.as_ref().map(Arc::as_ptr);
+        self.levels != other.levels
+            || self.stores.iter().map(address).ne(other.stores.iter().map(address))
+    }
+
+    pub(super) fn encode(&self) -> Live {
+        Live {
+            levels: self.levels.iter().map(ToString::to_string).collect(),
+            stores: self.stores.iter().map(|one| one.as_deref().map(EncodedStores::new)).collect(),
+        }
+    }
+}
+
+impl SetupSource {
+    pub(super) fn live(&self) -> LiveState {
+        let servers =
+            self.ports.iter().map(|port| port.security.tls.as_ref().map(|it| it.stores()));
+        let client = self.security.to_brokers.tls.as_ref().map(|tls| tls.stores());
+        let levels = Logger::all().map(Logger::level).collect();
+        LiveState { levels, stores: servers.chain([client]).collect() }
+    }
+
+    pub(super) fn setup(&self, live: &LiveState) -> Setup {
+        let (config, settings) = (&*self.config, ServiceSettings::of(self.config.settings()));
+        let (security, to_brokers) = (&config.security, &config.security.to_brokers);
+        let quarter = || machine().memory_bytes.map_or(0, |all| all / 4);
+        let default_memory = || quarter().clamp(LEAST_MEMORY, MOST_MEMORY);
+        let policy = security.authorizer.as_ref();
+        let of_offsets = config.cluster.as_ref().map(|_| config.groups.topic.replication_factor);
+        Setup {
+            node_id: config.node_id,
+            logs_json: config.logs_json,
+            memory_bytes: settings.memory_bytes.unwrap_or_else(default_memory),
+            super_users: policy.map(|policy| policy.super_users.iter().cloned().collect()),
+            failure_delay_ms: security.failed_authentication_delay_ms,
+            listeners: self.ports.iter().map(|port| self.listener(port, &settings)).collect(),
+            allowed_origins: settings.allowed_origins,
+            registry_group: settings.registry_group,
+            replication_factor: of_offsets.unwrap_or(1),
+            advertised_url: settings.advertised_url,
+            to_brokers: NodeLogin {
+                listener: to_brokers.listener.clone(),
+                protocol: to_brokers.protocol.name().to_owned(),
+                properties: exposed(&to_brokers.properties),
+            },
+            live: live.encode(),
+        }
+    }
+
+    fn listener(&self, port: &Port, settings: &ServiceSettings) -> ListenerSetup {
+        // Containers and load balancers reach other addresses under names that no setting has.
+        let is_loopback = port.address.ip().to_canonical().is_loopback();
+        let any = (settings.allowed_hosts.is_empty() && !is_loopback).then_some("*");
+        let advertised = self.config.listeners.iter().map(|one| &*one.advertised.host);
+        let own =
+            advertised.chain([&*port.listener.address.host]).chain(settings.advertised_host());
+        let hosts = settings.allowed_hosts.iter().map(String::as_str).chain(own).chain(any);
+        let sasl = port.security.sasl.as_ref();
+        ListenerSetup {
+            service: port.listener.service.name.to_owned(),
+            has_logins: sasl.is_some(),
+            takes_tokens: sasl.is_some_and(|it| it.mechanisms().contains(&Mechanism::OauthBearer)),
+            allowed_hosts: hosts.map(str::to_owned).collect(),
+        }
+    }
+}

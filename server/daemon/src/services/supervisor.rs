@@ -1,0 +1,243 @@
+//! Starts the child at the first connection, serves its control socket, and restarts it.
+
+use std::future::{pending, poll_fn};
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::Poll;
+use std::time::{Duration, Instant};
+
+use corelog_core::finding::Findings;
+use corelog_drive::Stop;
+use corelog_kafka::audit_service_change;
+use corelog_metrics::monitor::Monitor;
+use corelog_metrics::services::{IS_RUNNING, RESTARTS};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::sync::mpsc::{self, UnboundedSender};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::answers::Answers;
+use super::channel::{Channel, Packet};
+use super::messages::{SERVICES_COMMAND, ToBroker, ToChild};
+use super::restarts::Restarts;
+use super::setup::{LiveState, SetupSource};
+
+/// A child that is silent for so long is killed.
+const SILENCE: Duration = Duration::from_secs(30);
+
+/// The time between two looks at the log levels and the stores.
+const LIVE_POLL: Duration = Duration::from_millis(250);
+
+/// Bytes of the child's standard error in one log line.
+const LINE_BYTES: u64 = 4096;
+
+type Outbox = UnboundedSender<Packet<ToChild>>;
+
+pub(super) struct Supervisor {
+    source: SetupSource,
+    answers: Arc<Answers>,
+    restarts: Arc<Mutex<Restarts>>,
+    stop: Stop,
+}
+
+/// Dropping it kills the child.
+struct Process(Child);
+
+impl Process {
+    /// Kills the child unless it has ended, and returns how it has.
+    fn end(&mut self) -> String {
+        _ = self.0.kill();
+        self.0.wait().map_or_else(|error| error.to_string(), |status| status.to_string())
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.end();
+    }
+}
+
+fn lock(restarts: &Mutex<Restarts>) -> MutexGuard<'_, Restarts> {
+    restarts.lock().expect("a panic ends the process")
+}
+
+impl Supervisor {
+    pub(super) fn new(
+        source: SetupSource,
+        answers: Arc<Answers>,
+        monitor: &Monitor,
+        stop: Stop,
+    ) -> Supervisor {
+        let restarts = Arc::<Mutex<Restarts>>::default();
+        let seen = restarts.clone();
+        monitor.add_findings(Arc::new(move |findings: &mut Findings| {
+            findings.add_all(lock(&seen).finding(Instant::now()).into_iter());
+        }));
+        Supervisor { source, answers, restarts, stop }
+    }
+
+    /// Begins when the broker is ready, and ends when the sender of `is_ready` is dropped.
+    pub(super) async fn run(self, mut is_ready: watch::Receiver<bool>) {
+        if is_ready.wait_for(|is_ready| *is_ready).await.is_ok() {
+            tokio::select! {
+                _ = is_ready.changed() => {}
+                () = self.supervise() => {}
+            }
+        }
+    }
+
+    async fn supervise(&self) {
+        self.await_connection().await;
+        loop {
+            let cause = self.run_child().await.unwrap_or_else(|error| error.to_string());
+            let has_served = IS_RUNNING.swap(false, Ordering::Relaxed);
+            let pause = lock(&self.restarts).ended(&cause, has_served, Instant::now());
+            sleep(pause).await;
+            // systemd signals every process of the unit.
+            if self.stop.is_requested() {
+                return pending().await;
+            }
+            RESTARTS.fetch_add(1, Ordering::Relaxed);
+            let what = if has_served { "has ended" } else { "has failed to start" };
+            tracing::error!(cause, "the process of the services {what}, and is restarted");
+            if !has_served {
+                self.close_waiting();
+            }
+        }
+    }
+
+    /// If a socket cannot be polled, the child starts at once.
+    async fn await_connection(&self) {
+        // Tokio's listener cannot wait for a connection without accepting it.
+        let polled = |socket: BorrowedFd| TcpStream::from_std(socket.try_clone_to_owned()?.into());
+        let sockets = self.source.ports.iter().map(|port| polled(port.socket.as_fd()));
+        let Ok(sockets) = sockets.collect::<io::Result<Vec<_>>>() else { return };
+        poll_fn(|context| {
+            match sockets.iter().any(|one| one.poll_read_ready(context).is_ready()) {
+                true => Poll::Ready(()),
+                false => Poll::Pending,
+            }
+        })
+        .await;
+    }
+
+    /// Clients are not left waiting for a child that cannot start.
+    fn close_waiting(&self) {
+        for port in &self.source.ports {
+            port.socket.incoming().take(1 << 12).map_while(Result::ok).for_each(drop);
+        }
+    }
+
+    /// Runs one child to its end, and returns the cause.
+    async fn run_child(&self) -> io::Result<String> {
+        let ((control, childs_control), (errors, childs_errors)) =
+            (UnixStream::pair()?, UnixStream::pair()?);
+        errors.set_nonblocking(true)?;
+        let (channel, errors) = (Channel::new(control)?, tokio::net::UnixStream::from_std(errors)?);
+        let mut process = spawn(childs_control.into(), childs_errors.into())?;
+        let last_error = tokio::spawn(log_errors(errors));
+        let failure = self.serve(&channel, process.0.id()).await;
+        let status = process.end();
+        let last_error = last_error.await.unwrap_or_default();
+        Ok(match (failure.kind(), last_error) {
+            (io::ErrorKind::TimedOut, _) => format!("it was silent for {} s", SILENCE.as_secs()),
+            (_, Some(line)) => format!("{line} ({status})"),
+            (_, None) => status,
+        })
+    }
+
+    /// Returns when the control socket fails.
+    async fn serve(&self, channel: &Channel, pid: u32) -> io::Error {
+        let (outbox, queue) = mpsc::unbounded_channel();
+        let live = self.source.live();
+        let setup = self.source.setup(&live);
+        let send = async {
+            let sockets = Vec::from_iter(self.source.ports.iter().map(|port| port.socket.as_fd()));
+            match channel.send(&setup, &sockets).await {
+                Ok(()) => channel.send_all(queue).await,
+                Err(error) => error,
+            }
+        };
+        tokio::select! {
+            error = send => error,
+            error = self.receive_all(channel, &outbox, pid) => error,
+            error = self.send_changes(live, &outbox) => error,
+        }
+    }
+
+    async fn send_changes(&self, mut sent: LiveState, outbox: &Outbox) -> io::Error {
+        loop {
+            sleep(LIVE_POLL).await;
+            let live = self.source.live();
+            if live.differs_from(&sent) {
+                if outbox.send((ToChild::Live(live.encode()), Vec::new())).is_err() {
+                    return io::ErrorKind::BrokenPipe.into();
+                }
+                sent = live;
+            }
+        }
+    }
+
+    /// The child bounds its open questions, and so the tasks here.
+    async fn receive_all(&self, channel: &Channel, outbox: &Outbox, pid: u32) -> io::Error {
+        loop {
+            let (message, mut descriptors) = match timeout(SILENCE, channel.receive()).await {
+                Ok(Ok(packet)) => packet,
+                Ok(Err(error)) => return error,
+                Err(elapsed) => return elapsed.into(),
+            };
+            match message {
+                ToBroker::Alive if IS_RUNNING.swap(true, Ordering::Relaxed) => {}
+                ToBroker::Alive => {
+                    lock(&self.restarts).started();
+                    tracing::info!(pid, "the process of the services has started");
+                }
+                ToBroker::Question(number, question) => {
+                    let (answers, outbox) = (self.answers.clone(), outbox.clone());
+                    tokio::spawn(async move {
+                        let answer = ToChild::Answer(number, answers.answer(question).await);
+                        _ = outbox.send((answer, Vec::new()));
+                    });
+                }
+                ToBroker::Change((principal, address), what) => {
+                    audit_service_change((&principal, address), &what);
+                }
+                ToBroker::Connect(caller) => {
+                    if let Some(socket) = descriptors.pop() {
+                        self.answers.connect(caller, socket);
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// An upgrade replaces the binary's path, but not `/proc/self/exe`. The child logs to its standard
+/// output, which is the broker's log. Its own process group keeps Ctrl-C from it.
+fn spawn(control: OwnedFd, errors: OwnedFd) -> io::Result<Process> {
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0("corelog").arg(SERVICES_COMMAND).process_group(0);
+    command.stdin(control).stdout(io::stderr()).stderr(errors).spawn().map(Process)
+}
+
+/// Logs the child's standard error, which has its panics and fatal errors. Returns the last line.
+async fn log_errors(errors: tokio::net::UnixStream) -> Option<String> {
+    let (mut errors, mut last) = (BufReader::new(errors), None);
+    loop {
+        let mut line = Vec::new();
+        let Ok(1..) = (&mut errors).take(LINE_BYTES).read_until(b'\n', &mut line).await else {
+            return last;
+        };
+        let line = String::from_utf8_lossy(&line).trim().to_owned();
+        if !line.is_empty() && !line.starts_with("note: run with `RUST_BACKTRACE") {
+            tracing::error!("the process of the services: {line}");
+            last = Some(line);
+        }
+    }
+}
