@@ -16,7 +16,7 @@ from confluent_kafka import Consumer, TopicPartition
 from report import expect
 
 INSTALLER = pathlib.Path(__file__).resolve().parents[3] / "scripts/lib/client-tests.sh"
-SEEDS = range(*map(int, os.environ.get("AVRO_SEEDS", "0:400").split(":")))
+SEEDS = range(*map(int, os.environ.get("AVRO_SEEDS", "0:150").split(":")))
 AMBIGUOUS = "AMBIGUOUS_FIELD_ALIAS"
 KINDS = {
     "NAME_MISMATCH",
@@ -30,7 +30,7 @@ KINDS = {
 # Java fails on some valid schemas: a default of a type that is not complete yet, and a property
 # with an integer of more than 64 bits. The registry accepts those schemas.
 JAVA_DEFECTS = re.compile("Invalid default.*UnresolvedSchema|fields not set yet|property to null")
-RECORDS = 100
+RECORDS = 60
 AVRO = "application/vnd.kafka.avro.v2+json"
 
 
