@@ -119,6 +119,14 @@ pub(super) enum Failure {
     /// The listener responds, but TLS or the login fails.
     #[error("{url}: {why}")]
     HttpSecurity { url: String, why: String },
+    /// A schema registry cannot be reached, or TLS or the login fails.
+    #[error("{url}: {why}")]
+    Registry { url: String, why: String },
+    #[error("{0}")]
+    RegistryRefused(RegistryRefusal),
+    /// A schema, its file or its records cannot be used, with the reason.
+    #[error("{0}")]
+    BadSchema(String),
     #[error(
         "the input is {0}, and nothing was sent: save it as UTF-8, or pipe it through \
          `iconv -f {0} -t UTF-8`; --raw sends the bytes unchanged"
@@ -128,6 +136,28 @@ pub(super) enum Failure {
     Input(io::Error),
     #[error("standard output cannot be written: {0}")]
     Output(#[from] io::Error),
+}
+
+/// A schema registry's response with an error.
+#[derive(Debug, serde::Deserialize, thiserror::Error)]
+#[error("{message} (error {code}){}", self.remedy())]
+pub(super) struct RegistryRefusal {
+    #[serde(skip)]
+    pub(super) status: u16,
+    #[serde(rename = "error_code")]
+    pub(super) code: u32,
+    pub(super) message: String,
+}
+
+impl RegistryRefusal {
+    fn remedy(&self) -> &'static str {
+        match self.code {
+            40401 => "; `corelog schema list --deleted` shows the subjects",
+            40402 => "; `corelog schema list SUBJECT --deleted` shows the versions",
+            42205 if self.message.contains("mode") => "; `corelog schema mode` sets the mode",
+            _ => "",
+        }
+    }
 }
 
 impl Failure {

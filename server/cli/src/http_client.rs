@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::body::{Body, to_bytes};
 use bytes::Bytes;
 use clap::Args;
-use hyper::client::conn::http1::handshake;
+use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
@@ -16,6 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 use super::failure::Failure;
 use super::output::OutputFormat;
@@ -26,10 +27,10 @@ use corelog_metrics::report::Health;
 use corelog_metrics::traffic::Traffic;
 use corelog_security::protocol::SecurityProtocol;
 use corelog_security::sasl::Mechanism;
-use corelog_security::tls::{explain, server_name};
+use corelog_security::tls::{TlsClient, explain, server_name};
 
 const PATIENCE: Duration = Duration::from_secs(30);
-const LARGEST_BODY: usize = 256 << 20;
+pub(super) const LARGEST_BODY: usize = 256 << 20;
 
 /// What the commands that watch a broker are told.
 #[derive(Debug, Args)]
@@ -138,7 +139,7 @@ fn credentials(is_private: bool) -> Result<HeaderValue, String> {
 }
 
 /// Whether a login to a broker reveals the secret to the network already.
-fn is_sent_in_clear(protocol: SecurityProtocol, mechanism: Mechanism) -> bool {
+pub(super) fn is_sent_in_clear(protocol: SecurityProtocol, mechanism: Mechanism) -> bool {
     !protocol.uses_tls() && matches!(mechanism, Mechanism::Plain | Mechanism::OauthBearer)
 }
 
@@ -155,22 +156,37 @@ async fn send(
         });
     }
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-    let name = server_name(host.trim_matches(['[', ']'])).map_err(Refusal)?;
-    let connector = TlsConnector::from(ClientSettings::current().tls()?.config());
-    let socket = connector.connect(name, socket).await.map_err(|error| {
-        let why = tls_error(&error).map_or_else(|| error.to_string(), explain);
-        Refusal(format!("TLS failed: {why}"))
-    })?;
+    let tls = ClientSettings::current().tls()?;
+    let socket = secure(socket, host.trim_matches(['[', ']']), &tls).await.map_err(Refusal)?;
     exchange(socket, request).await
+}
+
+/// Makes the TLS handshake with `host`.
+pub(super) async fn secure(
+    socket: TcpStream,
+    host: &str,
+    tls: &TlsClient,
+) -> Result<TlsStream<TcpStream>, String> {
+    TlsConnector::from(tls.config()).connect(server_name(host)?, socket).await.map_err(|error| {
+        let why = tls_error(&error).map_or_else(|| error.to_string(), explain);
+        format!("TLS failed: {why}")
+    })
+}
+
+/// Starts HTTP/1.1 on a socket.
+pub(super) async fn sender(
+    socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+) -> hyper::Result<SendRequest<Body>> {
+    let (sender, connection) = handshake(TokioIo::new(socket)).await?;
+    tokio::spawn(connection);
+    Ok(sender)
 }
 
 async fn exchange(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     request: Request<Body>,
 ) -> Result<(StatusCode, Bytes), Box<dyn Error>> {
-    let (mut sender, connection) = handshake(TokioIo::new(socket)).await?;
-    tokio::spawn(connection);
-    let (head, body) = sender.send_request(request).await?.into_parts();
+    let (head, body) = sender(socket).await?.send_request(request).await?.into_parts();
     Ok((head.status, to_bytes(Body::new(body), LARGEST_BODY).await?))
 }
 

@@ -27,6 +27,7 @@ mod output;
 mod place;
 mod progress;
 mod rates;
+mod registry;
 mod rights;
 mod separator;
 mod unread;
@@ -44,6 +45,7 @@ mod metadata;
 mod migrate;
 mod produce;
 mod quota;
+mod schema;
 mod status;
 mod top;
 mod topic;
@@ -124,6 +126,9 @@ enum Command {
     /// List, set and remove the quotas of users, client ids and addresses.
     #[command(subcommand)]
     Quota(quota::QuotaCommand),
+    /// List, show, register, check, compare, delete, export and import schemas; print SQL tables.
+    #[command(subcommand)]
+    Schema(schema::SchemaCommand),
     /// Write each line of standard input to a topic, as one record.
     Produce(produce::ProduceArguments),
     /// Print the records of a topic.
@@ -168,6 +173,7 @@ impl Command {
                 | Tune(_)
                 | Command::Feature(_)
                 | Command::Quota(_)
+                | Command::Schema(_)
         )
     }
 }
@@ -213,6 +219,7 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
         Command::Acl(command) => return acl::run(command).unwrap_or_else(report),
         Command::User(command) => user::run(command),
         Command::Quota(command) => quota::run(command),
+        Command::Schema(command) => return schema::run(&command).unwrap_or_else(report),
         Command::Produce(arguments) => produce::run(&arguments),
         Command::Consume(arguments) => consume::run(&arguments),
         Command::Bench(arguments) => bench::run(&arguments),
@@ -273,7 +280,8 @@ mod tests {
         while let Some(command) = commands.pop() {
             commands.extend(command.get_subcommands());
             let has = |name| command.get_arguments().any(|flag| flag.get_long() == Some(name));
-            assert_eq!(has("command-config"), has("bootstrap") || has("http"), "`{command}`");
+            let connects = has("bootstrap") || has("http") || has("registry");
+            assert_eq!(has("command-config"), connects, "`{command}`");
         }
     }
 

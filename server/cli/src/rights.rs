@@ -30,6 +30,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("produce", ["WRITE", "", "", ""]),
     ("quota list", ["", "", "", CONFIG_GET]),
     ("quota", ["", "", "", CONFIG_SET]),
+    ("schema ddl", ["READ", "", "", ""]),
     ("topic alter", ["DESCRIBE and ALTER_CONFIGS", "", "", OPERATE]),
     ("topic create", ["CREATE and DESCRIBE", "", "", "CREATE"]),
     ("topic delete", ["DELETE", "", "", ""]),

@@ -8,6 +8,7 @@ use clap::{Args, value_parser};
 use super::client::BOOTSTRAP_VARIABLE;
 use super::host_names::{for_start, load_resolved};
 use super::output::print_error;
+use crate::registry::REGISTRY_VARIABLE;
 use corelog_config::load::{
     CONFIG_FILE_VARIABLE, ConfigFile, Flags, Mode, Sources, UnknownNames, load,
 };
@@ -16,8 +17,13 @@ use corelog_config::security;
 use corelog_daemon::{DevSecurity, MISCONFIGURED, start_dev_cluster};
 
 /// Variables of the client commands, which are no settings.
-const CLIENT_VARIABLES: [&str; 4] =
-    [BOOTSTRAP_VARIABLE, "CORELOG_COMMAND_CONFIG", "CORELOG_NEW_PASSWORD", "CORELOG_SASL_PASSWORD"];
+const CLIENT_VARIABLES: [&str; 5] = [
+    BOOTSTRAP_VARIABLE,
+    REGISTRY_VARIABLE,
+    "CORELOG_COMMAND_CONFIG",
+    "CORELOG_NEW_PASSWORD",
+    "CORELOG_SASL_PASSWORD",
+];
 
 /// Flags win over the environment (CORELOG_NUM_PARTITIONS, then KAFKA_NUM_PARTITIONS, is
 /// num.partitions), which wins over the file.

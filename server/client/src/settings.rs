@@ -82,6 +82,12 @@ impl ClientSettings {
         self.servers.as_deref()
     }
 
+    /// The file's settings, with the flags applied.
+    #[must_use]
+    pub fn properties(&self) -> &Properties {
+        &self.properties
+    }
+
     /// TLS for HTTPS, which a client of a listener without TLS may need too.
     ///
     /// # Errors

@@ -1,6 +1,7 @@
 //! `corelog consume`: prints the records of a topic, up to its end or for ever.
 
 mod bound;
+mod decode;
 mod filter;
 mod positions;
 mod printer;
@@ -11,14 +12,18 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use super::client::{ClientArguments, Refusal, Retries, connect, records};
+use super::client::{ClientArguments, Cluster, Refusal, Retries, Topic, connect, records};
 use super::failure::Failure;
 use super::format::{self, Encoding, Field, Format, Piece};
 use super::output::{self, OutputFormat};
+use super::place::Place;
 use super::{progress, separator};
 use bound::Bound;
+use decode::DecodeArguments;
+pub(super) use decode::schema_header;
 use filter::Filter;
-use positions::Positions;
+use positions::{Positions, Selection};
+pub(super) use printer::Print;
 use printer::{Printer, TextStyle};
 
 #[derive(Debug, Args)]
@@ -64,6 +69,8 @@ pub(super) struct ConsumeArguments {
     key_separator: String,
     #[command(flatten)]
     client: ClientArguments,
+    #[command(flatten)]
+    schemas: DecodeArguments,
 }
 
 impl ConsumeArguments {
@@ -100,11 +107,42 @@ const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
 
 pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     let mut cluster = connect(&arguments.client.bootstrap)?;
-    let mut topic = cluster.topic(&arguments.topic)?;
-    let mut positions = Positions::find(&mut cluster, &topic, arguments)?;
+    let topic = cluster.topic(&arguments.topic)?;
+    let ConsumeArguments { from, to, partition, count, follow, .. } = *arguments;
+    let selection = Selection { from, to, partition, count, follow };
     let mut printer = Printer::new(output::stream(), arguments.text_style(), &arguments.filters);
+    if !arguments.schemas.is_wanted() {
+        return read(&mut cluster, topic, &selection, &mut printer);
+    }
+    let mut decoder =
+        arguments.schemas.decoder(printer, &topic.name, &arguments.client.bootstrap)?;
+    read(&mut cluster, topic, &selection, &mut decoder)?;
+    decoder.finish()
+}
+
+/// Reads at most `count` records from the ends of the partitions.
+pub(super) fn newest(
+    cluster: &mut Cluster,
+    topic: Topic,
+    count: u64,
+    printer: &mut impl Print,
+) -> Result<(), Failure> {
+    // The last offsets may be the markers of transactions.
+    let share = count.div_ceil(topic.partitions.len().max(1) as u64).max(10);
+    let (from, to) = (Bound::BeforeEnd(share), Bound::At(Place::End));
+    let selection = Selection { from, to, partition: None, count: Some(count), follow: false };
+    read(cluster, topic, &selection, printer)
+}
+
+fn read(
+    cluster: &mut Cluster,
+    mut topic: Topic,
+    arguments: &Selection,
+    printer: &mut impl Print,
+) -> Result<(), Failure> {
+    let mut positions = Positions::find(cluster, &topic, arguments)?;
     let total = positions.remaining();
-    let mut retries = Retries::of_records(&cluster);
+    let mut retries = Retries::of_records(cluster);
     let mut checked = Instant::now();
     // While one leader has records, the others must not hold up the next round.
     let mut is_idle = true;
@@ -122,7 +160,7 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
                 }
                 Ok(records) => {
                     is_idle = !cluster.has_several_brokers();
-                    positions.take(partition, &records, &mut printer)?;
+                    positions.take(partition, &records, printer)?;
                 }
                 Err(Refusal::Diverged { epoch, end }) => {
                     match positions.rewind(&topic.name, partition, epoch, end) {
@@ -134,7 +172,7 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
                     }
                 }
                 Err(Refusal::OutOfRange) => {
-                    return Err(positions.out_of_range(&mut cluster, &topic, partition));
+                    return Err(positions.out_of_range(cluster, &topic, partition));
                 }
                 Err(Refusal::ForNow(failure)) => refused = Some(failure.into()),
                 Err(Refusal::ForGood(failure)) => return Err(failure.into()),
@@ -148,7 +186,7 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
         }
         match refused {
             None => retries.reset(),
-            Some(failure) => topic = retries.refresh(&mut cluster, &topic, failure)?,
+            Some(failure) => topic = retries.refresh(cluster, &topic, failure)?,
         }
     }
     Ok(())

@@ -8,7 +8,6 @@ use corelog_core::record::Record;
 use corelog_core::record::batch::{BatchHeader, FrameError, split};
 use corelog_core::record::compress::MAX_DECOMPRESSED;
 
-use super::ConsumeArguments;
 use super::bound::Bound;
 use super::printer::Print;
 use crate::client::{Cluster, EARLIEST, Found, LATEST, Start, Topic};
@@ -18,6 +17,16 @@ use crate::place::Place;
 /// Partitions in one fetch, unless following. A response has a size limit, so naming all partitions
 /// in each fetch would be quadratic in their number.
 const PARTITIONS_PER_FETCH: usize = 4096;
+
+/// The records to read, as the flags of `consume` say.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Selection {
+    pub(super) from: Bound,
+    pub(super) to: Bound,
+    pub(super) partition: Option<i32>,
+    pub(super) count: Option<u64>,
+    pub(super) follow: bool,
+}
 
 /// A partition being read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +60,7 @@ impl Positions {
     pub(super) fn find(
         cluster: &mut Cluster,
         topic: &Topic,
-        arguments: &ConsumeArguments,
+        arguments: &Selection,
     ) -> Result<Positions, Failure> {
         let partitions: Vec<i32> = match arguments.partition {
             Some(index) => vec![topic.partition(index)?.index],

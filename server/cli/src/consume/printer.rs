@@ -15,9 +15,19 @@ use crate::output::{Blob, Header, counted};
 const YEAR_10000: u64 = 253_402_300_800_000;
 
 /// Prints records.
-pub(super) trait Print {
+pub(crate) trait Print {
     /// Says whether the record was printed.
     fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<bool, Failure>;
+
+    /// Called after each round of fetches.
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// In words: how many records there were so far.
+    fn counts(&self) -> String {
+        String::new()
+    }
 }
 
 /// How records are written as text.
@@ -42,15 +52,6 @@ impl<W: Write> Printer<W> {
     pub(super) fn new(out: W, text: Option<TextStyle>, filters: &[Filter]) -> Printer<W> {
         Printer { out, text, filters: filters.to_vec(), read: 0, printed: 0 }
     }
-
-    pub(super) fn flush(&mut self) -> io::Result<()> {
-        self.out.flush()
-    }
-
-    /// In words: how many records there were so far.
-    pub(super) fn counts(&self) -> String {
-        format!("{} read, {} printed", counted(self.read, "record"), self.printed)
-    }
 }
 
 impl<W: Write> Print for Printer<W> {
@@ -70,6 +71,14 @@ impl<W: Write> Print for Printer<W> {
         }
         self.printed += 1;
         Ok(true)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
+    }
+
+    fn counts(&self) -> String {
+        format!("{} read, {} printed", counted(self.read, "record"), self.printed)
     }
 }
 

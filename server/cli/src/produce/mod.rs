@@ -3,6 +3,7 @@
 //! Lines that are available are sent together, one batch for each partition and one request at a
 //! time for each leader; then the next lines are read.
 
+mod encode;
 mod input;
 mod lines;
 mod summary;
@@ -24,6 +25,7 @@ use super::failure::Failure;
 use super::output::{counted, print, print_error};
 use super::place::Place;
 use super::{format, progress, separator};
+use encode::{EncodeArguments, Encoder};
 use input::{InputFormat, InputRecord};
 use lines::{LineRules, Lines};
 use summary::Summary;
@@ -77,6 +79,8 @@ pub(super) struct ProduceArguments {
     max_line_bytes: usize,
     #[command(flatten)]
     client: ClientArguments,
+    #[command(flatten)]
+    schemas: EncodeArguments,
 }
 
 fn codec(name: &str) -> Result<Codec, &'static str> {
@@ -103,11 +107,13 @@ pub(super) fn run(arguments: &ProduceArguments) -> Result<(), Failure> {
         Some(index) => Partitioner::Fixed(topic.partition(index)?.index),
         None => Partitioner::by_key(&topic, RandomState::new().hash_one(())),
     };
+    let encoders = arguments.schemas.encoders(&topic.name, &arguments.client.bootstrap)?;
     let id = producer_id(&mut cluster, arguments.acks)?;
     let plain = || InputFormat::plain(arguments.key_separator.as_deref());
     let mut producer = Producer {
         arguments,
         format: arguments.format.clone().unwrap_or_else(plain),
+        encoders,
         partitioner,
         batches: Batches::new(arguments.compression, id),
         summary: Summary::new(&topic.name),
@@ -134,6 +140,7 @@ pub(super) fn run(arguments: &ProduceArguments) -> Result<(), Failure> {
 struct Producer<'a> {
     arguments: &'a ProduceArguments,
     format: InputFormat,
+    encoders: Vec<Encoder>,
     partitioner: Partitioner,
     batches: Batches,
     summary: Summary,
@@ -149,7 +156,7 @@ impl Producer<'_> {
                 print_error(format_args!("warning: line {number} {why}; --raw omits this warning"));
                 signs.clear();
             }
-            if !self.format.skips(line) {
+            if !self.skips(line) {
                 let record =
                     self.read(line).map_err(|why| Failure::BadLine { line: number, why })?;
                 self.add(&record)?;
@@ -161,8 +168,20 @@ impl Producer<'_> {
         Ok(())
     }
 
+    /// A blank line is also skipped if it cannot be encoded.
+    fn skips(&self, line: &[u8]) -> bool {
+        let is_blank = !self.encoders.is_empty() && line.trim_ascii().is_empty();
+        self.format.skips(line) || (is_blank && self.read(line).is_err())
+    }
+
     fn read<'a>(&self, line: &'a [u8]) -> Result<InputRecord<'a>, String> {
         let mut record = self.format.read(line)?;
+        let ProduceArguments { key, tombstone, .. } = self.arguments;
+        if !self.encoders.is_empty() {
+            record.key = record.key.or_else(|| Some(key.clone()?.into_bytes().into()));
+            record.value.take_if(|value| *tombstone && value.is_empty());
+        }
+        self.encoders.iter().try_for_each(|encoder| encoder.encode(&mut record))?;
         if self.arguments.partition.is_some() {
             record.partition = None;
         }
@@ -174,12 +193,14 @@ impl Producer<'_> {
 
     fn add(&mut self, input: &InputRecord<'_>) -> Result<(), Failure> {
         let ProduceArguments { key, headers, timestamp, tombstone, .. } = self.arguments;
+        // An encoded value may be empty without being a tombstone.
+        let tombstone = *tombstone && self.encoders.is_empty();
         let own = input.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref()));
         let common = headers.iter().map(|(name, value)| (name.as_str(), Some(value.as_bytes())));
         let record = NewRecord {
             timestamp: input.timestamp.or(*timestamp).map_or_else(now, Timestamp),
             key: input.key.as_deref().or(key.as_deref().map(str::as_bytes)),
-            value: input.value.as_deref().filter(|value| !(*tombstone && value.is_empty())),
+            value: input.value.as_deref().filter(|value| !(tombstone && value.is_empty())),
             headers: &own.chain(common).collect::<Vec<_>>(),
         };
         let choose = |by: &Partitioner| input.partition.unwrap_or_else(|| by.partition(record.key));

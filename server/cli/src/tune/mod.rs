@@ -7,7 +7,7 @@ mod measure;
 mod plan;
 mod profile;
 mod propose;
-mod replace;
+pub(super) mod replace;
 mod undo_log;
 
 use std::fmt;

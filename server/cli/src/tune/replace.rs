@@ -11,7 +11,7 @@ use crate::failure::Failure;
 /// Writes `text` to `target`. An existing file is an error without `force`; with it, its content
 /// moves to a backup, whose path is returned. A new file is no more readable than `source`, which
 /// may hold passwords.
-pub(super) fn write(
+pub(crate) fn write(
     target: &Path,
     text: &str,
     force: bool,

@@ -1,0 +1,207 @@
+//! A client of Confluent's schema registry API, for Corelog's registry or any other.
+//!
+//! - `endpoint`: the registry's URL
+//! - `login`: which credentials the registry may get
+//! - `part`: keys and values
+//! - `transport`: HTTP on a kept connection
+//! - `version`: registered schemas and their names
+
+mod endpoint;
+mod login;
+mod part;
+mod transport;
+mod version;
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+
+use clap::Args;
+use corelog_client::ClientSettings;
+use corelog_security::secret::Secret;
+use hyper::{Method, StatusCode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::failure::{Failure, RegistryRefusal};
+use endpoint::Endpoint;
+pub(super) use part::Part;
+use transport::Transport;
+pub(super) use version::{Name, Reference, Version, context, guid_bytes, within};
+
+/// Names the default of `--registry`.
+pub(super) const REGISTRY_VARIABLE: &str = "CORELOG_SCHEMA_REGISTRY_URL";
+const DEFAULT_URL: &str = "http://127.0.0.1:8081";
+
+/// Items that one request for a list asks for.
+const PAGE: usize = 10_000;
+/// A registry may cap a page, but not at fewer items than this.
+const SHORTEST_PAGE: usize = 100;
+
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+
+#[derive(Debug, Args)]
+pub(super) struct RegistryFlag {
+    /// The schema registry, or several nodes separated by commas [default: schema.registry.url in
+    /// the file of --command-config, else http://127.0.0.1:8081]
+    #[arg(long, value_name = "URL", env = REGISTRY_VARIABLE, hide_env_values = true)]
+    registry: Option<String>,
+}
+
+/// A name as a segment of a path, or as the value of a parameter.
+pub(super) fn encoded(name: &str) -> impl Display {
+    utf8_percent_encode(name, RESERVED)
+}
+
+/// `/config` or `/mode` for a subject or a context, or for the registry if `scope` is empty.
+pub(super) fn setting_path(setting: &str, scope: &str) -> String {
+    match scope {
+        "" => format!("/{setting}"),
+        _ => format!("/{setting}/{}", encoded(scope)),
+    }
+}
+
+/// `None` in place of the status 404.
+pub(super) fn found<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match result {
+        Err(Failure::RegistryRefused(refusal)) if refusal.status == 404 => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+pub(super) struct Registry(Transport);
+
+impl Registry {
+    /// Connects at the first request. `bootstrap` has the brokers, if the command has that flag.
+    pub(super) fn new(flag: &RegistryFlag, bootstrap: Option<&str>) -> Result<Registry, Failure> {
+        let settings = ClientSettings::current();
+        let in_file = settings.properties().text("schema.registry.url");
+        let given = flag.registry.as_deref().filter(|url| !url.is_empty());
+        let endpoints = Endpoint::list(given.or(in_file).unwrap_or(DEFAULT_URL));
+        let endpoints = endpoints.map_err(Failure::Usage)?;
+        let is_argument =
+            given.is_some() && given != std::env::var(REGISTRY_VARIABLE).ok().as_deref();
+        if is_argument && endpoints.iter().any(|endpoint| endpoint.user_info.is_some()) {
+            return Err(Failure::Usage(format!(
+                "a password in --registry shows in the process list; put the URL into \
+                 {REGISTRY_VARIABLE}, or basic.auth.user.info into the file of --command-config"
+            )));
+        }
+        let brokers = bootstrap.or(settings.bootstrap_servers());
+        Transport::new(endpoints, brokers.unwrap_or_default()).map(Registry)
+    }
+
+    /// Without credentials.
+    pub(super) fn url(&self) -> String {
+        self.0.endpoint().to_string()
+    }
+
+    /// The `Authorization` header that the registry has accepted, if it has asked for one.
+    pub(super) fn login(&self) -> Option<Secret> {
+        self.0.login()
+    }
+
+    pub(super) fn get<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, Failure> {
+        self.call(&Method::GET, path, None)
+    }
+
+    pub(super) fn post<T: DeserializeOwned>(
+        &mut self,
+        path: &str,
+        body: &Value,
+    ) -> Result<T, Failure> {
+        self.call(&Method::POST, path, Some(body))
+    }
+
+    pub(super) fn put(&mut self, path: &str, body: &Value) -> Result<(), Failure> {
+        self.call::<Value>(&Method::PUT, path, Some(body)).map(drop)
+    }
+
+    pub(super) fn delete<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, Failure> {
+        self.call(&Method::DELETE, path, None)
+    }
+
+    /// All pages of a list. `path` has a query. A registry that ignores the paging repeats itself.
+    pub(super) fn list<T: DeserializeOwned + Ord>(
+        &mut self,
+        path: &str,
+    ) -> Result<BTreeSet<T>, Failure> {
+        self.list_by(path, PAGE)
+    }
+
+    /// As [`Registry::list`], with at most `limit` items in a response.
+    pub(super) fn list_by<T: DeserializeOwned + Ord>(
+        &mut self,
+        path: &str,
+        limit: usize,
+    ) -> Result<BTreeSet<T>, Failure> {
+        let (mut all, mut offset) = (BTreeSet::new(), 0);
+        loop {
+            let page: Vec<T> = self.get(&format!("{path}&offset={offset}&limit={limit}"))?;
+            let (before, count) = (all.len(), page.len());
+            all.extend(page);
+            if count < SHORTEST_PAGE.min(limit) || all.len() == before {
+                return Ok(all);
+            }
+            offset += count;
+        }
+    }
+
+    /// The numbers of a subject's versions.
+    pub(super) fn numbers(
+        &mut self,
+        subject: &str,
+        with_deleted: bool,
+    ) -> Result<BTreeSet<i32>, Failure> {
+        self.list(&format!("/subjects/{}/versions?deleted={with_deleted}", encoded(subject)))
+    }
+
+    /// All versions of a subject, the oldest first.
+    pub(super) fn versions(
+        &mut self,
+        subject: &str,
+        with_deleted: bool,
+    ) -> Result<Vec<Version>, Failure> {
+        let all = self.numbers(subject, with_deleted)?;
+        // Only Confluent 8 and Corelog mark a version as deleted.
+        let live = match with_deleted {
+            true => found(self.numbers(subject, false))?.unwrap_or_default(),
+            false => all.clone(),
+        };
+        let read = |number| {
+            Ok(Version { deleted: !live.contains(&number), ..self.version(subject, Some(number))? })
+        };
+        all.into_iter().map(read).collect()
+    }
+
+    /// A version, which may be soft-deleted, or the latest that is not.
+    pub(super) fn version(
+        &mut self,
+        subject: &str,
+        number: Option<i32>,
+    ) -> Result<Version, Failure> {
+        let rest = number.map_or("latest".to_owned(), |number| format!("{number}?deleted=true"));
+        self.get(&format!("/subjects/{}/versions/{rest}", encoded(subject)))
+    }
+
+    fn call<T: DeserializeOwned>(
+        &mut self,
+        method: &Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<T, Failure> {
+        let body = body.map(Value::to_string).unwrap_or_default();
+        let (status, body) = self.0.send(method, path, &body.into())?;
+        let foreign = |why: String| Failure::Registry {
+            url: self.url(),
+            why: format!("{method} {path}: {why}; is this the URL of a schema registry?"),
+        };
+        if status.is_success() {
+            let body = if status == StatusCode::NO_CONTENT { &b"null"[..] } else { &body };
+            return serde_json::from_slice(body)
+                .map_err(|error| foreign(format!("unexpected response: {error}")));
+        }
+        let refusal = serde_json::from_slice(&body).map_err(|_| foreign(status.to_string()))?;
+        Err(Failure::RegistryRefused(RegistryRefusal { status: status.as_u16(), ..refusal }))
+    }
+}

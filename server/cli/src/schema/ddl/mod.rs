@@ -1,0 +1,190 @@
+//! `corelog schema ddl`: a topic as a table of Flink SQL.
+//!
+//! - `sample`: how the newest records are encoded
+//! - `connector`: the options with which Flink reaches the brokers and the registry
+//! - `avro`: what Flink's Avro format needs
+//! - `table`: the statements
+
+mod avro;
+mod connector;
+mod sample;
+mod table;
+
+use std::fmt;
+
+use clap::Args;
+use corelog_client::ClientSettings;
+use corelog_schema::Format;
+use corelog_schema::column::Column;
+use corelog_schema::framing::SchemaId;
+use serde::Serialize;
+
+use crate::client::{ClientArguments, Cluster, Topic, connect};
+use crate::escape::Escaped;
+use crate::failure::Failure;
+use crate::output::print;
+use crate::progress;
+use crate::registry::{Name, Registry, RegistryFlag, Version, found};
+use connector::Options;
+use sample::Sample;
+use table::{Table, Values};
+
+const COPY: &str = "copy the topic as JSON: `corelog consume TOPIC --decode value | corelog \
+                    produce COPY`";
+
+#[derive(Debug, Args)]
+pub(crate) struct DdlArguments {
+    /// The topics [default: all whose names do not start with _]
+    #[arg(value_name = "TOPIC")]
+    topics: Vec<String>,
+    /// The schema of the values [default: the latest of TOPIC-value, unless the records are plain
+    /// JSON]
+    #[arg(long, value_name = "SUBJECT[@VERSION]", requires = "topics")]
+    value_schema: Option<Name>,
+    /// How many of the newest records to look at
+    #[arg(long, value_name = "N", default_value_t = 1000)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+    sample: u64,
+    /// End each query at the present end of the topic, instead of waiting for more records
+    #[arg(long)]
+    bounded: bool,
+    /// Include this command's passwords and keys, so that Flink logs in as the command does
+    #[arg(long)]
+    with_secrets: bool,
+    #[command(flatten)]
+    registry: RegistryFlag,
+    #[command(flatten)]
+    client: ClientArguments,
+}
+
+#[derive(Serialize)]
+struct Tables(Vec<Described>);
+
+#[derive(Serialize)]
+struct Described {
+    topic: String,
+    /// Flink's format of the values.
+    format: Option<&'static str>,
+    ddl: Option<String>,
+    /// Why the topic has no table.
+    problem: Option<String>,
+}
+
+pub(super) fn run(arguments: &DdlArguments) -> Result<(), Failure> {
+    let (settings, bootstrap) = (ClientSettings::current(), &arguments.client.bootstrap);
+    let options = connector::kafka(settings, bootstrap, arguments.bounded, arguments.with_secrets);
+    let mut describer = Describer {
+        arguments,
+        options: options.map_err(Failure::Usage)?,
+        registry: Registry::new(&arguments.registry, Some(bootstrap))?,
+        cluster: connect(bootstrap)?,
+    };
+    let mut tables = Vec::new();
+    for name in &arguments.topics {
+        let topic = describer.cluster.topic(name)?;
+        tables.push(describer.describe(topic).map_err(|failure| match failure {
+            Failure::BadSchema(why) => Failure::BadSchema(format!("`{name}` has no table: {why}")),
+            other => other,
+        })?);
+    }
+    let all = if arguments.topics.is_empty() { describer.cluster.topics()? } else { Vec::new() };
+    for topic in all.into_iter().filter(|topic| !topic.internal && !topic.name.starts_with('_')) {
+        let name = topic.name.clone();
+        tables.push(describer.describe(topic).unwrap_or_else(|failure| {
+            progress::note(format_args!("warning: `{name}` has no table: {failure}"));
+            Described { topic: name, format: None, ddl: None, problem: Some(failure.to_string()) }
+        }));
+    }
+    print(arguments.client.output, &Tables(tables))
+}
+
+struct Describer<'a> {
+    arguments: &'a DdlArguments,
+    options: Options,
+    registry: Registry,
+    cluster: Cluster,
+}
+
+impl Describer<'_> {
+    fn describe(&mut self, topic: Topic) -> Result<Described, Failure> {
+        let name = topic.name.clone();
+        let sample = Sample::read(&mut self.cluster, topic, self.arguments.sample)?;
+        let (source, values, columns) = match self.schema(&name, &sample)? {
+            Some(version) => {
+                let (values, columns) = self.registered(&version, &sample)?;
+                (format!("From {version}."), values, columns)
+            }
+            None => sample.inferred(),
+        };
+        let (topic, options) = (name.as_str(), &self.options);
+        let table = Table { topic, source, key: sample.key(), values, columns, options };
+        let (format, ddl) = (Some(table.values.format()), Some(table.statements()));
+        Ok(Described { topic: name, format, ddl, problem: None })
+    }
+
+    /// `None` if the records name no schema, and the user does not either.
+    fn schema(&mut self, topic: &str, sample: &Sample) -> Result<Option<Version>, Failure> {
+        if let Some(Name { subject, version }) = &self.arguments.value_schema {
+            return self.registry.version(subject, *version).map(Some);
+        }
+        if sample.id.is_none() && sample.unframed > 0 {
+            return Ok(None);
+        }
+        let subject = format!("{topic}-value");
+        match (found(self.registry.version(&subject, None))?, sample.id) {
+            (Some(latest), _) => Ok(Some(latest)),
+            // Binary values may start like an id by chance.
+            (None, Some(id)) => found(self.registry.by_id(id, &subject)),
+            (None, None) => Err(Failure::BadSchema(format!(
+                "it has no record, and there is no subject `{subject}`; produce a record, or \
+                 register a schema"
+            ))),
+        }
+    }
+
+    fn registered(
+        &mut self,
+        version: &Version,
+        sample: &Sample,
+    ) -> Result<(Values, Vec<Column>), Failure> {
+        let refused = |why: &dyn fmt::Display| Failure::BadSchema(format!("{why}; {COPY}"));
+        let schema = self.registry.parse(version)?;
+        let columns = schema.columns().map_err(|error| refused(&error))?;
+        let is_record = columns.iter().any(|column| !column.name.is_empty());
+        let values = match schema.format() {
+            Format::Protobuf => {
+                return Err(refused(&"Flink has no format for Protobuf with a schema id"));
+            }
+            Format::Json if is_record && sample.id.is_none() && sample.unframed > 0 => {
+                Values::Json { skips_errors: sample.has_other_than_objects() }
+            }
+            Format::Json => Values::PrefixedJson,
+            Format::Avro if !is_record => return Err(refused(&"Flink reads only Avro records")),
+            Format::Avro if sample.has_header || matches!(sample.id, Some(SchemaId::Guid(_))) => {
+                return Err(refused(&"Flink reads no schema id from a header, and no GUID"));
+            }
+            Format::Avro if sample.unframed > 0 => {
+                return Err(refused(&"some records have no schema id"));
+            }
+            Format::Avro => {
+                let reader =
+                    avro::reader_schema(&*schema, &columns).map_err(|why| refused(&why))?;
+                let login = self.arguments.with_secrets.then(|| self.registry.login()).flatten();
+                let properties = ClientSettings::current().properties();
+                let options = connector::registry(&self.registry.url(), login, properties);
+                Values::Avro { options, reader }
+            }
+        };
+        Ok((values, columns))
+    }
+}
+
+impl fmt::Display for Tables {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = |table: &Described| match &table.ddl {
+            Some(ddl) => ddl.clone(),
+            None => format!("-- `{}` has no table.", Escaped(&table.topic)),
+        };
+        write!(f, "{}", Vec::from_iter(self.0.iter().map(text)).join("\n\n"))
+    }
+}

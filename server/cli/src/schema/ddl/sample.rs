@@ -1,0 +1,93 @@
+//! What the newest records of a topic say about its keys and values.
+
+use corelog_core::record::Record;
+use corelog_schema::column::{Column, ColumnType};
+use corelog_schema::framing::{self, SchemaId, VALUE_HEADER};
+use corelog_schema::json::Json;
+
+use super::table::Values;
+use crate::client::{Cluster, Topic};
+use crate::consume::{self, Print};
+use crate::failure::Failure;
+use crate::output::counted;
+
+/// Bytes of JSON that are kept. Further records are only classified.
+const KEPT_BYTES: usize = 16 << 20;
+
+#[derive(Debug, Default)]
+pub(super) struct Sample {
+    /// The schema of the last value that names one.
+    pub(super) id: Option<SchemaId>,
+    pub(super) has_header: bool,
+    /// The values that name no schema.
+    pub(super) unframed: usize,
+    objects: Vec<Json>,
+    object_count: usize,
+    kept_bytes: usize,
+    has_binary_value: bool,
+    has_key: bool,
+    has_binary_key: bool,
+}
+
+fn is_binary(bytes: &[u8]) -> bool {
+    bytes.contains(&0) || str::from_utf8(bytes).is_err()
+}
+
+fn raw(is_binary: bool) -> ColumnType {
+    if is_binary { ColumnType::Bytes } else { ColumnType::String }
+}
+
+impl Sample {
+    pub(super) fn read(cluster: &mut Cluster, topic: Topic, count: u64) -> Result<Sample, Failure> {
+        let mut sample = Sample::default();
+        consume::newest(cluster, topic, count, &mut sample)?;
+        Ok(sample)
+    }
+
+    /// The type of the keys, if a record has one.
+    pub(super) fn key(&self) -> Option<ColumnType> {
+        self.has_key.then(|| raw(self.has_binary_key))
+    }
+
+    pub(super) fn has_other_than_objects(&self) -> bool {
+        self.object_count < self.unframed
+    }
+
+    /// For values without a schema: where the columns come from, the format, and the columns.
+    pub(super) fn inferred(&self) -> (String, Values, Vec<Column>) {
+        let columns = corelog_schema::sample::columns(&self.objects);
+        if self.object_count * 2 < self.unframed || self.id.is_some() || columns.is_empty() {
+            let kind = raw(self.has_binary_value || self.id.is_some());
+            let column = Column { name: "value".to_owned(), kind, nullable: true };
+            return ("The values are no JSON objects.".to_owned(), Values::Raw, vec![column]);
+        }
+        let source = format!("From a sample of {}.", counted(self.objects.len(), "record"));
+        (source, Values::Json { skips_errors: self.has_other_than_objects() }, columns)
+    }
+
+    fn add(&mut self, value: &[u8]) {
+        self.unframed += 1;
+        self.has_binary_value |= is_binary(value);
+        let json = str::from_utf8(value).ok().and_then(|text| Json::parse(text).ok());
+        if let Some(object) = json.filter(|json| json.as_object().is_some()) {
+            self.object_count += 1;
+            self.objects.extend((self.kept_bytes < KEPT_BYTES).then_some(object));
+            self.kept_bytes += value.len();
+        }
+    }
+}
+
+impl Print for Sample {
+    fn record(&mut self, _: i32, record: &Record<'_>) -> Result<bool, Failure> {
+        self.has_key |= record.key.is_some();
+        self.has_binary_key |= record.key.is_some_and(is_binary);
+        let Some(value) = record.value else { return Ok(true) };
+        let header = consume::schema_header(record, VALUE_HEADER);
+        match framing::split(header.unwrap_or(value)) {
+            Some((id, _)) => self.id = Some(id),
+            None => self.add(value),
+        }
+        self.has_header |= header.is_some();
+        Ok(true)
+    }
+}

@@ -1,0 +1,297 @@
+//! Writes the statements that make a topic a table of Flink SQL.
+
+use corelog_client::escape::needs_escape;
+use corelog_schema::column::{Column, ColumnType};
+
+use super::avro::unsupported;
+use super::connector::Options;
+use crate::escape::Escaped;
+
+/// How long a window waits for records with earlier timestamps.
+const LATENESS: &str = "INTERVAL '5' SECOND";
+
+/// How Flink reads the values.
+#[derive(Debug)]
+pub(super) enum Values {
+    Json {
+        skips_errors: bool,
+    },
+    /// JSON behind a schema id, which no format of Flink reads. A view takes the values apart.
+    PrefixedJson,
+    Avro {
+        options: Options,
+        reader: Option<String>,
+    },
+    Raw,
+}
+
+impl Values {
+    pub(super) fn format(&self) -> &'static str {
+        match self {
+            Values::Json { .. } => "json",
+            Values::Avro { .. } => "avro-confluent",
+            Values::PrefixedJson | Values::Raw => "raw",
+        }
+    }
+
+    fn options(&self) -> Vec<(&str, &str)> {
+        let mut pairs = vec![("value.format", self.format())];
+        match self {
+            Values::Json { skips_errors } => {
+                pairs.push(("value.json.timestamp-format.standard", "ISO-8601"));
+                pairs.extend(skips_errors.then_some(("value.json.ignore-parse-errors", "true")));
+            }
+            // One character for each byte, so that the prefix has five.
+            Values::PrefixedJson => pairs.push(("value.raw.charset", "ISO-8859-1")),
+            Values::Avro { options, reader } => {
+                pairs.extend(options.pairs.iter().map(|(name, it)| (name.as_str(), it.as_str())));
+                pairs.extend(reader.as_deref().map(|it| ("value.avro-confluent.schema", it)));
+            }
+            Values::Raw => {}
+        }
+        pairs
+    }
+}
+
+pub(super) struct Table<'a> {
+    pub(super) topic: &'a str,
+    /// A sentence on where the columns come from.
+    pub(super) source: String,
+    pub(super) key: Option<ColumnType>,
+    pub(super) values: Values,
+    pub(super) columns: Vec<Column>,
+    pub(super) options: &'a Options,
+}
+
+fn identifier(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}
+
+fn literal(text: &str) -> String {
+    let text = text.replace('\'', "''");
+    if !text.contains(needs_escape) {
+        return format!("'{text}'");
+    }
+    let escaped = text.chars().map(|one| match one {
+        _ if one == '\\' || needs_escape(one) => format!("\\{:04X}", u32::from(one)),
+        _ => one.to_string(),
+    });
+    format!("U&'{}'", String::from_iter(escaped))
+}
+
+fn has_bad_name(column: &Column) -> bool {
+    column.name.is_empty() || column.name.contains(needs_escape) || has_bad_field(column)
+}
+
+fn has_bad_field(column: &Column) -> bool {
+    match &column.kind {
+        ColumnType::Array(inner) | ColumnType::Map(_, inner) => has_bad_field(inner),
+        ColumnType::Row(fields) => fields.iter().any(has_bad_name),
+        _ => false,
+    }
+}
+
+impl Table<'_> {
+    pub(super) fn statements(&self) -> String {
+        let mut notes = vec![self.source.clone()];
+        let mut columns = Vec::new();
+        for column in &self.columns {
+            let bad_name = has_bad_name(column).then_some("a name that SQL cannot quote");
+            match bad_name.or(unsupported(column)) {
+                Some(_) if column.name.is_empty() && self.columns.len() == 1 => {}
+                Some(why) => notes.push(format!("`{}` is left out: {why}.", column.name)),
+                None => columns.push(column),
+            }
+        }
+        if matches!(self.values, Values::Json { skips_errors: true }) {
+            notes.push("Some values are no JSON objects, so parse errors are skipped.".to_owned());
+        }
+        if !self.options.omitted.is_empty() {
+            notes.push(format!("--with-secrets adds {}.", self.options.omitted.join(", ")));
+        }
+        let notes = String::from_iter(notes.iter().map(|note| format!("-- {}\n", Escaped(note))));
+        if !matches!(self.values, Values::PrefixedJson) {
+            let define = |it: &&Column| format!("{} {}", identifier(&it.name), self.type_of(it));
+            return notes + &self.table(self.topic, columns.iter().map(define).collect());
+        }
+        // No topic has a `$` in its name.
+        let (name, raw) = (format!("{}$raw", self.topic), self.free("raw"));
+        let table = self.table(&name, vec![format!("{} STRING", identifier(&raw))]);
+        format!("{notes}{table}\n{}", self.view(&name, &identifier(&raw), &columns))
+    }
+
+    /// `name`, with underscores after it while a field has that name.
+    fn free(&self, name: &str) -> String {
+        let mut name = name.to_owned();
+        while self.columns.iter().any(|column| column.name == name) {
+            name.push('_');
+        }
+        name
+    }
+
+    fn table(&self, name: &str, mut lines: Vec<String>) -> String {
+        let (key, time) = (self.free("record_key"), identifier(&self.free("event_time")));
+        let mut options = vec![("connector", "kafka"), ("topic", self.topic)];
+        options.extend(self.options.pairs.iter().map(|(name, it)| (name.as_str(), it.as_str())));
+        if let Some(kind) = &self.key {
+            let column = Column { name: String::new(), kind: kind.clone(), nullable: true };
+            lines.push(format!("{} {}", identifier(&key), self.type_of(&column)));
+            options.extend([("key.format", "raw"), ("key.fields", &key)]);
+            options.push(("value.fields-include", "EXCEPT_KEY"));
+        }
+        options.extend(self.values.options());
+        lines.push(format!("{time} TIMESTAMP_LTZ(3) METADATA FROM 'timestamp' VIRTUAL"));
+        lines.push(format!("WATERMARK FOR {time} AS {time} - {LATENESS}"));
+        let options =
+            options.iter().map(|(name, it)| format!("{} = {}", literal(name), literal(it)));
+        format!(
+            "CREATE TABLE {} (\n  {}\n) WITH (\n  {}\n);",
+            identifier(name),
+            lines.join(",\n  "),
+            Vec::from_iter(options).join(",\n  ")
+        )
+    }
+
+    fn view(&self, table: &str, raw: &str, columns: &[&Column]) -> String {
+        let field = |it: &&Column| format!("{} AS {}", self.field(it, "$"), identifier(&it.name));
+        let mut fields = Vec::from_iter(columns.iter().map(field));
+        if fields.is_empty() {
+            fields.push(format!("{} AS `value`", identifier(&self.free("json"))));
+        }
+        fields.extend(self.key.as_ref().map(|_| identifier(&self.free("record_key"))));
+        fields.push(identifier(&self.free("event_time")));
+        // A value whose schema is named in a header has no prefix.
+        let payload = format!(r"REGEXP_REPLACE({raw}, '(?s)^(\x00.{{4}}|\x01.{{16}})', '')");
+        format!(
+            "CREATE VIEW {} AS SELECT\n  {}\nFROM (\n  SELECT *,\n    \
+             DECODE(ENCODE({payload}, 'ISO-8859-1'), 'UTF-8') AS {}\n  \
+             FROM {} WHERE {raw} IS NOT NULL\n);",
+            identifier(self.topic),
+            fields.join(",\n  "),
+            identifier(&self.free("json")),
+            identifier(table),
+        )
+    }
+
+    /// The expression for a field of the object at `path`. Arrays and maps stay JSON text.
+    fn field(&self, column: &Column, path: &str) -> String {
+        let name = column.name.replace('\\', "\\\\").replace('\'', "\\'");
+        let path = format!("{path}['{name}']");
+        let call = |function| {
+            format!(
+                "{function}({}, {})",
+                identifier(&self.free("json")),
+                literal(&format!("lax {path}"))
+            )
+        };
+        let (scalar, nested) = (call("JSON_VALUE"), call("JSON_QUERY"));
+        match &column.kind {
+            ColumnType::Row(fields) => {
+                let fields = Vec::from_iter(fields.iter().map(|it| self.field(it, &path)));
+                format!("CAST(ROW({}) AS {})", fields.join(", "), self.type_of(column))
+            }
+            ColumnType::Array(_) | ColumnType::Map(..) => nested,
+            // A field of any type is a string too.
+            ColumnType::String => format!("COALESCE({scalar}, {nested})"),
+            ColumnType::Timestamp { .. } => {
+                let plain = format!("REPLACE(REPLACE({scalar}, 'T', ' '), 'Z', '')");
+                format!("TRY_CAST({plain} AS {})", self.type_of(column))
+            }
+            _ => format!("TRY_CAST({scalar} AS {})", self.type_of(column)),
+        }
+    }
+
+    /// Only a table with a reader schema has NOT NULL: a record may be older than a field.
+    fn type_of(&self, column: &Column) -> String {
+        let is_avro = matches!(self.values, Values::Avro { .. });
+        let is_view = matches!(self.values, Values::PrefixedJson);
+        let name = match &column.kind {
+            ColumnType::Boolean => "BOOLEAN".to_owned(),
+            ColumnType::Int => "INT".to_owned(),
+            ColumnType::BigInt => "BIGINT".to_owned(),
+            ColumnType::Float => "FLOAT".to_owned(),
+            ColumnType::Double => "DOUBLE".to_owned(),
+            ColumnType::Decimal { precision, scale } => format!("DECIMAL({precision}, {scale})"),
+            ColumnType::String | ColumnType::Unsupported(_) => "STRING".to_owned(),
+            ColumnType::Bytes => "BYTES".to_owned(),
+            ColumnType::Date => "DATE".to_owned(),
+            ColumnType::Time { precision } => format!("TIME({precision})"),
+            // Flink's registry format has no mapping for TIMESTAMP_LTZ, and a cast to that type
+            // would depend on the session's zone.
+            ColumnType::Timestamp { precision, is_utc: true } if !is_avro && !is_view => {
+                format!("TIMESTAMP_LTZ({precision})")
+            }
+            ColumnType::Timestamp { precision, .. } => format!("TIMESTAMP({precision})"),
+            ColumnType::Array(_) | ColumnType::Map(..) if is_view => "STRING".to_owned(),
+            ColumnType::Array(element) => format!("ARRAY<{}>", self.type_of(element)),
+            ColumnType::Map(key, value) => {
+                format!("MAP<{}, {}>", self.type_of(key), self.type_of(value))
+            }
+            ColumnType::Row(fields) => {
+                let field = |it: &Column| format!("{} {}", identifier(&it.name), self.type_of(it));
+                format!("ROW<{}>", Vec::from_iter(fields.iter().map(field)).join(", "))
+            }
+        };
+        match self.values {
+            Values::Avro { reader: Some(_), .. } if !column.nullable => name + " NOT NULL",
+            _ => name,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_schema::json::Json;
+
+    use super::*;
+
+    fn statements(record: &str, values: Values) -> String {
+        let columns = corelog_schema::sample::columns(&[Json::parse(record).expect(record)]);
+        let (source, options) = ("S.".to_owned(), &Options::default());
+        Table { topic: "t.1", source, key: Some(ColumnType::String), values, columns, options }
+            .statements()
+    }
+
+    #[test]
+    fn names_are_quoted_and_stay_apart_from_the_added_columns() {
+        let record = r#"{"a`b":[1],"event_time":{"select":true},"x\n;DROP":1}"#;
+        let expected = "-- S.
+-- `x\\n;DROP` is left out: a name that SQL cannot quote.
+CREATE TABLE `t.1` (
+  `a``b` ARRAY<BIGINT>,
+  `event_time` ROW<`select` BOOLEAN>,
+  `record_key` STRING,
+  `event_time_` TIMESTAMP_LTZ(3) METADATA FROM 'timestamp' VIRTUAL,
+  WATERMARK FOR `event_time_` AS `event_time_` - INTERVAL '5' SECOND
+) WITH (
+  'connector' = 'kafka',
+  'topic' = 't.1',
+  'key.format' = 'raw',
+  'key.fields' = 'record_key',
+  'value.fields-include' = 'EXCEPT_KEY',
+  'value.format' = 'json',
+  'value.json.timestamp-format.standard' = 'ISO-8601'
+);";
+        assert_eq!(statements(record, Values::Json { skips_errors: false }), expected);
+    }
+
+    #[test]
+    fn types_follow_the_format() {
+        let record = r#"{"it's":"2026-01-31T12:00:00.123Z"}"#;
+        let avro = Values::Avro { options: Options::default(), reader: None };
+        for (values, expected) in [
+            (Values::Json { skips_errors: true }, "`it's` TIMESTAMP_LTZ(3),"),
+            (avro, "`it's` TIMESTAMP(3),"),
+            (Values::PrefixedJson, r"JSON_VALUE(`json`, 'lax $[''it\''s'']')"),
+        ] {
+            let statements = statements(record, values);
+            assert!(statements.contains(expected), "{statements}");
+        }
+    }
+
+    #[test]
+    fn a_literal_has_no_control_character() {
+        assert_eq!(literal(r"it's \"), r"'it''s \'");
+        assert_eq!(literal("a\n\\"), r"U&'a\000A\005C'");
+    }
+}

@@ -1,0 +1,180 @@
+//! Reads a schema or an export from a file, as editors and shells save them.
+
+use std::fs::File;
+use std::io::{self, IsTerminal, Read};
+use std::path::Path;
+
+use clap::{Args, ValueEnum};
+use corelog_schema::Format;
+use corelog_schema::json::Json;
+
+use crate::failure::Failure;
+use crate::progress;
+use crate::registry::{Name, Reference, Registry, Version, within};
+
+/// Above what registries take, so that the registry's own limit decides.
+const SCHEMA_FILE_BYTES: u64 = 16 << 20;
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum FormatName {
+    Avro,
+    #[value(alias = "proto")]
+    Protobuf,
+    #[value(alias = "json-schema")]
+    Json,
+}
+
+/// What a file does not say of its schema.
+#[derive(Debug, Args)]
+pub(super) struct FileFlags {
+    /// The file's language [default: by the extension .avsc, .proto or .json]
+    #[arg(long, alias = "type", value_enum, ignore_case = true)]
+    format: Option<FormatName>,
+    /// A registered schema that the file refers to by NAME: an Avro full name, the path of an
+    /// import, or a $ref; may be repeated
+    #[arg(long = "reference", value_name = "NAME=SUBJECT[@VERSION]", value_parser = reference)]
+    references: Vec<(String, Name)>,
+}
+
+fn reference(text: &str) -> Result<(String, Name), &'static str> {
+    let parts = text.split_once('=').filter(|(name, _)| !name.is_empty());
+    let (name, target) = parts.ok_or("write NAME=SUBJECT or NAME=SUBJECT@VERSION")?;
+    Ok((name.to_owned(), target.parse()?))
+}
+
+impl FileFlags {
+    /// The file's schema as a version of `subject` that has no number yet.
+    pub(super) fn read(
+        &self,
+        path: &Path,
+        subject: &str,
+        registry: &mut Registry,
+    ) -> Result<Version, Failure> {
+        let schema = read_text(path, SCHEMA_FILE_BYTES)?;
+        let format = format_of(self.format, path, &schema).map_err(|why| bad_file(path, why))?;
+        let mut references = Vec::new();
+        for (name, target) in &self.references {
+            let version = registry.version(&within(subject, &target.subject), target.version)?;
+            let (name, subject) = (name.clone(), target.subject.clone());
+            references.push(Reference { name, subject, version: version.version });
+        }
+        let (subject, schema_type) = (subject.to_owned(), format.name().to_owned());
+        Ok(Version { subject, schema_type, references, schema, ..Version::default() })
+    }
+}
+
+pub(super) fn is_standard(path: &Path) -> bool {
+    path == Path::new("-")
+}
+
+pub(super) fn bad_file(path: &Path, why: impl std::fmt::Display) -> Failure {
+    match is_standard(path) {
+        true => Failure::BadSchema(format!("standard input {why}")),
+        false => Failure::BadSchema(format!("{} {why}", path.display())),
+    }
+}
+
+/// The text of a file, or of standard input for `-`.
+pub(super) fn read_text(path: &Path, limit: u64) -> Result<String, Failure> {
+    let mut bytes = Vec::new();
+    if is_standard(path) {
+        if io::stdin().is_terminal() {
+            progress::stop();
+        }
+        io::stdin().take(limit + 1).read_to_end(&mut bytes).map_err(Failure::Input)?;
+    } else {
+        let read = File::open(path).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes));
+        read.map_err(Failure::reading(path))?;
+    }
+    if bytes.len() as u64 > limit {
+        return Err(bad_file(path, format_args!("is larger than {} MiB", limit >> 20)));
+    }
+    decode(bytes).map_err(|why| bad_file(path, why))
+}
+
+/// Lines end in LF: a `//` comment would not end at a CR.
+fn decode(bytes: Vec<u8>) -> Result<String, String> {
+    let wide = |unit: fn([u8; 2]) -> u16| {
+        let (pairs, rest) = bytes.as_chunks();
+        let text = String::from_utf16(&Vec::from_iter(pairs.iter().copied().map(unit))).ok();
+        text.filter(|_| rest.is_empty()).ok_or("is damaged UTF-16; save it as UTF-8")
+    };
+    let text = match bytes[..] {
+        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => wide(u16::from_le_bytes)?,
+        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => wide(u16::from_be_bytes)?,
+        _ => String::from_utf8(bytes).map_err(|error| {
+            let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+            let line = valid.split(|byte| *byte == b'\n').count();
+            format!("is not UTF-8 in line {line}; save it as UTF-8")
+        })?,
+    };
+    let text = text.trim_start_matches('\u{feff}');
+    if text.contains('\0') {
+        return Err("is UTF-32 or binary; save it as UTF-8 text".to_owned());
+    }
+    if text.trim().is_empty() {
+        return Err("is empty".to_owned());
+    }
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+fn format_of(flag: Option<FormatName>, path: &Path, text: &str) -> Result<Format, &'static str> {
+    let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+    let json = Json::parse(text).unwrap_or(Json::Null);
+    let text_of = |name| json.get(name).and_then(Json::as_str);
+    // As a JSON Schema, such a file would register, and accept every record.
+    if text_of("schema").is_some() && json.get("type").or(json.get("$schema")).is_none() {
+        return Err("is a request or a response of the API; give the text of its field `schema`");
+    }
+    let is_avro = matches!(text_of("type"), Some("record" | "enum" | "fixed"));
+    match (flag, extension.as_str()) {
+        (Some(FormatName::Avro), _) | (None, "avsc" | "avro") => Ok(Format::Avro),
+        (Some(FormatName::Protobuf), _) | (None, "proto") => Ok(Format::Protobuf),
+        // No JSON Schema has these types.
+        (None, _) if is_avro => Ok(Format::Avro),
+        (Some(FormatName::Json), _) | (None, "json") => Ok(Format::Json),
+        (None, _) if json.get("$schema").is_some() => Ok(Format::Json),
+        (None, _) => Err("has no known extension; add --format avro, protobuf or json"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_is_read_in_any_unicode_form_or_refused_by_its_cause() {
+        for (bytes, expected) in [
+            (&b"\xef\xbb\xbfa\r\nb\rc"[..], Ok("a\nb\nc")),
+            (b"\xff\xfea\0\xe9\0", Ok("a\u{e9}")),
+            (b"\xfe\xff\0a", Ok("a")),
+            (b"a\0b\0", Ok("ab")),
+            (b"\0a\0b", Ok("ab")),
+            (b"\xff\xfea", Err("is damaged UTF-16")),
+            (b"\xff\xfe\0\0a\0\0\0", Err("is UTF-32")),
+            (b"a\n\xe9", Err("is not UTF-8 in line 2")),
+            (b"\xef\xbb\xbf \n", Err("is empty")),
+        ] {
+            match (decode(bytes.to_vec()), expected) {
+                (Err(why), Err(start)) => assert!(why.starts_with(start), "{why}"),
+                (text, _) => assert_eq!(text.as_deref().ok(), expected.ok(), "{bytes:?}"),
+            }
+        }
+    }
+
+    #[test]
+    fn the_format_is_never_guessed_between_two() {
+        for (flag, path, text, expected) in [
+            (None, "a.AVSC", r#""string""#, Some(Format::Avro)),
+            (None, "a.proto", "message A {}", Some(Format::Protobuf)),
+            (None, "a.json", r#"{"type":"object"}"#, Some(Format::Json)),
+            (None, "a.json", r#"{"type":"record"}"#, Some(Format::Avro)),
+            (None, "-", r#"{"$schema":"x"}"#, Some(Format::Json)),
+            (None, "-", r#"{"type":"string"}"#, None),
+            (Some(FormatName::Avro), "a.json", r#"{"type":"string"}"#, Some(Format::Avro)),
+            (None, "a.json", r#"{"schema":"\"int\""}"#, None),
+        ] {
+            assert_eq!(format_of(flag, Path::new(path), text).ok(), expected, "{path} {text}");
+        }
+    }
+}

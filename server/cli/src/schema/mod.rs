@@ -1,0 +1,65 @@
+//! `corelog schema`: the subjects and settings of a schema registry, and topics as SQL tables.
+
+mod arguments;
+mod ddl;
+mod delete;
+mod diff;
+mod export;
+mod file;
+mod import;
+mod layout;
+mod list;
+mod plan;
+mod register;
+mod settings;
+mod show;
+mod snapshot;
+
+use std::process::ExitCode;
+
+use clap::Subcommand;
+
+use crate::failure::Failure;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum SchemaCommand {
+    /// List the subjects, or the versions of one.
+    List(list::ListArguments),
+    /// Print a schema.
+    Show(show::ShowArguments),
+    /// Register the schema in a file as a subject's next version.
+    Register(register::RegisterArguments),
+    /// Test a schema against a subject; exit code 10 if it is incompatible or invalid.
+    Check(register::CheckArguments),
+    /// Compare two versions, or a version and a file.
+    Diff(diff::DiffArguments),
+    /// Delete a subject or a version.
+    Delete(delete::DeleteArguments),
+    /// Show or set the compatibility level of the registry, a context or a subject.
+    Level(settings::LevelArguments),
+    /// Show or set the mode of the registry, a context or a subject.
+    Mode(settings::ModeArguments),
+    /// Write all subjects, configs and modes to a file.
+    Export(export::ExportArguments),
+    /// Load an export, with its ids and versions. Repeat the command after an interruption.
+    Import(import::ImportArguments),
+    /// Print a topic as a table of Flink SQL, from its schema or from sampled JSON records.
+    Ddl(ddl::DdlArguments),
+}
+
+pub(super) fn run(command: &SchemaCommand) -> Result<ExitCode, Failure> {
+    let done = match command {
+        SchemaCommand::List(arguments) => list::run(arguments),
+        SchemaCommand::Show(arguments) => show::run(arguments),
+        SchemaCommand::Register(arguments) => register::run(arguments),
+        SchemaCommand::Check(arguments) => return register::check(arguments),
+        SchemaCommand::Diff(arguments) => diff::run(arguments),
+        SchemaCommand::Delete(arguments) => delete::run(arguments),
+        SchemaCommand::Level(arguments) => settings::level(arguments),
+        SchemaCommand::Mode(arguments) => settings::mode(arguments),
+        SchemaCommand::Export(arguments) => export::run(arguments),
+        SchemaCommand::Import(arguments) => import::run(arguments),
+        SchemaCommand::Ddl(arguments) => ddl::run(arguments),
+    };
+    done.map(|()| ExitCode::SUCCESS)
+}

@@ -1,0 +1,114 @@
+//! All that a registry's API shows, which is also the content of an export.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use crate::failure::Failure;
+use crate::progress;
+use crate::registry::{Registry, Version, context, found, setting_path};
+
+/// The version of the export's format.
+pub(super) const FORMAT: u32 = 1;
+
+/// The scope whose settings all contexts inherit.
+pub(super) const GLOBAL: &str = ":.__GLOBAL:";
+
+pub(super) type Config = Map<String, Value>;
+
+/// A scope is a subject, a context, or, with the empty name, the registry.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Snapshot {
+    pub(super) corelog_schema_export: u32,
+    /// By scope.
+    pub(super) configs: BTreeMap<String, Config>,
+    /// By scope.
+    pub(super) modes: BTreeMap<String, String>,
+    pub(super) versions: Vec<Version>,
+}
+
+#[derive(Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+struct Aliased {
+    subject: String,
+    aliases: Option<Vec<String>>,
+}
+
+impl Snapshot {
+    /// The API lists no settings, so a subject without schemas counts only if it is an alias, or
+    /// one of `scopes`.
+    pub(super) fn read(
+        registry: &mut Registry,
+        mut scopes: BTreeSet<String>,
+    ) -> Result<Snapshot, Failure> {
+        let mut snapshot = Snapshot { corelog_schema_export: FORMAT, ..Snapshot::default() };
+        let subjects: BTreeSet<String> = registry.list("/subjects?deleted=true")?;
+        for (index, subject) in subjects.iter().enumerate() {
+            progress::set(format_args!("reading subject {} of {}", index + 1, subjects.len()));
+            let versions = found(registry.versions(subject, true))?.ok_or_else(|| {
+                Failure::Declined(format!("`{subject}` was deleted meanwhile; try again"))
+            })?;
+            if let Some(other) = versions.iter().find(|version| version.subject != *subject) {
+                return Err(Failure::Declined(format!(
+                    "the schemas of `{subject}` cannot be read while it is an alias of `{}`; \
+                     remove the alias from its config",
+                    other.subject
+                )));
+            }
+            snapshot.versions.extend(versions);
+            scopes.extend([subject.clone(), context(subject).to_owned()]);
+        }
+        let contexts: Vec<String> = found(registry.get("/contexts"))?.unwrap_or_default();
+        scopes.extend(contexts.iter().filter(|name| *name != ".").map(|name| format!(":{name}:")));
+        scopes.extend([String::new(), GLOBAL.to_owned()]);
+        scopes.extend(aliases(registry)?);
+        for (index, scope) in scopes.iter().enumerate() {
+            progress::set(format_args!("reading settings {} of {}", index + 1, scopes.len()));
+            snapshot.read_settings(registry, scope)?;
+        }
+        Ok(snapshot)
+    }
+
+    fn read_settings(&mut self, registry: &mut Registry, scope: &str) -> Result<(), Failure> {
+        // For these two scopes, the API does not tell a default from a setting.
+        let query = if scope.is_empty() { "?defaultToGlobal=true" } else { "" };
+        let is_global = scope == GLOBAL;
+        let mut get = |setting| {
+            let read = registry.get::<Config>(&format!("{}{query}", setting_path(setting, scope)));
+            match read {
+                // Older registries refuse the name.
+                Err(Failure::RegistryRefused(it)) if is_global && it.status == 422 => Ok(None),
+                other => found(other),
+            }
+        };
+        let (config, mode) = (get("config")?, get("mode")?);
+        let default = json!({"compatibilityLevel": "BACKWARD"});
+        if let Some(config) = config.filter(|it| !is_global || Some(it) != default.as_object()) {
+            self.configs.insert(scope.to_owned(), config);
+        }
+        let mode = mode.as_ref().and_then(|mode| mode.get("mode")?.as_str());
+        if let Some(mode) = mode.filter(|mode| !is_global || *mode != "READWRITE") {
+            self.modes.insert(scope.to_owned(), mode.to_owned());
+        }
+        Ok(())
+    }
+
+    /// The subjects that have versions.
+    pub(super) fn subjects(&self) -> BTreeSet<&str> {
+        self.versions.iter().map(|version| version.subject.as_str()).collect()
+    }
+
+    /// The subjects, and all else that has a setting.
+    pub(super) fn scopes(&self) -> BTreeSet<String> {
+        let subjects = self.versions.iter().map(|version| &version.subject);
+        subjects.chain(self.configs.keys()).chain(self.modes.keys()).cloned().collect()
+    }
+}
+
+/// Pages are short, because they also have the schemas.
+fn aliases(registry: &mut Registry) -> Result<Vec<String>, Failure> {
+    let path = "/schemas?subjectPrefix=%3A%2A%3A&aliases=true&latestOnly=true&deleted=true";
+    let all = found(registry.list_by::<Aliased>(path, 500))?.unwrap_or_default();
+    Ok(all.into_iter().filter_map(|one| one.aliases).flatten().collect())
+}
