@@ -29,6 +29,7 @@ from . import (
     parking,
     power,
     quorum,
+    registry,
     scale,
     scenarios,
     secured,
@@ -98,8 +99,10 @@ def parse_arguments() -> argparse.Namespace:
     test("scenarios", "restarts, elections, reassignments, snapshots and refusals", 1)
     cuts = test("power", "power cuts of three combined nodes at one instant", 3)
     cuts.add_argument("--rounds", type=int, default=QUICK_POWER_CUTS)
+    schemas = test("registry", "the schema registry under faults, with three writers", 1)
+    schemas.add_argument("--rounds", type=int, default=1)
     test("manual", "the commands of the README and the guides, and all links", 3)
-    test("quick", "a selection of all three", 1)
+    test("quick", "a selection of the tests above", 1)
     migration = test("migration", "the drill: from Apache Kafka to Corelog alone, and back", 3)
     migration.add_argument("--kafka", choices=JARS, default=NEWEST_KAFKA,
                            help="the release of the Java nodes, tools and Streams application")
@@ -199,6 +202,7 @@ def run_quick(report: Report, options: Options, chosen: argparse.Namespace) -> N
                 stage.test(scenario, functools.partial(play, scenario.split("+")))
     if "combined" in chosen.arrangement:
         power.run(report, options, QUICK_POWER_CUTS)
+        registry.run(report, options, is_quick=True)
     joining.run_refusals(report, options)
 
 
@@ -227,6 +231,7 @@ def main() -> int:
     say(f"seed {options.seed}")
     selftest.run(report)
     run = {"faults": run_faults, "scenarios": run_scenarios, "power": run_power,
+           "registry": lambda *_: registry.run(report, options, chosen.rounds),
            "manual": lambda *_: manual.run(report, options),
            "quick": run_quick, "migration": lambda *_: drill.run(report, options, chosen.kafka),
            "upgrade": lambda *_: upgrading.run(report, options)}[chosen.command]

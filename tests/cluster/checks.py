@@ -1,5 +1,6 @@
 """The checkers: pure functions that raise AssertionError. selftest.py plants a fault for each."""
 
+import enum
 import graphlib
 import itertools
 import re
@@ -32,6 +33,24 @@ TOPICS_GONE = "whole topics gone after crashes"
 # Two more, of the controllers.
 LOST_CHANGES = "lost metadata changes"
 UNCLEAN_ELECTIONS = "unclean elections"
+# Two of the schema registry.
+REUSED_IDS = "reused schema ids"
+LOST_SCHEMAS = "lost schemas"
+
+
+class Fate(enum.Enum):
+    """What has become of a version of a subject."""
+
+    LIVE = enum.auto()
+    SOFT_DELETED = enum.auto()
+    GONE = enum.auto()
+
+
+class Version(NamedTuple):
+    subject: str
+    version: int
+    id: int
+    schema: str
 
 
 class Anomaly(AssertionError):
@@ -222,6 +241,26 @@ def check_claims(claims: Iterable[tuple[str, object]]) -> None:
 def check_elections(by_metadata: int, by_metric: float) -> None:
     expect(by_metadata == by_metric == 0, UNCLEAN_ELECTIONS,
            f"the metadata log has {by_metadata}, and the metrics count {by_metric:.0f}")
+
+
+def check_ids(acknowledged: Mapping[Version, Fate]) -> None:
+    """No schema is registered again after its delete, so ids and schemas are one to one."""
+    seen: dict[object, Version] = {}
+    for one, fate in acknowledged.items():
+        # A permanent delete frees a version's number.
+        place = one if fate == Fate.GONE else (one.subject, one.version)
+        for key in (one.id, one.schema, place):
+            other = seen.setdefault(key, one)
+            expect((other.id, other.schema) == (one.id, one.schema), REUSED_IDS, f"{other}, {one}")
+
+
+def check_schemas(acknowledged: Mapping[Version, Fate],
+                  nodes: Mapping[str, Mapping[Version, Fate]]) -> None:
+    """Each node has exactly the acknowledged registrations and deletes."""
+    for name, found in nodes.items():
+        for one in acknowledged.keys() | found.keys():
+            wanted, fate = acknowledged.get(one, Fate.GONE), found.get(one, Fate.GONE)
+            expect(fate == wanted, LOST_SCHEMAS, f"at {name}, {one} is {fate}, not {wanted}")
 
 
 def check_exit(name: str, status: int | None, log: str) -> None:

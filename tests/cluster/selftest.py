@@ -11,25 +11,30 @@ from . import checks
 from .checks import (
     Anomaly,
     Batch,
+    Fate,
     Replica,
     Transaction,
+    Version,
     check_acknowledged,
     check_claims,
     check_copy,
     check_delivered,
     check_elections,
     check_exit,
+    check_ids,
     check_log,
     check_offset,
     check_present,
     check_progress,
     check_replicas,
+    check_schemas,
     check_sequence,
     check_topics,
     check_transactions,
 )
 
 PRODUCER = 7
+VERSION = Version("s", 1, 1, "a")
 
 
 def log(*entries: int | str, aborted: tuple[int, ...] = ()) -> Replica:
@@ -45,6 +50,10 @@ def ledger(*numbers: int, acknowledged: tuple[int, int] = (2, 2)) -> None:
     records = log(*numbers).committed()
     check_sequence("t-0", records)
     check_present("t-0", records, [acknowledged], "acknowledged")
+
+
+def after(second: Version, first: Fate = Fate.LIVE) -> None:
+    check_ids({VERSION: first, second: Fate.LIVE})
 
 
 def retried(*aborted: int) -> Replica:
@@ -129,6 +138,16 @@ CASES: list[tuple[str, Callable[[], None], str | None]] = [
     ("two-leaders", lambda: check_claims([("epoch 1", 1), ("epoch 1", 3)]), checks.SPLIT_BRAIN),
     ("unclean-record", lambda: check_elections(1, 0), checks.UNCLEAN_ELECTIONS),
     ("unclean-metric", lambda: check_elections(0, 1), checks.UNCLEAN_ELECTIONS),
+    ("shared-schema", lambda: after(Version("t", 1, 1, "a")), None),
+    ("version-freed", lambda: after(Version("s", 1, 2, "b"), Fate.GONE), None),
+    ("id-freed", lambda: after(Version("s", 1, 1, "b"), Fate.GONE), checks.REUSED_IDS),
+    ("id-twice", lambda: after(Version("t", 1, 1, "b")), checks.REUSED_IDS),
+    ("schema-twice", lambda: after(Version("t", 1, 2, "a")), checks.REUSED_IDS),
+    ("version-twice", lambda: after(Version("s", 1, 2, "b")), checks.REUSED_IDS),
+    ("deleted-schema", lambda: check_schemas({VERSION: Fate.GONE}, {"b": {}}), None),
+    ("lost-schema", lambda: check_schemas({VERSION: Fate.LIVE}, {"b": {}}), checks.LOST_SCHEMAS),
+    ("lost-delete", lambda: check_schemas({VERSION: Fate.GONE}, {"b": {VERSION: Fate.LIVE}}),
+     checks.LOST_SCHEMAS),
     ("expected-error", lambda: check_log("b", "INFO up\nERROR disk is full", ["full"]), None),
     ("other-error", lambda: check_log("b", "ERROR damaged", ["full"]), "b logged"),
     ("panic", lambda: check_log("b", "thread panicked: full", ["full"]), checks.CRASHES),

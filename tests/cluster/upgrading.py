@@ -10,7 +10,7 @@ from typing import Any
 
 from report import Report
 
-from . import CLIENTS, growing
+from . import CLIENTS, growing, registry
 from .admin import require, until
 from .launch import ARRANGEMENTS
 from .nodes import CorelogNode, Node, kill_together
@@ -136,9 +136,18 @@ def from_release(current: Path, stage: Stage) -> None:
     expect_level(stage, RELEASE_LEVEL, NEWEST_LEVEL)
 
 
+def read_only_registry(current: Path, stage: Stage) -> None:
+    """An upgraded node's registry refuses changes while a node of the release leads its topic."""
+    upgraded, earlier, _ = stage.cluster.nodes
+    registry.enable(upgraded)
+    restart(stage, upgraded, current)
+    registry.expect_read_only(stage, upgraded, earlier)
+
+
 # The release, the test's name and body, and the arguments of its stage.
 TESTS: list[tuple[str, str, Callable[[Path, Stage], None], dict[str, Any]]] = [
     (RELEASE, "rolling", roll, {"security": "SASL_SSL"}),
+    (RELEASE, "registry", read_only_registry, {"is_loaded": False}),
     (RELEASE, "single-node", from_release, {"make": growing.SingleNode}),
     (SINGLE, "single-node", from_release, {"make": growing.SingleNode}),
 ]
