@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs what tests/clients needs into its cache, each part only when its pins changed.
 # Usage: client-tests.sh CACHE PART...
-# Parts: jars reference-jars java go python kcat ecosystem old-kafka avro
+# Parts: jars reference-jars java go python kcat ecosystem old-kafka avro services-python
+#        serializers
 set -euo pipefail
 
 clients=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../tests/clients" && pwd)
@@ -73,6 +74,24 @@ install_python() {
     python3 -m venv "$cache/venv"
     "$cache/venv/bin/pip" install --quiet --requirement "$clients/python/requirements.txt" >&2
     stamped
+}
+
+# The list is complete. It leaves out grpcio, which the protoc of grpcio-tools does not need.
+install_services-python() {
+    current services-python "$clients/services/requirements.txt" && return
+    rm -rf "$cache/services-venv"
+    python3 -m venv "$cache/services-venv"
+    "$cache/services-venv/bin/pip" install --quiet --no-deps --no-compile \
+        --requirement "$clients/services/requirements.txt" >&2
+    stamped
+}
+
+install_serializers() {
+    local sources=$clients/services/serializers
+    install_services-python
+    need go
+    (cd "$sources/go" && go build -o "$cache/serializers-go" .) >&2
+    "$clients/js/install" "$cache" serializers-js "$sources/js"
 }
 
 install_kcat() {
