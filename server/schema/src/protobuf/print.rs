@@ -25,7 +25,7 @@ pub(super) enum Mode {
     WithoutExtensions,
     /// The text for a serialized descriptor.
     Descriptor,
-    /// One spelling, in the order in which the file was written.
+    /// One spelling, in the order in which the file was written. Only options are sorted.
     Identity,
     /// One spelling, sorted.
     Normalized,
@@ -365,8 +365,9 @@ impl Printer<'_> {
         }
         if self.has_one_spelling() {
             options = Scope { pool: self.pool, name: scope }.normalize(&options);
+            // A descriptor does not keep the order of options.
+            options.sort_by_cached_key(|one| one.extension().unwrap_or(&one.name[0]).to_owned());
         }
-        self.sort(&mut options, |one| one.extension().unwrap_or(&one.name[0]).to_owned());
         options.iter().map(Assignment::print).collect()
     }
 

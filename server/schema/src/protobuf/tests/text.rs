@@ -126,6 +126,8 @@ fn each_text_parses_to_the_same_schema() {
     assert_eq!(parse(&serialized(&*parse(PROTO3))).identity(), parse(PROTO3).identity());
     let plain = parse(&parse(PROTO2).formatted("ignore_extensions").unwrap());
     assert_eq!(parse(&serialized(&*plain)).identity(), plain.identity());
+    let unsorted = parse(&proto3("option go_package = 'a'; option java_package = 'b';"));
+    assert_eq!(parse(&serialized(&*unsorted)).identity(), unsorted.identity());
 }
 
 #[test]
@@ -144,7 +146,7 @@ fn identity_ignores_spelling_and_normalization_also_order() {
         // The index of `I` differs.
         (map, &first, false, true),
         ("bool a = 1; bool b = 2;", "bool b = 2; bool a = 1;", false, true),
-        ("option (x) = 1; option (y) = 2;", "option (y) = 2; option (x) = 1;", false, true),
+        ("option (x) = 1; option (y) = 2;", "option (y) = 2; option (x) = 1;", true, true),
         ("message B {} message C {}", "message C {} message B {}", false, false),
         ("bool a = 1;", "optional bool a = 1;", false, false),
         ("bool a = 1;", tags, false, false),
