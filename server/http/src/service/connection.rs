@@ -5,6 +5,7 @@ use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -12,11 +13,13 @@ use axum::Router;
 use axum::body::{Body, Bytes, HttpBody};
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, EXPECT, VARY,
+    ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, CONNECTION,
+    EXPECT, VARY,
 };
 use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Version};
 use axum::response::{IntoResponse, Response};
 use corelog_client::nonblocking::Caller;
+use corelog_security::session::printable;
 use corelog_security::tls::explain;
 use hyper::body::{Frame, Incoming, SizeHint};
 use hyper::server::conn::http1;
@@ -123,29 +126,35 @@ impl Connection {
         self: Arc<Self>,
         request: Request<Incoming>,
     ) -> Result<Response<Outgoing>, Infallible> {
-        let response = match self.site.origins.check(request.headers()) {
+        let is_unread = (!request.body().is_end_stream()).then(Arc::<AtomicBool>::default);
+        let request = request.map(|body| Upload { body, is_unread: is_unread.clone() });
+        let mut response = match self.site.origins.check(request.headers()) {
             Ok(None) => self.route(request).await,
             Ok(Some(origin)) => {
                 let is_preflight = request.method() == Method::OPTIONS
                     && request.headers().contains_key(ACCESS_CONTROL_REQUEST_METHOD);
                 let mut response = match is_preflight {
-                    true => preflight(request.headers()),
+                    true => preflight(&request.into_parts().0.headers),
                     false => Box::pin(self.route(request)).await,
                 };
                 response.headers_mut().insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
                 response.headers_mut().append(VARY, HeaderValue::from_static("Origin"));
                 response
             }
-            Err(error) => self.refuse(error),
+            Err(error) => self.refuse(request, error),
         };
+        // hyper closes such a connection, but would not tell the client, which may reuse it.
+        if is_unread.is_some_and(|flag| flag.load(Ordering::Relaxed)) {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
         Ok(response.map(|body| Outgoing { body, connection: self }))
     }
 
-    async fn route(&self, mut request: Request<Incoming>) -> Response {
+    async fn route(&self, mut request: Request<Upload>) -> Response {
         let (admission, header) = (&self.site.admission, request.headers().get(AUTHORIZATION));
         let known = match &self.principal {
             Ok(principal) => principal.clone().or_else(|| admission.known(header)),
-            Err(error) => return self.refuse(error.clone()),
+            Err(error) => return self.refuse(request, error.clone()),
         };
         let principal = match known {
             Some(principal) => principal,
@@ -164,18 +173,19 @@ impl Connection {
         response
     }
 
-    fn refuse(&self, error: ApiError) -> Response {
+    fn refuse(&self, request: Request<Upload>, error: ApiError) -> Response {
         static LOG: LogGate = LogGate::new();
         if LOG.opens() {
             let (service, why) = (self.site.name, error.message.as_str());
-            tracing::warn!(service, peer = %self.peer, why, "denied an HTTP request");
+            let method = printable(request.method().as_str());
+            tracing::warn!(service, peer = %self.peer, method, why, "denied an HTTP request");
         }
         error.into_response()
     }
 }
 
 /// Whether the client waits for `100 Continue` before a body of unknown length.
-fn awaits_continue(request: &Request<Incoming>) -> bool {
+fn awaits_continue(request: &Request<Upload>) -> bool {
     let is_continue = |value: &HeaderValue| value.as_bytes().eq_ignore_ascii_case(b"100-continue");
     request.body().size_hint().exact().is_none()
         && request.version() == Version::HTTP_11
@@ -184,7 +194,7 @@ fn awaits_continue(request: &Request<Incoming>) -> bool {
 
 /// hyper sends `100 Continue` when the body is first polled, but not after the response's head.
 /// A stream responds before it reads.
-async fn send_continue(body: &mut Incoming) {
+async fn send_continue(body: &mut Upload) {
     // Nothing is read before the first poll, so this poll takes no data.
     _ = poll_fn(|context| Poll::Ready(Pin::new(&mut *body).poll_frame(context))).await;
     yield_now().await;
@@ -202,6 +212,43 @@ fn preflight(request: &HeaderMap) -> Response {
         }
     }
     response
+}
+
+/// The body of a request.
+struct Upload {
+    body: Incoming,
+    /// Set if the body is dropped before its end. `None` after its end.
+    is_unread: Option<Arc<AtomicBool>>,
+}
+
+impl HttpBody for Upload {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
+        let frame = Pin::new(&mut self.body).poll_frame(context);
+        if matches!(frame, Poll::Ready(None)) || self.body.is_end_stream() {
+            self.is_unread = None;
+        }
+        frame
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+impl Drop for Upload {
+    fn drop(&mut self) {
+        self.is_unread.iter().for_each(|flag| flag.store(true, Ordering::Relaxed));
+    }
 }
 
 /// The body of a response. Its end is the end of the request.
