@@ -1,7 +1,7 @@
 //! Finds the caller of a request: by its password or token, or by its connection's certificate.
 
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use corelog_security::principal::Principal;
 use corelog_security::tls::rustls::pki_types::CertificateDer;
 use corelog_security::tls::{ClientAuth, TlsServer};
 use futures_util::future::BoxFuture;
-use tokio::sync::OnceCell;
+use tokio::sync::Mutex;
 use tokio::time::sleep;
 
 use super::cache::BriefCache;
@@ -20,7 +20,12 @@ use crate::access::add_challenges;
 
 /// How long a password or token is accepted without a new check.
 const LOGIN_LIFETIME: Duration = Duration::from_secs(5);
+/// How long accepted credentials are remembered, so that their next check waits for no stranger's.
+const RENEWAL_TIME: Duration = Duration::from_secs(600);
 const CACHED_LOGINS: usize = 2048;
+
+/// Queues of each kind. Each has one check in progress.
+const QUEUES: usize = 31;
 
 /// Bytes of an `Authorization` header.
 const HEADER_BYTES: usize = 16 << 10;
@@ -67,22 +72,25 @@ pub trait Logins: Send + Sync + 'static {
     fn failure_delay(&self) -> Duration;
 }
 
-/// The result of a login. Requests with the same credentials wait for one check.
-type Verdict = Arc<OnceCell<Option<Arc<str>>>>;
-
 /// A listener's TLS and users.
 pub struct Admission {
     pub(super) tls: Option<Arc<TlsServer>>,
     logins: Option<Box<dyn Logins>>,
-    verdicts: BriefCache<Box<str>, Verdict>,
+    /// The principal of each accepted header, and the time of its check.
+    accepted: BriefCache<Box<str>, (Arc<str>, Instant)>,
+    /// Unknown credentials queue by address, and known ones apart from those by principal. A flood
+    /// of wrong passwords thus delays only the first logins from its own address.
+    first_logins: [Mutex<()>; QUEUES],
+    renewals: [Mutex<()>; QUEUES],
 }
 
 impl Admission {
     /// Without `logins` the principal is that of the client's certificate, or anonymous.
     #[must_use]
     pub fn new(tls: Option<Arc<TlsServer>>, logins: Option<Box<dyn Logins>>) -> Admission {
-        let verdicts = BriefCache::new(LOGIN_LIFETIME, CACHED_LOGINS);
-        Admission { tls, logins, verdicts }
+        let accepted = BriefCache::new(RENEWAL_TIME, CACHED_LOGINS);
+        let (first_logins, renewals) = Default::default();
+        Admission { tls, logins, accepted, first_logins, renewals }
     }
 
     pub(super) fn scheme(&self) -> Scheme {
@@ -107,7 +115,12 @@ impl Admission {
 
     /// The principal of credentials that were accepted recently.
     pub(super) fn known(&self, header: Option<&HeaderValue>) -> Option<Arc<str>> {
-        self.verdicts.get(header?.to_str().ok()?, Instant::now())?.get()?.clone()
+        self.fresh(header?.to_str().ok()?, Instant::now())
+    }
+
+    fn fresh(&self, header: &str, now: Instant) -> Option<Arc<str>> {
+        let (principal, checked) = self.accepted.get(header, now)?;
+        (now - checked < LOGIN_LIFETIME).then_some(principal)
     }
 
     /// The principal of a request's credentials, or the response that refuses the request.
@@ -121,26 +134,108 @@ impl Admission {
         let Some(header) = header.filter(|header| header.len() <= HEADER_BYTES) else {
             return Err(challenge(logins).into());
         };
-        let now = Instant::now();
-        let verdict = self.verdicts.get(header, now).unwrap_or_else(|| {
-            let verdict = Verdict::default();
-            self.verdicts.insert(header.into(), verdict.clone(), now);
-            verdict
-        });
-        match verdict.get_or_try_init(|| logins.check(peer, header)).await {
-            Ok(Some(principal)) => Ok(principal.clone()),
+        match self.check(logins, peer, header).await {
+            Ok(Some(principal)) => Ok(principal),
             Ok(None) => {
-                self.verdicts.remove(header);
                 sleep(logins.failure_delay()).await;
                 Err(challenge(logins).into())
             }
             Err(error) => Err(error.into_response().into()),
         }
     }
+
+    async fn check(
+        &self,
+        logins: &dyn Logins,
+        peer: SocketAddr,
+        header: &str,
+    ) -> Result<Option<Arc<str>>, ApiError> {
+        let queue = match (self.accepted.get(header, Instant::now()), peer.ip()) {
+            (Some((principal, _)), _) => &self.renewals[queue_of(principal.as_bytes())],
+            (None, IpAddr::V4(address)) => &self.first_logins[queue_of(&address.octets())],
+            // One host may have a whole /64.
+            (None, IpAddr::V6(address)) => &self.first_logins[queue_of(&address.octets()[..8])],
+        };
+        let _turn = queue.lock().await;
+        let now = Instant::now();
+        // An earlier request in the queue may have had the same credentials.
+        if let Some(principal) = self.fresh(header, now) {
+            return Ok(Some(principal));
+        }
+        let principal = logins.check(peer, header).await?;
+        match &principal {
+            Some(principal) => self.accepted.insert(header.into(), (principal.clone(), now), now),
+            None => self.accepted.remove(header),
+        }
+        Ok(principal)
+    }
+}
+
+fn queue_of(key: &[u8]) -> usize {
+    key.iter().fold(0, |rest, byte| (rest * 256 + usize::from(*byte)) % QUEUES)
 }
 
 /// Status 401. It is the same for missing and for wrong credentials.
 fn challenge(logins: &dyn Logins) -> Response {
     let why = "Credentials are missing or wrong; send the password or token of a Kafka user";
     add_challenges(ApiError::new(40101, why).into_response(), logins.takes_tokens())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    /// Accepts a header that starts with `User:`, and never ends the check of `slow`.
+    struct Users;
+
+    impl Logins for Users {
+        fn check<'a>(
+            &'a self,
+            _: SocketAddr,
+            header: &'a str,
+        ) -> BoxFuture<'a, Result<Option<Arc<str>>, ApiError>> {
+            match header {
+                "slow" => Box::pin(pending()),
+                _ => {
+                    Box::pin(async move { Ok(header.starts_with("User:").then(|| header.into())) })
+                }
+            }
+        }
+
+        fn takes_tokens(&self) -> bool {
+            false
+        }
+
+        fn failure_delay(&self) -> Duration {
+            Duration::ZERO
+        }
+    }
+
+    #[test]
+    fn a_flood_delays_only_the_first_logins_of_its_own_address() {
+        let admission = Admission::new(None, None);
+        let check = |host, header| admission.check(&Users, ([127, 0, 0, host], 1).into(), header);
+        let checked = Instant::now() - LOGIN_LIFETIME;
+        for header in ["User:known", "removed"] {
+            admission.accepted.insert(header.into(), ("User:known".into(), checked), checked);
+        }
+        let mut flood = Box::pin(check(1, "slow"));
+        assert!(flood.as_mut().now_or_never().is_none());
+        // `None` waits; otherwise whether the login succeeds.
+        for (host, header, expected) in [
+            (1, "User:new", None),
+            (2, "User:new", Some(true)),
+            (1, "User:new", Some(true)),
+            (1, "User:known", Some(true)),
+            (1, "removed", Some(false)),
+            (1, "removed", None),
+        ] {
+            let verdict = check(host, header).now_or_never();
+            assert_eq!(verdict.map(|it| matches!(it, Ok(Some(_)))), expected, "{host} {header}");
+        }
+    }
 }
