@@ -4,6 +4,7 @@ import contextlib
 import functools
 import os
 import pathlib
+import re
 import secrets
 import ssl
 import subprocess
@@ -121,6 +122,11 @@ class Node:
         login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN"}
         login |= {"sasl.username": user, "sasl.password": PASSWORDS[user]}
         return {"bootstrap.servers": self.bootstrap} | (login if self.is_secured else {})
+
+    def metric(self, name):
+        """The sum of a metric's series."""
+        lines = self.metrics.get("/metrics").body.decode().splitlines()
+        return sum(float(line.split()[-1]) for line in lines if re.match(rf"{name}\b", line))
 
     def logged(self):
         return logged(self.log)
