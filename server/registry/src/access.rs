@@ -8,7 +8,7 @@ use crate::error::{Code, Result};
 use crate::subject;
 
 /// Rights in one question to the broker.
-const CHUNK: usize = 1000;
+pub(crate) const CHUNK: usize = 1000;
 
 /// Which entries of a list a request wants.
 #[derive(Clone, Copy, Debug)]

@@ -8,7 +8,7 @@ use corelog_http::service::{ApiError, Rights, compute};
 use corelog_schema::framing::SchemaId;
 use corelog_schema::{Format, Schema};
 
-use crate::access::{Access, Page};
+use crate::access::{Access, CHUNK, Page};
 use crate::catalog::Catalog;
 use crate::decide::draft::Draft;
 use crate::decide::{Decision, lookup, register};
@@ -306,26 +306,21 @@ impl Registry {
         id: SchemaId,
         subject: &str,
     ) -> Result<Entry> {
-        let access = self.access(caller);
-        let first = versions_with(&self.catalog.read(), id, subject, 1).pop();
-        if let Some(entry) = first
-            && access.sees(&entry.subject).await?
-        {
+        if let Ok(entry) = self.visible_use(caller, id, subject).await? {
             return Ok(entry);
         }
         let behind = self.refresh().await?;
-        let all = versions_with(&self.catalog.read(), id, subject, usize::MAX);
-        let hidden = all.first().map(|entry| Arc::clone(&entry.subject));
-        if let Some(entry) = access.visible(all, subject_of, Page::FIRST).await?.pop() {
-            return Ok(entry);
-        }
+        let hidden = match self.visible_use(caller, id, subject).await? {
+            Ok(entry) => return Ok(entry),
+            Err(hidden) => hidden,
+        };
         let name = match id {
             SchemaId::Id(id) => id.to_string(),
             SchemaId::Guid(guid) => print_guid(guid),
         };
         if let Some(subject) = &hidden {
             // Only the audit log learns the subject.
-            access.require(Operation::Describe, subject).await.ok();
+            self.access(caller).require(Operation::Describe, subject).await.ok();
         }
         // Ids are consecutive, so whoever sees a subject can tell which ids exist. A GUID would
         // confirm a guess at a schema's text.
@@ -340,18 +335,44 @@ impl Registry {
         Err(doubt(Code::NoSchema.error(format!("Schema {name} not found")), behind.as_ref()))
     }
 
+    /// Without a visible version with this schema, the subject of a hidden one, if any.
+    async fn visible_use(
+        &self,
+        caller: &Caller,
+        id: SchemaId,
+        subject: &str,
+    ) -> Result<std::result::Result<Entry, Option<Arc<str>>>> {
+        let first = versions_with(&self.catalog.read(), id, subject, 1).pop();
+        let Some(first) = first else { return Ok(Err(None)) };
+        if self.access(caller).sees(&first.subject).await? {
+            return Ok(Ok(first));
+        }
+        let all = versions_with(&self.catalog.read(), id, subject, usize::MAX);
+        let found = self.access(caller).visible(all, subject_of, Page::FIRST).await?.pop();
+        Ok(found.ok_or(Some(first.subject)))
+    }
+
     /// Whether the caller sees the cluster or any subject, or no subject exists.
     async fn sees_anything(&self, caller: &Caller) -> Result<bool> {
-        if self.access(caller).sees("").await? {
-            return Ok(true);
+        let is_empty = self.catalog.read().subjects_from(":*:").next().is_none();
+        Ok(is_empty || self.access(caller).sees("").await? || self.sees_any(caller, ":*:").await?)
+    }
+
+    /// Whether the caller sees a subject with this prefix.
+    pub(crate) async fn sees_any(&self, caller: &Caller, prefix: &str) -> Result<bool> {
+        let (mut last, mut count) = (None::<Arc<str>>, 8);
+        loop {
+            let names = {
+                let state = self.catalog.read();
+                let subjects = state.subjects_after(prefix, last.as_deref()).take(count);
+                Vec::from_iter(subjects.map(|(name, _)| Arc::clone(name)))
+            };
+            let Some(end) = names.last().cloned() else { return Ok(false) };
+            if !self.access(caller).visible(names, |name| name, Page::ALL).await?.is_empty() {
+                return Ok(true);
+            }
+            (last, count) = (Some(end), CHUNK.min(count * 8));
         }
-        let names = {
-            let state = self.catalog.read();
-            Vec::from_iter(state.subjects_from(":*:").map(|(name, _)| Arc::clone(name)))
-        };
-        let is_empty = names.is_empty();
-        let seen = self.access(caller).visible(names, |name| name, Page::FIRST).await?;
-        Ok(is_empty || !seen.is_empty())
     }
 }
 

@@ -35,7 +35,8 @@ pub(crate) fn look_up(
     }
     let config = catalog.read().effective_config(subject);
     let parsed = draft.parse_known(catalog, subject, &config)?;
-    if let Some(entry) = find(catalog, subject, &parsed, with_deleted)? {
+    let admits = |version: &Version| with_deleted || !version.is_deleted;
+    if let Some(entry) = find(catalog, subject, &parsed, admits)? {
         return Ok(Some(entry));
     }
     let Some(latest) = catalog.read().version(subject, None, false) else { return Ok(None) };
@@ -43,7 +44,7 @@ pub(crate) fn look_up(
         draft.merged_contract(&config, &latest.version.definition.contract().unversioned());
     match merged == draft.contract {
         true => Ok(None),
-        false => find(catalog, subject, &parsed.with_contract(merged), with_deleted),
+        false => find(catalog, subject, &parsed.with_contract(merged), admits),
     }
 }
 
@@ -60,19 +61,19 @@ pub(super) fn twins(catalog: &Catalog, subject: &str, parsed: &Parsed) -> Vec<En
     twins
 }
 
-/// The version with this schema. A live version wins over a deleted one.
+/// An admitted version with this schema. A live version wins over a deleted one.
 pub(super) fn find(
     catalog: &Catalog,
     subject: &str,
     parsed: &Parsed,
-    with_deleted: bool,
+    admits: impl Fn(&Version) -> bool,
 ) -> Result<Option<Entry>> {
     let mut deleted = None;
     for twin in twins(catalog, subject, parsed) {
         let state = catalog.read();
-        let uses = state.uses_in(subject, twin.version.id);
-        for entry in uses.filter(|entry| entry.version.definition.is_same(&twin.version.definition))
-        {
+        let is_same = |entry: &Entry| entry.version.definition.is_same(&twin.version.definition);
+        let uses = state.uses_in(subject, twin.version.id).filter(is_same);
+        for entry in uses.filter(|entry| admits(&entry.version)) {
             if !entry.version.is_deleted {
                 return Ok(Some(entry));
             }
@@ -82,7 +83,8 @@ pub(super) fn find(
     let wanted = parsed.definition.contract().property(VERSION_PROPERTY);
     for (number, offset) in candidates(catalog, subject, parsed)? {
         let entry = catalog.read().version(subject, Some(number), true);
-        let Some(entry) = entry.filter(|entry| entry.version.offset == offset) else { continue };
+        let entry = entry.filter(|entry| entry.version.offset == offset && admits(&entry.version));
+        let Some(entry) = entry else { continue };
         let stated = entry.version.definition.contract().property(VERSION_PROPERTY);
         if wanted.is_some_and(|wanted| wanted != stated.unwrap_or(&number.to_string())) {
             continue;
@@ -92,7 +94,7 @@ pub(super) fn find(
         }
         deleted.get_or_insert(entry);
     }
-    Ok(deleted.filter(|_| with_deleted))
+    Ok(deleted)
 }
 
 /// The numbers and offsets of the versions with one of the schema's fingerprints, newest first.
@@ -167,8 +169,12 @@ fn fingerprints(catalog: &Catalog, entry: &Entry, bytes: &mut usize) -> Vec<u64>
         false => print(Spelling::Exact, text, references),
     }];
     // The schema of a generated Avro class has the referenced types inline.
-    if *format == Format::Avro && !references.is_empty() {
-        prints.extend(schema.formatted("resolved").map(|text| print(Spelling::Exact, &text, &[])));
+    if *format == Format::Avro
+        && !references.is_empty()
+        && let Some(resolved) = schema.formatted("resolved")
+        && let Ok(inline) = corelog_schema::parse(*format, &resolved, &[])
+    {
+        prints.push(print(Spelling::Any, &inline.identity(), &[]));
     }
     prints
 }

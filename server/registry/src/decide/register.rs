@@ -18,7 +18,9 @@ use crate::subject::{self, DEFAULT_CONTEXT};
 
 /// The version that already is what the draft asks for. This works in every mode.
 pub(crate) fn existing(catalog: &Catalog, subject: &str, draft: &Draft) -> Result<Option<Entry>> {
-    if draft.is_empty() || !catalog.read().has_subject(subject, false) {
+    // A version without an id demands to be the next one, and so guards against other writers.
+    let is_demanded = draft.version > 0 && draft.id.is_none();
+    if is_demanded || draft.is_empty() || !catalog.read().has_subject(subject, false) {
         return Ok(None);
     }
     let (config, latest) = {
@@ -30,22 +32,23 @@ pub(crate) fn existing(catalog: &Catalog, subject: &str, draft: &Draft) -> Resul
         latest.as_ref().map(|latest| latest.version.definition.contract().unversioned());
     let merged = draft.merged_contract(&config, &inherited.unwrap_or_default());
     let is_configured = config.defaults().below(config.overrides()) != *Contract::NONE;
-    let mut found = None;
-    if !is_configured || merged == draft.contract {
-        found = lookup::find(catalog, subject, &parsed, false)?;
-    }
-    if found.is_none() && merged != draft.contract {
-        found = lookup::find(catalog, subject, &parsed.with_contract(merged), false)?;
-    }
-    Ok(found.filter(|found| {
-        let Version { number, id, .. } = found.version;
+    let admits = |version: &Version| {
         let is_wanted = match draft.version {
             0 => true,
-            -1 => latest.is_some_and(|latest| latest.version.number == number),
-            wanted => wanted == number,
+            -1 => latest.as_ref().is_some_and(|latest| latest.version.number == version.number),
+            wanted => wanted == version.number,
         };
-        is_wanted && draft.id.is_none_or(|wanted| wanted == id)
-    }))
+        is_wanted && !version.is_deleted && draft.id.is_none_or(|wanted| wanted == version.id)
+    };
+    let mut found = None;
+    if !is_configured || merged == draft.contract {
+        found = lookup::find(catalog, subject, &parsed, admits)?;
+    }
+    // Version -1 with inherited metadata asks for a version that states its number.
+    if found.is_none() && merged != draft.contract && (is_configured || draft.version != -1) {
+        found = lookup::find(catalog, subject, &parsed.with_contract(merged), admits)?;
+    }
+    Ok(found)
 }
 
 pub(crate) fn register(catalog: &Catalog, subject: &str, draft: &Draft) -> Result<Decision<Entry>> {

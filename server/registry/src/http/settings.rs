@@ -1,17 +1,14 @@
 //! The routes under `/config`, `/mode` and `/contexts`.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use corelog_core::acl::Operation;
 use corelog_http::service::ApiError;
-use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::call::Call;
 use super::reply::{Reply, json};
 use super::routes::context_name;
-use crate::access::Page;
 use crate::catalog::Catalog;
 use crate::config::{self, ConfigUpdate, Mode};
 use crate::decide::{delete, describe, settings};
@@ -78,14 +75,19 @@ pub(super) async fn mode(call: &Call) -> Reply {
     json(json!({"mode": mode}))
 }
 
+/// A null deletes the mode.
 pub(super) async fn set_mode(call: &Call) -> Reply {
-    #[derive(Deserialize)]
-    struct Update {
-        mode: Option<String>,
-    }
     let scope = changeable(call).await?;
     subject::check_scope(&scope)?;
-    let mode = Mode::parse(&call.json::<Update>()?.mode.unwrap_or_default())?;
+    let mode = match call.json::<Value>()?.get("mode") {
+        Some(Value::Null) => {
+            return match delete_mode(call).await {
+                Err(error) if !Code::NoSubject.is(&error) => Err(error),
+                Ok(_) | Err(_) => json(json!({})),
+            };
+        }
+        mode => Mode::parse(mode.and_then(Value::as_str).unwrap_or_default())?,
+    };
     if mode == Mode::Import {
         call.access().require(Operation::AlterConfigs, "").await?;
     }
@@ -122,12 +124,7 @@ pub(super) async fn contexts(call: &Call) -> Reply {
 }
 
 async fn sees_into(call: &Call, context: &str) -> Result<bool> {
-    let scope = subject::join(context, "");
-    let names = {
-        let state = call.registry.catalog.read();
-        Vec::from_iter(state.subjects_from(&scope).map(|(name, _)| Arc::clone(name)))
-    };
-    Ok(!call.access().visible(names, |name| name, Page::FIRST).await?.is_empty())
+    call.registry.sees_any(&call.caller, &subject::join(context, "")).await
 }
 
 pub(super) async fn delete_context(call: &Call) -> Reply {

@@ -53,8 +53,18 @@ impl State {
         &'a self,
         prefix: &'a str,
     ) -> impl Iterator<Item = (&'a Arc<str>, &'a Subject)> {
+        self.subjects_after(prefix, None)
+    }
+
+    /// Continues [`State::subjects_from`] after a name that it has given.
+    pub(crate) fn subjects_after<'a>(
+        &'a self,
+        prefix: &'a str,
+        last: Option<&'a str>,
+    ) -> impl Iterator<Item = (&'a Arc<str>, &'a Subject)> {
         let start = if subject::context(prefix) == ANY_CONTEXT { "" } else { prefix };
-        let subjects = self.subjects.range::<str, _>((Bound::Included(start), Bound::Unbounded));
+        let bound = last.map_or(Bound::Included(start), Bound::Excluded);
+        let subjects = self.subjects.range::<str, _>((bound, Bound::Unbounded));
         subjects
             .take_while(move |(name, _)| name.starts_with(start))
             .filter(move |(name, _)| subject::has_prefix(name, prefix))

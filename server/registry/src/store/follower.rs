@@ -30,6 +30,9 @@ const FAILED_WAIT: Duration = Duration::from_millis(300);
 const WATCH_WAIT: Duration = Duration::from_secs(5);
 const WATCH_PAUSE: Duration = Duration::from_millis(500);
 
+/// How long the loser of a conflict waits for the winner's batch before asking again.
+const GROWTH_WAIT: Duration = Duration::from_millis(200);
+
 /// For so long, a log that ends before our position is taken for that of a deposed leader.
 const TRUNCATION_WAIT: Duration = Duration::from_secs(20);
 
@@ -99,6 +102,13 @@ impl Follower {
         let round = rounds.wait_for(|round| round.ticket >= ticket).await;
         let round = round.expect("the sender is ours");
         round.failure.clone().map_or(Ok(round.position), Err)
+    }
+
+    /// Waits briefly for another writer's batch at this position to be committed.
+    pub(super) async fn await_growth(&self, from: Position) {
+        let mut rounds = self.rounds.subscribe();
+        let has_grown = rounds.wait_for(|round| round.position != Some(from));
+        timeout(GROWTH_WAIT, has_grown).await.ok();
     }
 
     async fn run(self: Arc<Self>) {

@@ -209,6 +209,7 @@ impl Writer {
             sent.is_in_doubt = was_in_doubt;
         }
         if code == ErrorCode::OffsetOutOfRange {
+            self.follower.await_growth(sent.at).await;
             return Ok(Step::Repeat(CONFLICT_PAUSE));
         }
         self.client.forget(TOPIC);

@@ -246,6 +246,23 @@ fn metadata_is_inherited_merged_and_grouped() {
 }
 
 #[test]
+fn a_version_in_a_registration_demands_the_next_or_the_latest() {
+    let mut node = Node::default();
+    for (fields, version, wanted) in [
+        ("a:int", 0, Ok((1, 1))),
+        ("a:int", -1, Ok((1, 1))),
+        ("a:int", 2, Ok((2, 2))),
+        ("a:int", -1, Ok((2, 2))),
+        ("a:int", 2, Err(42201)),
+        ("a:int", 0, Ok((1, 1))),
+        ("a:int b:int=0", 0, Ok((3, 3))),
+        ("a:int", -1, Ok((4, 4))),
+    ] {
+        assert_eq!(node.register("s", &Draft { version, ..avro(fields) }), wanted, "{version}");
+    }
+}
+
+#[test]
 fn reserved_names_stay_reserved() {
     let mut node = Node::default();
     let reserving = |fields, names| with_property(avro(fields), "confluent:reserved", names);
