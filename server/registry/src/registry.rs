@@ -72,7 +72,7 @@ impl Registry {
         subject: Option<&str>,
     ) -> Result<Arc<dyn Schema>> {
         let subject = subject::normalize(subject.unwrap_or_default());
-        self.parsed(self.find_id(caller, id, &subject).await?).await
+        self.parsed(self.confirm(self.find_id(caller, id, &subject).await).await?).await
     }
 
     /// A version of a subject; without a number, the latest.
@@ -83,7 +83,7 @@ impl Registry {
         version: Option<i32>,
     ) -> Result<Registered> {
         let subject = subject::normalize(subject);
-        self.registered(self.find_version(caller, &subject, version, false).await?).await
+        self.registered(self.find_version(caller, &subject, version, false).await).await
     }
 
     /// The live version of a subject that has an id.
@@ -93,7 +93,7 @@ impl Registry {
             let (state, subject) = (self.catalog.read(), &opened.subject);
             let entry = state.uses_in(subject, id).find(|entry| !entry.version.is_deleted);
             let why = || Code::NoSchema.error(format!("Schema {id} not found in '{subject}'."));
-            entry.ok_or_else(|| opened.doubt(state.miss(subject, false, why())))?
+            entry.ok_or_else(|| opened.doubt(state.miss(subject, false, why())))
         };
         self.registered(entry).await
     }
@@ -107,7 +107,7 @@ impl Registry {
         text: &str,
     ) -> Result<Registered> {
         let draft = Draft { format, text: text.to_owned(), ..Draft::default() };
-        self.registered(self.add(caller, &subject::normalize(subject), draft).await?).await
+        self.registered(self.add(caller, &subject::normalize(subject), draft).await).await
     }
 
     /// The version of a subject that has a schema without references.
@@ -120,10 +120,19 @@ impl Registry {
     ) -> Result<Registered> {
         let draft = Draft { format, text: text.to_owned(), ..Draft::default() };
         let subject = subject::normalize(subject);
-        self.registered(self.find_schema(caller, &subject, draft, false).await?).await
+        self.registered(self.find_schema(caller, &subject, draft, false).await).await
     }
 
-    async fn registered(&self, entry: Entry) -> Result<Registered> {
+    /// Every outcome that leaves the registry passes here: clients do not retry a 404.
+    pub(crate) async fn confirm<T>(&self, outcome: Result<T>) -> Result<T> {
+        match outcome {
+            Ok(found) => Ok(found),
+            Err(error) => Err(self.follower.confirm(error).await),
+        }
+    }
+
+    async fn registered(&self, found: Result<Entry>) -> Result<Registered> {
+        let entry = self.confirm(found).await?;
         let (id, version) = (entry.version.id, entry.version.number);
         Ok(Registered { id, version, schema: self.parsed(entry).await? })
     }

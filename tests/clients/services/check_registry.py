@@ -6,6 +6,7 @@
 import concurrent.futures
 import json
 import pathlib
+import signal
 import socket
 import struct
 import time
@@ -96,7 +97,7 @@ def check_routes(site):
         (f"POST {s}", one, {"subject": "dir/a", "version": 1, "id": 1, "guid": guid}),
         (f"POST {s}", bad, 40403),
         ("POST /subjects/none", one, 40401),
-        ("GET /schemas/ids/1?fetchMaxId=true", {"guid": guid, "maxId": 3} | one),
+        ("GET /schemas/ids/1?fetchMaxId=true", {"id": 1, "guid": guid, "maxId": 3} | one),
         ("GET /schemas/ids/1/schema", json.loads(one["schema"])),
         ("GET /schemas/ids/1/subjects", ["b", "dir/a"]),
         ("GET /schemas/ids/2/versions", [{"subject": "dir/a", "version": 2}]),
@@ -388,6 +389,23 @@ def check_writers_on_three_nodes(site):
         site.cluster[0].registry.delete(f"/subjects/registry-race{query}").ok()
     for node in site.cluster:
         eventually(lambda n=node: n.registry.get(f"/schemas/ids/{ids[0]}").status, 404, "the id")
+
+
+def check_a_leader_that_is_cut_off_denies_no_id(site):
+    known = register(site.cluster[0].registry, "registry-cut", record("cut:int"))
+    leader = topics(site.cluster[0])["_schemas"].partitions[0].leader
+    web = site.cluster[leader - 1].registry
+    walk(web, [(f"GET /schemas/ids/{known['id']}", known), ("GET /schemas/ids/999999", 40403)])
+    others = [node.broker.process for node in site.cluster if node.id != leader]
+    try:
+        for process in others:
+            process.send_signal(signal.SIGSTOP)
+        walk(web, [(f"GET /schemas/ids/{known['id']}", known), ("GET /schemas/ids/999999", 50301)])
+    finally:
+        for process in others:
+            process.send_signal(signal.SIGCONT)
+    for node in site.cluster:
+        eventually(lambda n=node: n.registry.get("/schemas/ids/999999").status, 404, "a miss")
 
 
 def check_a_client_that_leaves_does_not_break_a_write(site):

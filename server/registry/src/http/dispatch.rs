@@ -91,11 +91,12 @@ async fn respond(
         _ => read(&head.headers, body).await?,
     };
     let call = Call { registry, caller, route, path, query, body };
-    let bytes = match route.action {
+    let reply = match route.action {
         // The busiest route needs no room for the others' futures.
-        Action::SchemaById => schemas::by_id(&call).await?,
-        _ => Box::pin(handle(&call)).await?,
+        Action::SchemaById => schemas::by_id(&call).await,
+        _ => Box::pin(handle(&call)).await,
     };
+    let bytes = call.registry.confirm(reply).await?;
     match route.action {
         Action::DeleteContext => Ok(StatusCode::NO_CONTENT.into_response()),
         _ => Ok(Response::new(charged_body(bytes)?)),

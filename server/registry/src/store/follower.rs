@@ -86,6 +86,16 @@ impl Follower {
         }
     }
 
+    /// Turns the error of a miss into a 503 unless other brokers agree on the topic's leader.
+    pub(crate) async fn confirm(&self, error: ApiError) -> ApiError {
+        if error.status != 404 || Code::NoRoute.is(&error) {
+            return error;
+        }
+        let known = self.rounds.borrow().position.map(|position| position.topic);
+        let behind = Box::pin(topic::confirm(&self.client, known)).await.err();
+        doubt(error, behind.as_ref())
+    }
+
     /// Applies all that was committed before this call.
     pub(super) async fn catch_up(self: &Arc<Self>) -> Result<Option<Position>> {
         self.start.call_once(|| {

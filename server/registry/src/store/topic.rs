@@ -1,5 +1,7 @@
 //! Finds and creates `_schemas`, and checks that writing to it is safe.
 
+use std::time::Duration;
+
 use corelog_client::nonblocking::{Client, Target};
 use corelog_http::service::ApiError;
 use corelog_wire::error_code::ErrorCode;
@@ -10,7 +12,9 @@ use corelog_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse,
 };
 use corelog_wire::messages::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse};
+use corelog_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 use corelog_wire::uuid::Uuid;
+use tokio::sync::mpsc;
 
 use super::log::LEADER;
 use super::{REQUEST_TIME, Settings, TOPIC};
@@ -24,6 +28,9 @@ const REQUIRED: [(&str, &str); 3] = [
     ("unclean.leader.election.enable", "false"),
     ("write.caching", "false"),
 ];
+
+/// How long another broker may take to confirm the leader.
+const WITNESS_TIME: Duration = Duration::from_secs(2);
 
 /// DescribeConfigs' resource type of a topic.
 const TOPIC_RESOURCE: i8 = 2;
@@ -46,6 +53,47 @@ pub(super) async fn find(client: &Client) -> Result<Option<Uuid>> {
         )),
         (code, _) => Err(failed(code.to_string())),
     }
+}
+
+/// Checks with other brokers that this node knows the topic, `known`, and its current leader. A
+/// leader that is cut off goes on reporting its own end of the log.
+pub(super) async fn confirm(client: &Client, known: Option<Uuid>) -> Result<()> {
+    fn leadership(metadata: &MetadataResponse) -> Option<(Uuid, i32)> {
+        let topic = metadata.topics.first()?;
+        Some((topic.topic_id, topic.partitions.first()?.leader_epoch))
+    }
+    let failed = |why: &str| unavailable("confirm the leader of the topic _schemas", why);
+    let own = client.metadata(Some(&[TOPIC])).await.map_err(|why| failed(&why.to_string()))?;
+    if own.brokers.len() < 2 {
+        return Ok(());
+    }
+    let own_epoch = leadership(&own).map_or(-1, |(_, epoch)| epoch);
+    let (sender, mut responses) = mpsc::channel(3);
+    for id in own.brokers.iter().take(3).map(|broker| broker.node_id) {
+        let (client, sender) = (client.with_timeout(WITNESS_TIME), sender.clone());
+        // A task, because a cancelled request would close its connection.
+        tokio::spawn(async move {
+            let topic = MetadataRequestTopic { name: Some(TOPIC.into()), ..Default::default() };
+            let request = MetadataRequest {
+                topics: Some(vec![topic]),
+                allow_auto_topic_creation: false,
+                ..Default::default()
+            };
+            if let Ok(metadata) = client.call(Target::Broker(id), &request).await {
+                sender.try_send(leadership(&metadata)).ok();
+            }
+        });
+    }
+    drop(sender);
+    // One of two responses may be this node's own.
+    for _ in 0..2 {
+        let seen = responses.recv().await.ok_or_else(|| failed("no other broker responds"))?;
+        if seen.is_some_and(|(topic, epoch)| Some(topic) != known || epoch > own_epoch) {
+            client.forget(TOPIC);
+            return Err(failed("another broker has newer metadata"));
+        }
+    }
+    Ok(())
 }
 
 /// Succeeds also if another node was faster.
