@@ -162,7 +162,9 @@ fn fingerprints(catalog: &Catalog, entry: &Entry, bytes: &mut usize) -> Vec<u64>
     let print = |spelling, text: &str, references: &[Reference]| {
         fingerprint(spelling, *format, text, references, &contract)
     };
-    let is_foreign = schema.canonical() != **text
+    // A Protobuf file comes as text from some clients, and as a descriptor from others.
+    let is_foreign = *format == Format::Protobuf
+        || schema.canonical() != **text
         || draft::sorted(*format, text).is_some_and(|sorted| sorted == **text);
     let mut prints = vec![match is_foreign {
         true => print(Spelling::Any, &schema.identity(), references),

@@ -115,8 +115,8 @@ impl Call {
     pub(super) fn page(&self, default_limit: usize) -> Result<Page> {
         let number = |name: &'static str| match self.text(name).unwrap_or_default() {
             "" => Ok(0),
-            text => text.parse::<i64>().map_err(|_| {
-                Code::BadRequest.error(format!("'{name}' must be an integer, not '{text}'."))
+            text => text.parse::<i32>().map_err(|_| {
+                Code::BadRequest.error(format!("'{name}' must be an int32, not '{text}'."))
             }),
         };
         let offset = usize::try_from(number("offset")?);

@@ -121,6 +121,8 @@ impl View {
         if is_placed {
             object.field("subject", &*self.entry.subject);
             object.field("version", self.entry.version.number);
+            // Confluent sends no id, but its Python client needs one for `use.schema.id`.
+            object.field("id", self.entry.version.id);
         }
         self.kind(&mut object);
         self.parts(object.field("schema", self.text()));

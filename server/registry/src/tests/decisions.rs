@@ -263,6 +263,17 @@ fn a_version_in_a_registration_demands_the_next_or_the_latest() {
 }
 
 #[test]
+fn a_protobuf_descriptor_finds_the_version_of_its_text() {
+    let mut node = Node::default();
+    let text = r#"syntax = "proto3"; message A { B b = 1; } message B {}"#.to_owned();
+    let draft = Draft { format: Format::Protobuf, text, ..Draft::default() };
+    node.register("s", &draft).expect("a schema");
+    let entry = node.catalog.read().version("s", None, false).expect("a version");
+    let text = node.catalog.stored(&entry).expect("a schema").formatted("serialized");
+    assert_eq!(node.register("s", &Draft { text: text.expect("base64"), ..draft }), Ok((1, 1)));
+}
+
+#[test]
 fn reserved_names_stay_reserved() {
     let mut node = Node::default();
     let reserving = |fields, names| with_property(avro(fields), "confluent:reserved", names);
