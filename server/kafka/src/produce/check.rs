@@ -45,11 +45,14 @@ pub(crate) async fn check(
     (rules, parts): (Rules, ValidatedParts),
     now: Timestamp,
 ) -> Result<Checked, Invalid> {
-    // Records that each name another schema take four times as long.
-    let shift = if parts == [false; 2] { 0 } else { 2 };
-    let is_plain = codec(bytes) == Some(Codec::None);
-    if bytes.len() <= if is_plain { QUICK >> shift } else { QUICK_COMPRESSED } {
-        let limit = (QUICK_EXPANDED >> shift).min(rules.max_decompressed);
+    let quick = match codec(bytes) {
+        Some(Codec::None) if parts == [false; 2] => QUICK,
+        // Records that alternate between schemas take longer.
+        Some(Codec::None) => QUICK / 2,
+        _ => QUICK_COMPRESSED,
+    };
+    if bytes.len() <= quick {
+        let limit = QUICK_EXPANDED.min(rules.max_decompressed);
         let quick = Rules { max_decompressed: limit, ..rules.clone() };
         match checked(bytes, &quick, parts, now) {
             Err(Invalid::Records(RecordsError::Decompress(DecompressError::TooLarge {

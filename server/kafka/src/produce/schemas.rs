@@ -114,7 +114,7 @@ fn fault(part: Part, id: Option<SchemaId>, subjects: &Subjects) -> Str {
              there"
         ),
         None => format!(
-            "the {part} has no schema id, and the topic demands one of {subjects}; use a \
+            "the {part} has no schema id, and the topic demands a schema of {subjects}; use a \
              serializer of the schema registry"
         ),
     })
