@@ -286,13 +286,12 @@ def check_cluster(site):
     nodes = site.new_cluster("validation", NO_SERVICES)
     follow_schemas(*nodes)
     lose_schemas(*nodes)
-    for node in nodes:
-        node.kill()
+    cut_off(*nodes)
 
 
 def follow_schemas(first, second, third):
     """Node 3 never has a replica of `_schemas`. In the end node 1 has the only replica."""
-    create(third, "events", {VALUES: "true", "min.insync.replicas": "1"}, [[3], [2]])
+    create(third, "events", {VALUES: "true", "min.insync.replicas": "1"}, [[3], [2], [1]])
     events = connect(third)
     expect(verdict(events, "events", 1), INVALID_RECORD, "a batch before any schema")
     create_schemas(first, [[1, 2]])
@@ -344,6 +343,21 @@ def lose_schemas(first, second, third):
     expect((producer.flush(WAIT_S), errors), (0, [None] * len(sent)), "the deliveries")
     expect(values(second, "events", len(sent), 1), sent, "the order of the records")
     eventually(is_reported, False, "the finding")
+
+
+def cut_off(first, second, third):
+    """A leader of `_schemas` that hears from nobody may have been replaced. Ends the cluster."""
+    admin = AdminClient(first.kafka_config() | {"log_level": 0})
+    admin.delete_topics([SCHEMAS])[SCHEMAS].result(WAIT_S)
+    create_schemas(first, [[1, 2]])
+    events = connect(first)
+    register(events, "events-value", 14)
+    eventually(lambda: verdict(events, "events", 14, 2), 0, "a schema at its leader")
+    expect(verdict(events, "events", 15, 2), INVALID_RECORD, "an unknown schema")
+    second.kill()
+    third.kill()
+    expect(verdict(events, "events", 15, 2), NOT_ENOUGH_REPLICAS, "an unknown schema, cut off")
+    first.kill()
 
 
 def check_with_the_registry(site):

@@ -115,7 +115,8 @@ fn read(
         let replaced = shared.write().replace(loaded);
         drop(replaced);
     }
-    Ok(())
+    // Only a refusal relies on the end of the topic being the true one.
+    if shared.is_behind() { source.confirm(leader.as_ref()) } else { Ok(()) }
 }
 
 impl Progress {

@@ -30,7 +30,7 @@ struct Rounds {
     begun: u64,
     /// Whether a shard waits for the next round.
     is_wanted: bool,
-    /// The first request for a round, or failure of one, since a round was completed.
+    /// Since when a round is wanted, or rounds fail, without one being completed.
     behind_since: Option<Instant>,
     /// Why the latest round has failed.
     failure: Option<String>,
@@ -58,9 +58,14 @@ impl SharedIndex {
     /// Ends the wait of the shards that have asked before this round began.
     pub(super) fn complete(&self, round: u64) {
         let mut rounds = self.rounds();
-        (rounds.behind_since, rounds.failure) = (None, None);
+        (rounds.behind_since, rounds.failure) = (rounds.is_wanted.then(Instant::now), None);
         drop(rounds);
         self.completed.send_replace(round);
+    }
+
+    /// Whether a shard may wait for the round under way, or the latest round has failed.
+    pub(super) fn is_behind(&self) -> bool {
+        self.rounds().behind_since.is_some()
     }
 
     pub(super) fn fail(&self, why: String) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use corelog_client::{ClientSecurity, Connection, Options};
 use corelog_config::broker::Config;
-use corelog_core::id::{Instant, Offset, PartitionIndex, TopicPartition};
+use corelog_core::id::{Instant, LeaderEpoch, Offset, PartitionIndex, TopicPartition};
 use corelog_core::io::request::{
     Fetch, FetchPart, Lookup, LookupReader, Reader, Reply, Request, Target,
 };
@@ -35,9 +35,15 @@ const FETCH_BYTES: u32 = 1 << 20;
 /// How long this broker's metadata may lag behind that of the node that has created the topic.
 const METADATA_LAG: Duration = Duration::from_millis(200);
 
+/// Brokers that are tried until one responds, to confirm this broker's metadata.
+const WITNESSES: usize = 3;
+
+const STALE: &str = "this broker's metadata may be out of date";
+
 /// The partition, and where it is read.
 pub(super) struct Leader {
     pub(super) partition: TopicPartition,
+    epoch: LeaderEpoch,
     /// `None` for this broker.
     address: Option<String>,
 }
@@ -90,15 +96,15 @@ impl Source {
         }
         let Some(topic) = image.topic(SCHEMAS_TOPIC) else { return Ok(None) };
         let partition = TopicPartition { topic: topic.id, index: PartitionIndex(0) };
-        let leader = image.partition(partition).map(|state| state.leader);
-        let is_here = leader.is_some_and(|id| id.0 == self.config.node_id);
+        let state = image.partition(partition).ok_or("the topic has no partition")?;
+        let (is_here, epoch) = (state.leader.0 == self.config.node_id, state.epochs.leader);
         let Some(cluster) = self.config.cluster.as_ref().filter(|_| !is_here) else {
-            return Ok(Some(Leader { partition, address: None }));
+            return Ok(Some(Leader { partition, epoch, address: None }));
         };
-        let broker = leader.and_then(|id| image.broker(id)).ok_or("the topic has no leader")?;
+        let broker = image.broker(state.leader).ok_or("the topic has no leader")?;
         let address = broker.address(&cluster.inter_broker_listener);
         let address = address.ok_or("the topic's leader has no inter-broker listener")?;
-        Ok(Some(Leader { partition, address: Some(address.to_string()) }))
+        Ok(Some(Leader { partition, epoch, address: Some(address.to_string()) }))
     }
 
     /// Fails while a new leader's high watermark may be below that of its predecessor.
@@ -108,14 +114,59 @@ impl Source {
             Edge::End => (Target::Latest, -1),
         };
         let Some(address) = &leader.address else { return self.look_up(leader.partition, target) };
-        let partitions = vec![ListOffsetsPartition { timestamp, ..Default::default() }];
-        let topics = vec![ListOffsetsTopic { name: SCHEMAS_TOPIC.into(), partitions }];
-        let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
-        let listed = self.call(address, &request)?.topics.pop();
-        match listed.and_then(|mut topic| topic.partitions.pop()) {
-            Some(one) if one.error_code == ErrorCode::None => Ok(Offset(one.offset)),
-            one => Err(refused(address, one.map(|one| one.error_code))),
+        let partition = ListOffsetsPartition { timestamp, ..Default::default() };
+        match self.list_offset(address, partition)? {
+            (ErrorCode::None, offset) => Ok(offset),
+            (error, _) => Err(refused(address, Some(error))),
         }
+    }
+
+    /// Fails if this broker believes that it leads the topic, or that there is no such topic, and
+    /// no other broker agrees. A broker that is cut off from the controllers keeps its old
+    /// metadata, and would refuse new schemas for good.
+    pub(super) fn confirm(&mut self, leader: Option<&Leader>) -> Result<(), String> {
+        let is_remote = leader.is_some_and(|leader| leader.address.is_some());
+        let Some(cluster) = self.config.cluster.as_ref().filter(|_| !is_remote) else {
+            return Ok(());
+        };
+        let image = self.image()?;
+        let state = leader.and_then(|leader| image.partition(leader.partition));
+        let peers = image.brokers().filter(|peer| {
+            let may_lead = state.as_ref().is_none_or(|state| state.isr.contains(&peer.id));
+            may_lead && !peer.is_fenced && peer.id.0 != self.config.node_id
+        });
+        let addresses = peers.filter_map(|peer| peer.address(&cluster.inter_broker_listener));
+        let addresses = Vec::from_iter(addresses.take(WITNESSES).map(ToString::to_string));
+        let current_leader_epoch = leader.map_or(-1, |leader| leader.epoch.0);
+        let mut result = Ok(());
+        for address in addresses {
+            let partition =
+                ListOffsetsPartition { current_leader_epoch, timestamp: -1, ..Default::default() };
+            match self.list_offset(&address, partition) {
+                Ok((ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownLeaderEpoch, _)) => {
+                    return Ok(());
+                }
+                Ok((ErrorCode::NotLeaderOrFollower, _)) if leader.is_some() => return Ok(()),
+                Ok((error, _)) => {
+                    return Err(format!("{STALE}: {}", refused(&address, Some(error))));
+                }
+                Err(why) => result = Err(format!("{STALE}: {why}")),
+            }
+        }
+        result
+    }
+
+    fn list_offset(
+        &mut self,
+        address: &str,
+        partition: ListOffsetsPartition,
+    ) -> Result<(ErrorCode, Offset), String> {
+        let topic = ListOffsetsTopic { name: SCHEMAS_TOPIC.into(), partitions: vec![partition] };
+        let request =
+            ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
+        let listed = self.call(address, &request)?.topics.pop();
+        let listed = listed.and_then(|mut topic| topic.partitions.pop());
+        listed.map(|one| (one.error_code, Offset(one.offset))).ok_or_else(|| refused(address, None))
     }
 
     /// The batches from an offset on; `None` if the offset is out of range.
@@ -200,7 +251,7 @@ impl Source {
 
 fn refused(address: &str, error: Option<ErrorCode>) -> String {
     let error = error.map_or("nothing", ErrorCode::name);
-    format!("the leader at {address} responds with {error}")
+    format!("the broker at {address} responds with {error}")
 }
 
 fn unreadable(error: ReadError) -> String {
