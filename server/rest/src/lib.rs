@@ -19,7 +19,6 @@ mod json;
 mod limits;
 mod link;
 mod media;
-pub mod member;
 mod produce;
 mod read;
 mod routes;

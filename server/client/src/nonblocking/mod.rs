@@ -11,6 +11,7 @@ mod connection;
 mod connector;
 mod error;
 mod fetcher;
+pub mod member;
 mod offsets;
 mod pool;
 mod producer;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use corelog_client::nonblocking::member::Generation;
 use corelog_client::nonblocking::{Client, Target};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::metadata::MetadataRequestTopic;
@@ -19,7 +20,6 @@ use corelog_wire::uuid::Uuid;
 
 use super::{ask, topics};
 use crate::error::{Result, check, only};
-use crate::member::Generation;
 
 /// A topic's name and a partition's index.
 pub(crate) type Partition = (Arc<str>, i32);

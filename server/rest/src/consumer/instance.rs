@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use corelog_client::nonblocking::member::{Event, Member, Subscription};
 use corelog_client::nonblocking::{Caller, Client, EARLIEST, LATEST};
 use corelog_http::service::{ApiError, LogGate};
 use tokio::sync::{Mutex, watch};
@@ -15,7 +16,6 @@ use crate::admin::offsets::{self, Offsets, Partition};
 use crate::admin::topics;
 use crate::error::{self, Result, from_client};
 use crate::media::Embedded;
-use crate::member::{Event, Member, Subscription};
 
 /// How long a request waits for a rebalance to end.
 const SETTLING: Duration = Duration::from_secs(30);

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use corelog_client::nonblocking::member::Generation;
 use corelog_core::group::embedded::Named;
 use corelog_http::service::ApiError;
 
 use crate::admin::offsets::{Offsets, Partition};
 use crate::error::{ILLEGAL_STATE, Result};
-use crate::member::Generation;
 
 /// Where the partitions come from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

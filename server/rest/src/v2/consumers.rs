@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{Method, StatusCode};
+use corelog_client::nonblocking::member::Subscription;
 use corelog_client::nonblocking::{EARLIEST, LATEST};
 use corelog_core::group::pattern;
 use corelog_core::metadata::name;
@@ -19,7 +20,6 @@ use crate::consumer::{Config, Consumer, Demand, Reset};
 use crate::error::{self, Result, bad_request, brief};
 use crate::json::{self, Loose, Object};
 use crate::media::{self, Embedded, V2_FORMATS};
-use crate::member::Subscription;
 use crate::read::ISOLATION_LEVELS;
 use crate::time::Time;
 use crate::{limits, link};

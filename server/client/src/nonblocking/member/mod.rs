@@ -10,7 +10,6 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use corelog_client::nonblocking::{Client, Error, Target};
 use corelog_core::group::embedded::{self, Named};
 use corelog_wire::api::Request;
 use corelog_wire::error_code::ErrorCode;
@@ -23,6 +22,9 @@ use corelog_wire::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssig
 use corelog_wire::text::Str;
 use tokio::time::{Instant, sleep};
 
+use super::client::Client;
+use super::error::Error;
+use super::routing::Target;
 use assignor::Subscriber;
 pub use machine::Generation;
 use machine::{Machine, Verdict};
