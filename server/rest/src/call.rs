@@ -129,6 +129,17 @@ impl Call {
         text.parse().map_err(|_| not_found(format!("`{}` is not a {name}", brief(text))))
     }
 
+    /// Refuses other parameters, where a misspelt one would change what is read or deleted. A
+    /// name that begins with `_` only defeats a cache.
+    pub(crate) fn check_parameters(&self, known: &[&str]) -> Result<()> {
+        let mut names = self.query.iter().map(|pair| pair.0.as_str());
+        let Some(name) = names.find(|name| !name.starts_with('_') && !known.contains(name)) else {
+            return Ok(());
+        };
+        let (name, known) = (brief(name), known.join(", "));
+        Err(bad_request(format!("there is no parameter `{name}`; use {known}")))
+    }
+
     /// A parameter of the query, unparsed.
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
         find(&self.query, name)

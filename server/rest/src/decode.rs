@@ -1,6 +1,6 @@
 //! From fetched records to JSON.
 
-use std::collections::HashMap;
+use std::collections::hash_map::{Entry, HashMap};
 use std::sync::Arc;
 
 use axum::http::StatusCode;
@@ -109,9 +109,9 @@ pub(crate) async fn lines(
             else {
                 continue;
             };
-            if !decoder.schemas.contains_key(&id) {
+            if let Entry::Vacant(unknown) = decoder.schemas.entry(id) {
                 let found = Box::pin(context.registry.schema_by_id(&context.caller, id, None));
-                decoder.schemas.insert(id, found.await);
+                unknown.insert(found.await);
             }
         }
     }

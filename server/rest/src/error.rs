@@ -57,7 +57,6 @@ pub(crate) fn brief(message: impl Display) -> String {
 }
 
 /// The response to an error of the client.
-#[allow(clippy::needless_pass_by_value, reason = "for `map_err`")]
 pub(crate) fn from_client(error: Error) -> ApiError {
     let code = match &error {
         Error::Kafka { code, .. } => from_code(*code),

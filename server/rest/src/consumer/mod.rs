@@ -24,6 +24,9 @@ use crate::limits;
 /// The time between two automatic commits, as Kafka's `auto.commit.interval.ms`.
 const UPKEEP: Duration = Duration::from_secs(5);
 
+/// How long an unused instance keeps the batches that it has fetched ahead.
+const UNREAD: Duration = Duration::from_secs(10);
+
 /// The creator's principal, the group, and the instance's name. So no user can reach, or take the
 /// name of, another user's instance.
 type Key = (Arc<str>, String, String);
@@ -137,10 +140,15 @@ impl Consumers {
             {
                 let mut table = self.table();
                 let own = table.get(&key).filter(|row| Arc::ptr_eq(&row.0.instance, &instance));
-                let Some((_, used)) = own else { return };
+                let Some((consumer, used)) = own else { return };
                 if used.elapsed() >= limits::IDLE {
                     table.remove(&key);
                     break;
+                }
+                if used.elapsed() >= UNREAD
+                    && let Ok(mut reader) = consumer.reader.try_lock()
+                {
+                    *reader = None;
                 }
             }
             instance.auto_commit().await;

@@ -1,6 +1,6 @@
 //! Reads records for a consumer instance.
 //!
-//! Nothing is kept between two reads but the positions, which advance when a response is complete.
+//! Each read begins at the instance's positions, which advance only when a response is complete.
 //! So a read that fails, is cancelled or meets a rebalance loses no record.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -47,6 +47,7 @@ const KEPT: [&str; 6] =
     ["format", "key_format", "isolation_level", "max_records", "max_bytes", "timeout"];
 
 pub(crate) async fn records(call: Call) -> Reply {
+    call.check_parameters(&[&["offset", "timestamp", "cursor", "follow"][..], &KEPT].concat())?;
     let wants_events = call.accepted().any(|one| one.eq_ignore_ascii_case(media::EVENT_STREAM));
     let follows = call.flag("follow")?.unwrap_or(wants_events);
     let value = call.choice("format", &VIEWS)?.unwrap_or(View::Auto);

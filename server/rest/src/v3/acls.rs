@@ -170,7 +170,9 @@ pub(crate) async fn search(call: Call) -> Reply {
 }
 
 pub(crate) async fn delete(call: Call) -> Reply {
-    let request = DeleteAclsRequest { filters: vec![Acl::filter(&call, true)?.wire_filter()] };
+    let filter = Acl::filter(&call, true)?;
+    call.check_parameters(&filter.fields().map(|field| field.0))?;
+    let request = DeleteAclsRequest { filters: vec![filter.wire_filter()] };
     let result = only(change(call.client(), Target::Controller, &request).await?.filter_results)?;
     check(result.error_code, result.error_message.as_deref(), "ACLs cannot be deleted")?;
     let mut acls = Vec::new();
