@@ -288,14 +288,19 @@ impl Member {
 
     /// Sends a request that the coordinator holds until the other members have sent theirs.
     async fn ask_patiently<R: Request + Sync>(
-        &self,
+        &mut self,
         request: &R,
         code: fn(&R::Response) -> ErrorCode,
     ) -> Result<R::Response, Error> {
         let response = async {
             let mut connection = self.client.dedicated(Target::Group(&self.group)).await?;
             connection.set_timeout(REBALANCE + SESSION);
-            Ok(connection.call(request).await?)
+            let response = connection.call(request).await.map_err(Error::from);
+            // The coordinator waits as long as the slowest member may take, and keeps this member.
+            if let Err(Error::Timeout(_)) = response {
+                self.answered = Instant::now();
+            }
+            response
         };
         let response = response.await;
         if response.as_ref().ok().is_none_or(|response| code(response).retriable()) {
