@@ -1,14 +1,16 @@
 //! From fetched records to JSON.
 
 use std::collections::hash_map::{Entry, HashMap};
+use std::ops::Deref;
 use std::sync::Arc;
+use std::time::Instant;
 
 use axum::http::StatusCode;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use corelog_client::nonblocking::Record;
-use corelog_http::service::{ApiError, compute};
+use corelog_http::service::{ApiError, Reservation, compute};
 use corelog_schema::framing::{self, KEY_HEADER, SchemaId, VALUE_HEADER};
 use corelog_schema::{JsonStyle, Schema};
 use serde_json::value::RawValue;
@@ -66,6 +68,22 @@ pub(crate) struct Line {
     pub(crate) json: Vec<u8>,
 }
 
+/// Decoded records, which a schema can make far longer than their bytes.
+#[derive(Debug)]
+pub(crate) struct Lines {
+    all: Vec<Line>,
+    /// For the lines and one copy of them.
+    _share: Reservation,
+}
+
+impl Deref for Lines {
+    type Target = [Line];
+
+    fn deref(&self) -> &[Line] {
+        &self.all
+    }
+}
+
 /// The lines as a JSON array.
 pub(crate) fn array(lines: &[Line]) -> Vec<u8> {
     let mut out =
@@ -97,7 +115,7 @@ pub(crate) async fn lines(
     context: &Context,
     layout: Layout,
     mut records: Vec<Record>,
-) -> Result<Vec<Line>> {
+) -> Result<Lines> {
     let mut decoder = Decoder { layout, schemas: HashMap::new() };
     for index in 0..records.len() {
         if decoder.schemas.len() >= SCHEMAS {
@@ -115,10 +133,14 @@ pub(crate) async fn lines(
             }
         }
     }
-    if decoder.schemas.is_empty() && records.iter().map(weight).sum::<usize>() <= limits::INLINE {
-        return decoder.lines(&records);
-    }
-    compute(move || decoder.lines(&records)).await?
+    let is_small = records.iter().map(weight).sum::<usize>() <= limits::INLINE;
+    let all = match is_small && decoder.schemas.is_empty() {
+        true => decoder.lines(&records)?,
+        false => compute(move || decoder.lines(&records)).await??,
+    };
+    let _share =
+        limits::charge(all.iter().map(|line| line.json.capacity() + line.json.len()).sum())?;
+    Ok(Lines { all, _share })
 }
 
 /// A key or a value, with the header that may name its schema.
@@ -165,6 +187,7 @@ impl Decoder {
 
     fn lines(&self, records: &[Record]) -> Result<Vec<Line>> {
         let (mut lines, mut bytes) = (Vec::with_capacity(records.len()), 0);
+        let began = Instant::now();
         for record in records {
             let object = match self.layout.shape {
                 Shape::V2 => self.v2(record),
@@ -178,7 +201,7 @@ impl Decoder {
             bytes += json.len();
             let (partition, offset) = (record.partition, record.offset);
             lines.push(Line { topic: Arc::clone(&record.topic), partition, offset, json });
-            if bytes > 2 * limits::READ_BYTES {
+            if bytes > 2 * limits::READ_BYTES || began.elapsed() > limits::DECODING {
                 break;
             }
         }

@@ -14,9 +14,6 @@ use crate::limits;
 /// The bytes that one poll asks for.
 const POLL_BYTES: usize = 1 << 20;
 
-/// A record, its JSON and the response are in memory together.
-const COPIES: usize = 4;
-
 pub(crate) fn fetcher(client: &Client, is_read_committed: bool) -> Fetcher {
     let options = FetchOptions {
         read_committed: is_read_committed,
@@ -89,6 +86,6 @@ impl Gathering {
             (self.bytes, self.weight) = (bytes, self.weight + decode::weight(&record));
             self.records.push(record);
         }
-        self.share.grow_to(COPIES * self.weight).await
+        self.share.grow_to(self.weight).await
     }
 }

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use corelog_http::service::{ApiError, LogGate};
+use corelog_http::service::{ApiError, LogGate, Reservation, reserve};
+use futures_util::FutureExt;
+
+use crate::error::{Result, TOO_MANY};
 
 /// Bytes of a body with records, and of one record in a stream.
 pub(crate) const RECORDS_BODY: usize = 16 << 20;
@@ -28,17 +31,21 @@ pub(crate) const DECOMPRESSED: usize = 32 << 20;
 /// The longest wait for records.
 pub(crate) const READ_WAIT: Duration = Duration::from_secs(60);
 
-/// Consumer instances on one node.
-pub(crate) const INSTANCES: usize = 256;
+/// Consumer instances on one node, and event streams: of one user, and of all.
+const PER_USER: usize = 256;
+const PER_NODE: usize = 512;
+
+/// The time in which the records of one request are encoded with their schemas.
+pub(crate) const ENCODING: Duration = Duration::from_secs(5);
+
+/// The time after which a response ends with the records that are decoded.
+pub(crate) const DECODING: Duration = Duration::from_secs(1);
 
 /// The time after which an unused consumer instance is deleted, or a silent stream is ended.
 pub(crate) const IDLE: Duration = Duration::from_secs(300);
 
 /// Partitions of a manual assignment, and topics of a subscription.
 pub(crate) const ASSIGNED: usize = 10_000;
-
-/// Event streams on one node.
-pub(crate) const FOLLOWERS: usize = 256;
 
 /// The time in which a record in a stream must be complete.
 pub(crate) const STREAMED_RECORD: Duration = Duration::from_secs(60);
@@ -53,4 +60,42 @@ pub(crate) fn exceeded(code: u32, message: String) -> ApiError {
         tracing::warn!("the REST proxy has refused a request: {message}");
     }
     ApiError::new(code, message)
+}
+
+/// Refuses one more of `what` to a user, given the principal of each one that exists.
+pub(crate) fn check_room<'a>(
+    owners: impl ExactSizeIterator<Item = &'a str>,
+    principal: &str,
+    what: &str,
+) -> Result<()> {
+    let message = if owners.len() >= PER_NODE {
+        format!("this node has {PER_NODE} {what}; use another node, or end some")
+    } else if owners.filter(|owner| *owner == principal).count() >= PER_USER {
+        format!("the user has {PER_USER} {what} on this node; end those that are not used")
+    } else {
+        return Ok(());
+    };
+    Err(exceeded(TOO_MANY, message))
+}
+
+/// A share of the budget for bytes that exist already, which waiting would not bound.
+pub(crate) fn charge(bytes: usize) -> Result<Reservation> {
+    tokio::task::unconstrained(reserve(bytes)).now_or_never().unwrap_or_else(|| {
+        let message =
+            "the memory for records is used up; try again, or raise services.memory.bytes";
+        Err(exceeded(503, message.to_owned()))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_user_cannot_take_all_places() {
+        for (of_a, of_b, has_room) in [(255, 256, true), (256, 0, false), (0, 512, false)] {
+            let owners = [vec!["a"; of_a], vec!["b"; of_b]].concat();
+            assert_eq!(check_room(owners.into_iter(), "a", "streams").is_ok(), has_room);
+        }
+    }
 }

@@ -127,6 +127,9 @@ def check_v3_alters_configs(site):
         web.put(one, {"value": "soon"}).error(40002)
         web.delete(f"{path}/no.such.config").error(404)
     web.get(f"{proxy.v3}/brokers/7/configs").error(404)
+    validation = f"{proxy.v3}/topics/{topic}/configs/confluent.value.schema.validation"
+    web.put(validation, {"value": "true"}).ok(204)
+    eventually(lambda: web.get(validation).json.get("value"), "true", "an unlisted config")
     change = {"name": "retention.ms", "value": 86400002}
     both = [{"topic_name": name, "configs": [change]} for name in (topic, "rest-missing")]
     [failure] = web.post(f"{proxy.v3}/topics/-/configs:alter", {"data": both}).ok(207)["failures"]
@@ -262,7 +265,11 @@ def check_a_user_has_its_own_rights_on_other_nodes(site):
     frank.web.get(records).error(40301)
     frank.web.get(f"{records}?follow").error(40301)
     expect(frank.produce(topic, [{}]).ok(403)["offsets"][0]["error_code"], 40301, "no Write")
+    admin.web.post(f"{admin.v3}/acls", acl("frank", f"{topic}-new", "CREATE")).ok(201)
     allow("READ")
+    new = {"topic_name": f"{topic}-new", "replicas_assignments": {"0": [1, 2]}}
+    new = frank.web.post(f"{admin.v3}/topics", new).ok(201)
+    expect((new["partitions_count"], new["replication_factor"]), (1, 2), "no DescribeConfigs")
     allow("READ", "GROUP")
     expect(frank.web.get(f"{records}?format=schema").ok()["data"][0]["value"]["type"], "AVRO", "")
     with frank.consumer(topic, "avro") as consumer:

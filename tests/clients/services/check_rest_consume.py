@@ -222,6 +222,18 @@ def check_a_page_decodes_on_request(site):
     expect((text["data"], broken["data"], "error" in broken), ("a b", unknown, True), "the others")
 
 
+def check_small_records_cannot_make_a_page_endless(site):
+    proxy = Proxy(site.plain)
+    topic, schema = proxy.topic(), '{"type": "array", "items": "null"}'
+    id = proxy.produce(topic, [{}], "avro", value_schema=schema).ok()["value_schema_id"]
+    # An array of ten million nulls.
+    value = b64(b"\0" + id.to_bytes(4, "big") + b"\x80\xda\xc4\x09\0")
+    proxy.produce(topic, [{"value": value}] * 10_000, "binary").ok()
+    page = proxy.web.get(f"/topics/{topic}/records?format=schema&offset=1&max_records=10000").ok()
+    expect("error" in page["data"][0]["value"], True, page["data"][0])
+    expect(page["cursor"], f"0:{1 + len(page['data'])}", "the cursor of a short page")
+
+
 @contextlib.contextmanager
 def events(web, path, headers=None):
     """Yields a function that returns the fields of the next event."""

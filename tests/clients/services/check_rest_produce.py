@@ -86,6 +86,18 @@ def check_v2_refuses_bad_requests(site):
     expect([it["error_code"] for it in offsets], [None, 50002, 50002], offsets)
 
 
+def check_defaults_cannot_make_a_small_request_endless(site):
+    proxy, schema = Proxy(site.plain), "null"
+    for depth in range(14):
+        default = {} if depth else None
+        again = f"R{depth - 1}" if depth else schema
+        fields = [{"name": "a", "type": schema}, {"name": "b", "type": again}]
+        fields = [field | {"default": default} for field in fields]
+        schema = {"type": "record", "name": f"R{depth}", "fields": fields}
+    records = [{"value": {}}] * 50_000
+    proxy.produce(proxy.topic(), records, "avro", value_schema=json.dumps(schema)).error(413)
+
+
 def check_v3_has_every_type_and_strategy(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic()

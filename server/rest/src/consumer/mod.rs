@@ -78,13 +78,7 @@ impl Consumers {
             let message = format!("the group has a consumer instance `{}` already", brief(name));
             return Err(ApiError::new(error::INSTANCE_EXISTS, message));
         }
-        if table.len() >= limits::INSTANCES {
-            let message = format!(
-                "this node has {} consumer instances; delete those that are not used",
-                limits::INSTANCES
-            );
-            return Err(limits::exceeded(error::TOO_MANY, message));
-        }
+        limits::check_room(table.keys().map(|key| &*key.0), &key.0, "consumer instances")?;
         let instance = Instance::new(context.caller.clone(), context.client.clone(), group, config);
         let instance = Arc::new(instance);
         tokio::spawn(Arc::clone(self).keep(key.clone(), Arc::clone(&instance)));

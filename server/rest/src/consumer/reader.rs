@@ -164,7 +164,9 @@ impl Reader {
             next.insert(partition, Position::Committed);
         }
         drop(gathering);
-        let body = charged_body(decode::array(&lines))?;
+        let array = decode::array(&lines);
+        drop(lines);
+        let body = charged_body(array)?;
         let is_current = instance.update(|positions| positions.deliver(epoch, next));
         Ok((is_current && count > 0).then_some(body))
     }

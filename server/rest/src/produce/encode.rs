@@ -1,15 +1,18 @@
 //! From a key or value in JSON to its bytes.
 
+use std::fmt::Display;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Instant;
 
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use corelog_http::service::ApiError;
 use corelog_schema::framing;
 
 use super::schema::Chosen;
-use crate::error::brief;
+use crate::error::{TOO_LARGE, bad_request, brief};
 use crate::json;
 use crate::limits;
 use crate::media::Embedded;
@@ -20,6 +23,21 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
         .with_decode_padding_mode(DecodePaddingMode::Indifferent)
         .with_decode_allow_trailing_bits(true),
 );
+
+const ENCODED: usize = 2 * limits::RECORDS_BODY;
+
+/// The bytes of all records of a request, so that a record costs no allocation.
+#[derive(Debug)]
+pub(crate) struct Output {
+    pub(crate) bytes: Vec<u8>,
+    deadline: Instant,
+}
+
+impl Output {
+    pub(crate) fn new(capacity: usize) -> Output {
+        Output { bytes: Vec::with_capacity(capacity), deadline: Instant::now() + limits::ENCODING }
+    }
+}
 
 /// How keys or values are encoded.
 #[derive(Clone, Debug)]
@@ -54,16 +72,30 @@ impl Encoder {
         if let Encoder::Schema(chosen) = self { Some(chosen) } else { None }
     }
 
-    /// Appends the bytes of a valid JSON value, and returns their place. All records of a request
-    /// share `out`, so that a record costs no allocation. The error completes "the value ...".
-    pub(crate) fn encode(&self, data: &str, out: &mut Vec<u8>) -> Result<Range<usize>, String> {
-        let start = out.len();
-        // Defaults of a schema can make a record far longer than its JSON.
-        let appended = self.append(data, out).and_then(|()| match out.len() > ENCODED {
-            true => Err(format!("brings the encoded records above {} MiB", ENCODED >> 20)),
-            false => Ok(start..out.len()),
-        });
-        appended.inspect_err(|_| out.truncate(start))
+    /// Appends the bytes of a valid JSON value, and returns their place. `what` names the value.
+    pub(crate) fn encode(
+        &self,
+        data: &str,
+        out: &mut Output,
+        what: impl Display,
+    ) -> Result<Range<usize>, ApiError> {
+        // Defaults of a schema can make a short record long, or slow.
+        if self.chosen().is_some() && (out.bytes.len() > ENCODED || Instant::now() > out.deadline) {
+            let message = format!(
+                "encoding the records takes more than {} MiB or {} s; send fewer at a time",
+                ENCODED >> 20,
+                limits::ENCODING.as_secs()
+            );
+            return Err(limits::exceeded(TOO_LARGE, message));
+        }
+        let start = out.bytes.len();
+        match self.append(data, &mut out.bytes) {
+            Ok(()) => Ok(start..out.bytes.len()),
+            Err(why) => {
+                out.bytes.truncate(start);
+                Err(bad_request(format!("{what} {why}")))
+            }
+        }
     }
 
     fn append(&self, data: &str, out: &mut Vec<u8>) -> Result<(), String> {
@@ -88,5 +120,3 @@ impl Encoder {
         Ok(())
     }
 }
-
-const ENCODED: usize = 2 * limits::RECORDS_BODY;

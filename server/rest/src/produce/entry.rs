@@ -10,7 +10,7 @@ use corelog_http::service::{ApiError, compute};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::encode::Encoder;
+use super::encode::{Encoder, Output};
 use super::schema::{self, Choice, Side, Source, Strategy};
 use crate::context::Context;
 use crate::error::{self, Result, bad_request};
@@ -154,7 +154,7 @@ pub(crate) async fn produce(
     };
     let mut sent = match records.is_empty() {
         true => Ok(Vec::new().into_iter()),
-        false => super::send(&context.client, topic, records).await.map(Vec::into_iter),
+        false => super::send(&context.client, topic, records, bytes).await.map(Vec::into_iter),
     };
     let receipt = |outcome: Result<Sizes>| {
         let sides = outcome?;
@@ -198,14 +198,14 @@ type Sizes = [Option<(Encoder, usize)>; 2];
 
 /// The records of the valid entries, and an outcome for every entry.
 fn encode_all(ready: Vec<Result<(Entry, Encoders)>>) -> (Vec<ProducerRecord>, Vec<Result<Sizes>>) {
-    let mut out = Vec::new();
+    let mut out = Output::new(0);
     let place = |ready: Result<(Entry, Encoders)>| {
         let (entry, encoders) = ready?;
         let places = Places::encode(&entry, &encoders, &mut out)?;
         Ok((entry, encoders, places))
     };
     let placed: Vec<Result<_>> = ready.into_iter().map(place).collect();
-    let (out, mut records) = (Bytes::from(out), Vec::with_capacity(placed.len()));
+    let (out, mut records) = (Bytes::from(out.bytes), Vec::with_capacity(placed.len()));
     let slice = |place: Option<Range<usize>>| place.map(|place| out.slice(place));
     let finish = |placed: Result<(Entry, Encoders, Places)>| {
         let (entry, [key_encoder, value_encoder], places) = placed?;
@@ -233,10 +233,12 @@ struct Places {
 }
 
 impl Places {
-    fn encode(entry: &Entry, encoders: &Encoders, out: &mut Vec<u8>) -> Result<Places> {
+    fn encode(entry: &Entry, encoders: &Encoders, out: &mut Output) -> Result<Places> {
         let mut encode = |encoder: Option<&Encoder>, data: Option<&RawValue>, what: &str| {
-            let encoded = encoder.zip(data).map(|(encoder, data)| encoder.encode(data.get(), out));
-            encoded.transpose().map_err(|why| bad_request(format!("{what} {why}")))
+            encoder
+                .zip(data)
+                .map(|(encoder, data)| encoder.encode(data.get(), out, what))
+                .transpose()
         };
         let [key, value] = [&entry.key, &entry.value].map(|side| side.as_ref()?.data.as_deref());
         let sides = [

@@ -1,16 +1,17 @@
 //! Follows a topic as server-sent events.
 
 use std::io::Write;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::body::Body;
-use tokio::sync::Semaphore;
+
 use tokio::time::Instant;
 
 use super::cursor::Cursor;
 use super::scan::Scan;
 use crate::decode::Line;
-use crate::error::{self, Result};
+use crate::error::Result;
 use crate::gather::Gathering;
 use crate::json::Object;
 use crate::limits;
@@ -32,13 +33,32 @@ pub(super) struct End {
     pub(super) deadline: Option<Instant>,
 }
 
+/// The principal of each stream.
+static PLACES: Mutex<Vec<Arc<str>>> = Mutex::new(Vec::new());
+
+/// A stream's entry in [`PLACES`].
+struct Place(Arc<str>);
+
+impl Place {
+    fn take(principal: &Arc<str>) -> Result<Place> {
+        let mut places = PLACES.lock().expect("a panic ends the process");
+        limits::check_room(places.iter().map(|owner| &**owner), principal, "event streams")?;
+        places.push(Arc::clone(principal));
+        Ok(Place(Arc::clone(principal)))
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let mut places = PLACES.lock().expect("a panic ends the process");
+        let own = places.iter().position(|owner| *owner == self.0);
+        places.swap_remove(own.expect("a place is listed"));
+    }
+}
+
 /// Starts the stream. Its first event has only an id, so that a reader resumes at the start.
-pub(super) async fn start(mut scan: Scan, end: End) -> Result<Body> {
-    static PLACES: Semaphore = Semaphore::const_new(limits::FOLLOWERS);
-    let place = PLACES.try_acquire().map_err(|_| {
-        let message = format!("this node has {} event streams; close some", limits::FOLLOWERS);
-        limits::exceeded(error::TOO_MANY, message)
-    })?;
+pub(super) async fn start(mut scan: Scan, end: End, principal: &Arc<str>) -> Result<Body> {
+    let place = Place::take(principal)?;
     let (outlet, body) = Outlet::new(WINDOW);
     outlet.send(format!("id: {}\n\n", scan.cursor()).into_bytes()).await?;
     // The first fetch decides the status of a reader without rights.
@@ -75,6 +95,7 @@ async fn follow(
         };
         drop((lines, gathering));
         if let Some(text) = text {
+            let _waiting = limits::charge(text.capacity())?;
             out.send(text).await?;
             sent = Instant::now();
         }

@@ -72,7 +72,7 @@ pub(crate) async fn records(call: Call) -> Reply {
     }
     let deadline = timeout.map(|timeout| Instant::now() + timeout);
     let end = follow::End { records: max_records.unwrap_or(usize::MAX), deadline };
-    let events = Box::pin(follow::start(scan, end)).await?;
+    let events = Box::pin(follow::start(scan, end, &call.context.caller.principal)).await?;
     let mut response = respond(StatusCode::OK, media::EVENT_STREAM, events);
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     // Or nginx holds the events back.
@@ -119,5 +119,6 @@ async fn page(call: &Call, mut scan: Scan, mut gathering: Gathering, timeout: Du
         .with_object("metadata", Object::new().with("self", own).with("next", next))
         .with("cursor", cursor)
         .with_json("data", &decode::array(&lines));
+    drop(lines);
     Ok(respond(StatusCode::OK, media::JSON, charged_body(page.finish())?))
 }

@@ -10,7 +10,7 @@ use corelog_http::service::ApiError;
 use super::cursor::Cursor;
 use crate::admin::topics;
 use crate::context::Context;
-use crate::decode::{self, Layout, Line};
+use crate::decode::{self, Layout, Lines};
 use crate::error::{self, Result};
 use crate::gather::{self, Gathering};
 
@@ -146,7 +146,7 @@ impl Scan {
     }
 
     /// Decodes what was gathered, and moves the cursor behind the records that are returned.
-    pub(super) async fn take(&mut self, gathering: &mut Gathering) -> Result<Vec<Line>> {
+    pub(super) async fn take(&mut self, gathering: &mut Gathering) -> Result<Lines> {
         let records = mem::take(&mut gathering.records);
         let count = records.len();
         let lines = decode::lines(&self.source.context, self.source.layout, records);

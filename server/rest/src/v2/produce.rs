@@ -17,7 +17,7 @@ use crate::error::{self, Result, bad_request};
 use crate::json::{self, Bounded, Loose};
 use crate::limits;
 use crate::media::{Embedded, V2_FORMATS};
-use crate::produce::encode::Encoder;
+use crate::produce::encode::{Encoder, Output};
 use crate::produce::schema::{self, Choice, Side, Source, Strategy};
 use crate::produce::{check_topic, send};
 
@@ -67,10 +67,13 @@ pub(crate) async fn records(call: Call) -> Reply {
     let partition = call.has("partition_id").then(|| call.id("partition_id")).transpose()?;
     let body = read_body(call.take_body(), limits::RECORDS_BODY).await?.into_bytes();
     check_topic(topic)?;
-    let is_small = body.len() <= limits::INLINE;
+    if let Some(index) = partition {
+        Box::pin(check_partition(&call, topic, index)).await?;
+    }
+    let (bytes, is_small) = (body.len(), body.len() <= limits::INLINE);
     let mut parsed = if is_small { parse(body)? } else { compute(|| parse(body)).await?? };
     // The encoded records, and their batches.
-    let _share = reserve(2 * parsed.body.len() + RECORD_OVERHEAD * parsed.records.len()).await?;
+    let _share = reserve(2 * bytes + RECORD_OVERHEAD * parsed.records.len()).await?;
     let encoders = match format.language() {
         Some(language) => Box::pin(encoders(&call, language, &mut parsed)).await?,
         None => [Encoder::plain(format), Encoder::plain(format)],
@@ -80,11 +83,9 @@ pub(crate) async fn records(call: Call) -> Reply {
         true => encode(parsed, &encoders, partition)?,
         false => compute(move || encode(parsed, &encoders, partition)).await??,
     };
-    if let Some(index) = partition {
-        Box::pin(check_partition(&call, topic, index)).await?;
-    }
+
     let count = records.len();
-    let results = match send(call.client(), topic, records).await {
+    let results = match send(call.client(), topic, records, bytes).await {
         Ok(results) => results,
         Err(error) if error.code == error::UNKNOWN_TOPIC_OR_PARTITION => {
             return Err(ApiError::new(error::TOPIC_NOT_FOUND, error.message));
@@ -172,16 +173,15 @@ fn encode(
     partition: Option<i32>,
 ) -> Result<Vec<ProducerRecord>> {
     let text = str::from_utf8(&parsed.body).map_err(|_| bad_request("the body is not UTF-8"))?;
-    let mut out = Vec::with_capacity(text.len());
+    let mut out = Output::new(text.len());
     for (index, (_, places)) in parsed.records.iter_mut().enumerate() {
         for ((place, encoder), name) in places.iter_mut().zip(encoders).zip(["key", "value"]) {
             let (Some(place), Some(encoder)) = (place, encoder) else { continue };
-            let encoded = encoder.encode(&text[place.clone()], &mut out);
-            *place =
-                encoded.map_err(|why| bad_request(format!("records[{index}].{name} {why}")))?;
+            let what = format_args!("records[{index}].{name}");
+            *place = encoder.encode(&text[place.clone()], &mut out, what)?;
         }
     }
-    let out = Bytes::from(out);
+    let out = Bytes::from(out.bytes);
     let records = parsed.records.into_iter().map(|(own, places)| {
         let [key, value] = places.map(|place| place.map(|place| out.slice(place)));
         let partition = own.or(partition);

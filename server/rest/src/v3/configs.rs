@@ -183,7 +183,9 @@ async fn apply(call: &Call, owner: Owner<'_>, changes: Vec<Change>, is_trial: bo
     }
     if owner != Owner::Cluster {
         let known = configs::describe(call.client(), owner).await?;
-        configs.iter().try_for_each(|config| find(&known, owner, &config.name).map(drop))?;
+        // A broker lists the configs of schema validation only while they are set.
+        let mut listed = configs.iter().filter(|config| !config.name.starts_with("confluent."));
+        listed.try_for_each(|config| find(&known, owner, &config.name).map(drop))?;
     }
     configs::alter(call.client(), owner, configs, is_trial).await
 }

@@ -128,8 +128,11 @@ pub(crate) async fn create(call: Call) -> Reply {
     check(result.error_code, why, format_args!("topic `{name}` cannot be created"))?;
     // Kafka tells these only to a caller who may describe the topic's configs.
     let asked = &request.topics[0];
-    let partitions = result.num_partitions.max(asked.num_partitions).try_into().unwrap_or(0);
-    let factor = result.replication_factor.max(asked.replication_factor).try_into().unwrap_or(0);
+    let count = |told: i32, assigned: usize| usize::try_from(told).unwrap_or(assigned);
+    let replicas = asked.assignments.first().map_or(0, |first| first.broker_ids.len());
+    let partitions =
+        count(result.num_partitions.max(asked.num_partitions), asked.assignments.len());
+    let factor = count(result.replication_factor.max(asked.replication_factor).into(), replicas);
     if !validate_only {
         topics::await_change(call.client(), name, usize::max(partitions, 1)).await;
     }
