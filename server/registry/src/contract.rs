@@ -7,7 +7,7 @@ use md5::{Digest, Md5};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Code, Result};
-use crate::lenient::{or_default, strings};
+use crate::lenient::{ObjectOnly, or_default, strings};
 
 /// The property that repeats a schema's version.
 pub(crate) const VERSION_PROPERTY: &str = "confluent:version";
@@ -21,6 +21,8 @@ pub(crate) struct Metadata {
     pub(crate) properties: BTreeMap<String, String>,
     #[serde(deserialize_with = "or_default", skip_serializing_if = "BTreeSet::is_empty")]
     sensitive: BTreeSet<String>,
+    #[serde(flatten)]
+    _object: ObjectOnly,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize, Serialize)]
@@ -34,6 +36,8 @@ pub(crate) struct RuleSet {
     encoding_rules: Vec<Rule>,
     #[serde(skip_serializing_if = "Option::is_none")]
     enable_at: Option<String>,
+    #[serde(flatten)]
+    _object: ObjectOnly,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize, Serialize)]
@@ -61,6 +65,8 @@ struct Rule {
     on_failure: String,
     #[serde(deserialize_with = "or_default")]
     disabled: bool,
+    #[serde(flatten)]
+    _object: ObjectOnly,
 }
 
 /// A text and no enum, so that a kind of a later Confluent release does not hide a stored schema.

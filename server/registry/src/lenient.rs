@@ -6,6 +6,9 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
+/// A struct with this flattened field refuses an array, which serde would read as its fields.
+pub(crate) type ObjectOnly = ();
+
 /// Null is the default.
 pub(crate) fn or_default<'de, D, T>(parser: D) -> Result<T, D::Error>
 where

@@ -15,7 +15,7 @@ use crate::contract::{Contract, Metadata, RuleSet};
 use crate::decide::draft::Draft;
 use crate::definition::Reference;
 use crate::error::{Code, Result};
-use crate::lenient::{integer, or_default};
+use crate::lenient::{ObjectOnly, integer, or_default};
 use crate::registry::Registry;
 use crate::subject::{self, DEFAULT_CONTEXT};
 
@@ -59,6 +59,8 @@ struct ReferenceRequest {
     subject: Option<String>,
     #[serde(deserialize_with = "integer")]
     version: Option<i32>,
+    #[serde(flatten)]
+    _object: ObjectOnly,
 }
 
 impl Call {
