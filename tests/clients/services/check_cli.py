@@ -241,6 +241,24 @@ def check_an_undecodable_record_loses_no_other(site):
     with serving(lambda *_: (404, "a web page")) as url:
         done = run(node.command(*consume, "--registry", url), code=1)
     has(done.stderr, "is this the URL of a schema registry?")
+    with serving(lambda *_: (400, {"error_code": 400, "message": "a fault"})) as url:
+        done = run(node.command(*consume, "--registry", url), code=1)
+    assert done.stderr.endswith("corelog: a fault (error 400)\n"), done.stderr
+
+
+def check_a_delete_survives_a_lost_response(site):
+    node, seen = site.plain, set()
+    register(node, "cli-twice", record(ID))
+
+    def forward(request, body):
+        response = node.registry.request(request.command, request.path, body)
+        is_lost = request.command == "DELETE" and request.path not in seen
+        seen.add(request.path)
+        return 504 if is_lost else response.status, response.json
+
+    with serving(forward) as url:
+        schema(node, "delete", "cli-twice", "--permanent", "--yes", url=url)
+    expect(found(node, "list", "--deleted", "--prefix", "cli-twice"), [], "the subjects")
 
 
 def check_credentials_reach_only_their_server(site):
@@ -292,13 +310,15 @@ def check_ddl(site):
         node.cli("topic", "create", topic)
     node.cli("produce", topics["json"], "-k", "k", input='{"order":1}\n{"order":1.5,"b":[true]}')
     state = {"name": "state", "type": {"type": "enum", "name": "State", "symbols": ["NEW"]}}
-    for kind, name, text in (("avro", "AVRO", record(ID, NOTE, state)), ("schema", "JSON", OBJECT),
-                             ("proto", "PROTOBUF", PROTO)):
+    time = {"name": "at", "type": {"type": "int", "logicalType": "time-millis"}}
+    for kind, name, text in (("avro", "AVRO", record(ID, NOTE, state, time)),
+                             ("schema", "JSON", OBJECT), ("proto", "PROTOBUF", PROTO)):
         body = {"schemaType": name, "schema": text}
         node.registry.post(f"/subjects/{topics[kind]}-value/versions", body).ok()
     for kind, code, parts in (
             ("json", 0, ("`order` DOUBLE", "`b` ARRAY<BOOLEAN>", "`record_key` STRING", "'json'")),
-            ("avro", 0, ("`id` BIGINT NOT NULL", "`note` STRING,", "avro-confluent.schema'")),
+            ("avro", 0, ("`id` BIGINT NOT NULL", "`note` STRING,", "`at` INT NOT NULL",
+                         '{"name":"at","type":{"type":"int"}}')),
             ("schema", 0, (f"CREATE VIEW `{topics['schema']}`", "AS BIGINT) AS `id`")),
             ("proto", 1, ("no format for Protobuf", "--decode value")),
             ("empty", 1, ("it has no record",))):

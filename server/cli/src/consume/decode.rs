@@ -109,7 +109,7 @@ impl<P> Decoder<P> {
         Ok(decoded.map(Some).map_err(|why| format!("the {part} cannot be decoded: {why}")))
     }
 
-    /// Fails only if the registry does.
+    /// Fails only if the registry does. A denial may concern only this id.
     fn schema(&mut self, part: Part, id: SchemaId) -> Result<Found, Failure> {
         if let Some((found, since)) = self.schemas.get(&(part, id))
             && (found.is_ok() || since.elapsed() < REFUSAL_AGE)
@@ -119,7 +119,9 @@ impl<P> Decoder<P> {
         let version = self.registry.by_id(id, &format!("{}-{part}", self.topic));
         let found = match version.and_then(|version| self.registry.parse(&version)) {
             Ok(schema) => Ok(schema),
-            Err(Failure::RegistryRefused(it)) if it.status < 500 => Err(it.to_string()),
+            Err(Failure::RegistryRefused(it)) if matches!(it.status, 403 | 404 | 422) => {
+                Err(it.to_string())
+            }
             Err(Failure::BadSchema(why)) => Err(why),
             Err(failure) => return Err(failure),
         };

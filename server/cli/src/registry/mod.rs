@@ -43,7 +43,7 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b
 #[derive(Debug, Args)]
 pub(super) struct RegistryFlag {
     /// The schema registry, or several nodes separated by commas [default: schema.registry.url in
-    /// the file of --command-config, else http://127.0.0.1:8081]
+    /// the file of --command-config, else http://127.0.0.1:8081 if the brokers are local]
     #[arg(long, value_name = "URL", env = REGISTRY_VARIABLE, hide_env_values = true)]
     registry: Option<String>,
 }
@@ -69,7 +69,17 @@ pub(super) fn found<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure>
     }
 }
 
-pub(super) struct Registry(Transport);
+/// Whether the default registry may be that of these brokers. The ids of another cluster's registry
+/// would name the wrong schemas.
+fn fits_default(brokers: &str) -> bool {
+    brokers.is_empty() || Endpoint::list(DEFAULT_URL).is_ok_and(|it| it[0].is_host_of(brokers))
+}
+
+pub(super) struct Registry {
+    transport: Transport,
+    /// No URL was given, and the default does not fit. A command may still need no request.
+    is_unknown: bool,
+}
 
 impl Registry {
     /// Connects at the first request. `bootstrap` has the brokers, if the command has that flag.
@@ -87,18 +97,19 @@ impl Registry {
                  {REGISTRY_VARIABLE}, or basic.auth.user.info into the file of --command-config"
             )));
         }
-        let brokers = bootstrap.or(settings.bootstrap_servers());
-        Transport::new(endpoints, brokers.unwrap_or_default()).map(Registry)
+        let brokers = bootstrap.or(settings.bootstrap_servers()).unwrap_or_default();
+        let is_unknown = given.or(in_file).is_none() && !fits_default(brokers);
+        Ok(Registry { transport: Transport::new(endpoints, brokers)?, is_unknown })
     }
 
     /// Without credentials.
     pub(super) fn url(&self) -> String {
-        self.0.endpoint().to_string()
+        self.transport.endpoint().to_string()
     }
 
     /// The `Authorization` header that the registry has accepted, if it has asked for one.
     pub(super) fn login(&self) -> Option<Secret> {
-        self.0.login()
+        self.transport.login()
     }
 
     pub(super) fn get<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, Failure> {
@@ -190,8 +201,15 @@ impl Registry {
         path: &str,
         body: Option<&Value>,
     ) -> Result<T, Failure> {
+        if self.is_unknown {
+            return Err(Failure::Usage(
+                "the brokers are on another host, so name their registry: use --registry, or \
+                 schema.registry.url in the file of --command-config"
+                    .to_owned(),
+            ));
+        }
         let body = body.map(Value::to_string).unwrap_or_default();
-        let (status, body) = self.0.send(method, path, &body.into())?;
+        let (status, body) = self.transport.send(method, path, &body.into())?;
         let foreign = |why: String| Failure::Registry {
             url: self.url(),
             why: format!("{method} {path}: {why}; is this the URL of a schema registry?"),
@@ -203,5 +221,19 @@ impl Registry {
         }
         let refusal = serde_json::from_slice(&body).map_err(|_| foreign(status.to_string()))?;
         Err(Failure::RegistryRefused(RegistryRefusal { status: status.as_u16(), ..refusal }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_local_brokers_have_the_default_registry() {
+        for (brokers, fits) in
+            [("", true), ("localhost:1", true), ("[::1]:1", true), ("b:1", false)]
+        {
+            assert_eq!(fits_default(brokers), fits, "{brokers}");
+        }
     }
 }

@@ -62,11 +62,12 @@ pub(super) fn run(arguments: &DeleteArguments) -> Result<(), Failure> {
         let object = format!("{} permanently", deleted.object());
         confirm(arguments.registry.output, "delete", &object)?;
     }
+    // A request that is repeated after a lost response finds nothing.
     if has_live {
-        registry.delete::<Value>(&path)?;
+        found(registry.delete::<Value>(&path))?;
     }
     if *permanent {
-        registry.delete::<Value>(&format!("{path}?permanent=true")).map_err(|failure| {
+        found(registry.delete::<Value>(&format!("{path}?permanent=true"))).map_err(|failure| {
             Failure::Declined(format!("`{name}` is only soft-deleted: {failure}"))
         })?;
     }
