@@ -56,7 +56,9 @@ impl Seen {
             Json::Array(all) => all.iter_mut().for_each(|one| self.adapt(one)),
             Json::Object(fields) => fields.retain_mut(|(name, value)| {
                 match (name.as_str(), value.as_str()) {
-                    ("logicalType", Some("time-micros" | "timestamp-micros")) => return false,
+                    ("logicalType", Some("time-millis" | "time-micros" | "timestamp-micros")) => {
+                        return false;
+                    }
                     ("logicalType", Some("local-timestamp-millis")) => {
                         *value = Json::String("timestamp-millis".to_owned());
                     }

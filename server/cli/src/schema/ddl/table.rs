@@ -79,6 +79,17 @@ fn literal(text: &str) -> String {
     format!("U&'{}'", String::from_iter(escaped))
 }
 
+/// The expression for an RFC 3339 `text` as a timestamp in UTC. Flink parses no offset.
+fn in_utc(text: &str, timestamp: &str) -> String {
+    let local = format!("REGEXP_REPLACE(REPLACE(UPPER({text}), 'T', ' '), 'Z|[+-]..:..$', '')");
+    let hhmm =
+        format!("TRY_CAST(REPLACE(REGEXP_EXTRACT({text}, '[+-]..:..$', 0), ':', '') AS INT)");
+    format!(
+        "TIMESTAMPADD(MINUTE, COALESCE(\n    {hhmm} / 100 * 40 -\n    {hhmm}, 0),\n    \
+         TRY_CAST({local} AS {timestamp}))"
+    )
+}
+
 fn has_bad_name(column: &Column) -> bool {
     column.name.is_empty() || column.name.contains(needs_escape) || has_bad_field(column)
 }
@@ -193,10 +204,7 @@ impl Table<'_> {
             ColumnType::Array(_) | ColumnType::Map(..) => nested,
             // A field of any type is a string too.
             ColumnType::String => format!("COALESCE({scalar}, {nested})"),
-            ColumnType::Timestamp { .. } => {
-                let plain = format!("REPLACE(REPLACE({scalar}, 'T', ' '), 'Z', '')");
-                format!("TRY_CAST({plain} AS {})", self.type_of(column))
-            }
+            ColumnType::Timestamp { .. } => in_utc(&scalar, &self.type_of(column)),
             _ => format!("TRY_CAST({scalar} AS {})", self.type_of(column)),
         }
     }
@@ -204,6 +212,7 @@ impl Table<'_> {
     /// Only a table with a reader schema has NOT NULL: a record may be older than a field.
     fn type_of(&self, column: &Column) -> String {
         let is_avro = matches!(self.values, Values::Avro { .. });
+        let has_reader = matches!(self.values, Values::Avro { reader: Some(_), .. });
         let is_view = matches!(self.values, Values::PrefixedJson);
         let name = match &column.kind {
             ColumnType::Boolean => "BOOLEAN".to_owned(),
@@ -215,6 +224,8 @@ impl Table<'_> {
             ColumnType::String | ColumnType::Unsupported(_) => "STRING".to_owned(),
             ColumnType::Bytes => "BYTES".to_owned(),
             ColumnType::Date => "DATE".to_owned(),
+            // Flink's parser turns TIME(3) into TIME(0), which no reader schema converts to.
+            ColumnType::Time { .. } if has_reader => "INT".to_owned(),
             ColumnType::Time { precision } => format!("TIME({precision})"),
             // Flink's registry format has no mapping for TIMESTAMP_LTZ, and a cast to that type
             // would depend on the session's zone.
@@ -232,10 +243,7 @@ impl Table<'_> {
                 format!("ROW<{}>", Vec::from_iter(fields.iter().map(field)).join(", "))
             }
         };
-        match self.values {
-            Values::Avro { reader: Some(_), .. } if !column.nullable => name + " NOT NULL",
-            _ => name,
-        }
+        if has_reader && !column.nullable { name + " NOT NULL" } else { name }
     }
 }
 
