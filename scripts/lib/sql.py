@@ -1,0 +1,249 @@
+"""Opens Flink's SQL shell with the topics as tables (docs/sql.md).
+
+Other arguments go to `corelog schema ddl`: topics (default: all), --bounded, --bootstrap,
+--registry and the security flags.
+"""
+
+import argparse
+import fcntl
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import tomllib
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[2]
+HOME = ROOT / "target/sql"
+# The versions that the ecosystem tests run.
+PINS = tomllib.loads((ROOT / "tests/clients/ecosystem/stack/packages.toml").read_text())
+FLINK: str = PINS["pypi"]["flink"]
+AVRO = f"org.apache.flink:flink-sql-avro-confluent-registry:{FLINK.split('==')[1]}"
+HOST = "127.0.0.1"
+# Each job runs in the shell's process.
+LOCAL = {
+    "execution.target": "local", "execution.attached": True, "parallelism.default": 1,
+    "rest.address": HOST, "jobmanager.rpc.address": HOST, "jobmanager.bind-host": HOST,
+    "taskmanager.host": HOST, "taskmanager.bind-host": HOST}
+OPENED = ("java.lang", "java.net", "java.io", "java.nio", "java.text", "java.time", "java.util",
+          "java.util.concurrent", "java.util.concurrent.atomic", "sun.nio.ch")
+LOGGING = """rootLogger.level = WARN
+rootLogger.appenderRef.file.ref = file
+appender.file.name = file
+appender.file.type = File
+appender.file.append = false
+appender.file.fileName = {}
+appender.file.layout.type = PatternLayout
+appender.file.layout.pattern = %d %p %c - %m%n
+"""
+ERROR = re.compile(rb"\x1b\[31;1m\[ERROR\]|^\[ERROR\]|^Failed to initialize from sql script")
+COLOUR = re.compile(rb"\x1b\[[0-9;]*m")
+# From a file, Flink starts a result on the line of its statement.
+RESULT = re.compile(rb"^((?:Flink SQL)?> .*?)(\+-+\+|\[INFO\]|\[ERROR\])")
+
+
+def say(text: str) -> None:
+    print(f"sql: {text}", file=sys.stderr, flush=True)
+
+
+def address(text: str) -> tuple[str, int]:
+    found = re.fullmatch(r"(?:http://)?\[?([^/\[\]]+?)\]?:(\d{1,5})/?", text)
+    if not found:
+        raise argparse.ArgumentTypeError("write HOST:PORT; for TLS add -D security.ssl.rest...")
+    return found[1], int(found[2])
+
+
+def setting(text: str) -> tuple[str, str]:
+    name, equals, value = text.partition("=")
+    if not equals:
+        raise argparse.ArgumentTypeError("write KEY=VALUE")
+    return name, value
+
+
+def existing(text: str) -> Path:
+    if not Path(text).exists() or Path(text).is_dir():
+        raise argparse.ArgumentTypeError(f"there is no file {text}")
+    return Path(text).absolute()
+
+
+def options() -> tuple[argparse.Namespace, list[str]]:
+    parser = argparse.ArgumentParser(prog="scripts/sql", description=__doc__, allow_abbrev=False)
+    parser.add_argument("-f", "--file", type=existing, help="run these statements, and exit")
+    parser.add_argument("--flink", metavar="HOST:PORT", type=address,
+                        help="submit jobs to this cluster's REST address (default: run them here)")
+    parser.add_argument("--jar", type=existing, action="append", default=[],
+                        help="a further connector, format or function")
+    parser.add_argument("-D", dest="settings", metavar="KEY=VALUE", type=setting, default=[],
+                        action="append", help="a setting of Flink")
+    parser.add_argument("--corelog", metavar="BINARY", help="default: in target/, or in PATH")
+    return parser.parse_known_args()
+
+
+def install(name: str, pin: str, command: Callable[[Path], list[str]]) -> Path | None:
+    """Runs `command(directory)`, unless the directory was installed from the same pin."""
+    directory, stamp = HOME / name, HOME / f"{name}.stamp"
+    with (HOME / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not stamp.exists() or stamp.read_text() != pin:
+            say(f"installing {pin} in {directory}")
+            stamp.unlink(missing_ok=True)
+            shutil.rmtree(directory, ignore_errors=True)
+            with (HOME / "install.log").open("w") as log:
+                done = subprocess.run(command(directory), cwd=HOME, stdin=subprocess.DEVNULL,
+                                      stdout=log, stderr=log, check=False)
+            if done.returncode:
+                return None
+            stamp.write_text(pin)
+    return directory
+
+
+def maven(pin: str) -> Path | None:
+    directory = install(pin.split(":")[1], pin, lambda directory: [
+        "mvn", "--quiet", "--batch-mode", "dependency:copy", f"-Dartifact={pin}",
+        f"-DoutputDirectory={directory}"])
+    return next(directory.glob("*.jar")) if directory else None
+
+
+def required(installed: Path | None) -> Path:
+    if not installed:
+        sys.exit(f"sql: the installation failed; {HOME / 'install.log'} says why")
+    return installed
+
+
+def install_flink() -> tuple[list[Path], Path]:
+    """The class path of the shell, and the Kafka connector."""
+    home = required(install("flink", FLINK, lambda directory: [
+        "pip3", "install", "--quiet", "--target", str(directory), FLINK])) / "pyflink"
+    connector, gateway = (required(maven(pin)) for pin in PINS["maven"]["flink-kafka"])
+    return [home / "lib/*", home / "opt/*", gateway], connector
+
+
+def find_corelog() -> str:
+    built = [ROOT / "target" / profile / "corelog" for profile in ("release", "debug")]
+    newest = max(filter(Path.exists, built), key=lambda path: path.stat().st_mtime, default=None)
+    found = newest or shutil.which("corelog")
+    if not found:
+        sys.exit("sql: there is no corelog binary; run scripts/start --dev, or pass --corelog")
+    return str(found)
+
+
+def describe(corelog: str, arguments: list[str]) -> list[dict[str, Any]]:
+    """The topics' tables. The command warns of each topic that has none."""
+    command = [corelog, "schema", "ddl", "--with-secrets", "--output", "json", *arguments]
+    done = subprocess.run(command, stdout=subprocess.PIPE, check=False)
+    if done.returncode:
+        sys.exit(done.returncode)
+    return [table for table in json.loads(done.stdout) if table["ddl"]]
+
+
+def add_avro(tables: list[dict[str, Any]], jars: list[Path]) -> list[dict[str, Any]]:
+    """Adds Flink's registry format to `jars` if a table needs it. Returns the usable tables."""
+    avro = [table for table in tables if table["format"] == "avro-confluent"]
+    if not avro or any("avro-confluent" in jar.name for jar in jars):
+        return tables
+    if jar := maven(AVRO):
+        jars.append(jar)
+        return tables
+    say(f"no table for the Avro topics {', '.join(table['topic'] for table in avro)}: Maven could "
+        f"not install {AVRO} ({HOME / 'install.log'} says why). Pass that jar with --jar, or copy "
+        "a topic as JSON: corelog consume TOPIC --decode value | corelog produce COPY")
+    return [table for table in tables if table not in avro]
+
+
+def statements(path: Path) -> str:
+    """A file as Flink reads one: UTF-8, without a byte order mark, with a last semicolon."""
+    data = path.read_bytes()
+    is_wide = data.startswith((b"\xff\xfe", b"\xfe\xff"))
+    try:
+        text = data.decode("utf-16" if is_wide else "utf-8-sig")
+    except UnicodeDecodeError as error:
+        sys.exit(f"sql: byte {error.start} of {path} is not UTF-8; save the file as UTF-8")
+    if "\0" in text:
+        sys.exit(f"sql: {path} has NUL bytes, as UTF-16 does; save the file as UTF-8")
+    text = re.sub(r"\r\n?", "\n", text)
+    # Flink skips a last statement without a semicolon, and reports nothing.
+    code = re.sub(r"'[^']*'|`[^`]*`|(--[^\n]*|/\*.*?\*/)", lambda found: "" if found[1] else "x",
+                  text, flags=re.DOTALL).strip()
+    return text + ("\n" if not code or code.endswith(";") else "\n;\n")
+
+
+def configuration(chosen: argparse.Namespace) -> dict[str, object]:
+    # The shell's own gateway listens at the bind address too.
+    settings: dict[str, object] = {"rest.bind-address": HOST, "table.local-time-zone": "UTC",
+                                   "sql-client.execution.result-mode": "tableau"}
+    if chosen.flink:
+        host, port = chosen.flink
+        settings |= {"execution.target": "remote", "rest.address": host, "rest.port": port}
+    else:
+        # A local job ends with the shell, so a file must wait for each INSERT.
+        settings |= LOCAL | {"table.dml-sync": bool(chosen.file)}
+    return settings | dict(chosen.settings)
+
+
+def run(command: list[str], scratch: Path, is_shell: bool) -> int:
+    """Flink exits with 0 after a failed statement, so the output of a file decides."""
+    if is_shell:
+        # Ctrl-C cancels the shell's query. A handler, unlike SIG_IGN, is not inherited.
+        signal.signal(signal.SIGINT, lambda *_: None)
+    flink = subprocess.Popen(command, env=os.environ | {"FLINK_CONF_DIR": str(scratch)},
+                             stdin=None if is_shell else subprocess.DEVNULL,
+                             stdout=None if is_shell else subprocess.PIPE)
+    try:
+        has_failed = False
+        for line in flink.stdout or ():
+            has_failed |= bool(ERROR.search(line))
+            sys.stdout.buffer.write(RESULT.sub(rb"\1\n\2", COLOUR.sub(b"", line)))
+            sys.stdout.flush()
+        return 1 if flink.wait() or has_failed else 0
+    finally:
+        flink.terminate()
+        try:
+            flink.wait(10)
+        except subprocess.TimeoutExpired:
+            flink.kill()
+            flink.wait()
+
+
+def main() -> int:
+    chosen, others = options()
+    for stop in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(stop, lambda number, _: sys.exit(128 + number))
+    job = statements(chosen.file) if chosen.file else None
+    tables = describe(chosen.corelog or find_corelog(), others)
+    HOME.mkdir(parents=True, exist_ok=True)
+    class_path, connector = install_flink()
+    jars = [connector, *chosen.jar]
+    tables = add_avro(tables, jars)
+    say(f"tables: {', '.join(table['topic'] for table in tables) or 'none'}")
+    # Only this user can read the directory. The tables may have passwords.
+    with tempfile.TemporaryDirectory(prefix="corelog-sql-") as directory:
+        scratch = Path(directory)
+
+        def file(name: str, text: str) -> str:
+            (scratch / name).write_text(text, encoding="utf-8")
+            return str(scratch / name)
+
+        file("config.yaml", json.dumps(configuration(chosen)))
+        logging = file("log4j2.properties", LOGGING.format(HOME / "flink.log"))
+        command = [
+            "java", "-Dfile.encoding=UTF-8", f"-Djava.io.tmpdir={scratch}",
+            f"-Dlog4j.configurationFile={logging}",
+            *(f"--add-opens=java.base/{package}=ALL-UNNAMED" for package in OPENED),
+            "-cp", ":".join(map(str, class_path)), "org.apache.flink.table.client.SqlClient",
+            "--history", str(HOME / "history" if job is None else scratch / "history"),
+            *(word for jar in jars for word in ("--jar", str(jar)))]
+        if tables:
+            command += ["--init", file("tables.sql", "".join(f"{it['ddl']}\n" for it in tables))]
+        if job is not None:
+            command += ["--file", file("job.sql", job)]
+        return run(command, scratch, is_shell=job is None)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
