@@ -26,8 +26,8 @@ const LOAD_WAIT: Duration = Duration::from_secs(30);
 const ROUND_WAIT: Duration = Duration::from_secs(3);
 const FAILED_WAIT: Duration = Duration::from_millis(300);
 
-/// The long fetch, and the pause after its failure.
-const WATCH_WAIT: Duration = Duration::from_secs(5);
+/// The long fetch, which a stopping broker waits for, and the pause after its failure.
+const WATCH_WAIT: Duration = Duration::from_millis(500);
 const WATCH_PAUSE: Duration = Duration::from_millis(500);
 
 /// How long the loser of a conflict waits for the winner's batch before asking again.
