@@ -32,8 +32,15 @@ pub(super) const JVM_VARIABLES: [&str; 11] = [
 ];
 
 /// Settings of Corelog alone whose `KAFKA_*` names other programs use for their own purposes.
-const NOT_KAFKAS: [&str; 6] =
-    ["cluster.id", "cores", "data.dir", "http.listener", "log.format", "log.level"];
+const NOT_KAFKAS: [&str; 7] = [
+    "cluster.id",
+    "cores",
+    "data.dir",
+    "http.listener",
+    "log.format",
+    "log.level",
+    "rest.security.protocol",
+];
 
 /// Settings that clients have too, with other values: `none` is a producer's `compression.type`.
 const ALSO_OF_CLIENTS: [&str; 8] = [

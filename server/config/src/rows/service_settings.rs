@@ -44,14 +44,18 @@ pub(crate) const SERVICES: &[Setting] = &[
     ),
     row("services.memory.bytes", long(256 << 20, LONG_MAX).of(Unit::Bytes)).doc(
         "The memory of the process that runs the registry and the proxy; beyond it that process \
-         is restarted. A quarter is for the bodies of requests and responses, and each 512 KiB \
+         is restarted, but never below the room for the largest schemas. \
+         A quarter is for the bodies of requests and responses, and each 512 KiB \
          allow one connection to each service. By default it is a quarter of the memory of the \
          machine or cgroup, between 256 MiB and 4 GiB.",
     ),
 ];
 
-/// Whether the protocol of a service is set to one with TLS or SASL.
+/// Whether a service is on, and its protocol is set to one with TLS or SASL. The row of a protocol
+/// follows that of its listener.
 pub(crate) fn has_secured_protocol<'a>(value_of: impl Fn(&'static str) -> &'a str) -> bool {
-    let mut protocols = SERVICES.iter().filter(|row| row.kind == PROTOCOLS);
-    protocols.any(|row| !["auto", "PLAINTEXT"].contains(&value_of(row.name)))
+    let mut pairs = SERVICES.windows(2).filter(|rows| rows[1].kind == PROTOCOLS);
+    pairs.any(|rows| {
+        value_of(rows[0].name) != "off" && !["auto", "PLAINTEXT"].contains(&value_of(rows[1].name))
+    })
 }

@@ -1,6 +1,8 @@
 //! The TLS and the users of the services' listeners. By default they are those of the most secure
 //! Kafka listener, so a service is never more open than the broker's other listeners.
 
+use std::net::IpAddr;
+
 use corelog_core::metadata::image::Address;
 use corelog_security::endpoint::EndpointSettings;
 use corelog_security::protocol::SecurityProtocol;
@@ -47,7 +49,7 @@ pub(crate) fn has_http_login(of: &EndpointSettings) -> bool {
 }
 
 fn of_service(s: &Settings, service: Service, address: Address) -> ServiceListener {
-    let (secured, prefix) = (secured_listeners(s), names::prefix(service.listener));
+    let (secured, prefix) = (secured_listeners(s, &address), names::prefix(service.listener));
     let chosen = SecurityProtocol::parse(s.text(service.protocol_setting));
     let protocol = chosen.or(secured.first().map(|best| best.protocol)).unwrap_or_default();
     let own = || s.written().filter_map(|(name, value)| Some((name.strip_prefix(&prefix)?, value)));
@@ -70,10 +72,11 @@ fn of_service(s: &Settings, service: Service, address: Address) -> ServiceListen
     ServiceListener { service, address, endpoint, tls_of, sasl_of }
 }
 
-/// The broker's listeners with TLS or SASL, the best model for a service first.
-fn secured_listeners(s: &Settings) -> Vec<EndpointSettings> {
+/// The broker's listeners with TLS or SASL, the best model for a service on `address` first.
+fn secured_listeners(s: &Settings, address: &Address) -> Vec<EndpointSettings> {
     let (controllers, optional) = (listener::controller_names(s), listener::optional_listener(s));
-    let all = listener::specs(s, "listeners").into_iter().map(|spec| spec.name);
+    let specs = listener::specs(s, "listeners");
+    let all = specs.iter().map(|spec| spec.name.clone());
     let own = all.filter(|name| !controllers.contains(name) && Some(name) != optional.as_ref());
     let mut secured = Vec::from_iter(own.map(|name| endpoint(s, &name)));
     secured.retain(|one| one.protocol != SecurityProtocol::Plaintext);
@@ -84,7 +87,13 @@ fn secured_listeners(s: &Settings) -> Vec<EndpointSettings> {
             one.protocol.uses_sasl() || client_auth.eq_ignore_ascii_case("required");
         let is_unusable = one.protocol.uses_sasl() && !has_http_login(one);
         let is_internal = Some(&one.listener) == between_brokers.as_ref();
-        (!authenticates, is_unusable, is_internal, !one.protocol.uses_tls())
+        let is_narrower = !is_loopback(address)
+            && specs.iter().any(|spec| spec.name == one.listener && is_loopback(&spec.address));
+        (!authenticates, is_unusable, is_narrower, is_internal, !one.protocol.uses_tls())
     });
     secured
+}
+
+fn is_loopback(Address { host, .. }: &Address) -> bool {
+    &**host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }

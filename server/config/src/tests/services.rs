@@ -57,6 +57,7 @@ fn a_service_is_as_secure_as_the_most_secure_listener() {
     };
     let required = "ssl.client.auth=required";
     let kerberos = "listener.name.sasl_ssl.sasl.enabled.mechanisms=GSSAPI";
+    let local = "listeners=SASL_SSL://localhost:1,SASL_PLAINTEXT://a:2";
     let own_key = "listener.name.ssl.ssl.client.auth=required\n\
                    listener.name.rest.ssl.keystore.location=/k";
     // The protocol, the listeners whose keys and users are shared, and `ssl.client.auth`.
@@ -67,6 +68,7 @@ fn a_service_is_as_secure_as_the_most_secure_listener() {
         ("SASL_PLAINTEXT SSL", required, "SSL SSL - required"),
         ("SASL_PLAINTEXT SASL_SSL", "", "SASL_SSL SASL_SSL SASL_SSL -"),
         ("SASL_SSL SASL_PLAINTEXT", kerberos, "SASL_PLAINTEXT - SASL_PLAINTEXT -"),
+        ("SSL", local, "SASL_PLAINTEXT - SASL_PLAINTEXT -"),
         ("SSL", own_key, "SSL - - required"),
         ("SASL_SSL", "rest.security.protocol=PLAINTEXT", "PLAINTEXT - - -"),
         ("SASL_PLAINTEXT", "rest.security.protocol=SASL_SSL", "SASL_SSL - SASL_PLAINTEXT -"),
@@ -79,6 +81,14 @@ fn a_service_is_as_secure_as_the_most_secure_listener() {
             [tls_of.as_deref(), sasl_of.as_deref(), client_auth].map(|it| it.unwrap_or("-"));
         assert_eq!(format!("{} {}", endpoint.protocol, parts.join(" ")), expected, "{protocols}");
     }
+}
+
+#[test]
+fn the_variable_of_confluents_proxy_opens_nothing() {
+    let file = "listeners=SASL_PLAINTEXT://a:1\nsasl.enabled.mechanisms=PLAIN\nrest.listener=a:2";
+    let variables = [("KAFKA_REST_SECURITY_PROTOCOL", "PLAINTEXT")];
+    let config = accepted(loaded((Some(("s.properties", file)), &variables, &[]))).config;
+    assert!(config.security.services[0].endpoint.protocol.uses_sasl());
 }
 
 #[test]
