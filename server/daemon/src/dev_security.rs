@@ -16,6 +16,7 @@ use corelog_client::{Connection, Options};
 use corelog_config::broker::Config;
 use corelog_config::load::Sources;
 use corelog_config::security::STANDARD_AUTHORIZER;
+use corelog_config::services::REGISTRY;
 use corelog_core::metadata::image::Address;
 use corelog_drive::Stop;
 use corelog_security::endpoint::{ClientSecurity, EndpointSettings};
@@ -65,7 +66,16 @@ impl DevSecurity {
         let host = if is_wildcard { "localhost" } else { &*listener.bind.host };
         let hosts = ["localhost", "127.0.0.1", "::1", host, &*listener.advertised.host];
         let directory = base.data_dirs[0].join("security");
-        let password = write_files(&directory, &BTreeSet::from(hosts)).map_err(|error| {
+        let registry = REGISTRY.address(base.settings()).filter(|address| address.port != 0);
+        let registry = registry.map(|mut address| {
+            if matches!(&*address.host, "" | "0.0.0.0" | "::") {
+                address.host = "localhost".into();
+            }
+            address
+        });
+        let hosts = hosts.into_iter().chain(registry.as_ref().map(|address| &*address.host));
+        let hosts = BTreeSet::from_iter(hosts);
+        let password = write_files(&directory, &hosts, registry.as_ref()).map_err(|error| {
             let fact = format!("{} cannot be written: {error}", directory.display());
             Refusal::new(fact, "choose another directory with --data-dir")
         })?;
@@ -184,7 +194,11 @@ impl DevSecurity {
 }
 
 /// Returns the administrator's password.
-fn write_files(directory: &Path, hosts: &BTreeSet<&str>) -> io::Result<Secret> {
+fn write_files(
+    directory: &Path,
+    hosts: &BTreeSet<&str>,
+    registry: Option<&Address>,
+) -> io::Result<Secret> {
     fs::create_dir_all(directory)?;
     fs::set_permissions(directory, Permissions::from_mode(0o700))?;
     write_certificates(directory, &Vec::from_iter(hosts.iter().copied()))?;
@@ -202,9 +216,11 @@ fn write_files(directory: &Path, hosts: &BTreeSet<&str>) -> io::Result<Secret> {
          {SCRAM_MODULE} required;\n}};\n"
     );
     let common = format!("security.protocol=SASL_SSL\nsasl.mechanism={MECHANISM}\n");
+    let registry = registry.map(|address| format!("schema.registry.url=https://{address}\n"));
+    let registry = registry.unwrap_or_default();
     let java = format!(
         "{common}sasl.jaas.config={SCRAM_MODULE} required {login};\nssl.truststore.type=PEM\n\
-         ssl.truststore.location={}\n",
+         ssl.truststore.location={}\n{registry}",
         property_value(&ca.to_string_lossy())
     );
     let kcat = format!(

@@ -13,11 +13,12 @@ import subprocess
 import threading
 
 import identity
+from broker import SMALL
 from confluent_kafka import Producer
 from nodes import AUTHORIZER, PASSWORDS, SERVICES, sasl_settings
 from report import eventually, expect
 from secured import MODULES, OAUTH, jaas
-from tools import TOOL_S
+from tools import TOOL_S, checked
 from web import Web
 
 JSON_V2 = "application/vnd.kafka.json.v2+json"
@@ -228,6 +229,20 @@ def check_tls_with_certificates_and_tokens(site):
     os.kill(child, signal.SIGKILL)
     eventually(lambda: node.child() not in (None, child), True, "a new child")
     expect(serial_number(rest), renewed, "the certificate after a restart with a damaged file")
+    node.kill()
+
+
+def check_the_client_file_of_a_secure_dev_node_reaches_the_registry(site):
+    node = site.node("dev-secure", starts=False)
+    settings = (*SMALL, "http.listener=off", "rest.listener=off")
+    settings += (f"schema.registry.listener=127.0.0.1:{node.ports['registry']}",)
+    flags = ["--dev", "--secure", "--cores", str(min(os.sched_getaffinity(0)))]
+    flags += ["--listen", node.bootstrap, "--data-dir", node.data]
+    node.broker.command = [site.corelog, "start", *flags, *(f"--set={one}" for one in settings)]
+    node.start()
+    file = node.data / "security/client.properties"
+    listed = checked([site.corelog, "schema", "list", "-o", "json", "--command-config", file])
+    expect(json.loads(listed), [], "the subjects")
     node.kill()
 
 
