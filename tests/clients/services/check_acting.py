@@ -66,7 +66,8 @@ class Link:
 
 def check_the_identity_is_fixed(site):
     settings = {
-        "shards.per.core": 3,
+        # Not three: a node has every third partition, and those would share one shard.
+        "shards.per.core": 4,
         "listener.name.internal.connections.max.reauth.ms": 600_000,
         "node.principals": "1-3=User:node",
         "max.connections.per.ip.overrides": "127.0.0.9:0",
