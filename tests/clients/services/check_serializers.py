@@ -201,7 +201,6 @@ class Topic:
 
 def own_schemas(site, format):
     """Each language registers the schema that it derives, and finds it again."""
-    ids = set()
     for language in languages(site):
         topic = Topic(site, format, language)
         id = topic.write(language, "register")
@@ -214,8 +213,6 @@ def own_schemas(site, format):
         normalized = topic.write(language, "normalize")
         expect(topic.write(language, "normalize"), normalized, f"{language}'s normalized id")
         topic.expect_readable()
-        ids.add(id)
-    return ids
 
 
 def references(site, format):
@@ -248,7 +245,19 @@ def check_json_schema(site):
 
 
 def check_protobuf(site):
-    expect(len(own_schemas(site, PROTOBUF)), 1, "the ids of one file, as text and as a descriptor")
+    own_schemas(site, PROTOBUF)
+
+
+def check_protobuf_text_and_descriptor_are_one_version(site):
+    """Go sends a file's text, and the others send its descriptor."""
+    for first in ("go", "python"):
+        topic = Topic(site, PROTOBUF, f"{first}-first")
+        id = topic.write(first, "register")
+        for language in topic.peers:
+            for mode in ("look-up", "register"):
+                expect(topic.write(language, mode), id, f"the id of {language} by {mode}")
+    versions = f"/subjects/{PROTOBUF.reference.replace('/', '%2F')}/versions"
+    expect(topic.node.registry.get(versions).ok(), [1], "the versions of the imported file")
 
 
 def check_avro_references(site):

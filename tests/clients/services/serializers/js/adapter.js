@@ -48,7 +48,7 @@ async function read(request) {
   const value = await deserializer.deserialize(topic, Buffer.from(payload, 'base64'), headers);
   if (format !== 'PROTOBUF') return value;
   if (value.$typeName !== message) throw new Error(`the record is a ${value.$typeName}`);
-  return protobuf.toJson(deserializer.fileRegistry.getMessage(message), value);
+  return protobuf.toJson(types.getMessage(message), value);
 }
 
 async function main() {
