@@ -18,11 +18,14 @@ where
     Ok(Option::deserialize(parser)?.unwrap_or_default())
 }
 
-/// An integer may be quoted.
+/// An integer may be quoted, or written as 1.0.
 pub(crate) fn integer<'de, D: Deserializer<'de>>(parser: D) -> Result<Option<i32>, D::Error> {
     let number = match Value::deserialize(parser)? {
         Value::Null => return Ok(None),
-        Value::Number(number) => number.as_i64().and_then(|number| number.try_into().ok()),
+        Value::Number(number) => number.as_f64().and_then(|float| {
+            let whole = float as i32;
+            (f64::from(whole) == float).then_some(whole)
+        }),
         Value::String(digits) => digits.parse().ok(),
         _ => None,
     };

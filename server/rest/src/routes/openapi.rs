@@ -90,7 +90,13 @@ fn parameters(route: &Route, schemas: &mut Schemas) -> Vec<Value> {
     let in_query = fields(route.query).into_iter();
     let in_query = in_query.map(|(name, is_required, kind)| (name, "query", is_required, kind));
     let all = in_path.chain(in_query).map(|(name, place, is_required, kind)| {
-        json!({"name": name, "in": place, "required": is_required, "schema": schemas.of(kind)})
+        let schema = schemas.of(kind);
+        let mut one = json!({"name": name, "in": place, "required": is_required, "schema": schema});
+        // A flag without a value is true.
+        if kind == "bool" {
+            one["allowEmptyValue"] = true.into();
+        }
+        one
     });
     all.collect()
 }
