@@ -19,7 +19,7 @@ use super::error::ApiError;
 use crate::access::add_challenges;
 
 /// How long a password or token is accepted without a new check.
-const LOGIN_LIFETIME: Duration = Duration::from_secs(5);
+pub(super) const LOGIN_LIFETIME: Duration = Duration::from_secs(5);
 /// How long accepted credentials are remembered, so that their next check waits for no stranger's.
 const RENEWAL_TIME: Duration = Duration::from_secs(600);
 const CACHED_LOGINS: usize = 2048;
@@ -142,6 +142,13 @@ impl Admission {
             }
             Err(error) => Err(error.into_response().into()),
         }
+    }
+
+    /// Whether credentials that were accepted are wrong now. Not if they cannot be checked.
+    pub(super) async fn is_revoked(&self, peer: SocketAddr, header: &HeaderValue) -> bool {
+        let logins = self.logins.as_deref().expect("the connection has no principal");
+        let header = header.to_str().expect("an accepted header is text");
+        matches!(self.check(logins, peer, header).await, Ok(None))
     }
 
     async fn check(

@@ -36,6 +36,7 @@ use super::activity::{Activity, Phase, Recorded};
 use super::admission::Admission;
 use super::error::ApiError;
 use super::origin::OriginPolicy;
+use super::request_login::RequestLogin;
 use crate::log_gate::LogGate;
 
 /// Bytes of a request's head, and of each of a connection's two buffers.
@@ -73,7 +74,7 @@ pub(super) async fn serve(
     };
     let Some(tls) = &site.admission.tls else {
         let principal = site.admission.of_connection(None);
-        return Box::pin(Connection { site, peer, activity, principal }.run(socket)).await;
+        return Box::pin(Connection::new(site, peer, activity, principal).run(socket)).await;
     };
     // A client without a certificate gets a response that says so.
     match Box::pin(TlsAcceptor::from(tls.config_allowing_anonymous()).accept(socket)).await {
@@ -82,7 +83,7 @@ pub(super) async fn serve(
             activity.watch(tls.watch(chain));
             activity.enter(Phase::Idle);
             let principal = site.admission.of_connection(chain);
-            Box::pin(Connection { site, peer, activity, principal }.run(stream)).await;
+            Box::pin(Connection::new(site, peer, activity, principal).run(stream)).await;
         }
         Err(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
             Some(error) => log_closed(&site, peer, &explain(error)),
@@ -97,16 +98,35 @@ struct Connection {
     activity: Arc<Activity>,
     /// `None` if each request logs in.
     principal: Result<Option<Arc<str>>, ApiError>,
+    login: RequestLogin,
 }
 
 impl Connection {
+    fn new(
+        site: Arc<Site>,
+        peer: SocketAddr,
+        activity: Arc<Activity>,
+        principal: Result<Option<Arc<str>>, ApiError>,
+    ) -> Connection {
+        Connection { site, peer, activity, principal, login: RequestLogin::default() }
+    }
+
     async fn run(self, mut stream: impl AsyncRead + AsyncWrite + Unpin) {
         let this = Arc::new(self);
         let service = service_fn(|request| this.clone().respond(request));
         let mut http = http1::Builder::new();
         // A vectored write keeps a response's own buffer, and so its charge, until it is sent.
         http.max_buf_size(BUFFER_BYTES).writev(true);
-        match http.serve_connection(TokioIo::new(&mut stream), service).await {
+        let logs_in = matches!(this.principal, Ok(None));
+        let ended = tokio::select! {
+            biased;
+            ended = http.serve_connection(TokioIo::new(&mut stream), service) => ended,
+            () = Box::pin(this.login.revoked(&this.site.admission, this.peer)), if logs_in => {
+                let why = "the credentials of its request have expired or were removed";
+                return log_closed(&this.site, this.peer, why);
+            }
+        };
+        match ended {
             Ok(()) => {}
             Err(error) if error.is_parse_too_large() => {
                 log_closed(&this.site, this.peer, "its request head is too large");
@@ -163,6 +183,9 @@ impl Connection {
                 Err(refusal) => return *refusal,
             },
         };
+        if matches!(self.principal, Ok(None)) {
+            self.login.set(header.cloned());
+        }
         self.activity.enter(Phase::Busy);
         request.extensions_mut().insert(Caller { principal, address: self.peer.ip() });
         request.extensions_mut().insert(admission.scheme());
@@ -279,6 +302,7 @@ impl HttpBody for Outgoing {
 
 impl Drop for Outgoing {
     fn drop(&mut self) {
+        self.connection.login.set(None);
         self.connection.activity.enter(Phase::Idle);
     }
 }

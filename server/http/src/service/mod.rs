@@ -15,6 +15,7 @@ mod error;
 mod listener;
 mod memory;
 mod origin;
+mod request_login;
 mod rights;
 mod workers;
 
