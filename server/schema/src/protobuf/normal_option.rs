@@ -84,7 +84,7 @@ impl Scope<'_> {
             let field = message.and_then(|message| message.get_field_by_name(&key));
             let kind = field.as_ref().map(|field| field.kind());
             if values.len() < 2 || field.is_some_and(|field| !field.is_list() && !field.is_map()) {
-                return Some((key, self.singular(values, kind.as_ref())?));
+                return self.singular(values, kind.as_ref()).map(|value| (key, value));
             }
             let values = values.into_iter().map(|value| self.value(value, kind.as_ref()));
             Some((key, Literal::List(values.collect())))
