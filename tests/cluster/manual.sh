@@ -70,6 +70,13 @@ serves_certificate() {
   until openssl s_client -connect "$1" | openssl x509 | cmp - "$2"; do sleep 0.5; done
 }
 
+# From here on, an HTTP error fails the page.
+dev_broker() {
+  corelog start --dev &
+  ready_ports 9404
+  curl() { command curl --fail "$@"; }
+}
+
 single_node() {
   systemctl start corelog
   corelog topic create orders --bootstrap 127.0.0.1:9092

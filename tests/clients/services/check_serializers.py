@@ -109,7 +109,7 @@ def languages(site):
     """The adapters end with their standard input."""
     if not _peers:
         subprocess.run([INSTALLER, CACHE, "serializers"], check=True)
-        files = site.directory / "descriptors"
+        files = site.directory / "order.descriptors"
         protoc = [PYTHON, "-m", "grpc_tools.protoc", "--include_imports", f"-I{PROTOS}"]
         subprocess.run([*protoc, f"-o{files}", "order.proto"], check=True)
         site.secured.allow(USER, "--operation", "write", "--topic", PREFIX, "--prefixed")
