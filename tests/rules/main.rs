@@ -219,7 +219,11 @@ const CLOCKS: &[&str] = &[
     "server/metrics/src/monitor/certificates.rs",
     "server/security/src/tls/authority.rs",
     // Deadlines and timestamps of clients and of the HTTP services, which run on no shard.
-    "server/client/src/",
+    "server/client/src/blocking/cluster.rs",
+    "server/client/src/blocking/propagation.rs",
+    "server/client/src/blocking/retries.rs",
+    "server/client/src/stream.rs",
+    "server/client/src/nonblocking/",
     "server/http/src/log_gate.rs",
     "server/http/src/service/",
     "server/registry/src/",
