@@ -114,22 +114,40 @@ pub(crate) fn string(json: &str) -> Option<Cow<'_, str>> {
 
 /// Appends valid JSON without the white space between its tokens.
 pub(crate) fn compact(json: &[u8], out: &mut Vec<u8>) {
-    let (mut start, mut at) = (0, 0);
-    while let Some(&byte) = json.get(at) {
-        at += 1;
-        if byte == b'"' {
-            while let Some(&byte) = json.get(at) {
-                at += if byte == b'\\' { 2 } else { 1 };
-                if byte == b'"' {
-                    break;
+    let (mut start, mut is_in_string, mut is_escaped) = (0, false, false);
+    for (number, block) in json.chunks(BLOCK).enumerate() {
+        if let Some(quotes) = plain_quotes(block).filter(|_| !is_escaped) {
+            is_in_string ^= quotes % 2 == 1;
+            continue;
+        }
+        for (at, &byte) in (number * BLOCK..).zip(block) {
+            match byte {
+                _ if is_escaped => is_escaped = false,
+                b'\\' => is_escaped = true,
+                b'"' => is_in_string = !is_in_string,
+                ..=b' ' if !is_in_string => {
+                    out.extend_from_slice(&json[start..at]);
+                    start = at + 1;
                 }
+                _ => {}
             }
-        } else if byte <= b' ' {
-            out.extend_from_slice(&json[start..at - 1]);
-            start = at;
         }
     }
     out.extend_from_slice(&json[start..]);
+}
+
+/// The bytes that one vector instruction compares.
+const BLOCK: usize = 16;
+
+/// The number of quotes in a whole block without white space or backslashes. The loop has no
+/// branch, so that the compiler vectorises it.
+fn plain_quotes(block: &[u8]) -> Option<u8> {
+    let (mut quotes, mut is_plain) = (0u8, true);
+    for &byte in <&[u8; BLOCK]>::try_from(block).ok()? {
+        quotes = quotes.wrapping_add(u8::from(byte == b'"'));
+        is_plain &= (byte > b' ') & (byte != b'\\');
+    }
+    is_plain.then_some(quotes)
 }
 
 /// Appends a value as JSON.
@@ -219,9 +237,13 @@ mod tests {
             (r#"[" \" ", "\\" , " "]"#, r#"[" \" ","\\"," "]"#),
             ("12345678901234567890123", "12345678901234567890123"),
         ] {
-            let mut out = Vec::new();
-            compact(json.as_bytes(), &mut out);
-            assert_eq!(str::from_utf8(&out), Ok(expected));
+            // Each byte comes to lie at every place of a block.
+            for padding in (0..2 * BLOCK).map(|len| "x".repeat(len)) {
+                let wrap = |json| format!(r#"["{padding}",{json},"{padding}\"{padding} "]"#);
+                let mut out = Vec::new();
+                compact(wrap(json).as_bytes(), &mut out);
+                assert_eq!(String::from_utf8(out), Ok(wrap(expected)));
+            }
         }
     }
 
