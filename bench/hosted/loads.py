@@ -9,6 +9,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
+from replicated.common import log
 from replicated.usage import machine_ticks
 
 from .servers import Apicurio, Corelog
@@ -75,8 +76,19 @@ def schema(number: int, version: int = 1) -> str:
 def register(server: Registry, numbers: Iterable[int], version: int = 1) -> list[int]:
     """One request at a time. Returns the ids."""
     with closing(server.registry()) as api:
-        return [api(f"/subjects/{subject(n)}/versions", {"schema": schema(n, version)})["id"]
-                for n in numbers]
+        def request(number: int) -> int:
+            path, body = f"/subjects/{subject(number)}/versions", schema(number, version)
+            try:
+                return int(api(path, {"schema": body})["id"])
+            except TimeoutError:
+                if not isinstance(server, Apicurio):
+                    raise
+                # About one request in 30,000 gets no response, while its other connections work.
+                log(f"Apicurio has not responded to POST {path}; repeating the request")
+                api.close()
+                return int(api(path, {"schema": body})["id"])
+
+        return [request(n) for n in numbers]
 
 
 def fill_by_requests(server: Registry, count: int) -> range:
