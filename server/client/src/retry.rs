@@ -1,7 +1,8 @@
 //! Decides which failures are retried.
 //!
 //! With several brokers, broken connections and Kafka's retriable errors pass when another broker
-//! takes over. A single node has no such broker, so they end the command.
+//! takes over. A single node has no such broker, so they end the command, unless the node itself is
+//! only loading a coordinator or moving a log.
 
 use std::time::Duration;
 
@@ -26,13 +27,15 @@ pub(crate) fn suggests_stale_metadata(failures: u32, last_attempt: Duration) -> 
 pub fn is_transient(cause: Cause<'_>, has_several_brokers: bool) -> bool {
     use ErrorCode::{
         ConcurrentTransactions, CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator,
+        NotLeaderOrFollower,
     };
     match cause {
         Cause::Code(
             ConcurrentTransactions
             | CoordinatorLoadInProgress
             | CoordinatorNotAvailable
-            | NotCoordinator,
+            | NotCoordinator
+            | NotLeaderOrFollower,
         ) => true,
         _ if !has_several_brokers => false,
         Cause::Code(code) => code.retriable(),
@@ -94,7 +97,8 @@ mod tests {
         for (failure, expected) in [
             (refused(ErrorCode::CoordinatorLoadInProgress), [true, true, false]),
             (refused(ErrorCode::NotCoordinator), [true, true, true]),
-            (refused(ErrorCode::NotLeaderOrFollower), [false, true, false]),
+            // A log passes between shards or directories.
+            (refused(ErrorCode::NotLeaderOrFollower), [true, true, false]),
             (refused(ErrorCode::RequestTimedOut), [false, true, true]),
             (refused(ErrorCode::InvalidConfig), [false; 3]),
             (Failure::NoLeader { topic: address(), partition: 0 }, [false, true, false]),
