@@ -2,7 +2,10 @@
 
 use std::io::{self, ErrorKind};
 use std::marker::PhantomData;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::sync::Weak;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -98,11 +101,36 @@ impl Connection {
         )
     }
 
+    /// Takes a socket whose other end the node at `address` serves as already authenticated. The
+    /// TLS and SASL of `options` are not used.
+    pub fn over(
+        socket: UnixStream,
+        address: &str,
+        options: Options,
+    ) -> Result<Connection, ClientError> {
+        // A stream makes only system calls that every connected socket has.
+        let mut stream = Stream::from(TcpStream::from(OwnedFd::from(socket)));
+        stream.set_client_id(options.client_id);
+        stream.set_response_max(options.response_max);
+        let timeout = options.timeout;
+        let options = Options { security: ClientSecurity::default(), ..options };
+        let mut connection = Connection::new(address, options, stream);
+        connection.is_admitted = true;
+        connection.set_timeout(timeout)?;
+        connection.learn_versions()?;
+        Ok(connection)
+    }
+
+    fn learn_versions(&mut self) -> Result<(), ClientError> {
+        let response = self.api_versions()?;
+        (self.served, self.features) = (response.api_keys, response.supported_features);
+        self.features_epoch = response.finalized_features_epoch;
+        Ok(())
+    }
+
     fn log_in(address: &str, options: Options) -> Result<Connection, ClientError> {
         let mut connection = Connection::start(address, options)?;
-        let response = connection.api_versions()?;
-        (connection.served, connection.features) = (response.api_keys, response.supported_features);
-        connection.features_epoch = response.finalized_features_epoch;
+        connection.learn_versions()?;
         if let Some(sasl) = connection.options.security.sasl.clone() {
             let login = connection.stream.login(split(address)?.0, &sasl);
             login.map_err(|error| connection.failed(ApiKey::SaslAuthenticate, error))?;
@@ -119,7 +147,11 @@ impl Connection {
             let handshake = stream.socket().start_tls(split(address)?.0, tls);
             handshake.map_err(|error| handshake_failure(address, &error))?;
         }
-        Ok(Connection {
+        Ok(Connection::new(address, options, stream))
+    }
+
+    fn new(address: &str, options: Options, stream: Stream) -> Connection {
+        Connection {
             address: address.to_owned(),
             options,
             stream,
@@ -128,7 +160,12 @@ impl Connection {
             features_epoch: -1,
             is_broken: false,
             is_admitted: false,
-        })
+        }
+    }
+
+    /// The socket while this connection lives, for another thread to shut down.
+    pub fn socket(&mut self) -> Weak<TcpStream> {
+        self.stream.socket().downgrade()
     }
 
     /// Changes the longest wait for one read or write.

@@ -3,7 +3,7 @@
 use std::io::{self, BufReader, ErrorKind, IoSlice, Read, Write};
 use std::net::TcpStream;
 use std::os::fd::{AsFd, BorrowedFd};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use corelog_security::tls::rustls::{self, ClientConnection};
 use corelog_security::tls::{TlsClient, server_name};
@@ -146,6 +146,10 @@ impl Socket {
     #[must_use]
     pub fn tcp(&self) -> &TcpStream {
         &self.tcp.stream
+    }
+
+    pub(crate) fn downgrade(&self) -> Weak<TcpStream> {
+        Arc::downgrade(&self.tcp.stream)
     }
 
     pub(crate) fn into_tcp(self) -> TcpStream {

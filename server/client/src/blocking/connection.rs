@@ -1,8 +1,10 @@
 //! What a program tells the client, and how the client connects to a broker.
 
 use std::fmt::Arguments;
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::dialer::Dialer;
 use crate::connection::{Connection, Options};
 use crate::error::ClientError;
 
@@ -14,6 +16,8 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Context {
     /// For all connections. The timeout must be more than any request lets a broker wait.
     pub options: Options,
+    /// Opens all connections, in place of the credentials of `options`.
+    pub dialer: Option<Arc<dyn Dialer>>,
     /// How long a request is retried in a cluster.
     pub request_patience: Duration,
     /// The same for records that are written or read.
@@ -32,6 +36,7 @@ impl Context {
     pub fn new(options: Options) -> Context {
         Context {
             options,
+            dialer: None,
             // Longer than the election of a controller and a broker's session together.
             request_patience: Duration::from_secs(30),
             // Kafka's `delivery.timeout.ms`.
@@ -57,7 +62,10 @@ impl Context {
 
     /// Connects to a node that may be down. The connection keeps this timeout.
     pub fn open_within(&self, address: &str, timeout: Duration) -> Result<Connection, ClientError> {
-        Connection::open(address, Options { timeout, ..self.options.clone() })
+        match &self.dialer {
+            Some(dialer) => dialer.open(address, timeout),
+            None => Connection::open(address, Options { timeout, ..self.options.clone() }),
+        }
     }
 
     /// Connects to the first of these addresses that responds.

@@ -1,6 +1,7 @@
 //! A small blocking Kafka client: one connection per broker, one request at a time on each.
 //!
 //! - `connection`: credentials, deadlines and progress
+//! - `dialer`: connections that act for the caller of a service
 //! - `cluster`: which broker to ask
 //! - `coordinator`: which broker to ask about a group or a transactional id
 //! - `configs`: settings of topics, brokers and groups
@@ -16,6 +17,7 @@ mod cluster;
 mod configs;
 mod connection;
 mod coordinator;
+mod dialer;
 mod features;
 mod fetch;
 mod offsets;
@@ -28,6 +30,7 @@ mod units;
 pub use cluster::{Cluster, topics_at};
 pub use configs::{Changes, Config, Resource, ResourceType, Setting};
 pub use connection::Context;
+pub use dialer::{Dialer, THIS_NODE};
 pub use features::feature_levels;
 pub use fetch::{Fetched, committed_at};
 pub use offsets::{Found, log_end_offsets, replica_offsets};
