@@ -121,6 +121,7 @@ fn about_the_broker(asker: &mut Asker) {
                 include_cores: include_retention,
                 include_findings: include_retention,
                 verify: None,
+                activity: include_retention.then(Default::default),
             });
         }
     }

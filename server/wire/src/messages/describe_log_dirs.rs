@@ -1,6 +1,7 @@
 //! DescribeLogDirs: how large logs are, and where.
 
 use crate::error_code::ErrorCode;
+use crate::messages::activity::{ActivityQuery, BrokerActivity};
 use crate::messages::shared::NodeFinding;
 use crate::text::Str;
 
@@ -13,6 +14,7 @@ messages! {
         10_001 => include_cores: bool [2..],
         10_002 => include_findings: bool [2..],
         10_003 => verify: Option<VerifyRange> [2..],
+        10_004 => activity: Option<ActivityQuery> [2..],
     }
 
     /// Corelog's own: offsets of a replica that the broker is to read from the device.
@@ -51,6 +53,7 @@ messages! {
         // Corelog's own.
         10_002 => findings: Vec<NodeFinding> [2..],
         10_003 => verified: Option<VerifiedRange> [2..],
+        10_004 => activity: Option<BrokerActivity> [2..],
     }
 
     /// A directory, and the logs in it.

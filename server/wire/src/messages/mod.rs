@@ -4,6 +4,7 @@
 //! begins with its row of the table.
 
 pub mod acls;
+pub mod activity;
 pub mod add_offsets_to_txn;
 pub mod add_partitions_to_txn;
 pub mod add_raft_voter;
