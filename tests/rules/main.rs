@@ -105,10 +105,16 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &["glommio", "io-uring"],
     ),
     (
+        "server/console",
+        &["corelog-client", "corelog-core", "corelog-http", "corelog-security"],
+        &["glommio", "io-uring"],
+    ),
+    (
         "server/daemon",
         &[
             "corelog-client",
             "corelog-config",
+            "corelog-console",
             "corelog-core",
             "corelog-drive",
             "corelog-host",
@@ -129,6 +135,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-bench",
             "corelog-client",
             "corelog-config",
+            "corelog-console",
             "corelog-core",
             "corelog-daemon",
             "corelog-drive",
@@ -228,6 +235,7 @@ const CLOCKS: &[&str] = &[
     "server/http/src/service/",
     "server/registry/src/",
     "server/rest/src/",
+    "server/console/src/",
     // When a client's OAuth token is due for renewal.
     "server/security/src/sasl/oauth/token.rs",
     // The deadline of a request to an identity provider, over its redirects.
@@ -327,6 +335,7 @@ const WITHOUT_CIRCLES: &[&str] = &[
     "server/schema/src/",
     "server/registry/src/",
     "server/rest/src/",
+    "server/console/src/",
     "server/daemon/src/",
     "server/cli/src/",
     "bench/src/",

@@ -19,8 +19,8 @@ const DIRECTORIES_MAX: usize = 256;
 impl Form {
     /// `text`, trimmed, in its canonical spelling.
     pub(super) fn parse(self, text: &str) -> Result<String, Invalid> {
-        let may_be_empty =
-            self.is_optional() || matches!(self, Form::ThrottledReplica | Form::AddressCounts);
+        let may_be_empty = self.is_optional()
+            || matches!(self, Form::ThrottledReplica | Form::AddressCounts | Form::ConnectClusters);
         if text.is_empty() && !may_be_empty {
             return Err(Invalid::Empty);
         }
@@ -41,6 +41,7 @@ impl Form {
             Form::Url => url(text).is_some(),
             Form::Origin => text == "*" || url(text).is_some_and(|(_, path)| path.is_empty()),
             Form::HostPattern => text == "*" || is_host(text.strip_prefix("*.").unwrap_or(text)),
+            Form::ConnectClusters => connect_clusters(text).is_some(),
             Form::ProtocolMap => text.split(',').all(is_mapping),
             Form::AddressCounts => address_counts(text).is_some(),
             Form::Cores => cores(text).is_some(),
@@ -80,6 +81,7 @@ impl Form {
             Form::Url => "a URL such as https://kafka.example.com:8082",
             Form::Origin => "an origin without a path, such as https://app.example.com, or *",
             Form::HostPattern => "a host name without a port, *.example.com, or *",
+            Form::ConnectClusters => "NAME=URL,NAME=URL,... with each name once",
             Form::ProtocolMap => "NAME:PROTOCOL,NAME:PROTOCOL,...",
             Form::AddressCounts => "IP addresses with numbers, such as 10.0.0.1:200,[::1]:5",
             Form::Cores => "\"all\", or numbers and ranges such as 0,1,4-7",
@@ -121,6 +123,26 @@ pub(super) fn url(text: &str) -> Option<(&str, &str)> {
     let name = host(with_port.map_or(authority, |(name, _)| name))?;
     let is_allowed = |byte: u8| byte.is_ascii_graphic() && !b"?#\"".contains(&byte);
     path.bytes().all(is_allowed).then_some((name, path))
+}
+
+/// The names of `NAME=URL|URL,NAME=URL` with their URLs, which may hold `USER:PASSWORD@`.
+pub(super) fn connect_clusters(text: &str) -> Option<Vec<(&str, Vec<&str>)>> {
+    let is_url = |text: &&str| {
+        let Some((scheme, rest)) = text.split_once("://") else { return false };
+        let (login, address) = rest.rsplit_once('@').unwrap_or(("", rest));
+        login.bytes().all(|byte| byte.is_ascii_graphic() && !b"/?#".contains(&byte))
+            && url(&format!("{scheme}://{address}")).is_some()
+    };
+    let mut clusters: Vec<(&str, Vec<&str>)> = Vec::new();
+    for entry in text.split(',').filter(|_| !text.is_empty()) {
+        let (name, urls) = entry.split_once('=')?;
+        let (name, urls) = (name.trim(), Vec::from_iter(urls.split('|').map(str::trim)));
+        if !is_host(name) || !urls.iter().all(is_url) || clusters.iter().any(|it| it.0 == name) {
+            return None;
+        }
+        clusters.push((name, urls));
+    }
+    Some(clusters)
 }
 
 /// The core numbers in `text`, ascending; `None` when it is malformed or names one twice.

@@ -17,6 +17,7 @@ use super::listener::{self, Listener};
 use super::origin::Origin;
 use super::problem::{Problem, Rejected, Wrong};
 pub use super::rows::security_settings::STANDARD_AUTHORIZER;
+use super::rows::service_settings::CONNECT_CLUSTERS;
 use super::security_names as names;
 pub use super::security_names::{is_secret, is_static};
 use super::settings::Settings;
@@ -96,6 +97,8 @@ pub fn client_properties(text: &str) -> Result<Properties, String> {
 pub fn check_arguments(set: &[String]) -> Result<(), Rejected> {
     let pairs = set.iter().filter_map(|pair| pair.split_once('='));
     let secrets = pairs.filter(|(name, value)| is_secret(name.trim()) && !value.is_empty());
+    let secrets =
+        secrets.filter(|(name, urls)| name.trim() != CONNECT_CLUSTERS || urls.contains('@'));
     let problem = |(name, _): (&str, &str)| {
         let fault = "a secret on the command line shows in the process list";
         let remedy = "put it into the file of --config, or into a CORELOG_* variable";

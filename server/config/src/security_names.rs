@@ -1,6 +1,7 @@
 //! The names of security settings, with and without the prefix of a listener.
 
 use crate::rows::security_settings::{ACCESS, SASL, TLS};
+use crate::rows::service_settings::CONNECT_CLUSTERS;
 use crate::setting::{Setting, UpdateMode};
 
 const PREFIX: &str = "listener.name.";
@@ -37,7 +38,7 @@ pub(crate) fn find(name: &str) -> Option<&'static Setting> {
 /// Whether the value of this setting is a password or a key.
 #[must_use]
 pub fn is_secret(name: &str) -> bool {
-    find(name).is_some_and(|row| row.secret)
+    name == CONNECT_CLUSTERS || find(name).is_some_and(|row| row.secret)
 }
 
 /// Whether this is a security setting that cannot be a dynamic config.
@@ -50,8 +51,8 @@ pub fn is_static(name: &str) -> bool {
 /// `text` up to the end of the first name of a secret in it: a wrong separator or a stray
 /// backslash puts the secret behind its name into another name or value.
 pub(crate) fn redact(text: &str) -> String {
-    let end = |row: &Setting| Some(text.find(row.name)? + row.name.len());
-    let ends = rows().filter(|row| row.secret).filter_map(end);
+    let names = rows().filter(|row| row.secret).map(|row| row.name).chain([CONNECT_CLUSTERS]);
+    let ends = names.filter_map(|name| Some(text.find(name)? + name.len()));
     match ends.min().filter(|end| *end < text.len()) {
         Some(end) => format!("{}(hidden)", &text[..end]),
         None => text.to_owned(),

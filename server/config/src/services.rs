@@ -1,9 +1,11 @@
 //! The HTTP services of a node: which there are, where they listen, and their common settings.
 
 use corelog_core::metadata::image::Address;
+use corelog_security::secret::Secret;
 
 use crate::origin::Origin;
 use crate::problem::{Problem, Wrong};
+use crate::rows::service_settings::CONNECT_CLUSTERS;
 use crate::settings::Settings;
 use crate::{form, roles};
 
@@ -47,8 +49,18 @@ pub const REST: Service = Service {
     dev_address: "127.0.0.1:8082",
 };
 
+/// The web console.
+pub const CONSOLE: Service = Service {
+    name: "console",
+    title: "console",
+    listener: "CONSOLE",
+    address_setting: "console.listener",
+    protocol_setting: "console.security.protocol",
+    dev_address: "127.0.0.1:8080",
+};
+
 /// Every service.
-pub const SERVICES: [Service; 2] = [REGISTRY, REST];
+pub const SERVICES: [Service; 3] = [REGISTRY, REST, CONSOLE];
 
 impl Service {
     /// Where the service listens; `None` if it is off. The host is empty for every address.
@@ -103,6 +115,38 @@ impl ServiceSettings {
     #[must_use]
     pub fn advertised_host(&self) -> Option<&str> {
         Some(form::url(self.advertised_url.as_deref()?)?.0)
+    }
+}
+
+/// The settings of the console, apart from its listener.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConsoleSettings {
+    /// `console.read.only`
+    pub is_read_only: bool,
+    /// `console.export.enable`
+    pub may_export: bool,
+    /// `console.session.idle.ms`
+    pub session_idle_ms: u64,
+    /// `console.session.lifetime.ms`
+    pub session_lifetime_ms: u64,
+    /// `console.connect.clusters`: each name with its comma-separated URLs.
+    pub connect_clusters: Vec<(String, Secret)>,
+}
+
+impl ConsoleSettings {
+    /// Parses the settings.
+    #[must_use]
+    pub fn of(s: &Settings) -> ConsoleSettings {
+        let text = s.exposed(CONNECT_CLUSTERS);
+        let clusters = form::connect_clusters(&text).expect("the table has checked the form");
+        let cluster = |(name, urls): (&str, Vec<&str>)| (name.to_owned(), urls.join(",").into());
+        ConsoleSettings {
+            is_read_only: s.bool("console.read.only"),
+            may_export: s.bool("console.export.enable"),
+            session_idle_ms: s.count("console.session.idle.ms"),
+            session_lifetime_ms: s.count("console.session.lifetime.ms"),
+            connect_clusters: clusters.into_iter().map(cluster).collect(),
+        }
     }
 }
 

@@ -134,6 +134,8 @@ pub enum Form {
     Origin,
     /// A host name, `*.` and a domain, or `*`.
     HostPattern,
+    /// `NAME=URL`, comma-separated, with `|` between the URLs of one name, or nothing.
+    ConnectClusters,
     /// `NAME:PROTOCOL`, comma-separated.
     ProtocolMap,
     /// `address:count`, comma-separated, or nothing.

@@ -15,7 +15,7 @@ import threading
 import identity
 from broker import SMALL
 from confluent_kafka import Producer
-from nodes import AUTHORIZER, PASSWORDS, SERVICES, sasl_settings
+from nodes import AUTHORIZER, PASSWORDS, sasl_settings
 from report import eventually, expect
 from secured import MODULES, OAUTH, jaas
 from tools import TOOL_S, checked
@@ -93,7 +93,7 @@ def check_the_child_has_no_descriptor_of_the_broker(site):
 
     child = node.child()
     shared = descriptors(child) & descriptors(node.broker.process.pid) - {str(node.log.resolve())}
-    expect([name[:7] for name in shared], ["socket:"] * 2, f"the two listeners in {shared}")
+    expect([name[:7] for name in shared], ["socket:"] * 3, f"the listeners in {shared}")
     os.kill(child, signal.SIGHUP)
     node.rest.get("/topics").ok()
     expect(node.child(), child, "the child after SIGHUP")
@@ -135,7 +135,7 @@ def check_hosts_and_origins(site):
 def check_passwords_and_the_audit_log(site):
     node = site.secured
     node.cli("user", "add", "salted", env=os.environ | {"CORELOG_NEW_PASSWORD": "pepper"})
-    for service, path in zip(SERVICES, ("/subjects", "/topics"), strict=True):
+    for service, path in (("registry", "/subjects"), ("rest", "/topics")):
         web = node.web(service, user=None)
         malformed = web.with_headers({"Authorization": "Basic !"})
         for wrong in (web, malformed, web.with_password("alice", PASSWORDS["bob"])):
@@ -234,7 +234,7 @@ def check_tls_with_certificates_and_tokens(site):
 
 def check_the_client_file_of_a_secure_dev_node_reaches_the_registry(site):
     node = site.node("dev-secure", starts=False)
-    settings = (*SMALL, "http.listener=off", "rest.listener=off")
+    settings = (*SMALL, "http.listener=off", "rest.listener=off", "console.listener=off")
     settings += (f"schema.registry.listener=127.0.0.1:{node.ports['registry']}",)
     flags = ["--dev", "--secure", "--cores", str(min(os.sched_getaffinity(0)))]
     flags += ["--listen", node.bootstrap, "--data-dir", node.data]

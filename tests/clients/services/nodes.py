@@ -20,7 +20,11 @@ from web import Web
 # `admin` and the nodes' own user are super users. `nobody` must never get an ACL.
 USERS = ("admin", "node", "alice", "bob", "carol", "dave", "erin", "frank", "nobody")
 PASSWORDS = {user: secrets.token_hex(12) for user in USERS}
-SERVICES = {"registry": "schema.registry.listener", "rest": "rest.listener"}
+SERVICES = {
+    "registry": "schema.registry.listener",
+    "rest": "rest.listener",
+    "console": "console.listener",
+}
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
 
@@ -42,7 +46,7 @@ def sasl_settings(*listeners):
 
 
 class Node:
-    """One broker with both services. Its ports stay the same across restarts."""
+    """One broker with all services. Its ports stay the same across restarts."""
 
     def __init__(self, site, name, is_secured, node_id=1):
         self.site, self.name, self.is_secured, self.id = site, name, is_secured, node_id
@@ -54,7 +58,7 @@ class Node:
         command = [site.corelog, "start", "--config", self.file]
         self.broker = Broker("Corelog", command, self.ports["client"], self.data, self.log)
         self.metrics = Web(self.ports["http"])
-        self.registry, self.rest = (self.web(service) for service in SERVICES)
+        self.registry, self.rest, self.console = (self.web(service) for service in SERVICES)
 
     def configure(self, changes):
         """Writes the node's file. A change to `None` removes a setting."""
@@ -88,7 +92,7 @@ class Node:
             self.broker.kill()
 
     def web(self, service, user="admin"):
-        """A client of `registry` or `rest`. It logs in if the node is secured."""
+        """A client of `registry`, `rest` or `console`. It logs in if the node is secured."""
         web = Web(self.ports[service])
         return web.with_password(user, PASSWORDS[user]) if self.is_secured and user else web
 

@@ -19,8 +19,8 @@ PORTS = itertools.cycle(random.sample(range(10_000, 20_000, 2), 1_000))
 SMALL = ("memory.per.core=128MiB", "journal.file.bytes=8MiB", "journal.files=2",
          "group.initial.rebalance.delay.ms=0")
 
-# `--dev` would take the ports 8081 and 8082.
-NO_SERVICES = ("schema.registry.listener=off", "rest.listener=off")
+# `--dev` would take the ports 8080 to 8082.
+NO_SERVICES = ("schema.registry.listener=off", "rest.listener=off", "console.listener=off")
 
 # So that what is to leave a log leaves it while a test waits.
 CLEANING = ("log.cleaner.backoff.ms=500", "log.retention.check.interval.ms=500",

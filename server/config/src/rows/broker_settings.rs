@@ -30,7 +30,7 @@ pub(crate) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "Producers and consumers", rows: CLIENTS },
     SettingGroup { title: "Consumer groups", rows: GROUPS },
     SettingGroup { title: "The metadata log", rows: METADATA },
-    SettingGroup { title: "Schema registry and REST proxy", rows: SERVICES },
+    SettingGroup { title: "Schema registry, REST proxy and console", rows: SERVICES },
     SettingGroup { title: "Running it", rows: OPERATION },
     SettingGroup { title: "Kafka's pools of threads", rows: THREADS },
 ];

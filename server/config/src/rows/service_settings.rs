@@ -1,8 +1,11 @@
-//! The rows for the schema registry and the REST proxy.
+//! The rows for the schema registry, the REST proxy and the console.
 
 use crate::setting::{Form, Kind, LONG_MAX, Setting, Unit, long, row};
 
 const PROTOCOLS: Kind = Kind::Choice(&["auto", "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]);
+
+/// The only secret among these settings: a URL may hold a password.
+pub(crate) const CONNECT_CLUSTERS: &str = "console.connect.clusters";
 
 pub(crate) const SERVICES: &[Setting] = &[
     row("schema.registry.listener", Kind::Text(Form::HostPortOrOff)).default("off").doc(
@@ -29,21 +32,50 @@ pub(crate) const SERVICES: &[Setting] = &[
         "The URL under which clients reach this node's proxy, for the `base_uri` of consumer \
          instances and for links. By default each request's `Host` header gives the URL.",
     ),
+    row("console.listener", Kind::Text(Form::HostPortOrOff)).default("off").doc(
+        "Where the web console listens. With `--dev` the default is `127.0.0.1:8080`. If that \
+         default is taken, it is a warning; any other taken address is an error.",
+    ),
+    row("console.security.protocol", PROTOCOLS).default("auto").doc(
+        "The protocol of `console.listener`. `auto` takes the TLS and the users of the most \
+         secure Kafka listener. Its own settings take the prefix `listener.name.console.`.",
+    ),
+    row("console.read.only", Kind::Bool)
+        .default("false")
+        .doc("Whether the console refuses every change, whatever the user's rights."),
+    row("console.export.enable", Kind::Bool).default("true").doc(
+        "Whether the console offers records as a download. Only ACLs keep a user from reading \
+         records.",
+    ),
+    row("console.session.idle.ms", long(1000, LONG_MAX).of(Unit::Millis)).default("30m").doc(
+        "A session of the console ends after this time without an action of its user. A page \
+         that refreshes itself is no action.",
+    ),
+    row("console.session.lifetime.ms", long(1000, LONG_MAX).of(Unit::Millis))
+        .default("12h")
+        .doc("A session of the console ends this long after its login."),
+    Setting { secret: true, ..row(CONNECT_CLUSTERS, Kind::Text(Form::ConnectClusters)) }.doc(
+        "The Kafka Connect clusters that the console shows, such as `main=http://connect:8083`. \
+         A vertical bar separates the URLs of one cluster's workers. A URL may hold \
+         `USER:PASSWORD@`, percent-encoded; `--set` refuses such a URL.",
+    ),
     row("services.ports.optional", Kind::Bool).default("false").doc(
-        "Whether a taken port of the registry or the proxy is only a warning, also if it was set. \
-         The nodes of `--dev --nodes` have this.",
+        "Whether a taken port of the registry, the proxy or the console is only a warning, also \
+         if it was set. The nodes of `--dev --nodes` have this.",
     ),
     row("services.allowed.hosts", Kind::List(Form::HostPattern)).doc(
         "Names that a request's `Host` header may have, such as `kafka.example.com`, \
          `*.example.com` or `*`. IP addresses, `localhost` and this node's advertised names are \
-         always allowed. If this is not set, only a listener on loopback checks the header.",
+         always allowed. If this is not set, only a listener on loopback and a console without \
+         TLS and logins check the header.",
     ),
     row("services.allowed.origins", Kind::List(Form::Origin)).doc(
         "Origins of web pages that may call the registry and the proxy from a browser (CORS), \
-         such as `https://app.example.com`, or `*`. Requests of other pages are refused.",
+         such as `https://app.example.com`, or `*`. Requests of other pages are refused. The \
+         console refuses all other origins.",
     ),
     row("services.memory.bytes", long(256 << 20, LONG_MAX).of(Unit::Bytes)).doc(
-        "The memory of the process that runs the registry and the proxy; beyond it that process \
+        "The memory of the process that runs these services; beyond it that process \
          is restarted, but never below the room for the largest schemas. \
          A quarter is for the bodies of requests and responses, and each 512 KiB \
          allow one connection to each service. By default it is a quarter of the memory of the \

@@ -218,7 +218,7 @@ fn mistakes_are_errors_or_warnings() {
 fn secrets_are_in_no_report_description_or_debug_text() {
     let secrets = table::broker().filter(|row| row.secret).map(|row| row.name);
     let mut lines = Vec::from_iter(secrets.map(|name| format!("{name}={SECRET}")));
-    assert_eq!(lines.len(), 11);
+    assert_eq!(lines.len(), 12);
     lines.extend(
         [
             "listener.name.sasl_ssl.plain.sasl.jaas.config=a.B required password=hunter2;",
@@ -230,6 +230,7 @@ fn secrets_are_in_no_report_description_or_debug_text() {
             "ssl.key.password=a${hunter2}b${hunter2:c}",
             "num.partitions=3\\\nssl.key.password=hunter2",
             "plugin.password=hunter2",
+            "console.connect.clusters=a=http://u:hunter2@a",
             "num.partitions=${env:SECRET}",
             "ssl.keystore.location=/${env:SECRET}",
             "super.users=User:${env:SECRET}",

@@ -1,7 +1,8 @@
-//! The listeners of the registry and the proxy.
+//! The listeners of the registry, the proxy and the console.
 
 use super::super::load::{Mode, Sources, load};
-use super::super::security::ServiceListener;
+use super::super::security::{ServiceListener, check_arguments};
+use super::super::services::ConsoleSettings;
 use super::super::{check, keys};
 use super::{accepted, loaded, properties, refused, sources};
 
@@ -14,8 +15,13 @@ fn services_are_off_unless_they_are_set_or_implied() {
         (Mode::Production, "", ""),
         (Mode::Production, "rest.listener=:0", "rest :0"),
         (Mode::Production, "schema.registry.listener=[::1]:1", "registry [::1]:1"),
-        (Mode::Dev, "", "registry 127.0.0.1:8081?,rest 127.0.0.1:8082?"),
-        (Mode::Dev, "schema.registry.listener=off\nrest.listener=a.b:8082", "rest a.b:8082"),
+        (Mode::Dev, "", "registry 127.0.0.1:8081?,rest 127.0.0.1:8082?,console 127.0.0.1:8080?"),
+        (
+            Mode::Dev,
+            "schema.registry.listener=off\nrest.listener=a.b:8082",
+            "rest a.b:8082,console 127.0.0.1:8080?",
+        ),
+        (Mode::Production, "console.listener=a:1", "console a:1"),
         (Mode::Production, "rest.listener=a:1\nservices.ports.optional=true", "rest a:1?"),
         (Mode::Dev, CONTROLLER, ""),
     ] {
@@ -40,11 +46,38 @@ fn unusable_settings_are_refused() {
         ("rest.advertised.url=http://a/?b", "a URL"),
         ("services.allowed.origins=https://a/", "without a path"),
         ("services.allowed.hosts=a:8081", "without a port"),
+        ("console.session.idle.ms=0", "1s"),
+        ("console.connect.clusters=http://u:pepper@a", "NAME=URL"),
+        ("console.connect.clusters=a=u:pepper@a:8083", "NAME=URL"),
+        ("console.connect.clusters=a=http://u:pepper/@a", "NAME=URL"),
+        ("console.connect.clusters=a=http://a,a=http://b", "each name once"),
         ("services.memory.bytes=1MiB", "256"),
         (&format!("{CONTROLLER}rest.listener=:1"), "the REST proxy needs a broker"),
     ] {
         let why = refused(loaded((Some(("s.properties", file)), &[], &[])));
-        assert!(why.contains(expected), "{file}: {why}");
+        assert!(why.contains(expected) && !why.contains("pepper"), "{file}: {why}");
+    }
+}
+
+#[test]
+fn connect_clusters_are_parsed_and_their_passwords_are_secret() {
+    for (text, expected, may_be_an_argument) in [
+        ("", "", true),
+        ("a=http://a:1", "a http://a:1", true),
+        (
+            "a=http://a|https://u:p%2C=@b/c, b = http://c",
+            "a http://a,https://u:p%2C=@b/c;b http://c",
+            false,
+        ),
+    ] {
+        let pair = format!("console.connect.clusters={text}");
+        let settings = ConsoleSettings::of(properties(&pair).config.settings());
+        let each = settings
+            .connect_clusters
+            .iter()
+            .map(|(name, urls)| format!("{name} {}", urls.expose()));
+        assert_eq!(Vec::from_iter(each).join(";"), expected);
+        assert_eq!(check_arguments(&[pair]).is_ok(), may_be_an_argument, "{text}");
     }
 }
 

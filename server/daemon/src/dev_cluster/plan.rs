@@ -237,7 +237,7 @@ mod tests {
     use super::*;
 
     fn plan(set: &[&str], cores: &[usize], count: u16) -> Result<Vec<Node>, Refusal> {
-        let off = ["http.listener=off", "schema.registry.listener=off"];
+        let off = ["http.listener=off", "schema.registry.listener=off", "console.listener=off"];
         let has_proxy = set.iter().any(|pair| pair.starts_with("rest."));
         let off = off.into_iter().chain((!has_proxy).then_some("rest.listener=off"));
         let set = set.iter().copied().chain(off).map(str::to_owned);

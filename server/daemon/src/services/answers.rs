@@ -13,7 +13,7 @@ use corelog_metrics::monitor::Monitor;
 use corelog_security::principal::Principal;
 use corelog_security::sasl::HttpLogin;
 
-use super::messages::{Answer, CallerName, Question};
+use super::messages::{Answer, Api, CallerName, Question};
 use super::ports::Port;
 use crate::control;
 
@@ -50,8 +50,8 @@ impl Answers {
                 let principal = self.logins[listener].check(peer, login).await;
                 Answer::Login(principal.map(|principal| principal.to_string()))
             }
-            Question::Rights { caller: (principal, address), rights, is_audited } => {
-                let decisions = self.decide((&principal, address), &rights, is_audited).await;
+            Question::Rights { caller: (principal, address), rights, audited } => {
+                let decisions = self.decide((&principal, address), &rights, audited).await;
                 decisions.map_or(Answer::Unavailable, Answer::Rights)
             }
         }
@@ -61,7 +61,7 @@ impl Answers {
         &self,
         caller: (&str, IpAddr),
         rights: &[(i8, Option<String>)],
-        is_audited: bool,
+        audited: Option<Api>,
     ) -> Option<Vec<bool>> {
         let (policy, image) = (self.policy.as_ref()?, self.monitor.image().await?);
         let host = host_text(caller.1);
@@ -73,8 +73,8 @@ impl Answers {
                 None => (ResourceType::Cluster, CLUSTER),
             };
             let decision = image.acls().authorize(policy, subject, operation, kind, name);
-            if is_audited && !decision.is_allowed() {
-                audit_service_denial(caller, (operation, kind, name), &decision);
+            if let Some(api) = audited.filter(|_| !decision.is_allowed()) {
+                audit_service_denial(api.name(), caller, (operation, kind, name), &decision);
             }
             Some(decision.is_allowed())
         };

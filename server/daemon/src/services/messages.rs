@@ -97,9 +97,26 @@ pub(super) enum ToBroker {
     Alive,
     Question(u64, Question),
     /// For the audit log.
-    Change(CallerName, String),
+    Change(Api, CallerName, String),
     /// With one end of a socket pair. Without a caller the connection acts for the node.
     Connect(Option<CallerName>),
+}
+
+/// A service that asks for rights and makes changes itself. The proxy only sends Kafka requests.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) enum Api {
+    SchemaRegistry,
+    Console,
+}
+
+impl Api {
+    /// Its name in the audit log.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Api::SchemaRegistry => "SchemaRegistry",
+            Api::Console => "Console",
+        }
+    }
 }
 
 /// A principal and its address.
@@ -110,7 +127,8 @@ pub(super) enum Question {
     /// The principal of an `Authorization` header on the listener with this index.
     Login { listener: usize, peer: SocketAddr, header: String },
     /// Whether the caller may perform each operation, by its code, on a topic or on the cluster.
-    Rights { caller: CallerName, rights: Vec<(i8, Option<String>)>, is_audited: bool },
+    /// With `audited`, a denial goes to the audit log.
+    Rights { caller: CallerName, rights: Vec<(i8, Option<String>)>, audited: Option<Api> },
 }
 
 #[derive(Serialize, Deserialize)]

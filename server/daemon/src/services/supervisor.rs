@@ -205,8 +205,8 @@ impl Supervisor {
                         _ = outbox.send((answer, Vec::new()));
                     });
                 }
-                ToBroker::Change((principal, address), what) => {
-                    audit_service_change((&principal, address), &what);
+                ToBroker::Change(api, (principal, address), what) => {
+                    audit_service_change(api.name(), (&principal, address), &what);
                 }
                 ToBroker::Connect(caller) => {
                     if let Some(socket) = descriptors.pop() {

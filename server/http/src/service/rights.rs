@@ -32,6 +32,6 @@ pub trait Rights: Send + Sync + 'static {
         rights: Vec<Right>,
     ) -> BoxFuture<'a, Result<Vec<bool>, ApiError>>;
 
-    /// Writes a change in the registry to the audit log.
+    /// Writes a change to the audit log.
     fn audit_change(&self, caller: &Caller, what: &str);
 }

@@ -6,19 +6,17 @@ use corelog_core::acl::{Decision, Operation, ResourceType};
 
 use super::audit::{Source, changed, denied};
 
-/// Only the registry asks for rights and makes changes itself. The proxy sends Kafka requests.
-const API: &str = "SchemaRegistry";
-
-/// Counts and logs the denial of an operation on a named resource.
+/// Counts and logs the denial of an operation on a named resource. `api` names the service.
 pub fn audit_service_denial(
+    api: &'static str,
     (principal, address): (&str, IpAddr),
     (operation, kind, name): (Operation, ResourceType, &str),
     why: &Decision<'_>,
 ) {
-    denied(&Source { principal, address, api: API }, Some(((operation, kind), name)), why);
+    denied(&Source { principal, address, api }, Some(((operation, kind), name)), why);
 }
 
 /// Logs a change.
-pub fn audit_service_change((principal, address): (&str, IpAddr), change: &str) {
-    changed(&Source { principal, address, api: API }, &change);
+pub fn audit_service_change(api: &'static str, (principal, address): (&str, IpAddr), change: &str) {
+    changed(&Source { principal, address, api }, &change);
 }

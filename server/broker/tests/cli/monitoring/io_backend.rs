@@ -118,6 +118,7 @@ fn a_file_system_without_o_direct_needs_consent() {
         let mut start = start();
         start.args([consent, "--set=http.listener=off"]);
         start.args(["--set=schema.registry.listener=off", "--set=rest.listener=off"]);
+        start.arg("--set=console.listener=off");
         let broker = BrokerProcess::spawn(start);
         serve(&broker, round);
         let (status, log) = broker.terminate();

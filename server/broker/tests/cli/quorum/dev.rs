@@ -26,6 +26,7 @@ fn command(cluster: &Cluster, nodes: &str) -> Command {
     command.args(["start", "--dev", "--nodes", nodes, "--listen", &listen, "--data-dir"]);
     command.arg(&cluster.root.0).args(SMALL.iter().flat_map(|setting| ["--set", setting]));
     command.args(["--set=schema.registry.listener=off", "--set=rest.listener=off"]);
+    command.arg("--set=console.listener=off");
     command
 }
 

@@ -23,6 +23,7 @@ impl Running {
         let mut command = start_command(directory, listen);
         command.args(["--dev", "--secure", "--set", "http.listener=off"]).args(more);
         command.args(["--set=schema.registry.listener=off", "--set=rest.listener=off"]);
+        command.arg("--set=console.listener=off");
         let mut child = command.stdout(Stdio::piped()).spawn().expect("it starts");
         let output = BufReader::new(child.stdout.take().expect("piped")).lines();
         let lines = output.map_while(Result::ok).take_while(|line| !line.starts_with("  kcat "));

@@ -22,7 +22,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::channel::Channel;
-use super::messages::{EncodedStores, ListenerSetup, Setup, ToBroker, ToChild};
+use super::messages::{Api, EncodedStores, ListenerSetup, Setup, ToBroker, ToChild};
 use crate::logging;
 use connector::NodeConnector;
 use link::{BrokerLogins, Link};
@@ -75,7 +75,7 @@ async fn serve() -> Result<(), Failure> {
     let (outbox, queue) = mpsc::unbounded_channel();
     let link = Link::new(outbox);
     let connector = NodeConnector::new(&setup, to_brokers.clone(), link.clone())?;
-    let rights = BrokerRights::new(link.clone(), setup.super_users.clone());
+    let rights = BrokerRights::new(Api::SchemaRegistry, link.clone(), setup.super_users.clone());
     let routers = Routers::new(&setup, Arc::new(connector), Arc::new(rights));
     let (workers, mut listeners, mut tls_users) = (Workers::start()?, JoinSet::new(), Vec::new());
     for (index, (socket, stores)) in sockets.into_iter().zip(stores).enumerate() {

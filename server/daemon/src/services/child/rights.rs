@@ -10,7 +10,7 @@ use corelog_security::principal::Principal;
 use futures_util::future::BoxFuture;
 
 use super::link::{Link, name_of, unavailable};
-use crate::services::messages::{Answer, Question, ToBroker};
+use crate::services::messages::{Answer, Api, Question, ToBroker};
 
 /// How long a grant counts without a new decision.
 const GRANT_LIFETIME: Duration = Duration::from_secs(1);
@@ -24,6 +24,7 @@ const CACHED_NAME_BYTES: usize = 512;
 const PORTION: usize = 2_000;
 
 pub(super) struct BrokerRights {
+    api: Api,
     link: Arc<Link>,
     /// `None` without an authorizer.
     super_users: Option<Vec<String>>,
@@ -31,8 +32,9 @@ pub(super) struct BrokerRights {
 }
 
 impl BrokerRights {
-    pub(super) fn new(link: Arc<Link>, super_users: Option<Vec<String>>) -> BrokerRights {
-        BrokerRights { link, super_users, grants: BriefCache::new(GRANT_LIFETIME, CACHED_GRANTS) }
+    pub(super) fn new(api: Api, link: Arc<Link>, super_users: Option<Vec<String>>) -> BrokerRights {
+        let grants = BriefCache::new(GRANT_LIFETIME, CACHED_GRANTS);
+        BrokerRights { api, link, super_users, grants }
     }
 
     fn is_unrestricted(&self, caller: &Caller) -> bool {
@@ -53,7 +55,8 @@ impl BrokerRights {
         for places in unknown.chunks(PORTION) {
             let asked = places.iter().map(|at| &keys[*at].1);
             let rights = asked.map(|right| (right.operation.code(), right.topic.clone())).collect();
-            let question = Question::Rights { caller: name_of(caller), rights, is_audited };
+            let audited = is_audited.then_some(self.api);
+            let question = Question::Rights { caller: name_of(caller), rights, audited };
             let Answer::Rights(answers) = self.link.ask(question).await else {
                 return Err(unavailable());
             };
@@ -96,7 +99,7 @@ impl Rights for BrokerRights {
     /// As on a Kafka listener, nothing is logged of a caller that is neither known nor restricted.
     fn audit_change(&self, caller: &Caller, what: &str) {
         if self.super_users.is_some() || *caller.principal != *Principal::anonymous().as_str() {
-            self.link.tell(ToBroker::Change(name_of(caller), what.to_owned()), None);
+            self.link.tell(ToBroker::Change(self.api, name_of(caller), what.to_owned()), None);
         }
     }
 }
