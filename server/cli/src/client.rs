@@ -14,12 +14,18 @@ pub(super) use corelog_client::fetch::{EARLIEST, LATEST, Refusal, Start, records
 pub(super) use corelog_client::topic::{Partition, Topic, address};
 use corelog_client::{ClientError, ClientSettings, Options, SecurityFlags};
 
+use super::embedded;
 use super::failure::Failure;
 use super::output::OutputFormat;
 use super::progress;
 
 /// More than any request made here lets a broker wait.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// In the console a person waits for a page, which asks again by itself.
+const CONSOLE_PATIENCE: Duration = Duration::from_secs(4);
+/// Records outlast the session of a dead leader.
+const CONSOLE_RECORDS_PATIENCE: Duration = Duration::from_secs(15);
 
 pub(super) type Cluster = blocking::Cluster<Failure>;
 
@@ -59,9 +65,16 @@ pub(super) fn open_within(address: &str, timeout: Duration) -> Result<Connection
 
 fn context() -> Context {
     let security = &ClientSettings::current().security;
-    Context {
+    let context = Context {
         progress: |text| progress::set(text),
         warn: |text| progress::note(text),
         ..Context::new(Options::new("corelog-cli", ANSWER_TIMEOUT).secured(security))
+    };
+    let Some(invocation) = embedded::current() else { return context };
+    Context {
+        dialer: Some(invocation.dialer.clone()),
+        request_patience: CONSOLE_PATIENCE,
+        records_patience: CONSOLE_RECORDS_PATIENCE,
+        ..context
     }
 }

@@ -17,6 +17,7 @@ mod tune;
 mod client;
 mod clock;
 mod confirm;
+mod embedded;
 mod escape;
 mod failure;
 mod format;
@@ -54,7 +55,7 @@ mod user;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::Shell;
@@ -185,7 +186,8 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
         version::set_commit(commit);
     }
     if std::env::args_os().nth(1).is_some_and(|word| word == corelog_daemon::SERVICES_COMMAND) {
-        return corelog_daemon::run_services();
+        embedded::forbid_terminal();
+        return corelog_daemon::run_services(Arc::new(embedded::CommandLine::new()));
     }
     let mut root = Cli::command();
     let line = consume::short_flag::resolve(std::env::args_os().collect());
@@ -200,26 +202,33 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
     if command.shows_progress() {
         progress::start();
     }
+    let done = execute(command);
+    progress::stop();
+    done.unwrap_or_else(report)
+}
+
+/// Runs a command, at a terminal or for the console.
+fn execute(command: Command) -> Result<ExitCode, Failure> {
     let done = match command {
-        Command::Start(arguments) => return start::run(arguments),
-        Command::Format(arguments) => return format_storage::run(arguments).unwrap_or_else(report),
+        Command::Start(arguments) => return Ok(start::run(arguments)),
+        Command::Format(arguments) => return format_storage::run(arguments),
         Command::RandomUuid(arguments) => format_storage::random_uuid(&arguments),
-        Command::Doctor(arguments) => return doctor::run(&arguments).unwrap_or_else(report),
-        Command::Tune(arguments) => return tune::run(&arguments).unwrap_or_else(report),
-        Command::Status(arguments) => return status::run(&arguments).unwrap_or_else(report),
+        Command::Doctor(arguments) => return doctor::run(&arguments),
+        Command::Tune(arguments) => return tune::run(&arguments),
+        Command::Status(arguments) => return status::run(&arguments),
         Command::Top(arguments) => top::run(&arguments),
         Command::Generate(command) => generate::run(&command),
         Command::Config(command) => return config::run(command),
-        Command::Cluster(command) => return cluster::run(command).unwrap_or_else(report),
-        Command::Migrate(command) => return migrate::run(&command).unwrap_or_else(report),
+        Command::Cluster(command) => return cluster::run(command),
+        Command::Migrate(command) => return migrate::run(&command),
         Command::Feature(command) => feature::run(command),
         Command::Topic(command) => topic::run(command),
         Command::Group(command) => group::run(command),
         Command::Transaction(command) => transaction::run(command),
-        Command::Acl(command) => return acl::run(command).unwrap_or_else(report),
+        Command::Acl(command) => return acl::run(command),
         Command::User(command) => user::run(command),
         Command::Quota(command) => quota::run(command),
-        Command::Schema(command) => return schema::run(&command).unwrap_or_else(report),
+        Command::Schema(command) => return schema::run(&command),
         Command::Produce(arguments) => produce::run(&arguments),
         Command::Consume(arguments) => consume::run(&arguments),
         Command::Bench(arguments) => bench::run(&arguments),
@@ -228,7 +237,7 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
         Command::Completion { shell } => manual::completion(Cli::command(), shell),
         Command::Man { directory } => manual::pages(Cli::command(), &directory),
     };
-    exit_code(done)
+    done.map(|()| ExitCode::SUCCESS)
 }
 
 /// Notes the command's name, and loads its TLS and SASL settings if it has those flags. A prompt
@@ -247,21 +256,25 @@ fn prepare(mut command: &clap::Command, mut matches: &ArgMatches) -> Result<(), 
     flags.install().map_err(Failure::Usage)
 }
 
-fn exit_code(done: Result<(), Failure>) -> ExitCode {
-    progress::stop();
-    done.map_or_else(report, |()| ExitCode::SUCCESS)
-}
-
 /// A closed pipe is no error: its reader has read enough.
 fn report(failure: Failure) -> ExitCode {
     if failure.is_closed_pipe() {
         return ExitCode::SUCCESS;
     }
-    match COMMAND.get().and_then(|command| rights::remedy(command, &failure)) {
-        Some(remedy) => output::print_error(format_args!("{failure}; {remedy}")),
-        None => output::print_error(&failure),
+    output::print_error(explained(COMMAND.get().map_or("", String::as_str), &failure));
+    failure_code(&failure).into()
+}
+
+/// The message for a failure of `command`, such as `topic create`.
+fn explained(command: &str, failure: &Failure) -> String {
+    match rights::remedy(command, failure) {
+        Some(remedy) => format!("{failure}; {remedy}"),
+        None => failure.to_string(),
     }
-    if matches!(failure, Failure::Usage(_)) { USAGE.into() } else { ExitCode::FAILURE }
+}
+
+fn failure_code(failure: &Failure) -> u8 {
+    if matches!(failure, Failure::Usage(_)) { USAGE } else { 1 }
 }
 
 #[cfg(test)]

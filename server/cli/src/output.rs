@@ -3,16 +3,22 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::io::{self, BufWriter, IsTerminal, Write};
+use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use clap::ValueEnum;
+use corelog_console::Terminal;
 use corelog_core::record::Record;
 use rustix::fs::{FileType, fstat};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
+use super::embedded;
 use super::escape::{self, Escaped};
 use super::failure::Failure;
 use super::progress;
+
+/// Bytes that the console gets at once.
+const CONSOLE_BUFFER: usize = 64 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum OutputFormat {
@@ -28,6 +34,11 @@ pub(super) fn print(
     format: OutputFormat,
     found: &(impl Display + Serialize),
 ) -> Result<(), Failure> {
+    if embedded::current().is_some() {
+        let mut out = stream();
+        serde_json::to_writer(&mut out, found).map_err(io::Error::from)?;
+        return Ok(writeln!(out).and_then(|()| out.flush())?);
+    }
     let text = match format {
         // Tables escape their cells; other text must escape its own newlines.
         OutputFormat::Text => escape::lines(&found.to_string()),
@@ -40,33 +51,48 @@ pub(super) fn print(
 /// Prints an error to standard error, which may be closed.
 pub(super) fn print_error(what: impl Display) {
     progress::stop();
-    let _ = writeln!(io::stderr().lock(), "corelog: {}", Escaped(what));
+    progress::note(what);
 }
 
 /// Standard output, for a command that prints as it goes.
 pub(super) fn stream() -> BufWriter<Stream> {
+    if let Some(invocation) = embedded::current() {
+        let console = Stream::Console(invocation.terminal.clone());
+        return BufWriter::with_capacity(CONSOLE_BUFFER, console);
+    }
     let out = io::stdout().lock();
     let is_pipe =
         fstat(&out).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode) == FileType::Fifo);
-    BufWriter::new(Stream { may_reach_terminal: is_pipe || out.is_terminal(), out })
+    BufWriter::new(Stream::Standard { may_reach_terminal: is_pipe || out.is_terminal(), out })
 }
 
-/// Ends the line of progress before anything can get mixed up with it.
-pub(super) struct Stream {
-    out: io::StdoutLock<'static>,
-    may_reach_terminal: bool,
+pub(super) enum Stream {
+    /// Ends the line of progress before anything can get mixed up with it.
+    Standard {
+        out: io::StdoutLock<'static>,
+        may_reach_terminal: bool,
+    },
+    Console(Arc<dyn Terminal>),
 }
 
 impl Write for Stream {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.may_reach_terminal {
-            progress::stop();
+        match self {
+            Stream::Standard { out, may_reach_terminal } => {
+                if *may_reach_terminal {
+                    progress::stop();
+                }
+                out.write(bytes)
+            }
+            Stream::Console(terminal) => terminal.write(bytes).map(|()| bytes.len()),
         }
-        self.out.write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.out.flush()
+        match self {
+            Stream::Standard { out, .. } => out.flush(),
+            Stream::Console(_) => Ok(()),
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! One line on the terminal that says what a command is doing, once it has taken a second.
 //!
 //! A thread draws it, since commands block on sockets. There is one for the process, as there is
-//! one terminal.
+//! one terminal. A command of the console tells its invocation instead.
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
@@ -9,6 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::embedded;
 use crate::escape::Escaped;
 
 const DELAY: Duration = Duration::from_secs(1);
@@ -41,6 +42,9 @@ fn line() -> MutexGuard<'static, Option<Line>> {
 
 /// Begins to count the time, if standard error is a terminal.
 pub(super) fn start() {
+    if embedded::current().is_some() {
+        return;
+    }
     if !io::stderr().is_terminal() || std::env::var_os("TERM").is_some_and(|term| term == "dumb") {
         return;
     }
@@ -61,18 +65,23 @@ pub(super) fn start() {
 
 /// Says what is being done, or how far it is.
 pub(super) fn set(text: impl Display) {
-    if let Some(line) = line().as_mut() {
+    if let Some(invocation) = embedded::current() {
+        invocation.terminal.progress(&Escaped(text).to_string());
+    } else if let Some(line) = line().as_mut() {
         line.text = Escaped(text).to_string();
     }
 }
 
-/// Whether the line is in use, which needs a terminal.
+/// Whether the line is in use, which needs a terminal or the console.
 pub(super) fn is_shown() -> bool {
-    line().is_some()
+    embedded::current().is_some() || line().is_some()
 }
 
 /// Prints a message to standard error, above the line.
 pub(super) fn note(text: impl Display) {
+    if let Some(invocation) = embedded::current() {
+        return invocation.terminal.note(&Escaped(text).to_string());
+    }
     let line = line();
     let erase = if line.as_ref().is_some_and(|line| line.drawn) { ERASE } else { "" };
     let _ = io::stderr().write_all(format!("{erase}corelog: {}\n", Escaped(text)).as_bytes());

@@ -1,7 +1,7 @@
 //! `corelog user`: SCRAM credentials. A password is salted here, and never sent.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, value_parser};
@@ -20,7 +20,7 @@ use crate::client::{ClientArguments, Cluster, Connection, connect};
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
-use crate::{names, progress};
+use crate::{embedded, names, progress};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum UserCommand {
@@ -33,7 +33,7 @@ pub(super) enum UserCommand {
     Add {
         #[command(flatten)]
         target: Target,
-        /// A file with the new password [default: CORELOG_NEW_PASSWORD, or a prompt]
+        /// A file with the new password, or - for standard input [default: CORELOG_NEW_PASSWORD, or a prompt]
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
         /// Rounds of hashing, from 4096 to 16384
@@ -103,7 +103,12 @@ pub(super) fn run(command: UserCommand) -> Result<(), Failure> {
                 variable: "CORELOG_NEW_PASSWORD",
                 prompts: &["New password: ", "Repeat it: "],
             };
-            target.add(source.read().map_err(Failure::Usage)?.expose(), iterations)
+            let is_input = source.file == Some(Path::new("-")) || embedded::current().is_some();
+            let password = match is_input {
+                true => source.read_from(embedded::stdin(), |warning| progress::note(warning)),
+                false => source.read(),
+            };
+            target.add(password.map_err(Failure::Usage)?.expose(), iterations)
         }
         UserCommand::Remove(target) => target.remove(),
     }

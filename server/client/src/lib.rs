@@ -34,7 +34,7 @@ pub use bootstrap::with_bootstrap;
 pub use connection::{Connection, Options, Pending};
 pub use corelog_security::endpoint::ClientSecurity;
 pub use error::ClientError;
-pub use password::{PasswordSource, read_properties};
+pub use password::{PasswordSource, properties_from, read_properties};
 pub use settings::{ClientSettings, SecurityFlags};
 pub use socket::{Socket, tls_error};
 pub use stream::{Stream, StreamError};

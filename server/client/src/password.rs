@@ -13,6 +13,7 @@ use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 
 /// The size limit for a file of settings or a password.
 const FILE_MAX: u64 = 4 << 20;
+const STANDARD_INPUT: &str = "standard input";
 
 /// The places that may have one password, in the order in which they are tried.
 #[derive(Clone, Copy, Debug)]
@@ -44,6 +45,18 @@ impl PasswordSource<'_> {
             }
             (None, None) => return Err(format!("no password: use {flag}, or set {variable}")),
         };
+        self.only_line(&text, |warning| _ = writeln!(io::stderr(), "corelog: {warning}"))
+    }
+
+    /// Reads the password from a command's standard input.
+    ///
+    /// # Errors
+    /// As [`PasswordSource::read`].
+    pub fn read_from(&self, input: impl Read, warn: impl FnOnce(&str)) -> Result<Secret, String> {
+        self.only_line(&read_named(Ok(input), STANDARD_INPUT)?, warn)
+    }
+
+    fn only_line(&self, text: &Secret, warn: impl FnOnce(&str)) -> Result<Secret, String> {
         let mut lines = text.expose().split(['\r', '\n']).filter(|line| !line.trim().is_empty());
         let password = lines.next().ok_or("the password is empty")?;
         if lines.next().is_some() {
@@ -51,12 +64,11 @@ impl PasswordSource<'_> {
         }
         if password.trim() != password {
             let place = if password.trim_end() == password { "begins with" } else { "ends in" };
-            let source = self.file.map(|_| format!("{flag}: ")).unwrap_or_default();
-            let _ = writeln!(
-                io::stderr(),
-                "corelog: warning: {source}the password {place} white space, which counts as a \
-                 part of the password"
-            );
+            let source = self.file.map(|_| format!("{}: ", self.flag)).unwrap_or_default();
+            warn(&format!(
+                "warning: {source}the password {place} white space, which counts as a part of the \
+                 password"
+            ));
         }
         Ok(password.into())
     }
@@ -72,10 +84,21 @@ pub(crate) fn read_text(path: &Path) -> Result<Secret, String> {
 /// # Errors
 /// It cannot be read, or has a malformed line. The message quotes none of its text.
 pub fn read_properties(path: &Path) -> Result<Properties, String> {
-    let text = match path == Path::new("-") {
-        true => read_named(Ok(io::stdin()), "standard input")?,
-        false => read_text(path)?,
-    };
+    match path == Path::new("-") {
+        true => properties_from(io::stdin()),
+        false => parse_properties(&read_text(path)?),
+    }
+}
+
+/// Reads such a file from a command's standard input.
+///
+/// # Errors
+/// As [`read_properties`].
+pub fn properties_from(input: impl Read) -> Result<Properties, String> {
+    parse_properties(&read_named(Ok(input), STANDARD_INPUT)?)
+}
+
+fn parse_properties(text: &Secret) -> Result<Properties, String> {
     // A broker would quote such a name in its refusal.
     if let Some(line) = stray_line(text.expose()) {
         return Err(format!(

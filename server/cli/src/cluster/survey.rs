@@ -15,11 +15,15 @@ use super::nodes::{self, BULK, Report, View, symptom};
 use super::quorum::{Quorum, State};
 use super::reassignments::Open;
 use crate::client::{Cluster, Connection, Partition, Topic, address, topics_at};
+use crate::embedded::inherit;
 use crate::failure::{Failure, check};
 use crate::progress;
 
 /// The first version of DescribeCluster that lists fenced brokers (KIP-1073).
 const FENCED_FROM: i16 = 2;
+
+/// Stacks count towards the memory limit of the services, where the console asks every broker.
+const STACK_BYTES: usize = 512 << 10;
 
 #[derive(Debug, Default)]
 pub(super) struct Survey {
@@ -67,12 +71,17 @@ fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// The results of a function for all items, each on a thread.
+/// The results of a function for all items, each on a thread while threads can be had.
 pub(crate) fn in_parallel<I: Sync, T: Send>(items: &[I], ask: impl Fn(&I) -> T + Sync) -> Vec<T> {
     let ask = &ask;
     thread::scope(|scope| {
-        let threads: Vec<_> = items.iter().map(|item| scope.spawn(move || ask(item))).collect();
-        threads.into_iter().map(joined).collect()
+        let mut threads = Vec::new();
+        for item in items {
+            let builder = thread::Builder::new().stack_size(STACK_BYTES);
+            threads.push((item, builder.spawn_scoped(scope, inherit(move || ask(item)))));
+        }
+        let results = threads.into_iter();
+        results.map(|(item, thread)| thread.map_or_else(|_| ask(item), joined)).collect()
     })
 }
 
@@ -81,7 +90,7 @@ pub(super) fn first_to_respond(addresses: &str) -> Result<Connection, ClientErro
     let (sender, results) = mpsc::channel();
     for address in addresses.split(',') {
         let (sender, address) = (sender.clone(), address.trim().to_owned());
-        thread::spawn(move || drop(sender.send(nodes::open(&address))));
+        thread::spawn(inherit(move || drop(sender.send(nodes::open(&address)))));
     }
     drop(sender);
     let mut failure = ClientError::NotAnAddress(addresses.to_owned());
@@ -134,17 +143,18 @@ impl Survey {
         let (reports, control, reassignments, topics) = thread::scope(|scope| {
             let (sender, named) = mpsc::channel();
             let (source, cluster_id, listed) = (&source, &cluster_id, &listed);
-            let control = scope.spawn(move || {
+            let control = scope.spawn(inherit(move || {
                 Control::take(source, Some(cluster_id), || named.recv().unwrap_or_default())
-            });
-            let reports = scope.spawn(move || {
+            }));
+            let reports = scope.spawn(inherit(move || {
                 let reports = in_parallel(listed, |(id, address)| Report::take(*id, address));
                 let named: Vec<_> =
                     reports.iter().flatten().flat_map(Report::controllers).collect();
                 let _ = sender.send(named);
                 reports
-            });
-            let open = scope.spawn(move || Open::list(&mut nodes::open(source).ok()?).ok());
+            }));
+            let open =
+                scope.spawn(inherit(move || Open::list(&mut nodes::open(source).ok()?).ok()));
             let topics = topics_with_configs(&mut node);
             (joined(reports), joined(control), joined(open), topics)
         });

@@ -9,7 +9,6 @@ use std::process::ExitCode;
 
 use clap::{Subcommand, ValueEnum};
 
-use super::exit_code;
 use super::failure::Failure;
 use super::output::OutputFormat;
 use super::start::{environment, host_name, unknown_names};
@@ -52,10 +51,10 @@ pub(super) enum TableFormat {
     Markdown,
 }
 
-pub(super) fn run(command: ConfigCommand) -> ExitCode {
+pub(super) fn run(command: ConfigCommand) -> Result<ExitCode, Failure> {
     match command {
-        ConfigCommand::Get(arguments) => exit_code(get::run(&arguments)),
-        ConfigCommand::Set(arguments) => exit_code(set::run(&arguments)),
+        ConfigCommand::Get(arguments) => get::run(&arguments).map(|()| ExitCode::SUCCESS),
+        ConfigCommand::Set(arguments) => set::run(&arguments).map(|()| ExitCode::SUCCESS),
         ConfigCommand::List { output } => {
             let format = match output {
                 TableFormat::Text => ListFormat::Text,
@@ -67,7 +66,7 @@ pub(super) fn run(command: ConfigCommand) -> ExitCode {
         ConfigCommand::Check { file, strict, output: OutputFormat::Json } => {
             let outcome = outcome(&file, strict);
             let printed = print(&format!("{:#}", check::json(&outcome)));
-            if outcome.is_ok() { printed } else { ExitCode::from(MISCONFIGURED) }
+            if outcome.is_ok() { printed } else { Ok(MISCONFIGURED.into()) }
         }
         ConfigCommand::Check { file, strict, output: OutputFormat::Text } => {
             let outcome = outcome(&file, strict);
@@ -76,7 +75,7 @@ pub(super) fn run(command: ConfigCommand) -> ExitCode {
                 Ok(_) => print(&report),
                 Err(_) => {
                     let _ = io::stderr().lock().write_all(report.as_bytes());
-                    ExitCode::from(MISCONFIGURED)
+                    Ok(MISCONFIGURED.into())
                 }
             }
         }
@@ -99,6 +98,7 @@ fn outcome(file: &Path, strict: bool) -> Result<Loaded, Rejected> {
     }
 }
 
-fn print(text: &str) -> ExitCode {
-    exit_code(writeln!(io::stdout().lock(), "{}", text.trim_end()).map_err(Failure::from))
+fn print(text: &str) -> Result<ExitCode, Failure> {
+    writeln!(io::stdout().lock(), "{}", text.trim_end())?;
+    Ok(ExitCode::SUCCESS)
 }

@@ -4,11 +4,12 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use corelog_client::read_properties;
+use corelog_client::{properties_from, read_properties};
 use corelog_config::security::is_secret;
 use serde::Serialize;
 
 use crate::client::{Changes, ClientArguments, Resource, connect};
+use crate::embedded::stdin;
 use crate::failure::Failure;
 use crate::output::print;
 use crate::progress;
@@ -62,7 +63,9 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
 
 /// The settings in the file of `--file`.
 fn read(path: &Path) -> Result<Vec<(String, String)>, Failure> {
-    let file = read_properties(path).map_err(|why| Failure::Usage(format!("--file: {why}")))?;
+    let file =
+        if path == Path::new("-") { properties_from(stdin()) } else { read_properties(path) };
+    let file = file.map_err(|why| Failure::Usage(format!("--file: {why}")))?;
     let entry = |name: &str| (name.to_owned(), file.get(name).unwrap_or_default().to_owned());
     let settings = Vec::from_iter(file.names().map(entry));
     if settings.is_empty() {

@@ -1,12 +1,14 @@
 //! A client of Confluent's schema registry API, for Corelog's registry or any other.
 //!
 //! - `endpoint`: the registry's URL
+//! - `local`: the registry of this process, for the console
 //! - `login`: which credentials the registry may get
 //! - `part`: keys and values
 //! - `transport`: HTTP on a kept connection
 //! - `version`: registered schemas and their names
 
 mod endpoint;
+mod local;
 mod login;
 mod part;
 mod transport;
@@ -14,15 +16,18 @@ mod version;
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
+use std::sync::Arc;
 
 use clap::Args;
 use corelog_client::ClientSettings;
+use corelog_console::Invocation;
 use corelog_security::secret::Secret;
 use hyper::{Method, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::embedded;
 use crate::failure::{Failure, RegistryRefusal};
 use endpoint::Endpoint;
 pub(super) use part::Part;
@@ -75,8 +80,14 @@ fn fits_default(brokers: &str) -> bool {
     brokers.is_empty() || Endpoint::list(DEFAULT_URL).is_ok_and(|it| it[0].is_host_of(brokers))
 }
 
+/// How requests reach the registry.
+enum Route {
+    Http(Box<Transport>),
+    Local(Arc<Invocation>),
+}
+
 pub(super) struct Registry {
-    transport: Transport,
+    route: Route,
     /// No URL was given, and the default does not fit. A command may still need no request.
     is_unknown: bool,
 }
@@ -84,6 +95,9 @@ pub(super) struct Registry {
 impl Registry {
     /// Connects at the first request. `bootstrap` has the brokers, if the command has that flag.
     pub(super) fn new(flag: &RegistryFlag, bootstrap: Option<&str>) -> Result<Registry, Failure> {
+        if let Some(invocation) = embedded::current() {
+            return Ok(Registry { route: Route::Local(invocation), is_unknown: false });
+        }
         let settings = ClientSettings::current();
         let in_file = settings.properties().text("schema.registry.url");
         let given = flag.registry.as_deref().filter(|url| !url.is_empty());
@@ -99,17 +113,24 @@ impl Registry {
         }
         let brokers = bootstrap.or(settings.bootstrap_servers()).unwrap_or_default();
         let is_unknown = given.or(in_file).is_none() && !fits_default(brokers);
-        Ok(Registry { transport: Transport::new(endpoints, brokers)?, is_unknown })
+        let route = Route::Http(Box::new(Transport::new(endpoints, brokers)?));
+        Ok(Registry { route, is_unknown })
     }
 
     /// Without credentials.
     pub(super) fn url(&self) -> String {
-        self.transport.endpoint().to_string()
+        match &self.route {
+            Route::Http(transport) => transport.endpoint().to_string(),
+            Route::Local(_) => local::NAME.to_owned(),
+        }
     }
 
     /// The `Authorization` header that the registry has accepted, if it has asked for one.
     pub(super) fn login(&self) -> Option<Secret> {
-        self.transport.login()
+        match &self.route {
+            Route::Http(transport) => transport.login(),
+            Route::Local(_) => None,
+        }
     }
 
     pub(super) fn get<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, Failure> {
@@ -208,8 +229,11 @@ impl Registry {
                     .to_owned(),
             ));
         }
-        let body = body.map(Value::to_string).unwrap_or_default();
-        let (status, body) = self.transport.send(method, path, &body.into())?;
+        let body = body.map(Value::to_string).unwrap_or_default().into();
+        let (status, body) = match &mut self.route {
+            Route::Http(transport) => transport.send(method, path, &body)?,
+            Route::Local(invocation) => local::send(invocation, method, path, &body)?,
+        };
         let foreign = |why: String| Failure::Registry {
             url: self.url(),
             why: format!("{method} {path}: {why}; is this the URL of a schema registry?"),

@@ -1,13 +1,14 @@
 //! Reads a schema or an export from a file, as editors and shells save them.
 
 use std::fs::File;
-use std::io::{self, IsTerminal, Read};
+use std::io::Read;
 use std::path::Path;
 
 use clap::{Args, ValueEnum};
 use corelog_schema::Format;
 use corelog_schema::json::Json;
 
+use crate::embedded::{is_stdin_terminal, stdin};
 use crate::failure::Failure;
 use crate::progress;
 use crate::registry::{Name, Reference, Registry, Version, within};
@@ -78,10 +79,10 @@ pub(super) fn bad_file(path: &Path, why: impl std::fmt::Display) -> Failure {
 pub(super) fn read_text(path: &Path, limit: u64) -> Result<String, Failure> {
     let mut bytes = Vec::new();
     if is_standard(path) {
-        if io::stdin().is_terminal() {
+        if is_stdin_terminal() {
             progress::stop();
         }
-        io::stdin().take(limit + 1).read_to_end(&mut bytes).map_err(Failure::Input)?;
+        stdin().take(limit + 1).read_to_end(&mut bytes).map_err(Failure::Input)?;
     } else {
         let read = File::open(path).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes));
         read.map_err(Failure::reading(path))?;

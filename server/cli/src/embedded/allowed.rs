@@ -1,0 +1,111 @@
+//! The commands and flags that the console may use. All others are refused.
+//!
+//! No flag here may name an address, a URL or a credential. A file can only be `-`, which `parser`
+//! checks for every argument of the type `PathBuf`.
+
+use corelog_console::Effect;
+
+/// What a command does.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Access {
+    Reads,
+    ReadsRecords,
+    /// Unless it has `--dry-run`.
+    Changes,
+    /// Reads, unless it has one of these flags.
+    ChangesWith(&'static [&'static str]),
+}
+
+/// The words of a command, what it does, and the long names of its flags, separated by spaces.
+pub(super) type Row = (&'static str, Access, &'static [&'static str]);
+
+const ACLS: &str = "principal host operation producer consumer deny topic group transactional-id \
+                    delegation-token user-principal cluster prefixed verbatim suspect";
+const ENTITY: &str = "user default-user client-id default-client-id ip default-ip";
+const SCHEMA_FILE: &str = "format reference normalize";
+const SETTING: Access = Access::ChangesWith(&["set", "unset"]);
+
+pub(super) const ALLOWED: &[Row] = {
+    use Access::{Changes, Reads, ReadsRecords};
+    &[
+        ("acl add", Changes, &[ACLS]),
+        ("acl explain", Reads, &["host"]),
+        ("acl list", Reads, &[ACLS]),
+        ("acl remove", Changes, &[ACLS, "yes dry-run"]),
+        ("cluster activity", Reads, &["since topic"]),
+        ("cluster balance", Changes, &["dry-run throttle cancel"]),
+        ("cluster drain", Changes, &[]),
+        ("cluster elect", Changes, &["partition unclean yes dry-run"]),
+        ("cluster status", Reads, &[]),
+        ("cluster undrain", Changes, &[]),
+        ("config get", Reads, &["all details"]),
+        ("config set", Changes, &["file unset dry-run"]),
+        (
+            "consume",
+            ReadsRecords,
+            &[
+                "from to filter partition count follow decode schema-context",
+                "newest max-field-bytes csv",
+            ],
+        ),
+        ("feature list", Reads, &[]),
+        ("group delete", Changes, &[]),
+        ("group describe", Reads, &[]),
+        ("group list", Reads, &["state type lag topic"]),
+        ("group reset", Changes, &["topic partition to by dry-run"]),
+        (
+            "produce",
+            Changes,
+            &[
+                "key-separator format key header timestamp tombstone partition compression acks",
+                "raw max-line-bytes json",
+                "encode value-schema key-schema value-message key-message schema-header",
+            ],
+        ),
+        ("quota list", Reads, &[ENTITY]),
+        ("quota remove", Changes, &[ENTITY, "dry-run"]),
+        ("quota set", Changes, &[ENTITY, "dry-run"]),
+        ("schema check", Reads, &[SCHEMA_FILE]),
+        ("schema delete", Changes, &["permanent yes"]),
+        ("schema diff", Reads, &[SCHEMA_FILE, "file"]),
+        ("schema level", SETTING, &["set unset"]),
+        ("schema list", Reads, &["prefix deleted"]),
+        ("schema mode", SETTING, &["set unset"]),
+        ("schema register", Changes, &[SCHEMA_FILE]),
+        ("schema show", Reads, &["id"]),
+        ("topic alter", Changes, &["config unset replication-factor throttle"]),
+        ("topic create", Changes, &["partitions replication-factor config"]),
+        ("topic delete", Changes, &[]),
+        ("topic delete-records", Changes, &["before partition dry-run"]),
+        ("topic describe", Reads, &["no-configs"]),
+        ("topic grow", Changes, &["partitions"]),
+        ("topic list", Reads, &["details"]),
+        ("topic retention", Reads, &[]),
+        ("transaction abort", Changes, &["id start-offset"]),
+        ("transaction describe", Reads, &[]),
+        ("transaction find-hanging", Reads, &[]),
+        ("transaction list", Reads, &["state longer-than producer pattern details"]),
+        ("user add", Changes, &["mechanism password-file iterations"]),
+        ("user list", Reads, &[]),
+        ("user remove", Changes, &["mechanism"]),
+    ]
+};
+
+/// The allowed flags of a command.
+pub(super) fn flags((.., lists): &Row) -> impl Iterator<Item = &'static str> {
+    lists.iter().copied().flat_map(str::split_whitespace)
+}
+
+impl Access {
+    /// The effect of a command line with these flags.
+    pub(super) fn effect(self, given: &[&str]) -> Effect {
+        match self {
+            Access::ReadsRecords => Effect::ReadsRecords,
+            Access::Changes if !given.contains(&"dry-run") => Effect::Changes,
+            Access::ChangesWith(flags) if flags.iter().any(|flag| given.contains(flag)) => {
+                Effect::Changes
+            }
+            _ => Effect::Reads,
+        }
+    }
+}
