@@ -2,7 +2,7 @@
 # Installs what tests/clients needs into its cache, each part only when its pins changed.
 # Usage: client-tests.sh CACHE PART...
 # Parts: jars reference-jars java go python kcat ecosystem old-kafka avro services-python
-#        serializers
+#        serializers console
 set -euo pipefail
 
 clients=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../tests/clients" && pwd)
@@ -93,6 +93,8 @@ install_serializers() {
     (cd "$sources/go" && go build -o "$cache/serializers-go" .) >&2
     "$clients/js/install" "$cache" serializers-js "$sources/js"
 }
+
+install_console() { "$clients/js/install" "$cache" console-js "$clients/../console"; }
 
 install_kcat() {
     command -v kcat >/dev/null && return

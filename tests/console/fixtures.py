@@ -1,0 +1,120 @@
+"""What the specs ask the runner for: nodes with a console, and Kafka clients."""
+
+import itertools
+import json
+
+import kafka_clients
+from broker import free_port
+from nodes import PASSWORDS
+from report import eventually, side_by_side
+from secured import write_properties
+
+
+class Fixtures:
+    """lib/nodes.js and lib/clients.js call these methods. `node` is the name of a node."""
+
+    def __init__(self, site):
+        self.site, self.numbers = site, itertools.count(1)
+        self.shared, self.singles, self.clients = [], [], {}
+        # The first files of the nodes that run with other settings.
+        self.originals = {}
+        self.connect_port, self.closed_port = free_port(), free_port()
+
+    def find(self, node):
+        return next(one for one in self.site.nodes if one.name == node)
+
+    def console_settings(self, node):
+        node.ports["console"] = free_port()
+        worker, closed = (f"http://127.0.0.1:{it}" for it in (self.connect_port, self.closed_port))
+        return {
+            "console.listener": f"127.0.0.1:{node.ports['console']}",
+            "console.connect.clusters": f"main={closed}|{worker},down={closed}",
+            "rest.listener": None,
+            "transaction.state.log.num.partitions": 3,
+        }
+
+    def describe(self, node):
+        # The command line's last word is the file with the user's login.
+        files = {user: node.command(user=user)[-1] for user in PASSWORDS if node.is_secured}
+        return {
+            "name": node.name,
+            "id": node.id,
+            "isSecured": node.is_secured,
+            "url": f"http://127.0.0.1:{node.ports['console']}",
+            "bootstrap": node.bootstrap,
+            "registryUrl": node.registry.url,
+            "connectPort": self.connect_port,
+            "log": str(node.log),
+            "passwords": PASSWORDS,
+            "clientProperties": files,
+        }
+
+    def cluster(self):
+        self.shared = self.site.new_cluster("console", self.console_settings)
+        self.await_health()
+        return [self.describe(node) for node in self.shared]
+
+    def single(self, settings, is_secured):
+        name = f"console-single-{next(self.numbers)}"
+        node = self.site.node(name, lambda it: self.console_settings(it) | settings, is_secured)
+        self.singles.append(node)
+        return self.describe(node)
+
+    def await_health(self):
+        """Waits until each shared node knows that all three are in service."""
+
+        def brokers(node):
+            done = node.attempt("cluster", "status", "-o", "json")
+            return done.returncode == 0 and len(json.loads(done.stdout)["nodes"])
+
+        for node in self.shared:
+            eventually(lambda node=node: brokers(node), 3, f"healthy nodes of {node.name}", 120)
+
+    def kill(self, node):
+        self.find(node).kill()
+
+    def start(self, node):
+        self.find(node).start()
+
+    def restart(self, node, settings):
+        found = self.find(node)
+        original = self.originals.setdefault(found, found.file.read_text())
+        merged = dict(line.split("=", 1) for line in original.splitlines()) | settings
+        write_properties(found.file, {name: it for name, it in merged.items() if it is not None})
+        found.broker.stop()
+        found.start()
+
+    def produce(self, node, topic, records):
+        return kafka_clients.produce(self.find(node).kafka_config(), topic, records)
+
+    def commit(self, node, group, topic, offsets):
+        kafka_clients.commit(self.find(node).kafka_config(), group, topic, offsets)
+
+    def open_client(self, node, kind, options):
+        number = next(self.numbers)
+        make = {"member": kafka_clients.Member, "transaction": kafka_clients.Transaction}[kind]
+        self.clients[number] = make(self.find(node).kafka_config(), **options)
+        return number
+
+    def close_client(self, number, options):
+        self.clients.pop(number).close(**options)
+
+    def close_clients(self):
+        clients, self.clients = self.clients.values(), {}
+        side_by_side([client.discard for client in clients])
+
+    def end_test(self):
+        """Ends what the test has started, and leaves the shared nodes as it has found them."""
+        for node in self.singles:
+            node.kill()
+        changed = [node for node in self.shared if node in self.originals]
+        for node in changed:
+            node.file.write_text(self.originals.pop(node))
+            node.broker.stop()
+            node.start()
+        down = [node for node in self.shared if node.broker.process.poll() is not None]
+        side_by_side([node.start for node in down])
+        self.close_clients()
+        self.singles = []
+        if changed or down:
+            self.await_health()
