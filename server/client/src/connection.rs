@@ -69,6 +69,8 @@ pub struct Connection {
     is_broken: bool,
     /// Whether a request has had a response that a SASL listener gives only after a login.
     is_admitted: bool,
+    /// The only APIs that may be sent, if the login has more rights than its user.
+    allowed: Option<&'static [ApiKey]>,
 }
 
 /// A request that was sent and whose response is to be received.
@@ -160,7 +162,13 @@ impl Connection {
             features_epoch: -1,
             is_broken: false,
             is_admitted: false,
+            allowed: None,
         }
+    }
+
+    /// Refuses requests of other APIs from now on.
+    pub fn restrict_to(&mut self, apis: &'static [ApiKey]) {
+        self.allowed = Some(apis);
     }
 
     /// The socket while this connection lives, for another thread to shut down.
@@ -209,7 +217,7 @@ impl Connection {
     /// Sends a request that gets no response: a Produce with `acks=0`.
     pub fn send_one_way<R: Request>(&mut self, request: &R) -> Result<(), ClientError> {
         let version = self.version::<R>()?;
-        self.renew_if_due()?;
+        self.prepare(R::API)?;
         self.stream.send_one_way(version, request).map_err(|error| self.failed(R::API, error))
     }
 
@@ -281,11 +289,16 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<(), ClientError> {
-        self.renew_if_due()?;
+        self.prepare(R::API)?;
         self.stream.send(version, request).map_err(|error| self.failed(R::API, error))
     }
 
-    fn renew_if_due(&mut self) -> Result<(), ClientError> {
+    /// Precedes each request: checks its API, and renews the login if that is due.
+    fn prepare(&mut self, api: ApiKey) -> Result<(), ClientError> {
+        if self.allowed.is_some_and(|allowed| !allowed.contains(&api)) {
+            let why = format!("{api} needs the caller's own login; use a terminal");
+            return Err(ClientError::Caller { address: self.address.clone(), why });
+        }
         if !self.stream.is_renewal_due() {
             return Ok(());
         }

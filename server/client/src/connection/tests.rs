@@ -150,3 +150,13 @@ fn a_closed_connection_is_noticed_before_a_request_is_sent() {
     assert!(matches!(error, Some(ClientError::Closed { .. })), "{error:?}");
     assert!(connection.is_broken());
 }
+
+#[test]
+fn a_restricted_connection_sends_no_other_request() {
+    let (address, server) = serve(vec![versions(ApiVersionsRequest::SERVED.max, 0, (4, 99))]);
+    let mut connection = Connection::open(&address, OPTIONS).expect("opens");
+    connection.restrict_to(&[ApiKey::DescribeCluster]);
+    let refused = connection.call(&MetadataRequest::default());
+    assert!(matches!(refused, Err(ClientError::Caller { .. })), "{refused:?}");
+    assert_eq!(server.join().expect("ends").len(), 1);
+}

@@ -28,6 +28,9 @@ pub(super) struct Setup {
     pub(super) advertised_url: Option<String>,
     pub(super) listeners: Vec<ListenerSetup>,
     pub(super) to_brokers: NodeLogin,
+    pub(super) to_controllers: NodeLogin,
+    /// The addresses of the controllers in the settings; none on a single node.
+    pub(super) controllers: Vec<String>,
     pub(super) live: Live,
 }
 
@@ -40,7 +43,7 @@ pub(super) struct ListenerSetup {
     pub(super) allowed_hosts: Vec<String>,
 }
 
-/// The settings with which the node logs in to other brokers.
+/// The settings with which the node logs in to other brokers, or to controllers.
 #[derive(Serialize, Deserialize)]
 pub(super) struct NodeLogin {
     pub(super) listener: String,
@@ -53,7 +56,7 @@ pub(super) struct NodeLogin {
 pub(super) struct Live {
     /// The level of each logger.
     pub(super) levels: Vec<String>,
-    /// For each listener, and then for the connections to brokers.
+    /// For each listener, and then for the connections to brokers and to controllers.
     pub(super) stores: Vec<Option<EncodedStores>>,
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use corelog_config::broker::Config;
 use corelog_config::loggers::Logger;
 use corelog_config::services::ServiceSettings;
-use corelog_security::endpoint::NodeSecurity;
+use corelog_security::endpoint::{EndpointSettings, NodeSecurity};
 use corelog_security::sasl::Mechanism;
 use corelog_security::tls::{Reloadable, Stores};
 use tracing::level_filters::LevelFilter;
@@ -50,14 +50,15 @@ impl SetupSource {
     pub(super) fn live(&self) -> LiveState {
         let servers =
             self.ports.iter().map(|port| port.security.tls.as_ref().map(|it| it.stores()));
-        let client = self.security.to_brokers.tls.as_ref().map(|tls| tls.stores());
+        let clients = [&self.security.to_brokers, &self.security.to_controllers];
+        let clients = clients.map(|client| client.tls.as_ref().map(|tls| tls.stores()));
         let levels = Logger::all().map(Logger::level).collect();
-        LiveState { levels, stores: servers.chain([client]).collect() }
+        LiveState { levels, stores: servers.chain(clients).collect() }
     }
 
     pub(super) fn setup(&self, live: &LiveState) -> Setup {
         let (config, settings) = (&*self.config, ServiceSettings::of(self.config.settings()));
-        let (security, to_brokers) = (&config.security, &config.security.to_brokers);
+        let security = &config.security;
         let quarter = || machine().memory_bytes.map_or(0, |all| all / 4);
         let default_memory = || quarter().clamp(LEAST_MEMORY, MOST_MEMORY);
         let policy = security.authorizer.as_ref();
@@ -73,11 +74,9 @@ impl SetupSource {
             registry_group: settings.registry_group,
             replication_factor: of_offsets.unwrap_or(1),
             advertised_url: settings.advertised_url,
-            to_brokers: NodeLogin {
-                listener: to_brokers.listener.clone(),
-                protocol: to_brokers.protocol.name().to_owned(),
-                properties: exposed(&to_brokers.properties),
-            },
+            to_brokers: login(&security.to_brokers),
+            to_controllers: login(&security.to_controllers),
+            controllers: controllers(config),
             live: live.encode(),
         }
     }
@@ -98,4 +97,18 @@ impl SetupSource {
             allowed_hosts: hosts.map(str::to_owned).collect(),
         }
     }
+}
+
+fn login(settings: &EndpointSettings) -> NodeLogin {
+    NodeLogin {
+        listener: settings.listener.clone(),
+        protocol: settings.protocol.name().to_owned(),
+        properties: exposed(&settings.properties),
+    }
+}
+
+fn controllers(config: &Config) -> Vec<String> {
+    let Some(cluster) = &config.cluster else { return Vec::new() };
+    let voters = cluster.voters.iter().map(|(_, address)| address);
+    cluster.controllers.iter().chain(voters).map(ToString::to_string).collect()
 }

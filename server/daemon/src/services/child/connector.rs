@@ -13,7 +13,7 @@ use corelog_security::endpoint::{ClientSecurity, EndpointSettings};
 use corelog_security::properties::SettingError;
 use corelog_security::protocol::SecurityProtocol;
 use corelog_security::sasl::SaslClient;
-use corelog_security::tls::TlsClient;
+use corelog_security::tls::{Stores, TlsClient};
 use corelog_wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use futures_util::future::BoxFuture;
 use tokio::net::UnixStream;
@@ -30,32 +30,78 @@ pub(super) struct NodeConnector {
     link: Arc<Link>,
 }
 
+/// The node's login to brokers or to controllers, with these stores for TLS.
+pub(super) fn security(
+    login: &NodeLogin,
+    stores: Option<&Stores>,
+) -> Result<ClientSecurity, SettingError> {
+    let tls = stores.map(TlsClient::of_stores).transpose()?.map(Arc::new);
+    let NodeLogin { listener, protocol, properties } = login;
+    let protocol = SecurityProtocol::parse(protocol).expect("the broker has named it");
+    let (listener, properties) = (listener.clone(), properties.clone().into_iter().collect());
+    let settings = EndpointSettings { listener, protocol, properties };
+    let sasl = protocol.uses_sasl().then(|| SaslClient::new(&settings)).transpose()?;
+    Ok(ClientSecurity { protocol, tls, sasl: sasl.map(Arc::new) })
+}
+
 impl NodeConnector {
-    pub(super) fn new(
-        setup: &Setup,
-        tls: Option<Arc<TlsClient>>,
-        link: Arc<Link>,
-    ) -> Result<NodeConnector, SettingError> {
-        let NodeLogin { listener, protocol, properties } = &setup.to_brokers;
-        let protocol = SecurityProtocol::parse(protocol).expect("the broker has named it");
-        let (listener, properties) = (listener.clone(), properties.clone().into_iter().collect());
-        let settings = EndpointSettings { listener, protocol, properties };
-        let sasl = protocol.uses_sasl().then(|| SaslClient::new(&settings)).transpose()?;
-        let to_brokers = ClientSecurity { protocol, tls, sasl: sasl.map(Arc::new) };
+    pub(super) fn new(setup: &Setup, to_brokers: ClientSecurity, link: Arc<Link>) -> NodeConnector {
         let (node_id, has_authorizer) = (setup.node_id, setup.super_users.is_some());
-        Ok(NodeConnector { node_id, has_authorizer, to_brokers, link })
+        NodeConnector { node_id, has_authorizer, to_brokers, link }
+    }
+
+    pub(super) fn node_id(&self) -> i32 {
+        self.node_id
+    }
+
+    /// A blocking socket whose other end this node serves for the caller, or else for itself.
+    pub(super) fn socket(&self, caller: Option<&Caller>) -> Result<net::UnixStream, ClientError> {
+        let (own, brokers) = net::UnixStream::pair().map_err(|error| self.unreachable(error))?;
+        self.link.tell(ToBroker::Connect(caller.map(name_of)), Some(brokers.into()));
+        Ok(own)
+    }
+
+    fn unreachable(&self, error: io::Error) -> ClientError {
+        ClientError::Unreachable { address: format!("node {}", self.node_id), error }
+    }
+
+    /// These options with the node's login to other brokers.
+    pub(super) fn with_login(&self, options: Options) -> Options {
+        options.secured(&self.to_brokers)
+    }
+
+    /// The first request after that login. Its response must pass [`Self::check_acting`].
+    pub(super) fn acting_request(
+        &self,
+        caller: Option<&Caller>,
+        client_id: &'static str,
+    ) -> ApiVersionsRequest {
+        ApiVersionsRequest {
+            client_software_name: client_id.into(),
+            client_software_version: VERSION.into(),
+            acting_node_id: self.node_id,
+            caller_principal: caller.map(|caller| (*caller.principal).into()),
+            caller_address: caller.map(|caller| caller.address.to_string().into()),
+            ..ApiVersionsRequest::default()
+        }
+    }
+
+    pub(super) fn check_acting(
+        &self,
+        address: &str,
+        caller: Option<&Caller>,
+        response: &ApiVersionsResponse,
+    ) -> Result<(), ClientError> {
+        match caller.and_then(|_| refusal(response, self.has_authorizer)) {
+            Some(why) => Err(ClientError::Caller { address: address.into(), why: why.into() }),
+            None => Ok(()),
+        }
     }
 
     async fn connect_here(&self, caller: Option<&Caller>) -> Result<Connection, ClientError> {
-        let pair = || -> io::Result<_> {
-            let (own, brokers) = net::UnixStream::pair()?;
-            own.set_nonblocking(true)?;
-            Ok((UnixStream::from_std(own)?, brokers))
-        };
-        let address = format!("node {}", self.node_id);
-        let (own, brokers) = pair().map_err(|error| ClientError::Unreachable { address, error })?;
-        self.link.tell(ToBroker::Connect(caller.map(name_of)), Some(brokers.into()));
-        Connection::over(own, options(caller)).await
+        let own = self.socket(caller)?;
+        let own = own.set_nonblocking(true).and_then(|()| UnixStream::from_std(own));
+        Connection::over(own.map_err(|error| self.unreachable(error))?, options(caller)).await
     }
 
     async fn connect_to(
@@ -63,22 +109,11 @@ impl NodeConnector {
         broker: &Broker,
         caller: Option<&Caller>,
     ) -> Result<Connection, ClientError> {
-        let address = broker.address();
-        let options = options(caller).secured(&self.to_brokers);
-        let request = ApiVersionsRequest {
-            client_software_name: options.client_id.into(),
-            client_software_version: VERSION.into(),
-            acting_node_id: self.node_id,
-            caller_principal: caller.map(|caller| (*caller.principal).into()),
-            caller_address: caller.map(|caller| caller.address.to_string().into()),
-            ..ApiVersionsRequest::default()
-        };
+        let (address, options) = (broker.address(), self.with_login(options(caller)));
+        let request = self.acting_request(caller, options.client_id);
         let mut connection = Connection::open(&address, options).await?;
-        let response = connection.call(&request).await?;
-        match caller.and_then(|_| refusal(&response, self.has_authorizer)) {
-            Some(why) => Err(ClientError::Caller { address, why: why.to_owned() }),
-            None => Ok(connection),
-        }
+        self.check_acting(&address, caller, &connection.call(&request).await?)?;
+        Ok(connection)
     }
 }
 

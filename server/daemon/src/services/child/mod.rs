@@ -1,6 +1,8 @@
 //! The child process. Its standard input is the control socket, and it ends when that closes.
 
 mod connector;
+mod dialer;
+mod directory;
 mod link;
 mod process;
 mod rights;
@@ -15,7 +17,7 @@ use std::time::Duration;
 
 use corelog_config::loggers::Logger;
 use corelog_http::service::{self, Admission, Listener, Logins, OriginPolicy, Workers};
-use corelog_security::tls::{Reloadable, Stores, TlsClient, TlsServer};
+use corelog_security::tls::{Reloadable, Stores, TlsServer};
 use tokio::runtime;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -25,6 +27,8 @@ use super::channel::Channel;
 use super::messages::{Api, EncodedStores, ListenerSetup, Setup, ToBroker, ToChild};
 use crate::logging;
 use connector::NodeConnector;
+use dialer::NodeDialers;
+use directory::Directory;
 use link::{BrokerLogins, Link};
 use rights::BrokerRights;
 use routers::Routers;
@@ -70,13 +74,17 @@ async fn serve() -> Result<(), Failure> {
     process::prepare(setup.memory_bytes)?;
     service::set_budget(usize::try_from(setup.memory_bytes / BODIES_DIVISOR)?);
     let mut stores = Vec::from_iter(decode(std::mem::take(&mut setup.live.stores)));
-    let to_brokers = stores.pop().flatten().map(|one| TlsClient::of_stores(&one).map(Arc::new));
-    let to_brokers = to_brokers.transpose()?;
+    let to_controllers =
+        connector::security(&setup.to_controllers, stores.pop().flatten().as_ref())?;
+    let to_brokers = connector::security(&setup.to_brokers, stores.pop().flatten().as_ref())?;
+    let tls_clients = [to_brokers.tls.clone(), to_controllers.tls.clone()];
     let (outbox, queue) = mpsc::unbounded_channel();
     let link = Link::new(outbox);
-    let connector = NodeConnector::new(&setup, to_brokers.clone(), link.clone())?;
+    let connector = Arc::new(NodeConnector::new(&setup, to_brokers, link.clone()));
+    let directory = Directory::new(connector.clone(), to_controllers, setup.controllers.clone());
+    let dialers = NodeDialers { connector: connector.clone(), directory: Arc::new(directory) };
     let rights = BrokerRights::new(Api::SchemaRegistry, link.clone(), setup.super_users.clone());
-    let routers = Routers::new(&setup, Arc::new(connector), Arc::new(rights));
+    let routers = Routers::new(&setup, connector, Arc::new(rights));
     let (workers, mut listeners, mut tls_users) = (Workers::start()?, JoinSet::new(), Vec::new());
     for (index, (socket, stores)) in sockets.into_iter().zip(stores).enumerate() {
         let tls = stores.map(|one| TlsServer::of_stores(&one).map(Arc::new)).transpose()?;
@@ -85,7 +93,7 @@ async fn serve() -> Result<(), Failure> {
         let listener = listener(&setup, &setup.listeners[index], socket, admission, &routers)?;
         listeners.spawn(listener.serve(workers.clone()));
     }
-    tls_users.push(to_brokers.map(|tls| tls as Arc<dyn Reloadable>));
+    tls_users.extend(tls_clients.map(|tls| tls.map(|tls| tls as Arc<dyn Reloadable>)));
     tokio::select! {
         _ = channel.send_all(queue) => Ok(()),
         ended = receive_all(&channel, &link, &tls_users) => ended,
