@@ -23,11 +23,9 @@ class Fixtures:
     def find(self, node):
         return next(one for one in self.site.nodes if one.name == node)
 
-    def console_settings(self, node):
-        node.ports["console"] = free_port()
+    def settings(self):
         worker, closed = (f"http://127.0.0.1:{it}" for it in (self.connect_port, self.closed_port))
         return {
-            "console.listener": f"127.0.0.1:{node.ports['console']}",
             "console.connect.clusters": f"main={closed}|{worker},down={closed}",
             "rest.listener": None,
             "transaction.state.log.num.partitions": 3,
@@ -40,7 +38,7 @@ class Fixtures:
             "name": node.name,
             "id": node.id,
             "isSecured": node.is_secured,
-            "url": f"http://127.0.0.1:{node.ports['console']}",
+            "url": node.console.url,
             "bootstrap": node.bootstrap,
             "registryUrl": node.registry.url,
             "connectPort": self.connect_port,
@@ -50,13 +48,13 @@ class Fixtures:
         }
 
     def cluster(self):
-        self.shared = self.site.new_cluster("console", self.console_settings)
+        self.shared = self.site.new_cluster("console", self.settings())
         self.await_health()
         return [self.describe(node) for node in self.shared]
 
     def single(self, settings, is_secured):
         name = f"console-single-{next(self.numbers)}"
-        node = self.site.node(name, lambda it: self.console_settings(it) | settings, is_secured)
+        node = self.site.node(name, self.settings() | settings, is_secured)
         self.singles.append(node)
         return self.describe(node)
 
@@ -92,7 +90,7 @@ class Fixtures:
 
     def open_client(self, node, kind, options):
         number = next(self.numbers)
-        make = {"member": kafka_clients.Member, "transaction": kafka_clients.Transaction}[kind]
+        make = getattr(kafka_clients, kind)
         self.clients[number] = make(self.find(node).kafka_config(), **options)
         return number
 

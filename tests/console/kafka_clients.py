@@ -2,7 +2,11 @@
 
 import base64
 import contextlib
+import itertools
+import math
+import random
 import threading
+import time
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from report import eventually, expect
@@ -16,6 +20,12 @@ def data(field):
     return base64.b64decode(field["base64"]) if isinstance(field, dict) else field
 
 
+def fields_of(record):
+    fields = {name: record[name] for name in ("partition", "timestamp") if name in record}
+    fields |= {name: data(record.get(name)) for name in ("key", "value")}
+    return fields | {"headers": [(name, data(value)) for name, value in record["headers"]]}
+
+
 def send(producer, topic, records):
     """The partition and the offset of each record."""
     results = [None] * len(records)
@@ -24,10 +34,7 @@ def send(producer, topic, records):
         def note(error, message, index=index):
             results[index] = error or {"partition": message.partition(), "offset": message.offset()}
 
-        fields = {name: record[name] for name in ("partition", "timestamp") if name in record}
-        fields |= {name: data(record.get(name)) for name in ("key", "value")}
-        headers = [(name, data(value)) for name, value in record.get("headers", [])]
-        producer.produce(topic, headers=headers, on_delivery=note, **fields)
+        producer.produce(topic, on_delivery=note, **fields_of(record))
     producer.flush(WAIT_S)
     expect([one for one in results if not isinstance(one, dict)], [], f"failures in {topic}")
     return results
@@ -51,6 +58,27 @@ def commit(config, group, topic, offsets):
             return [one.error for one in done if one.error]
 
         eventually(attempt, [], f"the errors of a commit by {group}", WAIT_S)
+
+
+class Traffic:
+    """Sends the records again and again, at a rate that swings around `per_second`."""
+
+    def __init__(self, config, topic, records, per_second):
+        self.producer, self.is_closing = Producer(config | QUIET), threading.Event()
+        supply = itertools.cycle([fields_of(record) for record in records])
+        threading.Thread(target=self.send, args=(topic, supply, per_second), daemon=True).start()
+
+    def send(self, topic, supply, per_second):
+        while not self.is_closing.wait(0.2):
+            swing = 0.3 * math.sin(time.monotonic() / 23) + random.uniform(-0.3, 0.3)
+            for fields in itertools.islice(supply, round(0.2 * per_second * (1 + swing))):
+                with contextlib.suppress(BufferError):
+                    self.producer.produce(topic, **fields)
+            self.producer.poll(0)
+        self.producer.purge()
+
+    def discard(self):
+        self.is_closing.set()
 
 
 class Member:

@@ -31,6 +31,12 @@ export function produce(topic, records, { on } = {}) {
   return callOn(on, "produce", { topic, records: encodeAll(records) });
 }
 
+/** Sends the records again and again, until the end of the test. */
+export async function traffic(topic, records, perSecond, { on } = {}) {
+  const options = { topic, records: encodeAll(records), per_second: perSecond };
+  await callOn(on, "open_client", { kind: "Traffic", options });
+}
+
 /** Makes a group without members. `offsets` has one offset for each partition. */
 export function commit(group, topic, offsets, { on } = {}) {
   return callOn(on, "commit", { group, topic, offsets });
@@ -42,14 +48,14 @@ export function commit(group, topic, offsets, { on } = {}) {
  */
 export async function consumer(group, topics, { limit = null, settings = {}, on } = {}) {
   const options = { group, topics, settings, limit };
-  const number = await callOn(on, "open_client", { kind: "member", options });
+  const number = await callOn(on, "open_client", { kind: "Member", options });
   return { close: () => call("close_client", { number, options: {} }) };
 }
 
 /** An open transaction with these records. The end of the test aborts it. */
 export async function transaction(id, topic, records, { timeoutMs = 600_000, on } = {}) {
   const options = { id, topic, records: encodeAll(records), timeout_ms: timeoutMs };
-  const number = await callOn(on, "open_client", { kind: "transaction", options });
+  const number = await callOn(on, "open_client", { kind: "Transaction", options });
   const end = (commits) => call("close_client", { number, options: { commits } });
   return { commit: () => end(true), abort: () => end(false) };
 }
