@@ -5,6 +5,7 @@ import functools
 import http.client
 import importlib
 import json
+import os
 import re
 import subprocess
 import sys
@@ -70,11 +71,12 @@ class Corelog(CorelogBroker):
                 found += map(int, children.read_text().split())
         return found
 
-    def cli(self, *words: str, lines: str = "") -> None:
-        done = subprocess.run([self.binary, *words, f"--bootstrap={self.address}"], input=lines,
-                              capture_output=True, text=True, check=False)
+    def cli(self, *words: str, lines: str = "") -> str:
+        done = subprocess.run([self.binary, *words], input=lines, capture_output=True, text=True,
+                              env=os.environ | {"CORELOG_BOOTSTRAP": self.address}, check=False)
         if done.returncode:
             raise AssertionError(f"corelog {words[0]}: {done.stderr}")
+        return done.stdout
 
     def create(self, topic: str, partitions: int, configs: Settings) -> None:
         flags = (f"--config={name}={value}" for name, value in configs.items())
