@@ -29,6 +29,7 @@ mod place;
 mod progress;
 mod rates;
 mod registry;
+mod rest;
 mod rights;
 mod separator;
 mod unread;

@@ -42,6 +42,11 @@ pub(crate) fn inherit<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
     move || within(invocation, work)
 }
 
+/// Whether the console has cancelled this thread's command.
+pub(crate) fn is_cancelled() -> bool {
+    current().is_some_and(|invocation| invocation.terminal.is_cancelled())
+}
+
 /// Standard input, or the input of the invocation.
 pub(crate) fn stdin() -> Box<dyn BufRead> {
     match current() {

@@ -15,7 +15,9 @@ use clap::{CommandFactory, FromArgMatches};
 use corelog_console::{Command, Commands, Effect, Exit, Invocation};
 
 use super::{Cli, execute, explained, failure_code};
-pub(super) use current::{current, forbid_terminal, inherit, is_stdin_terminal, stdin};
+pub(super) use current::{
+    current, forbid_terminal, inherit, is_cancelled, is_stdin_terminal, stdin,
+};
 use parser::{Parsed, Parser};
 
 /// The error of a command that has failed after its cancellation.

@@ -1,12 +1,11 @@
 //! Chooses the credentials for a registry that has asked for some.
 
-use base64::prelude::{BASE64_STANDARD, Engine};
 use corelog_client::ClientSettings;
 use corelog_security::properties::Properties;
 use corelog_security::secret::Secret;
 
-use super::endpoint::Endpoint;
 use crate::http_client::is_sent_in_clear;
+use crate::rest::{Endpoint, basic};
 
 const SOURCE: &str = "basic.auth.credentials.source";
 const USER_INFO: &str = "basic.auth.user.info";
@@ -43,7 +42,6 @@ pub(super) fn authorization(
 
 /// The credentials that are meant for a registry.
 fn own_login(properties: &Properties, asker: &Asker<'_>) -> Result<Option<Secret>, String> {
-    let basic = |info: &str| Secret::from(format!("Basic {}", BASE64_STANDARD.encode(info)));
     if let Some(info) = &asker.endpoint.user_info {
         return Ok(Some(basic(info.expose())));
     }

@@ -1,13 +1,11 @@
 //! A client of Confluent's schema registry API, for Corelog's registry or any other.
 //!
-//! - `endpoint`: the registry's URL
 //! - `local`: the registry of this process, for the console
 //! - `login`: which credentials the registry may get
 //! - `part`: keys and values
-//! - `transport`: HTTP on a kept connection
+//! - `transport`: HTTP with retries
 //! - `version`: registered schemas and their names
 
-mod endpoint;
 mod local;
 mod login;
 mod part;
@@ -15,7 +13,6 @@ mod transport;
 mod version;
 
 use std::collections::BTreeSet;
-use std::fmt::Display;
 use std::sync::Arc;
 
 use clap::Args;
@@ -23,13 +20,13 @@ use corelog_client::ClientSettings;
 use corelog_console::Invocation;
 use corelog_security::secret::Secret;
 use hyper::{Method, StatusCode};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::embedded;
 use crate::failure::{Failure, RegistryRefusal};
-use endpoint::Endpoint;
+use crate::rest::Endpoint;
+pub(super) use crate::rest::encoded;
 pub(super) use part::Part;
 use transport::Transport;
 pub(super) use version::{Name, Reference, Version, context, guid_bytes, within};
@@ -43,19 +40,12 @@ const PAGE: usize = 10_000;
 /// A registry may cap a page, but not at fewer items than this.
 const SHORTEST_PAGE: usize = 100;
 
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
-
 #[derive(Debug, Args)]
 pub(super) struct RegistryFlag {
     /// The schema registry, or several nodes separated by commas [default: schema.registry.url in
     /// the file of --command-config, else http://127.0.0.1:8081 if the brokers are local]
     #[arg(long, value_name = "URL", env = REGISTRY_VARIABLE, hide_env_values = true)]
     registry: Option<String>,
-}
-
-/// A name as a segment of a path, or as the value of a parameter.
-pub(super) fn encoded(name: &str) -> impl Display {
-    utf8_percent_encode(name, RESERVED)
 }
 
 /// `/config` or `/mode` for a subject or a context, or for the registry if `scope` is empty.
@@ -102,7 +92,7 @@ impl Registry {
         let in_file = settings.properties().text("schema.registry.url");
         let given = flag.registry.as_deref().filter(|url| !url.is_empty());
         let endpoints = Endpoint::list(given.or(in_file).unwrap_or(DEFAULT_URL));
-        let endpoints = endpoints.map_err(Failure::Usage)?;
+        let endpoints = endpoints.map_err(|why| Failure::Usage(format!("the registry's {why}")))?;
         let is_argument =
             given.is_some() && given != std::env::var(REGISTRY_VARIABLE).ok().as_deref();
         if is_argument && endpoints.iter().any(|endpoint| endpoint.user_info.is_some()) {

@@ -1,4 +1,4 @@
-//! The URL of a registry.
+//! The URL of a service.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -9,26 +9,27 @@ use percent_encoding::percent_decode_str;
 
 /// `Display` leaves out the credentials.
 #[derive(Clone, Debug)]
-pub(super) struct Endpoint {
-    pub(super) is_https: bool,
+pub(crate) struct Endpoint {
+    pub(crate) is_https: bool,
     /// Without the brackets of an IPv6 address.
-    pub(super) host: String,
-    pub(super) port: u16,
+    pub(crate) host: String,
+    pub(crate) port: u16,
     /// The host and the port as they were written.
-    pub(super) authority: String,
+    pub(crate) authority: String,
     /// What precedes each route, without a slash at the end.
-    pub(super) path: String,
+    pub(crate) path: String,
     /// `USER:PASSWORD`
-    pub(super) user_info: Option<Secret>,
+    pub(crate) user_info: Option<Secret>,
 }
 
 impl Endpoint {
-    /// URLs separated by commas. The error quotes nothing, since a URL may have a password.
-    pub(super) fn list(urls: &str) -> Result<Vec<Endpoint>, String> {
+    /// URLs separated by commas. The error continues a sentence such as "the registry's". It quotes
+    /// nothing, since a URL may have a password.
+    pub(crate) fn list(urls: &str) -> Result<Vec<Endpoint>, String> {
         let parsed = urls.split(',').map(|url| Endpoint::parse(url.trim()));
-        parsed.collect::<Option<_>>().ok_or_else(|| {
-            "the registry's URL is not like http://HOST:PORT or https://HOST:PORT/PATH".to_owned()
-        })
+        parsed
+            .collect::<Option<_>>()
+            .ok_or_else(|| "URL is not like http://HOST:PORT or https://HOST:PORT/PATH".to_owned())
     }
 
     fn parse(url: &str) -> Option<Endpoint> {
@@ -60,7 +61,7 @@ impl Endpoint {
     }
 
     /// Whether one of the addresses `HOST:PORT[,HOST:PORT...]` has this host.
-    pub(super) fn is_host_of(&self, addresses: &str) -> bool {
+    pub(crate) fn is_host_of(&self, addresses: &str) -> bool {
         addresses.split(',').any(|address| {
             let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
             let host = host.trim().trim_matches(['[', ']']);
