@@ -33,12 +33,16 @@ pub(super) fn remove(
     mut selection: Selection,
     client: &ClientArguments,
     is_confirmed: bool,
+    is_dry_run: bool,
 ) -> Result<(), Failure> {
     let mut cluster = connect(&client.bootstrap)?;
     let mut acls = cluster.retrying(|cluster| describe(cluster.any()?))?;
     selection.trim(&acls);
     let matcher = selection.matcher();
     acls.retain(|acl| matcher.removes(acl));
+    if is_dry_run {
+        return print(client.output, &Listing::new(Some("would remove"), &acls));
+    }
     if !(is_confirmed || selection.is_complete() || acls.is_empty()) {
         print(client.output, &Listing::new(None, &acls))?;
         confirm(client.output, "remove", &counted(acls.len(), "ACL"))?;

@@ -32,6 +32,9 @@ pub(super) enum AclCommand {
         /// Do not ask for a confirmation
         #[arg(long)]
         yes: bool,
+        /// List the ACLs, and remove none
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Name the rule that allows or denies an operation; exit code 10 if it is denied.
     Explain(explain::ExplainArguments),
@@ -49,8 +52,8 @@ pub(super) fn run(command: AclCommand) -> Result<ExitCode, Failure> {
     let done = match command {
         AclCommand::List(arguments) => list(arguments),
         AclCommand::Add(arguments) => change::add(arguments.selection, &arguments.client),
-        AclCommand::Remove { arguments, yes } => {
-            change::remove(arguments.selection, &arguments.client, yes)
+        AclCommand::Remove { arguments, yes, dry_run } => {
+            change::remove(arguments.selection, &arguments.client, yes, dry_run)
         }
         AclCommand::Explain(arguments) => return explain::run(&arguments),
     };

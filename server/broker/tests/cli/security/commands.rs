@@ -136,6 +136,8 @@ fn acls_are_added_explained_and_removed() {
     let unsure = ask("bob", "acl explain admin read group:g");
     assert!(text(&unsure.stdout).contains("uncertain: super.users may allow it"), "{unsure:?}");
 
+    let preview = printed(ask(ADMIN, &format!("acl remove --dry-run {grant}")));
+    assert!(preview.starts_with("would remove 3 ACLs\n"), "{preview}");
     assert!(printed(ask(ADMIN, &format!("acl remove {grant}"))).starts_with("removed 3 ACLs\n"));
     refused(&ask(ADMIN, "acl remove --principal bob"), 1, &["to remove 4 ACLs, add --yes"]);
     assert!(printed(ask(ADMIN, "acl remove --yes")).starts_with("removed 5 ACLs\n"));
