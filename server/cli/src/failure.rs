@@ -124,6 +124,9 @@ pub(super) enum Failure {
     Registry { url: String, why: String },
     #[error("{0}")]
     RegistryRefused(RegistryRefusal),
+    /// A Connect worker cannot be reached, or has refused with this HTTP status.
+    #[error("{why}")]
+    Connect { status: Option<u16>, why: String },
     /// A schema, its file or its records cannot be used, with the reason.
     #[error("{0}")]
     BadSchema(String),

@@ -37,6 +37,7 @@ mod unread;
 mod acl;
 mod bench;
 mod cluster;
+mod connect;
 mod consume;
 mod feature;
 mod generate;
@@ -131,6 +132,9 @@ enum Command {
     /// List, show, register, check, compare, delete, export and import schemas; print SQL tables.
     #[command(subcommand)]
     Schema(schema::SchemaCommand),
+    /// List, describe, create, alter, pause, restart and delete the connectors of Kafka Connect.
+    #[command(subcommand)]
+    Connect(connect::ConnectCommand),
     /// Write each line of standard input to a topic, as one record.
     Produce(produce::ProduceArguments),
     /// Print the records of a topic.
@@ -173,6 +177,7 @@ impl Command {
                 | Consume(_)
                 | Log(_)
                 | Tune(_)
+                | Command::Connect(_)
                 | Command::Feature(_)
                 | Command::Quota(_)
                 | Command::Schema(_)
@@ -230,6 +235,7 @@ fn execute(command: Command) -> Result<ExitCode, Failure> {
         Command::User(command) => user::run(command),
         Command::Quota(command) => quota::run(command),
         Command::Schema(command) => return schema::run(&command),
+        Command::Connect(command) => return connect::run(&command),
         Command::Produce(arguments) => produce::run(&arguments),
         Command::Consume(arguments) => consume::run(&arguments),
         Command::Bench(arguments) => bench::run(&arguments),
@@ -294,7 +300,7 @@ mod tests {
         while let Some(command) = commands.pop() {
             commands.extend(command.get_subcommands());
             let has = |name| command.get_arguments().any(|flag| flag.get_long() == Some(name));
-            let connects = has("bootstrap") || has("http") || has("registry");
+            let connects = has("bootstrap") || has("http") || has("registry") || has("workers");
             assert_eq!(has("command-config"), connects, "`{command}`");
         }
     }

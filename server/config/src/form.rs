@@ -126,7 +126,8 @@ pub(super) fn url(text: &str) -> Option<(&str, &str)> {
 }
 
 /// The names of `NAME=URL|URL,NAME=URL` with their URLs, which may hold `USER:PASSWORD@`.
-pub(super) fn connect_clusters(text: &str) -> Option<Vec<(&str, Vec<&str>)>> {
+#[must_use]
+pub fn connect_clusters(text: &str) -> Option<Vec<(&str, Vec<&str>)>> {
     let is_url = |text: &&str| {
         let Some((scheme, rest)) = text.split_once("://") else { return false };
         let (login, address) = rest.rsplit_once('@').unwrap_or(("", rest));

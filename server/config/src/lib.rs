@@ -40,6 +40,7 @@ mod image_variables;
 mod images;
 mod jvm;
 mod kafka_environment;
+pub use form::connect_clusters;
 pub use kafka_environment::java_properties;
 pub use providers::BLANK;
 mod kafka_only;

@@ -76,7 +76,7 @@ pub(super) fn bad_file(path: &Path, why: impl std::fmt::Display) -> Failure {
 }
 
 /// The text of a file, or of standard input for `-`.
-pub(super) fn read_text(path: &Path, limit: u64) -> Result<String, Failure> {
+pub(crate) fn read_text(path: &Path, limit: u64) -> Result<String, Failure> {
     let mut bytes = Vec::new();
     if is_standard(path) {
         if is_stdin_terminal() {

@@ -20,6 +20,7 @@ use std::process::ExitCode;
 use clap::Subcommand;
 
 use crate::failure::Failure;
+pub(super) use file::read_text;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum SchemaCommand {

@@ -1,0 +1,247 @@
+//! Finds the secrets in a connector's config, and hides them in values, traces and messages.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use percent_encoding::percent_decode_str;
+use regex::Regex;
+
+use super::{CLASS, Config};
+
+/// In place of a secret, as in Kafka's own output.
+pub(super) const HIDDEN: &str = "[hidden]";
+
+/// With more secrets a text is hidden as a whole, since each secret costs a pass over the text.
+const MOST_SECRETS: usize = 2000;
+/// A shorter secret counts only as a word of its own.
+const SHORTEST_IN_WORD: usize = 4;
+
+const SECRET_WORDS: &str = "pass(?:word|wd|phrase)|pwd|secret|token|key|jaas|credential|user.?info|authorization|signature";
+
+/// Connect's own settings. A plugin cannot give them another meaning.
+const PUBLIC: [&str; 11] = [
+    "name",
+    CLASS,
+    "task.class",
+    "tasks.max",
+    "topics",
+    "topics.regex",
+    "key.converter",
+    "value.converter",
+    "header.converter",
+    "transforms",
+    "predicates",
+];
+
+fn regex(pattern: &str) -> Regex {
+    Regex::new(pattern).expect("the pattern is valid")
+}
+
+static SECRET_NAME: LazyLock<Regex> =
+    LazyLock::new(|| regex(&format!(r"(?i-u){SECRET_WORDS}|(?:^|[._-])(?:pass|sas)$")));
+
+/// Names that say how a key or a secret is used, such as `ssl.keystore.type`.
+static ABOUT_SECRET: LazyLock<Regex> = LazyLock::new(|| {
+    regex(concat!(
+        r"(?i-u)[._-](?:class|type|format|mode|strategy|algorithm|fields?|columns|location|ms",
+        r"|(?:de)?serializer|version)$|credentials\.(?:source|provider)$"
+    ))
+});
+
+/// Secrets inside a text. The only group of each pattern is the secret.
+static INSIDE: LazyLock<[Regex; 5]> = LazyLock::new(|| {
+    let name = format!(r"(?i-u:(?:{SECRET_WORDS})[\w.-]*|\bsig|\bpass)");
+    let quoted = r#""(?:[^"\\]|\\.)*"|'[^']*'"#;
+    [
+        // A password may have an `@` or a `/` that is not encoded.
+        regex(r"(?:://|:thin:|:oci:)(\S+)@"),
+        regex(r"(?:://[^\s:/@]*:|:(?:thin|oci):[^\s/@]*/)([^\s@]+)@"),
+        regex(&format!(r"{name} *= *({quoted}|\{{[^}}]*\}}|[^&;\s]+)")),
+        regex(&format!(r#"{name}(?:["'] *:|: ) *({quoted})"#)),
+        regex(r"(?:Bearer|Basic|(?i-u:api-?key|-token): ?) ?([A-Za-z0-9_.~+/=-]{8,})"),
+    ]
+});
+
+/// What the plugins say of a config's settings.
+#[derive(Debug, Default)]
+pub(super) struct Types {
+    /// The settings of the type PASSWORD.
+    pub(super) passwords: BTreeSet<String>,
+    /// The prefixes of the settings whose plugin is unknown. Any of them may be a password.
+    pub(super) unknown: Vec<String>,
+}
+
+impl Types {
+    fn is_secret(&self, name: &str, value: &str) -> bool {
+        if value.is_empty() || PUBLIC.contains(&name) {
+            return false;
+        }
+        let own_name = name.strip_prefix("key.converter.").unwrap_or(name);
+        let is_suspect = self.unknown.iter().any(|prefix| name.starts_with(prefix.as_str()))
+            || (SECRET_NAME.is_match(own_name) && !ABOUT_SECRET.is_match(own_name));
+        self.passwords.contains(name) || (is_suspect && !matches!(value, "true" | "false"))
+    }
+}
+
+/// The secrets of one connector. It has no `Debug`.
+#[derive(Default)]
+pub(super) struct Secrets {
+    names: BTreeSet<String>,
+    values: BTreeSet<String>,
+}
+
+impl Secrets {
+    pub(super) fn learn(&mut self, config: &Config, types: &Types) {
+        for (name, value) in config {
+            let Some(value) = value else { continue };
+            if types.is_secret(name, value) {
+                self.names.insert(name.clone());
+                value.lines().for_each(|line| self.add(line));
+                // USER:PASSWORD
+                value.split_once(':').into_iter().for_each(|(_, password)| self.add(password));
+            }
+            for (start, end) in inside(value) {
+                self.add(value[start..end].trim_matches(['"', '\'', '{', '}']));
+            }
+        }
+    }
+
+    /// Also as a program would print the secret after decoding or quoting it.
+    fn add(&mut self, secret: &str) {
+        let secret = secret.trim();
+        if secret.is_empty() || self.values.len() > MOST_SECRETS {
+            return;
+        }
+        let quoted = serde_json::Value::from(secret).to_string();
+        self.values.insert(quoted[1..quoted.len() - 1].to_owned());
+        self.values.insert(percent_decode_str(secret).decode_utf8_lossy().into_owned());
+        self.values.insert(secret.to_owned());
+    }
+
+    /// A config that has been learnt, as it may be shown.
+    pub(super) fn hide_config(&self, config: &Config) -> Config {
+        let hide = |name: &String, value: &str| match PUBLIC.contains(&name.as_str()) {
+            true => value.to_owned(),
+            false if self.names.contains(name) => HIDDEN.to_owned(),
+            false => self.hide(value),
+        };
+        let entries = config.iter();
+        entries.map(|(name, it)| (name.clone(), it.as_deref().map(|it| hide(name, it)))).collect()
+    }
+
+    /// Replaces the known secrets, and whatever looks like one.
+    pub(super) fn hide(&self, text: &str) -> String {
+        if self.values.len() > MOST_SECRETS {
+            return HIDDEN.to_owned();
+        }
+        let mut is_secret = vec![false; text.len()];
+        let is_word = |c: Option<char>| c.is_some_and(char::is_alphanumeric);
+        for secret in &self.values {
+            for (start, _) in text.match_indices(secret.as_str()) {
+                let end = start + secret.len();
+                let is_in_word = is_word(text[..start].chars().next_back())
+                    || is_word(text[end..].chars().next());
+                if secret.len() >= SHORTEST_IN_WORD || !is_in_word {
+                    is_secret[start..end].fill(true);
+                }
+            }
+        }
+        inside(text).for_each(|(start, end)| is_secret[start..end].fill(true));
+        let mut shown = String::with_capacity(text.len());
+        for (at, character) in text.char_indices() {
+            if !is_secret[at] {
+                shown.push(character);
+            } else if at == 0 || !is_secret[at - 1] {
+                shown.push_str(HIDDEN);
+            }
+        }
+        shown
+    }
+}
+
+/// The start and the end of each secret that its surroundings give away.
+fn inside(text: &str) -> impl Iterator<Item = (usize, usize)> {
+    let captures = INSIDE.iter().flat_map(move |pattern| pattern.captures_iter(text));
+    let groups = captures.filter_map(|found| found.get(1));
+    let secrets = groups.filter(|group| !matches!(group.as_str(), "true" | "false"));
+    secrets.map(|group| (group.start(), group.end()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn learnt(pairs: &[(&str, &str)]) -> (Secrets, Config) {
+        let config = pairs.iter().map(|&(name, it)| (name.to_owned(), Some(it.to_owned())));
+        let config = Config::from_iter(config);
+        let unknown = vec!["transforms.x.".to_owned()];
+        let mut secrets = Secrets::default();
+        secrets.learn(&config, &Types { passwords: ["pin.type".to_owned()].into(), unknown });
+        (secrets, config)
+    }
+
+    #[test]
+    fn values_are_hidden_by_type_name_and_content() {
+        for (name, value, shown) in [
+            ("pin.type", "1234", HIDDEN),
+            ("transforms.x.salt", "1234", HIDDEN),
+            ("database.Password", "x", HIDDEN),
+            ("aws.secretAccessKey", "x", HIDDEN),
+            ("gcs.credentials.json", "{}", HIDDEN),
+            ("db.pass", "x", HIDDEN),
+            ("consumer.override.sasl.jaas.config", "M required;", HIDDEN),
+            ("key.converter.basic.auth.user.info", "a:b", HIDDEN),
+            ("password", "", ""),
+            ("key.ignore", "true", "true"),
+            ("ssl.keystore.type", "PEM", "PEM"),
+            ("key.converter", "a.StringConverter", "a.StringConverter"),
+            ("key.converter.schema.registry.url", "http://keycloak:80", "http://keycloak:80"),
+            ("uri", "mongodb://al:p@/w@db:1/x", "mongodb://[hidden]@db:1/x"),
+            ("url", "jdbc:oracle:thin:al/tiger@db:1", "jdbc:oracle:thin:[hidden]@db:1"),
+            (
+                "url",
+                "jdbc:x://db?user=al&password=p%21&a=1",
+                "jdbc:x://db?user=al&password=[hidden]&a=1",
+            ),
+            ("url", "jdbc:x://db;PWD={a;b};ssl=true", "jdbc:x://db;PWD=[hidden];ssl=true"),
+            ("url", "https://blob/x?sv=1&sig=abc", "https://blob/x?sv=1&sig=[hidden]"),
+            ("body", r#"{"apiKey": "a\"b", "n": 1}"#, r#"{"apiKey": [hidden], "n": 1}"#),
+            ("headers", "Authorization: Bearer abcdefgh", "Authorization: Bearer [hidden]"),
+            ("headers", "X-Api-Key: abcdefgh", "X-Api-Key: [hidden]"),
+        ] {
+            let (secrets, config) = learnt(&[(name, value)]);
+            assert_eq!(secrets.hide_config(&config)[name].as_deref(), Some(shown), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_secret_is_hidden_wherever_a_text_repeats_it() {
+        let (secrets, _) = learnt(&[
+            ("password", "hunter2"),
+            ("token", "ter2\u{e4}\"x"),
+            ("pin.type", "42"),
+            ("url", "x://al:p%40ss@db"),
+            ("sasl.jaas.config", r#"M required username="al" password="s3 cret";"#),
+            ("ssl.key", "first-line\nsecond-line"),
+        ]);
+        for (text, shown) in [
+            ("login -phunter2 failed", "login -p[hidden] failed"),
+            ("hunter2\u{e4}\"x!", "[hidden]!"),
+            ("\"ter2\u{e4}\\\"x\"", "\"[hidden]\""),
+            ("pin 42 in line 1420", "pin [hidden] in line 1420"),
+            ("al with p@ss", "al with [hidden]"),
+            ("bad s3 cret", "bad [hidden]"),
+            ("near second-line", "near [hidden]"),
+            ("unknown: secret=abc end", "unknown: secret=[hidden] end"),
+            ("\tat a.KeyStore.load(KeyStore.java:7)", "\tat a.KeyStore.load(KeyStore.java:7)"),
+        ] {
+            assert_eq!(secrets.hide(text), shown);
+        }
+    }
+
+    #[test]
+    fn too_many_secrets_hide_everything() {
+        let lines = Vec::from_iter((0..=MOST_SECRETS + 1).map(|line| format!("line-{line}")));
+        assert_eq!(learnt(&[("key", &lines.join("\n"))]).0.hide("any text"), HIDDEN);
+    }
+}
