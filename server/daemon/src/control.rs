@@ -30,11 +30,7 @@ pub(super) fn start(
     }
     let access = access(config, monitor.clone(), security.http.clone());
     let scheme = if security.http.tls.is_some() { "https" } else { "http" };
-    let mut collector = Collector::new(monitor, OFFSETS_TOPIC, config.max_series);
-    if let Some(cluster) = &config.cluster {
-        collector =
-            collector.in_cluster(cluster.inter_broker_listener.clone(), &security.to_brokers);
-    }
+    let collector = collector(config, monitor, security, config.max_series);
     match corelog_http::serve(address, collector, access) {
         Ok(address) => tracing::info!("metrics and health are at {scheme}://{address}"),
         Err(error) => {
@@ -48,6 +44,22 @@ pub(super) fn start(
         }
     }
     Ok(())
+}
+
+/// A collector whose lists have at most so many entries.
+pub(super) fn collector(
+    config: &Config,
+    monitor: Arc<Monitor>,
+    security: &NodeSecurity,
+    most: usize,
+) -> Collector {
+    let collector = Collector::new(monitor, OFFSETS_TOPIC, most);
+    match &config.cluster {
+        Some(cluster) => {
+            collector.in_cluster(cluster.inter_broker_listener.clone(), &security.to_brokers)
+        }
+        None => collector,
+    }
 }
 
 /// The logins and rights of an HTTP listener.

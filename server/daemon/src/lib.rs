@@ -40,6 +40,7 @@ mod join;
 mod ownership;
 mod probe;
 mod ready;
+mod recorder;
 mod reload;
 mod repair_notice;
 mod run_settings;

@@ -9,6 +9,7 @@
 //! other request is begun when all those before it are answered.
 
 mod acting;
+mod activity;
 mod admission;
 mod api;
 mod authentication;

@@ -42,6 +42,18 @@ impl Histogram {
             (left == 0).then_some(bound)
         })
     }
+
+    /// The percentile if the durations of each bucket are spread evenly; at most the last bound.
+    pub fn estimate_us(&self, percent: u64) -> Option<u64> {
+        let (mut left, mut lower) = (self.count() as f64 * percent as f64 / 100.0, 0);
+        for (bound, count) in BOUNDS_US.into_iter().zip(self.buckets) {
+            if count > 0 && left <= count as f64 {
+                return Some(lower + ((bound - lower) as f64 * left / count as f64) as u64);
+            }
+            (left, lower) = (left - count as f64, bound);
+        }
+        (self.count() > 0).then_some(lower)
+    }
 }
 
 #[cfg(test)]
@@ -55,5 +67,14 @@ mod tests {
         [0, 100, 101, u64::MAX].into_iter().for_each(|us| histogram.record(us));
         let found = [50, 75, 99].map(|percent| histogram.percentile_us(percent));
         assert_eq!(found, [Some(100), Some(250), None]);
+    }
+
+    #[test]
+    fn an_estimate_lies_within_its_bucket() {
+        let mut histogram = Histogram::default();
+        assert_eq!(histogram.estimate_us(50), None);
+        [600, 700, 2_000, u64::MAX].into_iter().for_each(|us| histogram.record(us));
+        let found = [25, 50, 75, 99].map(|percent| histogram.estimate_us(percent));
+        assert_eq!(found, [750, 1_000, 2_500, 60_000_000].map(Some));
     }
 }

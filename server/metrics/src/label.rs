@@ -17,6 +17,11 @@ pub(super) fn shortened(name: &str) -> Cow<'_, str> {
     format!("{}...{:016x}", &name[..name.floor_char_boundary(LONGEST)], hasher.finish()).into()
 }
 
+/// Whether [`shortened`] has cut the name that it returned.
+pub(super) fn is_shortened(name: &str) -> bool {
+    name.len() > LONGEST
+}
+
 /// Appends `{name="value",...}`, or nothing if there are none.
 pub(super) fn write_all<'a>(
     text: &mut String,

@@ -8,6 +8,7 @@
 
 #![allow(missing_docs, reason = "public only to the other crates of the server")]
 
+pub mod activity;
 pub mod audit;
 pub mod collect;
 pub mod histogram;

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use corelog_core::id::{Now, ShardId, TopicId};
+use corelog_core::id::{Instant, Now, ShardId, TopicId};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::Image;
 use corelog_core::quorum::request::ControllerStatus;
@@ -22,6 +22,7 @@ use corelog_wire::error_code::ErrorCode;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
+use super::activity::Activity;
 use super::histogram::Histogram;
 use super::report::{Check, Problem};
 use super::telemetry::Telemetry;
@@ -124,6 +125,7 @@ pub type ControllerSource =
 pub struct Monitor {
     pub(super) stop: Stop,
     pub telemetry: Arc<Telemetry>,
+    pub activity: Activity,
     registered: Mutex<BTreeMap<ShardId, mpsc::Sender<Question>>>,
     shards: OnceLock<Shards>,
     pub(super) controller: OnceLock<ControllerSource>,
@@ -139,6 +141,7 @@ impl Monitor {
         Arc::new(Monitor {
             stop,
             telemetry: Arc::default(),
+            activity: Activity::default(),
             registered: Mutex::default(),
             shards: OnceLock::new(),
             controller: OnceLock::new(),
@@ -278,6 +281,11 @@ impl Shards {
             snapshots.push(self.ask(shard, Question::Snapshot).await?);
         }
         Ok(snapshots)
+    }
+
+    /// The time of shard 0.
+    pub(super) async fn instant(&self) -> Result<Instant, Problem> {
+        Ok(self.ask(0, Question::Snapshot).await?.now.instant)
     }
 
     /// Asks the engine. The shards take turns at being the home of such requests.

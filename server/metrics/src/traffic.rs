@@ -6,6 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use super::histogram::Histogram;
 
+/// Bytes that cost a core about as much as one request, append or read.
+const BYTES_PER_OPERATION: f64 = 16_384.0;
+
+/// An estimate of a core's work, in operations.
+pub fn work(operations: u64, bytes: u64) -> f64 {
+    operations as f64 + bytes as f64 / BYTES_PER_OPERATION
+}
+
 /// The counters of a shard, a topic or a client id.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
@@ -64,6 +72,11 @@ pub struct PartitionCounts {
 }
 
 impl PartitionCounts {
+    /// See [`work`].
+    pub fn work(&self) -> f64 {
+        work(self.operations, self.bytes_in.saturating_add(self.bytes_out))
+    }
+
     fn subtract(&mut self, earlier: &PartitionCounts) {
         self.operations = self.operations.saturating_sub(earlier.operations);
         self.bytes_in = self.bytes_in.saturating_sub(earlier.bytes_in);
@@ -99,6 +112,9 @@ pub struct ShardTraffic {
     /// Those of them that have had traffic, by topic and index.
     #[serde(default)]
     pub owned: BTreeMap<String, BTreeMap<u32, PartitionCounts>>,
+    /// The sum of those that `owned` leaves out, if it lists only the busiest.
+    #[serde(skip)]
+    pub unlisted: PartitionCounts,
 }
 
 impl ShardTraffic {

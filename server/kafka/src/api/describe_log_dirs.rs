@@ -27,7 +27,7 @@ use crate::authorization::Denial;
 use crate::broker::Directory;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
-use crate::{findings, topics, verification};
+use crate::{activity, findings, topics, verification};
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
 const PARTITION: u64 = 896;
@@ -51,7 +51,8 @@ impl Handler for DescribeLogDirsRequest {
         per_element: PARTITION,
         extra: |image, request| {
             let all = if request.topics.is_none() { image.partition_count() } else { 0 };
-            ExtraMemory { request: 0, state: all * PARTITION }
+            let asked = request.activity.as_ref().map(|query| activity::memory(image, query));
+            ExtraMemory { request: 0, state: all * PARTITION + asked.unwrap_or(0) }
         },
     };
 
@@ -76,6 +77,10 @@ impl Handler for DescribeLogDirsRequest {
             found = monitor.shard_findings().await;
             found.merge(broker.shard.offload(move || monitor.file_findings()).await);
         }
+        let report = match self.activity {
+            Some(query) => Some(activity::prepare(&call, query).await),
+            None => None,
+        };
         call.respond_offloaded(move || {
             let mut topics = by_directory(chosen, logs, self.include_retention, self.include_cores);
             // Kafka lists only `log.dirs`, but partitions may have moved along with the metadata.
@@ -96,6 +101,7 @@ impl Handler for DescribeLogDirsRequest {
                 results,
                 findings,
                 verified,
+                activity: report.map(|report| report()),
                 ..DescribeLogDirsResponse::default()
             }
         })

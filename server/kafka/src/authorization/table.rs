@@ -37,6 +37,9 @@ impl Row {
 
 const OPEN: Row = Row { request: &[], alternative: None, elements: &[], controller: None };
 
+/// For Corelog's own fields: to verify a replica, and to be told the names in a broker's activity.
+const OF_LOG_DIRS: &[Right] = &[(Read, Topic), (Describe, Topic), (Describe, Group)];
+
 const fn request(request: &'static [Right]) -> Row {
     Row { request, ..OPEN }
 }
@@ -87,7 +90,7 @@ pub(super) const fn row(api: ApiKey) -> Row {
         A::DescribeCluster => Row { controller: Some(Alter), ..elements(&[(Describe, Cluster)]) },
         A::CreateDelegationToken => elements(&[(CreateTokens, User)]),
         A::DescribeDelegationToken => DESCRIBE_TOKENS,
-        A::DescribeLogDirs => both(&[(Describe, Cluster)], &[(Read, Topic)]),
+        A::DescribeLogDirs => both(&[(Describe, Cluster)], OF_LOG_DIRS),
         A::DescribeAcls | A::DescribeQuorum | A::DescribeUserScramCredentials
         | A::ListPartitionReassignments => request(&[(Describe, Cluster)]),
         A::CreateAcls | A::DeleteAcls | A::AlterUserScramCredentials | A::AlterReplicaLogDirs

@@ -17,7 +17,7 @@ use super::logs::{self, Logs};
 use super::process::Process;
 use super::request_times::RequestTimes;
 use super::{counters, disk, health, replication};
-use crate::monitor::{Certificates, Monitor, PATIENCE, Shards, Snapshot};
+use crate::monitor::{Certificates, Monitor, PATIENCE, Question, Shards, Snapshot};
 use crate::report::{Check, Health, Problem, Status, Summary};
 use crate::telemetry::Pushed;
 use crate::traffic::{ShardTraffic, Traffic};
@@ -141,6 +141,15 @@ impl Collector {
         counters::with_clients(shards, traffic).await
     }
 
+    /// The lag of groups, with the seconds of so many partitions, and the bytes of all logs.
+    pub(super) async fn backlog(&self, aged: usize) -> Result<(Lag, u64), Problem> {
+        let shards = self.monitor.shards()?;
+        let mut previous = self.previous.lock().await;
+        let first = shards.ask(0, Question::Snapshot).await?;
+        let logs = logs::survey(shards, &first.image, self.is_clustered, 0).await?;
+        Ok((self.lag(shards, &first, &logs, &mut previous, aged).await?, logs.bytes))
+    }
+
     /// The health, and the summary of a broker whose shards can be asked.
     pub async fn status(&self) -> Status {
         let found = match self.monitor.is_controller_only() {
@@ -179,7 +188,7 @@ impl Collector {
         let mut logs = logs::survey(shards, image, self.is_clustered, self.max_series).await?;
         counters::count_partitions(&mut traffic, &logs, image);
         replication::complete(shards, &snapshots, &mut logs.replication).await?;
-        let lag = self.lag(shards, &snapshots[0], &logs, &mut previous).await?;
+        let lag = self.lag(shards, &snapshots[0], &logs, &mut previous, usize::MAX).await?;
         let mut directories = health::directories(shards).await?;
         for directory in &mut directories {
             if directory.online {
@@ -241,12 +250,14 @@ impl Collector {
         Snapshot { image, now, .. }: &Snapshot,
         logs: &Logs,
         Previous { ages, leaders, .. }: &mut Previous,
+        aged: usize,
     ) -> Result<Lag, Problem> {
         if let Some(leaders) = leaders {
             leaders.forget_failures();
         }
         let (topic, most) = (self.offsets_topic, self.max_series);
         let mut lag = groups::survey(shards, image, logs, leaders.as_mut(), topic, most).await?;
+        lag.partitions.truncate(aged);
         ages.fill(shards, leaders.as_mut().zip(Some(&**image)), now.wall, &mut lag).await;
         Ok(lag)
     }

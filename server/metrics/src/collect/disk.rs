@@ -1,9 +1,11 @@
 //! Calls that wait for a disk, away from the control thread: a disk that hangs must not silence it.
 
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
-use rustix::fs::statvfs;
+use rustix::fs::{stat, statvfs};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -25,7 +27,24 @@ pub(super) async fn call<T: Send + 'static>(
 
 /// Of the file system that has this directory.
 pub(super) async fn space(directory: PathBuf) -> Option<Space> {
-    let found = call(move || statvfs(&directory).ok()).await?;
+    call(move || space_of(&directory)).await
+}
+
+/// The sum of the file systems of these directories, each once, without those that fail.
+pub(super) async fn total_space(directories: Arc<[PathBuf]>) -> Option<Space> {
+    call(move || {
+        let by_device = |path: &PathBuf| Some((stat(path).ok()?.st_dev, space_of(path)?));
+        let all: BTreeMap<_, _> = directories.iter().filter_map(by_device).collect();
+        all.into_values().reduce(|one, other| Space {
+            free_bytes: one.free_bytes.saturating_add(other.free_bytes),
+            total_bytes: one.total_bytes.saturating_add(other.total_bytes),
+        })
+    })
+    .await
+}
+
+fn space_of(directory: &Path) -> Option<Space> {
+    let found = statvfs(directory).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
     Some(Space { free_bytes: bytes(found.f_bavail), total_bytes: bytes(found.f_blocks) })
 }

@@ -52,6 +52,8 @@ pub struct Lag {
     pub groups: Vec<GroupLag>,
     pub topics: Vec<TopicLag>,
     pub partitions: Vec<PartitionLag>,
+    /// Of all groups, also the omitted ones.
+    pub(crate) records: u64,
     pub(crate) omitted_groups: u64,
     pub(crate) omitted_topics: u64,
     pub(crate) omitted_partitions: u64,
@@ -71,6 +73,7 @@ struct Survey<'a> {
     topics: Largest<u64, TopicLag>,
     /// The worst partition of each group comes before all others, so that each group has an age.
     partitions: Largest<(bool, u64), PartitionLag>,
+    records: u64,
     is_complete: bool,
 }
 
@@ -84,11 +87,22 @@ pub(super) async fn survey(
     most: usize,
 ) -> Result<Lag, Problem> {
     let (groups, topics, partitions) = (Largest::new(most), Largest::new(most), Largest::new(most));
-    let (remote, is_complete) = (Ranges::new(), true);
-    let mut survey =
-        Survey { shards, image, logs, leaders, remote, groups, topics, partitions, is_complete };
+    let (remote, records, is_complete) = (Ranges::new(), 0, true);
+    let mut survey = Survey {
+        shards,
+        image,
+        logs,
+        leaders,
+        remote,
+        groups,
+        topics,
+        partitions,
+        records,
+        is_complete,
+    };
     let in_time = timeout(PATIENCE, survey.add_all(offsets_topic)).await.ok().transpose()?;
     Ok(Lag {
+        records: survey.records,
         omitted_groups: survey.groups.omitted(),
         omitted_topics: survey.topics.omitted(),
         omitted_partitions: survey.partitions.omitted(),
@@ -223,6 +237,7 @@ impl Survey<'_> {
             self.topics.add(records, TopicLag { group, topic, committed, records });
         }
         let records = lags.iter().map(|lag| lag.records).fold(0, u64::saturating_add);
+        self.records = self.records.saturating_add(records);
         let seconds = (is_known && records == 0).then_some(0.0);
         let (group, has_members) = (group.to_string(), of.state != GroupState::Empty);
         let members = of.members as u64;

@@ -12,6 +12,7 @@ mod largest;
 mod leaders;
 mod logs;
 mod process;
+mod recorder;
 mod replication;
 mod request_times;
 
@@ -20,5 +21,6 @@ pub use collector::{Collector, NodeScrape, Scrape};
 pub(super) use controller::ClusterCounts;
 pub(super) use groups::{PartitionLag, TopicLag};
 pub(super) use logs::{PartitionLog, TopicLogs};
+pub use recorder::{RANKED_GROUPS, Recorder};
 pub(super) use replication::Leadership;
 pub(super) use request_times::Times;

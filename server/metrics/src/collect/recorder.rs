@@ -1,0 +1,248 @@
+//! Records a broker's [`Activity`], in three loops of different cost.
+//!
+//! | Loop | Asks for | When |
+//! |---|---|---|
+//! | samples | the totals of each shard | every period |
+//! | backlog | every log and group | less often the longer that takes, and while nobody watches |
+//! | rates | every topic and log | only while somebody asks, and less often the longer that takes |
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use corelog_core::id::Now;
+use corelog_wire::api::ApiKey;
+use corelog_wire::messages::activity::{ActivitySample, LaggingGroup};
+use futures_util::future::join3;
+use tokio::time::sleep;
+
+use super::collector::Collector;
+use super::disk;
+use super::groups::Lag;
+use crate::activity::{Activity, Backlog, Lifetime, Measured, PERIOD_MS, signed};
+use crate::histogram::Histogram;
+use crate::label::is_shortened;
+use crate::monitor::{Monitor, Snapshot};
+use crate::report::{GroupLag, Problem};
+use crate::traffic::Counts;
+
+const PERIOD: Duration = Duration::from_millis(PERIOD_MS.unsigned_abs());
+
+/// Between two looks at a broker that is starting.
+const STARTING: Duration = Duration::from_millis(500);
+
+/// The length of the first measurement of rates, for which a client may wait.
+const FIRST_WINDOW: Duration = Duration::from_secs(1);
+
+/// How long after the last query the broker counts as watched.
+const WATCHED: Duration = Duration::from_secs(60);
+
+/// Groups that a survey ranks.
+pub const RANKED_GROUPS: usize = 1_000;
+
+/// Partitions whose lag in seconds a survey reads, each group's worst first. Each costs a read.
+const AGED_PARTITIONS: usize = 20;
+
+/// The pause after a survey that took so long: surveys take 2% of the time while somebody
+/// watches, and 0.5% otherwise.
+fn pause(took: Duration, is_watched: bool) -> Duration {
+    let (factor, least) = if is_watched { (50, PERIOD) } else { (200, 3 * PERIOD) };
+    took.saturating_mul(factor).clamp(least, Duration::from_secs(300))
+}
+
+/// The sums of all shards at one moment.
+struct Reading {
+    now: Now,
+    counts: Counts,
+    produce: Histogram,
+    lifetime: Lifetime,
+}
+
+impl Reading {
+    fn of(shards: &[Snapshot]) -> Reading {
+        let now = shards[0].now;
+        let (mut counts, mut produce) = (Counts::default(), Histogram::default());
+        let mut lifetime =
+            Lifetime { uptime_ms: signed(now.instant.0 / 1_000), ..Lifetime::default() };
+        for Snapshot { totals, .. } in shards {
+            counts.add(&totals.counts);
+            if let Some(durations) = totals.durations.get(&ApiKey::Produce) {
+                produce.combine(durations, u64::saturating_add);
+            }
+            lifetime.damaged_batches += signed(totals.damaged_batches);
+            lifetime.repairs += signed(totals.repairs);
+            lifetime.skipped_ranges += signed(totals.skips);
+        }
+        Reading { now, counts, produce, lifetime }
+    }
+
+    fn sample_since(&self, earlier: &Reading) -> ActivitySample {
+        let added =
+            |of: fn(&Counts) -> u64| signed(of(&self.counts).saturating_sub(of(&earlier.counts)));
+        let mut produce = self.produce;
+        produce.combine(&earlier.produce, u64::saturating_sub);
+        ActivitySample {
+            time_ms: self.now.wall.0,
+            duration_ms: self.lifetime.uptime_ms - earlier.lifetime.uptime_ms,
+            bytes_in: added(|counts| counts.bytes_in),
+            bytes_out: added(|counts| counts.bytes_out),
+            records_in: added(|counts| counts.records_in),
+            produce_p50_us: produce.estimate_us(50).map_or(-1, signed),
+            produce_p99_us: produce.estimate_us(99).map_or(-1, signed),
+            ..ActivitySample::default()
+        }
+    }
+}
+
+/// The wait for the next multiple of the period that is at least half a period away.
+fn until_next_sample(wall_ms: i64) -> Duration {
+    let wait = PERIOD_MS * 3 / 2 - (wall_ms + PERIOD_MS / 2).rem_euclid(PERIOD_MS);
+    Duration::from_millis(wait.unsigned_abs())
+}
+
+/// Fills the [`Activity`] of a monitor.
+pub struct Recorder {
+    monitor: Arc<Monitor>,
+    collector: Collector,
+}
+
+impl Recorder {
+    /// The collector should list [`RANKED_GROUPS`]. From now on, queries wait for [`Self::run`].
+    pub fn new(monitor: Arc<Monitor>, collector: Collector) -> Recorder {
+        monitor.activity.attach();
+        Recorder { monitor, collector }
+    }
+
+    /// Never returns. Needs tokio's timers, and in a cluster its sockets.
+    pub async fn run(&self) {
+        while self.monitor.shards().is_err() {
+            sleep(STARTING).await;
+        }
+        let (backlog, rates) = (Box::pin(self.survey_backlog()), Box::pin(self.measure_rates()));
+        join3(self.sample(), backlog, rates).await;
+    }
+
+    fn activity(&self) -> &Activity {
+        &self.monitor.activity
+    }
+
+    /// A shard that does not answer leaves a gap, which the next sample covers.
+    async fn sample(&self) {
+        let identity = self.monitor.identity().expect("the broker has started");
+        let directories: Arc<[PathBuf]> =
+            identity.directories.iter().map(|directory| directory.path.clone()).collect();
+        let mut earlier: Option<Reading> = None;
+        loop {
+            let space = disk::total_space(directories.clone()).await;
+            let Ok(reading) = self.read().await else {
+                sleep(PERIOD).await;
+                continue;
+            };
+            if let Some(earlier) = &earlier {
+                let sample = ActivitySample {
+                    disk_free_bytes: space.map_or(-1, |space| signed(space.free_bytes)),
+                    disk_total_bytes: space.map_or(-1, |space| signed(space.total_bytes)),
+                    ..reading.sample_since(earlier)
+                };
+                self.activity().record(sample, reading.lifetime);
+            }
+            let wait = until_next_sample(reading.now.wall.0);
+            earlier = Some(reading);
+            sleep(wait).await;
+        }
+    }
+
+    async fn read(&self) -> Result<Reading, Problem> {
+        Ok(Reading::of(&self.monitor.shards()?.snapshots().await?))
+    }
+
+    /// The result of a survey, and its duration by the clock of shard 0.
+    async fn timed<T>(
+        &self,
+        survey: impl Future<Output = Result<T, Problem>>,
+    ) -> Result<(T, Duration), Problem> {
+        let shards = self.monitor.shards()?;
+        let began = shards.instant().await?;
+        let found = survey.await?;
+        Ok((found, Duration::from_micros(shards.instant().await?.0.saturating_sub(began.0))))
+    }
+
+    async fn survey_backlog(&self) {
+        // The first survey precedes the second sample.
+        sleep(PERIOD / 2).await;
+        let mut unwatched = WATCHED;
+        loop {
+            let found = self.timed(Box::pin(self.collector.backlog(AGED_PARTITIONS))).await.ok();
+            let took = found.as_ref().map_or(Duration::ZERO, |(_, took)| *took);
+            self.activity().set_backlog(found.map(|((lag, bytes), _)| backlog(&lag, bytes)));
+            let mut waited = Duration::ZERO;
+            while waited < pause(took, unwatched < WATCHED) {
+                sleep(PERIOD).await;
+                waited += PERIOD;
+                let is_watched = self.activity().take_watched();
+                unwatched = if is_watched { Duration::ZERO } else { unwatched + PERIOD };
+            }
+        }
+    }
+
+    async fn measure_rates(&self) {
+        loop {
+            self.activity().demand().await;
+            let mut earlier = self.collector.traffic().await.ok();
+            let (mut wait, mut unwatched) = (FIRST_WINDOW, Duration::ZERO);
+            while unwatched < WATCHED {
+                sleep(wait).await;
+                let is_watched = self.activity().take_demand();
+                unwatched = if is_watched { Duration::ZERO } else { unwatched + wait };
+                let (now, took) = self.timed(self.collector.traffic()).await.ok().unzip();
+                let traffic = now.clone().zip(earlier).map(|(now, earlier)| now.since(&earlier));
+                // A failure is published too, since queries may wait for a result.
+                self.activity().set_rates(Some(traffic.map(Measured::of).unwrap_or_default()));
+                (earlier, wait) = (now, pause(took.unwrap_or_default(), true));
+            }
+            self.activity().set_rates(None);
+        }
+    }
+}
+
+fn backlog(lag: &Lag, log_bytes: u64) -> Backlog {
+    let lag_ms = |group: &GroupLag| group.seconds.map_or(-1, |seconds| (seconds * 1e3) as i64);
+    let behind = || lag.groups.iter().filter(|group| group.records > 0);
+    // The ACLs of a group cannot be found by a shortened name.
+    let groups = behind().filter(|group| !is_shortened(&group.group)).map(|group| LaggingGroup {
+        name: group.group.as_str().into(),
+        members: i32::try_from(group.members).unwrap_or(i32::MAX),
+        records: signed(group.records),
+        lag_ms: lag_ms(group),
+    });
+    Backlog {
+        log_bytes: signed(log_bytes),
+        records: signed(lag.records),
+        lag_ms: behind().map(lag_ms).max().unwrap_or(0),
+        groups: groups.collect(),
+        is_complete: lag.is_complete,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_costly_survey_runs_less_often() {
+        for (took_ms, is_watched, seconds) in
+            [(1, true, 5), (1, false, 15), (400, true, 20), (400, false, 80), (9_000, true, 300)]
+        {
+            assert_eq!(pause(Duration::from_millis(took_ms), is_watched).as_secs(), seconds);
+        }
+    }
+
+    #[test]
+    fn an_early_or_late_sample_is_followed_by_that_of_the_next_period() {
+        for (wall_ms, wait_ms) in
+            [(10_000, 5_000), (9_990, 5_010), (12_499, 2_501), (12_500, 7_500)]
+        {
+            assert_eq!(until_next_sample(wall_ms).as_millis(), wait_ms);
+        }
+    }
+}
