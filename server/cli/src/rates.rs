@@ -9,9 +9,6 @@ use serde::Serialize;
 use super::output::{Table, size};
 use corelog_metrics::traffic::{Counts, PartitionCounts, ShardTraffic};
 
-/// Bytes that cost a core about as much as one request, append or read.
-const BYTES_PER_OPERATION: f64 = 16_384.0;
-
 /// What comes first.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(super) enum Order {
@@ -29,9 +26,9 @@ pub(super) enum Order {
 #[derive(Debug, Serialize)]
 pub(super) struct Rates {
     pub(super) name: String,
-    bytes_in_per_second: f64,
-    bytes_out_per_second: f64,
-    records_in_per_second: f64,
+    pub(super) bytes_in_per_second: f64,
+    pub(super) bytes_out_per_second: f64,
+    pub(super) records_in_per_second: f64,
     requests_per_second: f64,
     /// The mean of produced batches.
     batch_bytes: Option<u64>,
@@ -53,11 +50,6 @@ impl Rates {
     }
 }
 
-/// An estimate of a core's work, in operations.
-pub(super) fn work(operations: u64, bytes: u64) -> f64 {
-    operations as f64 + bytes as f64 / BYTES_PER_OPERATION
-}
-
 /// A partition with traffic, on its owner.
 pub(super) struct Owned<'a> {
     pub(super) topic: &'a str,
@@ -72,8 +64,7 @@ impl Owned<'_> {
         let mut all = Vec::new();
         for (topic, partitions) in &shard.owned {
             for (&index, &counts) in partitions.iter().filter(|(_, one)| one.operations > 0) {
-                let bytes = counts.bytes_in.saturating_add(counts.bytes_out);
-                all.push(Owned { topic, index, counts, work: work(counts.operations, bytes) });
+                all.push(Owned { topic, index, counts, work: counts.work() });
             }
         }
         all

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::failure::Failure;
 use super::http_client::WatchArguments;
-use super::output::{OutputFormat, size};
+use super::output::{OutputFormat, Table, size};
 use super::rates::{Order, Owned, Rates, printable, ranked, table};
 use corelog_metrics::traffic::{ShardTraffic, Traffic};
 
@@ -56,7 +56,7 @@ struct Top {
 }
 
 #[derive(Debug, Serialize)]
-struct ShardRow {
+pub(super) struct ShardRow {
     #[serde(flatten)]
     rates: Rates,
     /// The share of the time in which it ran and did not poll.
@@ -73,8 +73,10 @@ struct ShardRow {
 }
 
 impl ShardRow {
-    fn new(number: usize, shard: &ShardTraffic, seconds: f64) -> ShardRow {
-        let (mut bytes_in, mut bytes_out, mut topics) = (0.0, 0.0, BTreeMap::<&str, f64>::new());
+    pub(super) fn new(number: usize, shard: &ShardTraffic, seconds: f64) -> ShardRow {
+        let (mut bytes_in, mut bytes_out) =
+            (shard.unlisted.bytes_in as f64, shard.unlisted.bytes_out as f64);
+        let mut topics = BTreeMap::<&str, f64>::new();
         for partition in Owned::of(shard) {
             bytes_in += partition.counts.bytes_in as f64;
             bytes_out += partition.counts.bytes_out as f64;
@@ -114,6 +116,15 @@ impl ShardRow {
     }
 }
 
+pub(super) fn shard_table<'a>(all: impl Iterator<Item = &'a ShardRow> + Clone) -> Table {
+    let mut shards = table("shard", all.clone().map(|shard| &shard.rates));
+    shards.0[0].extend(HEAD.map(str::to_owned));
+    for (row, shard) in shards.0[1..].iter_mut().zip(all) {
+        row.extend(shard.cells());
+    }
+    shards
+}
+
 /// As JSON, each page is a line.
 pub(super) fn run(arguments: &TopArguments) -> Result<(), Failure> {
     let TopArguments { sort, rows, count, watch } = arguments;
@@ -148,11 +159,7 @@ impl Top {
 
 impl fmt::Display for Top {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shards = table("shard", self.shards.iter().map(|shard| &shard.rates));
-        shards.0[0].extend(HEAD.map(str::to_owned));
-        for (row, shard) in shards.0[1..].iter_mut().zip(&self.shards) {
-            row.extend(shard.cells());
-        }
+        let shards = shard_table(self.shards.iter());
         let (clients, topics) = (table("client", &self.clients), table("topic", &self.topics));
         write!(f, "in the last {:.1} s\n\n{shards}\n\n{clients}\n\n{topics}", self.seconds)
     }

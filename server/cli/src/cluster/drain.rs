@@ -42,8 +42,9 @@ struct Drained {
     /// The other drained nodes, which count as stopped.
     also_drained: Vec<i32>,
     /// Leaderships, that of the quorum too, which the controllers have yet to move.
-    #[serde(skip)]
     pending: usize,
+    /// Whether the node is not drained yet.
+    dry_run: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -51,13 +52,19 @@ struct Undrained {
     node: i32,
     was_drained: bool,
     elections: usize,
+    dry_run: bool,
 }
 
-pub(super) fn drain(NodeArguments { node, client }: &NodeArguments) -> Result<ExitCode, Failure> {
+pub(super) fn drain(arguments: &NodeArguments) -> Result<ExitCode, Failure> {
+    let NodeArguments { node, dry_run, client } = arguments;
     let mut cluster = connect(&client.bootstrap)?;
     let survey = cluster.retrying(Survey::complete)?;
     check(&survey, *node)?;
-    if !try_drain(&mut cluster, &survey, *node)? {
+    let is_possible = match dry_run {
+        true => survey.has_corelog_controllers() != Some(false),
+        false => try_drain(&mut cluster, &survey, *node)?,
+    };
+    if !is_possible {
         return Err(Failure::Declined(
             "only Corelog's controllers can drain a node, and this cluster has Apache Kafka's; a \
              broker hands over its leaderships when it gets SIGTERM"
@@ -67,8 +74,9 @@ pub(super) fn drain(NodeArguments { node, client }: &NodeArguments) -> Result<Ex
     let (mut least, mut deadline) = (usize::MAX, Instant::now());
     loop {
         let drained = Drained::new(&cluster.retrying(confirmed_survey)?, *node);
+        let drained = Drained { dry_run: *dry_run, ..drained };
         let pending = counted(drained.pending, "leadership");
-        if drained.pending == 0 {
+        if drained.pending == 0 || *dry_run {
             return print_verdict(client.output, &drained, drained.safe_to_stop);
         } else if drained.pending < least {
             (least, deadline) = (drained.pending, Instant::now() + PATIENCE);
@@ -104,8 +112,13 @@ fn check(survey: &Survey, node: i32) -> Result<(), Failure> {
     Err(Failure::Declined(why))
 }
 
-pub(super) fn undrain(NodeArguments { node, client }: &NodeArguments) -> Result<(), Failure> {
+pub(super) fn undrain(arguments: &NodeArguments) -> Result<(), Failure> {
+    let NodeArguments { node, dry_run, client } = arguments;
     let mut cluster = connect(&client.bootstrap)?;
+    if *dry_run {
+        let survey = cluster.retrying(Survey::complete)?;
+        return print(client.output, &Undrained::preview(&survey, *node)?);
+    }
     let was_drained = set_drained(&mut cluster, *node, false)?;
     let survey = cluster.retrying(Survey::complete)?;
     if !was_drained {
@@ -114,7 +127,21 @@ pub(super) fn undrain(NodeArguments { node, client }: &NodeArguments) -> Result<
     let mut due = elections(&survey, Goal::Balance, &[]);
     due.retain(|one| one.to.first() == Some(node));
     let elections = elect_preferred(&mut cluster, &due)?;
-    print(client.output, &Undrained { node: *node, was_drained, elections })
+    print(client.output, &Undrained { node: *node, was_drained, elections, dry_run: false })
+}
+
+impl Undrained {
+    fn preview(survey: &Survey, node: i32) -> Result<Undrained, Failure> {
+        let was_drained = survey.drained().contains(&node);
+        if !was_drained {
+            check(survey, node)?;
+        }
+        let due = survey.partitions().filter(|(_, one)| {
+            let is_preferred = one.replicas.first() == Some(&node);
+            is_preferred && one.leader != Some(node) && one.in_sync.contains(&node)
+        });
+        Ok(Undrained { node, was_drained, elections: due.count(), dry_run: true })
+    }
 }
 
 /// Lists a node as drained, unless the controllers are Apache's. Returns whether it has.
@@ -218,18 +245,25 @@ impl Drained {
 impl fmt::Display for Drained {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let node = self.node;
-        write!(f, "node {node} is drained")?;
+        let (leads, is) = if self.dry_run { ("lead", "would be") } else { ("leads", "is") };
+        match self.dry_run {
+            true => {
+                write!(f, "node {node} would hand over {}", counted(self.pending, "leadership"))
+            }
+            false => write!(f, "node {node} is drained"),
+        }?;
         if !self.still_leads.is_empty() {
             let partitions = some_partitions(&self.still_leads);
-            write!(f, ", but leads {partitions} that no other node can take")?;
+            write!(f, ", but {leads} {partitions} that no other node can take")?;
         }
         if self.safe_to_stop {
             return write!(
                 f,
-                "\nit is safe to stop; afterwards run `corelog cluster undrain {node}`"
+                "\nit {is} safe to stop; afterwards run `corelog cluster undrain {node}`"
             );
         }
-        f.write_str("\nit is not safe to stop:")?;
+        let is_not = if self.dry_run { "would not be" } else { "is not" };
+        write!(f, "\nit {is_not} safe to stop:")?;
         if !self.would_be_offline.is_empty() {
             write!(
                 f,
@@ -262,6 +296,11 @@ impl fmt::Display for Drained {
 
 impl fmt::Display for Undrained {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.dry_run {
+            let state = if self.was_drained { "is drained" } else { "is not drained" };
+            let leaderships = counted(self.elections, "leadership");
+            return write!(f, "node {} {state}, and would take back {leaderships}", self.node);
+        }
         let state = if self.was_drained { "is no longer drained" } else { "was not drained" };
         write!(f, "node {} {state}", self.node)?;
         match self.elections {
@@ -295,6 +334,18 @@ mod tests {
             let drained = Drained::new(&survey, 1);
             assert_eq!((drained.pending, drained.still_leads.len()), (pending, kept));
         }
+    }
+
+    #[test]
+    fn a_dry_run_says_what_would_happen() {
+        let mut survey = Survey::healthy();
+        let preview = Drained { dry_run: true, ..Drained::new(&survey, 1) }.to_string();
+        assert!(preview.starts_with("node 1 would hand over 2 leaderships\nit would be safe"));
+        survey.set_defaults(&[(DRAINED_NODES, "1")]);
+        survey.partition_mut().leader = Some(2);
+        let preview = Undrained::preview(&survey, 1).expect("a node").to_string();
+        assert_eq!(preview, "node 1 is drained, and would take back 1 leadership");
+        assert!(Undrained::preview(&survey, 9).is_err());
     }
 
     #[test]

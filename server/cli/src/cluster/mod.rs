@@ -1,6 +1,7 @@
 //! `corelog cluster`. Except for `offline`, the commands speak only Kafka's protocol and keep no
 //! state outside the cluster, so an interrupted one continues when it is run again.
 
+pub(super) mod activity;
 mod balance;
 pub(super) mod configs;
 mod decommission;
@@ -34,6 +35,8 @@ use crate::status::UNHEALTHY;
 pub(super) enum ClusterCommand {
     /// Show the nodes, the quorum, and each problem with its remedy; exit code 10 if unhealthy.
     Status(status::StatusArguments),
+    /// Show each broker's last hour, the load of its cores, the busiest topics and lagging groups.
+    Activity(activity::ActivityArguments),
     /// Read all replicas from their disks and compare them; exit code 10 if one is wrong.
     Verify(verify::VerifyArguments),
     /// Move all leaderships off a node; exit code 10 if stopping it is still unsafe.
@@ -59,6 +62,9 @@ pub(super) struct NodeArguments {
     /// The node's id
     #[arg(value_parser = clap::value_parser!(i32).range(0..))]
     node: i32,
+    /// Only print what would happen
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
@@ -72,6 +78,7 @@ pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
         ClusterCommand::Status(arguments) => return status::run(&arguments),
         ClusterCommand::Verify(arguments) => return verify::run(&arguments),
         ClusterCommand::Drain(arguments) => return drain::drain(&arguments),
+        ClusterCommand::Activity(arguments) => activity::run(&arguments),
         ClusterCommand::Undrain(arguments) => drain::undrain(&arguments),
         ClusterCommand::Elect(arguments) => elect::run(&arguments),
         ClusterCommand::Balance(arguments) => balance::run(&arguments),

@@ -8,8 +8,11 @@ use corelog_core::quorum::settings::{CORELOG_VERSION, DRAINED_NODES};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
-use corelog_wire::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
+use corelog_wire::messages::describe_log_dirs::{
+    DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResult,
+};
 use corelog_wire::messages::shared::NodeFinding;
+use serde::Serialize;
 
 use super::configs::{self, Configs, Kind, TEMPORARY_THROTTLE, THROTTLED_RATES};
 use crate::client::{Connection, address, open_within};
@@ -86,6 +89,36 @@ pub(crate) struct Disks {
     pub(super) findings: Vec<NodeFinding>,
     /// No directory takes new replicas (KIP-1066).
     pub(super) is_cordoned: bool,
+    pub(super) directories: Vec<Directory>,
+}
+
+/// One data directory, with the logs that were described.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Directory {
+    path: String,
+    online: bool,
+    cordoned: bool,
+    replicas: usize,
+    bytes: u64,
+    /// Of its file system; null if the broker does not say.
+    free_bytes: Option<u64>,
+    total_bytes: Option<u64>,
+}
+
+impl Directory {
+    fn new(described: &DescribeLogDirsResult) -> Directory {
+        let logs = described.topics.iter().flat_map(|topic| &topic.partitions);
+        let sizes = logs.clone().filter_map(|log| u64::try_from(log.partition_size).ok());
+        Directory {
+            path: described.log_dir.to_string(),
+            online: described.error_code == ErrorCode::None,
+            cordoned: described.is_cordoned,
+            replicas: logs.count(),
+            bytes: sizes.fold(0, u64::saturating_add),
+            free_bytes: u64::try_from(described.usable_bytes).ok(),
+            total_bytes: u64::try_from(described.total_bytes).ok(),
+        }
+    }
 }
 
 impl Report {
@@ -158,6 +191,7 @@ impl Disks {
         check(response.error_code, None, || format!("the directories of {}", broker.address()))?;
         let mut disks = Disks {
             is_cordoned: !response.results.is_empty(),
+            directories: response.results.iter().map(Directory::new).collect(),
             findings: response.findings,
             ..Disks::default()
         };

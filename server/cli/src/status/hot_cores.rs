@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use corelog_core::metadata::name::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use corelog_host::core_list;
-use corelog_metrics::traffic::{ShardTraffic, Traffic};
+use corelog_metrics::traffic::{ShardTraffic, Traffic, work};
 
 use super::activity::ROWS;
 use crate::output::counted;
-use crate::rates::{Owned, printable, work};
+use crate::rates::{Owned, printable};
 
 /// A core above this load is saturated. The alert rules have it too.
 const SATURATED: f64 = 0.9;
@@ -32,7 +32,7 @@ struct Core<'a> {
 }
 
 /// One line for each of the busiest saturated cores.
-pub(super) fn advice(traffic: &Traffic) -> Vec<String> {
+pub(crate) fn advice(traffic: &Traffic) -> Vec<String> {
     let cores = by_load(traffic);
     let saturated = cores.iter().filter(|core| core.load > SATURATED);
     let spare: Vec<&Core<'_>> = cores.iter().rev().filter(|core| core.load < SPARE).collect();
@@ -96,7 +96,8 @@ impl Core<'_> {
         let mut partitions: Vec<Owned<'_>> =
             self.shards.iter().flat_map(|shard| Owned::of(shard)).collect();
         partitions.sort_by(|one, other| other.work.total_cmp(&one.work));
-        let as_owner: f64 = partitions.iter().map(|partition| partition.work).sum();
+        let unlisted = self.shards.iter().map(|shard| shard.unlisted.work());
+        let as_owner: f64 = partitions.iter().map(|partition| partition.work).chain(unlisted).sum();
         let as_home: f64 =
             self.shards.iter().map(|one| work(one.counts.requests, one.counts.bytes())).sum();
         if as_home > DOMINANT * as_owner {

@@ -2,7 +2,7 @@
 
 mod activity;
 mod advice;
-mod hot_cores;
+pub(super) mod hot_cores;
 mod page;
 mod replication;
 

@@ -12,17 +12,18 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
         findings.extend(report.disks.failed.iter().map(|path| {
             let problem = format!("directory {path} of broker {id} has failed");
             Finding::fault("directory_failed", problem, "replace its disk, and restart the broker")
+                .about(id)
         }));
     }
     let placed = survey.partitions().flat_map(|(_, partition)| &partition.replicas);
     let unregistered: BTreeSet<_> = placed.filter(|id| !survey.brokers.contains_key(id)).collect();
     findings.extend(unregistered.into_iter().map(|id| {
         let problem = format!("broker {id} has replicas, but is not registered");
-        Finding::fault("broker_unregistered", problem, start_or_decommission(*id))
+        Finding::fault("broker_unregistered", problem, start_or_decommission(*id)).about(*id)
     }));
     findings.extend(survey.drained().into_iter().map(|id| {
         let remedy = format!("after its maintenance, run `corelog cluster undrain {id}`");
-        Finding::note("drained", format!("node {id} is drained"), remedy)
+        Finding::note("drained", format!("node {id} is drained"), remedy).about(id)
     }));
     let rackless = survey.brokers.iter().filter(|(_, broker)| broker.rack.is_none());
     let rackless: Vec<i32> = rackless.map(|(id, _)| *id).collect();
@@ -37,7 +38,7 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
 }
 
 fn of_broker((id, broker): (&i32, &Broker)) -> Option<Finding> {
-    Some(match (&broker.report, broker.is_fenced) {
+    let finding = match (&broker.report, broker.is_fenced) {
         (Ok(_), false) => return None,
         (Ok(_), true) => Finding::fault(
             "broker_fenced",
@@ -55,7 +56,8 @@ fn of_broker((id, broker): (&i32, &Broker)) -> Option<Finding> {
             format!("broker {id} is not fenced, but does not respond ({why})"),
             "check that it runs, and that clients can reach its advertised.listeners",
         ),
-    })
+    };
+    Some(finding.about(*id))
 }
 
 fn start_or_decommission(id: i32) -> String {

@@ -43,11 +43,23 @@ struct Finding {
     is_fault: bool,
     problem: String,
     remedy: String,
+    /// The node that the finding is about, if it is about one.
+    node: Option<i32>,
 }
 
 impl Finding {
     fn fault(kind: &'static str, problem: String, remedy: impl Into<String>) -> Finding {
-        Finding { kind: kind.to_owned(), is_fault: true, problem, remedy: remedy.into() }
+        Finding {
+            kind: kind.to_owned(),
+            is_fault: true,
+            problem,
+            remedy: remedy.into(),
+            node: None,
+        }
+    }
+
+    fn about(self, node: i32) -> Finding {
+        Finding { node: Some(node), ..self }
     }
 
     fn note(kind: &'static str, problem: String, remedy: impl Into<String>) -> Finding {

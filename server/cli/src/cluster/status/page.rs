@@ -6,11 +6,17 @@ use std::fmt::{self, Formatter};
 use serde::Serialize;
 
 use super::Finding;
+use crate::cluster::moves::plan::in_progress;
+use crate::cluster::nodes::Directory;
 use crate::cluster::quorum::{Quorum, Replica, State};
+use crate::cluster::reassignments::Move;
 use crate::cluster::size;
 use crate::cluster::survey::Survey;
 use crate::escape::Escaped;
 use crate::output::{Table, counted, duration};
+
+/// Reassignments that the JSON lists.
+const LISTED_MOVES: usize = 1_000;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Page {
@@ -23,6 +29,12 @@ pub(super) struct Page {
     /// Null without an active controller.
     quorum: Option<Quorum>,
     findings: Vec<Finding>,
+    /// A single node can neither be drained nor balanced.
+    is_single_node: bool,
+    /// The number of reassignments in progress; null if no active controller has listed them.
+    reassigning: Option<usize>,
+    /// The first of them.
+    reassignments: Vec<Move>,
 }
 
 /// Null stands for a fact that is unknown, or that a controller does not have.
@@ -39,6 +51,7 @@ struct Node {
     leaders: Option<usize>,
     bytes: Option<u64>,
     free_bytes: Option<u64>,
+    directories: Vec<Directory>,
 }
 
 impl Page {
@@ -51,6 +64,9 @@ impl Page {
             nodes: nodes(survey),
             quorum: survey.control.quorum.clone(),
             findings,
+            is_single_node: survey.is_single_node(),
+            reassigning: survey.reassignments.as_ref().map(|open| open.0.len()),
+            reassignments: in_progress(survey).into_iter().take(LISTED_MOVES).collect(),
         }
     }
 }
@@ -69,6 +85,7 @@ fn nodes(survey: &Survey) -> Vec<Node> {
         (node.rack, node.address) = (one.rack.clone(), Some(one.address.clone()));
         node.bytes = report.map(|report| report.disks.bytes());
         node.free_bytes = report.and_then(|report| report.disks.free_bytes);
+        node.directories = report.map_or_else(Vec::new, |report| report.disks.directories.clone());
         nodes.insert(id, node);
     }
     for (_, partition) in survey.partitions() {

@@ -20,6 +20,7 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
             is_fault: found.is_fault,
             problem: format!("{role} {id}{partition}: {}", found.problem),
             remedy: found.remedy.to_string(),
+            node: Some(id),
         }
     };
     let mut all = Vec::new();

@@ -1,0 +1,63 @@
+//! `corelog cluster activity`: the last hour of each broker, and what it does now.
+
+mod ask;
+mod cores;
+mod history;
+mod page;
+mod topics;
+
+use clap::Args;
+use corelog_wire::messages::activity::ActivityQuery;
+
+use super::survey::first_to_respond;
+use crate::client::{ClientArguments, topics_at};
+use crate::failure::Failure;
+use crate::output::print;
+use page::Page;
+pub(crate) use topics::topic_rates;
+
+/// Topics that each broker lists at least. A topic that is spread over many brokers may be among
+/// the busiest of the cluster, but of none of them.
+const LEAST_TOPICS: u32 = 200;
+
+#[derive(Debug, Args)]
+pub(crate) struct ActivityArguments {
+    /// Only the samples after this time, in milliseconds since 1970 [default: the last hour]
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(i64).range(0..))]
+    since: Option<i64>,
+    /// Leave out the samples
+    #[arg(long, conflicts_with = "since")]
+    no_history: bool,
+    /// Leave out cores and topics, whose first measurement takes a second
+    #[arg(long, conflicts_with = "topic")]
+    no_rates: bool,
+    /// List only this topic and its partitions
+    #[arg(long, value_name = "NAME")]
+    topic: Option<String>,
+    /// How many topics and groups to show
+    #[arg(long, value_name = "N", default_value_t = 10)]
+    rows: u32,
+    #[command(flatten)]
+    client: ClientArguments,
+}
+
+pub(super) fn run(arguments: &ActivityArguments) -> Result<(), Failure> {
+    let ActivityArguments { since, no_history, no_rates, topic, rows, client } = arguments;
+    let mut node = first_to_respond(&client.bootstrap)?;
+    if let Some(name) = topic
+        && topics_at(&mut node, Some(&[name.as_str()]))?.is_empty()
+    {
+        return Err(Failure::Declined(format!(
+            "there is no topic `{name}` that you may describe; `corelog topic list` shows them"
+        )));
+    }
+    let query = ActivityQuery {
+        since_ms: if *no_history { i64::MAX } else { since.unwrap_or(0) },
+        include_rates: !no_rates,
+        awaits_rates: true,
+        max_topics: i32::try_from(LEAST_TOPICS.max(*rows)).unwrap_or(i32::MAX),
+        topic: topic.as_deref().map(Into::into),
+    };
+    let answers = ask::all(&mut node, &query)?;
+    print(client.output, &Page::new(&answers, *rows as usize, topic.is_none()))
+}
