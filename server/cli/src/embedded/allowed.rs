@@ -16,7 +16,7 @@ pub(super) enum Access {
     ChangesWith(&'static [&'static str]),
 }
 
-/// The words of a command, what it does, and the long names of its flags, separated by spaces.
+/// The words of a command, what it does, and lists of the long names of its flags.
 pub(super) type Row = (&'static str, Access, &'static [&'static str]);
 
 const ACLS: &str = "principal host operation producer consumer deny topic group transactional-id \
@@ -76,12 +76,12 @@ pub(super) const ALLOWED: &[Row] = {
         ("quota set", Changes, &[ENTITY, "dry-run"]),
         ("schema check", Reads, &[SCHEMA_FILE]),
         ("schema delete", Changes, &["permanent yes"]),
-        ("schema diff", Reads, &[SCHEMA_FILE, "file"]),
+        ("schema diff", Reads, &["normalize"]),
         ("schema level", SETTING, &["set unset"]),
-        ("schema list", Reads, &["prefix deleted"]),
+        ("schema list", Reads, &["prefix deleted details"]),
         ("schema mode", SETTING, &["set unset"]),
         ("schema register", Changes, &[SCHEMA_FILE]),
-        ("schema show", Reads, &["id"]),
+        ("schema show", Reads, &["id details"]),
         ("topic alter", Changes, &["config unset replication-factor throttle"]),
         ("topic create", Changes, &["partitions replication-factor config"]),
         ("topic delete", Changes, &[]),

@@ -12,6 +12,8 @@ use super::allowed::{ALLOWED, Row, flags};
 
 /// Characters of a user's word that a refusal quotes.
 const QUOTED: usize = 40;
+/// The product of the numbers of values of all arguments. `acl add` makes an ACL of each.
+const COMBINATIONS: usize = 100_000;
 
 /// For each allowed command, a command line that has no other. A request copies only that one.
 pub(super) struct Parser(Vec<(&'static Row, Command)>);
@@ -45,6 +47,7 @@ impl Parser {
         while let Some((name, inner)) = own.subcommand() {
             (command, own) = (command.find_subcommand(name).expect("it has matched"), inner);
         }
+        check_combinations(command, own)?;
         let effect = row.1.effect(&checked_flags(row, command, own)?);
         Ok(Parsed { name: row.0, effect, matches })
     }
@@ -97,6 +100,17 @@ fn checked_flags<'a>(
         }
     }
     Ok(given)
+}
+
+fn check_combinations(command: &Command, matches: &ArgMatches) -> Result<(), String> {
+    let ids = command.get_arguments().map(|argument| argument.get_id().as_str());
+    let counts = ids.filter_map(|id| Some(matches.try_get_raw(id).ok()??.len().max(1)));
+    if counts.fold(1, usize::saturating_mul) > COMBINATIONS {
+        return Err(format!(
+            "the repeated flags have more than {COMBINATIONS} combinations; split the command"
+        ));
+    }
+    Ok(())
 }
 
 /// The first paragraph of clap's text, on one line. The others are about `--help`.
@@ -172,7 +186,9 @@ mod tests {
     #[test]
     fn a_refusal_says_why() {
         let parser = Parser::new(&Cli::command());
+        let many = format!("acl add {}", "--principal u --topic t --host * ".repeat(50));
         for (line, expected) in [
+            (many.as_str(), "combinations"),
             ("", "does not run"),
             ("start --dev", "does not run `corelog start --dev`"),
             ("topic", "does not run"),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use corelog_schema::framing::SchemaId;
 use corelog_schema::limits::{CLOSURE_BYTES, REFERENCES};
@@ -14,6 +14,9 @@ use serde_json::{Value, json};
 use super::{Registry, encoded, found};
 use crate::failure::Failure;
 use crate::format::Encoding;
+
+/// The worst schema takes hundreds of megabytes to parse, and the console runs many commands.
+static PARSING: Mutex<()> = Mutex::new(());
 
 /// A version with the API's field names. A schema that was found by id may lack the first three.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -47,7 +50,8 @@ pub(crate) struct Reference {
     pub(crate) version: i32,
 }
 
-fn avro() -> String {
+/// The format of a schema whose registry names none.
+pub(crate) fn avro() -> String {
     Format::Avro.name().to_owned()
 }
 
@@ -157,6 +161,7 @@ impl Version {
             }
         }
         let references = texts.iter().map(|(name, text)| corelog_schema::Reference { name, text });
+        let _alone = PARSING.lock().unwrap_or_else(PoisonError::into_inner);
         corelog_schema::parse(format, &self.schema, &Vec::from_iter(references))
             .map_err(|error| invalid(&error))
     }
