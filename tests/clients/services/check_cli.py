@@ -85,6 +85,25 @@ def check_register_show_check_diff_delete(site):
     has(schema(node, "show", subject, code=1).stderr, "40401", "corelog schema list")
 
 
+def check_details_show_the_latest_versions_and_the_referrers(site):
+    node = site.plain
+    for context in ("", ":.cli:"):
+        part, whole = f"{context}cli-details-part", f"{context}cli-details-whole"
+        register(node, part, record(ID, name="Part"))
+        text = record({"name": "part", "type": "Part"})
+        added = register(node, whole, text, "--reference", "Part=cli-details-part@1")
+        register(node, part, record(ID, NOTE, name="Part"))
+        latest = {it["subject"]: it.get("latest") for it in found(node, "list", "--details")}
+        expect(latest[whole], {"version": 1, "id": added["id"], "schemaType": "AVRO"}, whole)
+        expect(latest[part]["version"], 2, "the latest version")
+        has(schema(node, "list", "--details", "--prefix", part).stdout, "FORMAT", "AVRO")
+        has(schema(node, "show", f"{part}@1", "--details").stdout, f"referenced by: {whole}@1")
+        expect(found(node, "show", part, "--details")["referencedBy"], [], "the referrers")
+        shown = found(node, "show", whole, "--details")
+        expect(shown["targets"], [{"subject": part, "version": 1}], "the targets")
+        expect(json.loads(shown["indented"]), json.loads(text), "the indented schema")
+
+
 def check_files_as_people_save_them(site):
     node = site.plain
     texts = {"a.avsc": record(ID | {"doc": "é"}), "a.proto": PROTO, "a.json": OBJECT}

@@ -29,7 +29,7 @@ use crate::rest::Endpoint;
 pub(super) use crate::rest::encoded;
 pub(super) use part::Part;
 use transport::Transport;
-pub(super) use version::{Name, Reference, Version, context, guid_bytes, within};
+pub(super) use version::{Name, Reference, Version, avro, context, guid_bytes, within};
 
 /// Names the default of `--registry`.
 pub(super) const REGISTRY_VARIABLE: &str = "CORELOG_SCHEMA_REGISTRY_URL";

@@ -1,16 +1,19 @@
 //! `corelog schema list`
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use clap::Args;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::arguments::{RegistryArguments, subject};
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::{Table, print};
-use crate::registry::{Version, encoded};
+use crate::registry::{Registry, Version, encoded};
+
+/// Subjects in one response with their schemas, of which each may have a megabyte.
+const DETAILS_PAGE: usize = 25;
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArguments {
@@ -23,6 +26,9 @@ pub(crate) struct ListArguments {
     /// Include what is soft-deleted
     #[arg(long)]
     deleted: bool,
+    /// Add the format, the number and the id of each subject's latest version
+    #[arg(long, conflicts_with = "subject")]
+    details: bool,
     #[command(flatten)]
     registry: RegistryArguments,
 }
@@ -34,6 +40,20 @@ struct Subjects(Vec<Subject>);
 struct Subject {
     subject: String,
     deleted: bool,
+    /// With `--details`, unless the subject is deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    latest: Option<Latest>,
+}
+
+#[derive(Deserialize, Serialize, PartialEq, Eq, PartialOrd, Ord)]
+#[serde(rename_all = "camelCase")]
+struct Latest {
+    #[serde(skip_serializing)]
+    subject: String,
+    version: i32,
+    id: i32,
+    #[serde(default = "crate::registry::avro")]
+    schema_type: String,
 }
 
 #[derive(Serialize)]
@@ -53,12 +73,46 @@ pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
     };
     // Not every registry knows the parameter.
     all.retain(|name| prefix.is_none_or(|it| it.starts_with(':') || name.starts_with(it)));
-    let subjects = all.into_iter().map(|it| Subject { deleted: !live.contains(&it), subject: it });
+    let mut latest = match arguments.details {
+        true => latest_versions(&mut registry, prefix)?,
+        false => BTreeMap::new(),
+    };
+    let subjects = all.into_iter().map(|subject| Subject {
+        deleted: !live.contains(&subject),
+        latest: latest.remove(&subject),
+        subject,
+    });
     print(output, &Subjects(subjects.collect()))
+}
+
+/// By subject.
+fn latest_versions(
+    registry: &mut Registry,
+    prefix: Option<&str>,
+) -> Result<BTreeMap<String, Latest>, Failure> {
+    let path =
+        format!("/schemas?latestOnly=true&subjectPrefix={}", encoded(prefix.unwrap_or(":*:")));
+    let all: BTreeSet<Latest> = registry.list_by(&path, DETAILS_PAGE)?;
+    Ok(all.into_iter().map(|one| (one.subject.clone(), one)).collect())
 }
 
 impl fmt::Display for Subjects {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.0.iter().any(|it| it.latest.is_some()) {
+            let head = ["SUBJECT", "FORMAT", "VERSION", "ID"].map(str::to_owned);
+            let row = |it: &Subject| match &it.latest {
+                Some(Latest { version, id, schema_type, .. }) => {
+                    vec![
+                        it.subject.clone(),
+                        schema_type.clone(),
+                        version.to_string(),
+                        id.to_string(),
+                    ]
+                }
+                None => vec![it.subject.clone(), if it.deleted { "(deleted)" } else { "-" }.into()],
+            };
+            return Table([head.into()].into_iter().chain(self.0.iter().map(row)).collect()).fmt(f);
+        }
         let line = |it: &Subject| {
             format!("{}{}", Escaped(&it.subject), if it.deleted { "  (deleted)" } else { "" })
         };
