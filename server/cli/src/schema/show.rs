@@ -66,7 +66,13 @@ impl Details {
         for id in ids {
             let places =
                 registry.list::<Place>(&format!("/schemas/ids/{id}/versions?subject={scope}"));
-            referenced_by.extend(found(places)?.unwrap_or_default());
+            for place in found(places)?.unwrap_or_default() {
+                // The id of a referrer in another context means another schema in this one.
+                let other = registry.version(&place.subject, Some(place.version))?;
+                if other.targets().any(|it| it.0 == version.subject && it.1 == number) {
+                    referenced_by.insert(place);
+                }
+            }
         }
         let targets = version.targets().map(|(subject, version)| Place { subject, version });
         let indented = layout::schema(&version.schema);
