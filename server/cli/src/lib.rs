@@ -14,6 +14,7 @@ mod doctor;
 mod finding;
 mod tune;
 
+mod bulk;
 mod client;
 mod clock;
 mod confirm;

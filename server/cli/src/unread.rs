@@ -61,7 +61,7 @@ fn since_in_one_fetch(
 
 /// The first record at or after an offset.
 #[derive(Debug, PartialEq, Eq)]
-enum First {
+pub(super) enum First {
     Written(Timestamp),
     /// More bytes may have it.
     NotThere,
@@ -69,7 +69,7 @@ enum First {
     Unknown,
 }
 
-fn first(batches: &Bytes, offset: i64) -> First {
+pub(super) fn first(batches: &Bytes, offset: i64) -> First {
     for batch in split(batches) {
         let (header, batch) = match batch {
             Ok(batch) => batch,

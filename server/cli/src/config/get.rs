@@ -3,6 +3,7 @@
 use std::fmt;
 
 use clap::Args;
+use corelog_client::blocking::ConfigDetails;
 use serde::Serialize;
 
 use crate::client::{ClientArguments, Config, Resource, connect};
@@ -19,36 +20,52 @@ pub(crate) struct GetArguments {
     /// Show those with their default value too
     #[arg(short, long, conflicts_with = "keys")]
     all: bool,
+    /// Add each setting's meaning, and the value that it has if it is unset
+    #[arg(long)]
+    details: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
 
 #[derive(Debug, Serialize)]
-struct Configs<'a> {
+struct Configs<'a, C> {
     #[serde(flatten)]
     resource: &'a Resource,
-    configs: Vec<Config>,
+    configs: Vec<C>,
 }
 
 pub(super) fn run(arguments: &GetArguments) -> Result<(), Failure> {
-    let GetArguments { resource, keys, all, client } = arguments;
-    let mut configs = connect(&client.bootstrap)?.configs(resource)?;
-    if let Some(key) = keys.iter().find(|key| configs.iter().all(|config| config.name != **key)) {
+    let (mut cluster, resource) = (connect(&arguments.client.bootstrap)?, &arguments.resource);
+    match arguments.details {
+        true => {
+            show::<ConfigDetails>(arguments, cluster.config_details(resource)?, |one| &one.config)
+        }
+        false => show::<Config>(arguments, cluster.configs(resource)?, |one| one),
+    }
+}
+
+fn show<C: fmt::Display + Serialize>(
+    arguments: &GetArguments,
+    mut configs: Vec<C>,
+    config: fn(&C) -> &Config,
+) -> Result<(), Failure> {
+    let GetArguments { resource, keys, all, client, .. } = arguments;
+    if let Some(key) = keys.iter().find(|key| configs.iter().all(|one| config(one).name != **key)) {
         return Err(Failure::NoSetting { resource: resource.to_string(), name: key.clone() });
     }
-    configs.retain(|config| match keys.is_empty() {
-        true => *all || !config.is_default(),
-        false => keys.contains(&config.name),
+    configs.retain(|one| match keys.is_empty() {
+        true => *all || !config(one).is_default(),
+        false => keys.contains(&config(one).name),
     });
     print(client.output, &Configs { resource, configs })
 }
 
-impl fmt::Display for Configs<'_> {
+impl<C: fmt::Display> fmt::Display for Configs<'_, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.configs.is_empty() {
             return write!(f, "nothing is set for {}", self.resource);
         }
-        let lines: Vec<String> = self.configs.iter().map(Config::to_string).collect();
+        let lines: Vec<String> = self.configs.iter().map(C::to_string).collect();
         f.write_str(&lines.join("\n"))
     }
 }

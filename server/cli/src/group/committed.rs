@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use corelog_core::id::Timestamp;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::offset_fetch::{
-    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchResponse, OffsetFetchResponsePartition,
+    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchResponse, OffsetFetchResponseGroup,
+    OffsetFetchResponsePartition,
 };
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
-use crate::client::{Cluster, Topic};
+use crate::bulk::for_each_name;
+use crate::client::{Cluster, Connection, Topic};
 use crate::failure::{Failure, check};
 
 /// The first version that asks for several groups.
@@ -18,6 +21,25 @@ const SEVERAL_FROM: i16 = 8;
 /// The offset of the next record to read, by topic and partition.
 pub(super) type Committed = BTreeMap<(String, i32), i64>;
 
+/// The names of topics by their ids.
+pub(super) struct TopicNames<'a>(BTreeMap<[u8; 16], &'a str>);
+
+impl TopicNames<'_> {
+    pub(super) fn new(topics: &[Topic]) -> TopicNames<'_> {
+        TopicNames(topics.iter().map(|topic| (topic.id.0, &*topic.name)).collect())
+    }
+}
+
+/// The lag in records. A log may have lost its end.
+pub(super) fn records_behind(committed: i64, latest: i64) -> i64 {
+    latest.saturating_sub(committed).max(0)
+}
+
+/// The lag in seconds, from the time of the oldest unread record. A producer's clock may be ahead.
+pub(super) fn seconds_behind(since: Timestamp, now: Timestamp) -> i64 {
+    now.0.saturating_sub(since.0).max(0) / 1000
+}
+
 /// All that a group has committed, nothing of a group that is not there. Topics that the answer
 /// names by their ids are only in it if they are in `topics`.
 pub(super) fn find(
@@ -25,8 +47,30 @@ pub(super) fn find(
     group: &str,
     topics: &[Topic],
 ) -> Result<Committed, Failure> {
-    let request = |version| request(group, version);
-    cluster.ask_coordinator(group, request, |response| committed(group, topics, response))
+    let (request, names) = (|version| request(group, version), TopicNames::new(topics));
+    cluster.ask_coordinator(group, request, |response| committed(group, &names, response))
+}
+
+/// The same for each of these groups, from their coordinator, in one request if it can.
+pub(super) fn find_all(
+    broker: &mut Connection,
+    groups: &[&str],
+    names: &TopicNames<'_>,
+) -> Result<Vec<Result<Committed, Failure>>, Failure> {
+    let version = broker.version::<OffsetFetchRequest>()?;
+    if version < SEVERAL_FROM {
+        let one = |group: &&str| -> Result<_, Failure> {
+            Ok(committed(group, names, broker.call(&request(group, version))?))
+        };
+        return groups.iter().map(one).collect();
+    }
+    let wanted = groups.iter().flat_map(|group| request(group, version).groups).collect();
+    let response = broker.call(&OffsetFetchRequest { groups: wanted, ..Default::default() })?;
+    let name_of = |entry: &OffsetFetchResponseGroup| entry.group_id.to_string();
+    Ok(for_each_name(groups, response.groups, name_of, |group, entry| {
+        let entry = entry.ok_or_else(|| Failure::NoAnswer { what: "a group".to_owned() })?;
+        committed(group, names, OffsetFetchResponse { groups: vec![entry], ..Default::default() })
+    }))
 }
 
 /// Without topics, all are meant.
@@ -43,7 +87,7 @@ fn request(group: &str, version: i16) -> OffsetFetchRequest {
 
 fn committed(
     group: &str,
-    topics: &[Topic],
+    names: &TopicNames<'_>,
     response: OffsetFetchResponse,
 ) -> Result<Committed, Failure> {
     let mut found = Committed::new();
@@ -52,12 +96,11 @@ fn committed(
         return Ok(found);
     }
     check(code, None, || format!("offsets of group `{group}`"))?;
-    let names: BTreeMap<_, _> = topics.iter().map(|topic| (topic.id.0, &*topic.name)).collect();
     let newer = response.groups.into_iter().flat_map(|group| group.topics);
     let newer = newer.map(|topic| (topic.name, topic.topic_id, topic.partitions));
     let older = response.topics.into_iter().map(|topic| (topic.name, Uuid::ZERO, topic.partitions));
     for (topic, id, partitions) in older.chain(newer) {
-        let Some(topic) = name(topic, id, &names) else { continue };
+        let Some(topic) = name(topic, id, &names.0) else { continue };
         for OffsetFetchResponsePartition {
             partition_index, committed_offset, error_code, ..
         } in partitions
@@ -85,7 +128,7 @@ mod tests {
     use super::*;
     use corelog_wire::header::encode_request;
     use corelog_wire::messages::offset_fetch::{
-        OffsetFetchResponseGroup, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
+        OffsetFetchResponseTopic, OffsetFetchResponseTopics,
     };
 
     fn partitions() -> Vec<OffsetFetchResponsePartition> {
@@ -104,7 +147,7 @@ mod tests {
             internal: false,
             partitions: Vec::new(),
         };
-        committed("g", &[topic("other", 1), topic("t", 2)], response)
+        committed("g", &TopicNames::new(&[topic("other", 1), topic("t", 2)]), response)
     }
 
     fn group(group: OffsetFetchResponseGroup) -> OffsetFetchResponse {

@@ -6,7 +6,7 @@ use std::fmt;
 use corelog_core::id::Timestamp;
 use serde::Serialize;
 
-use super::committed::{self, Committed};
+use super::committed::{self, Committed, records_behind, seconds_behind};
 use super::members::{self, Group, Member};
 use super::rebalances::{self, Rebalance};
 use super::{number, word};
@@ -111,8 +111,7 @@ impl PartitionLag {
 
     fn reaches(&mut self, latest: Option<i64>) {
         self.latest = latest;
-        let lag = |(latest, committed): (i64, i64)| latest.saturating_sub(committed).max(0);
-        self.lag = latest.zip(self.committed).map(lag);
+        self.lag = self.committed.zip(latest).map(|(offset, end)| records_behind(offset, end));
         self.lag_seconds = self.lag.filter(|lag| *lag == 0);
     }
 
@@ -124,7 +123,7 @@ impl PartitionLag {
 
     fn waits_since(&mut self, since: Option<Timestamp>, now: Timestamp) {
         if let Some(since) = since {
-            self.lag_seconds = Some(now.0.saturating_sub(since.0).max(0) / 1000);
+            self.lag_seconds = Some(seconds_behind(since, now));
         }
     }
 

@@ -7,8 +7,8 @@ use clap::Args;
 use corelog_wire::messages::list_groups::{ListGroupsRequest, ListedGroup};
 use serde::Serialize;
 
-use super::{some, word};
-use crate::client::{ClientArguments, Cluster, connect};
+use super::{lag, some, word};
+use crate::client::{ClientArguments, Connection, connect};
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
 
@@ -46,6 +46,12 @@ pub(crate) struct ListArguments {
         value_parser = ["classic", "consumer"]
     )]
     kind: Option<String>,
+    /// Add each group's members, topics, and lag in records and seconds
+    #[arg(long)]
+    lag: bool,
+    /// Only the groups that read this topic, with their lag in it
+    #[arg(long, value_name = "TOPIC", requires = "lag")]
+    pub(super) topic: Option<String>,
     #[command(flatten)]
     client: ClientArguments,
 }
@@ -56,7 +62,7 @@ struct GroupList {
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
-struct GroupListing {
+pub(super) struct GroupListing {
     name: String,
     /// What the members do; null without any members so far.
     protocol_type: Option<String>,
@@ -69,9 +75,14 @@ struct GroupListing {
 
 pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
     let mut cluster = connect(&arguments.client.bootstrap)?;
+    if arguments.lag {
+        return print(arguments.client.output, &lag::find(&mut cluster, arguments)?);
+    }
     // By name: a group that moves meanwhile is told of by two brokers.
     let mut groups = BTreeMap::new();
-    for listed in cluster.ask_all(|cluster, node| groups_of(cluster, node, arguments))? {
+    for listed in
+        cluster.ask_all(|cluster, node| groups_at(cluster.broker(node)?, node, arguments))?
+    {
         groups.extend(
             listed.into_iter().map(|group| (group.group_id.clone(), GroupListing::new(&group))),
         );
@@ -79,12 +90,11 @@ pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
     print(arguments.client.output, &GroupList { groups: groups.into_values().collect() })
 }
 
-fn groups_of(
-    cluster: &mut Cluster,
+pub(super) fn groups_at(
+    broker: &mut Connection,
     node: i32,
     arguments: &ListArguments,
 ) -> Result<Vec<ListedGroup>, Failure> {
-    let broker = cluster.broker(node)?;
     let version = broker.version::<ListGroupsRequest>()?;
     let response = broker.call(&request(version, &arguments.states, arguments.kind.as_deref())?)?;
     check(response.error_code, None, || format!("groups of broker {node}"))?;
@@ -113,13 +123,24 @@ fn request(
 }
 
 impl GroupListing {
-    fn new(group: &ListedGroup) -> GroupListing {
+    pub(super) const HEAD: [&str; 4] = ["group", "protocol type", "type", "state"];
+
+    pub(super) fn new(group: &ListedGroup) -> GroupListing {
         GroupListing {
             name: group.group_id.to_string(),
             protocol_type: some(&group.protocol_type),
             kind: some(&group.group_type).map(|kind| kind.to_ascii_lowercase()),
             state: some(&group.group_state),
         }
+    }
+
+    pub(super) fn words(&self) -> Vec<String> {
+        vec![
+            self.name.clone(),
+            word(self.protocol_type.as_deref()),
+            word(self.kind.as_deref()),
+            word(self.state.as_deref()),
+        ]
     }
 }
 
@@ -128,16 +149,8 @@ impl fmt::Display for GroupList {
         if self.groups.is_empty() {
             return f.write_str("no groups");
         }
-        let head = ["group", "protocol type", "type", "state"];
-        let mut rows = vec![head.map(str::to_owned).to_vec()];
-        rows.extend(self.groups.iter().map(|row| {
-            vec![
-                row.name.clone(),
-                word(row.protocol_type.as_deref()),
-                word(row.kind.as_deref()),
-                word(row.state.as_deref()),
-            ]
-        }));
+        let mut rows = vec![GroupListing::HEAD.map(str::to_owned).to_vec()];
+        rows.extend(self.groups.iter().map(GroupListing::words));
         Table(rows).fmt(f)
     }
 }

@@ -4,15 +4,17 @@
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::consumer_group_describe::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedConsumer,
+    DescribedConsumerGroup,
 };
 use corelog_wire::messages::describe_groups::{
-    DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroupMember,
+    DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
 };
 use serde::Serialize;
 
 use super::assignment::{Assignment, decode};
 use super::some;
-use crate::client::Cluster;
+use crate::bulk::for_each_name;
+use crate::client::{Cluster, Connection};
 use crate::failure::{Failure, check};
 use corelog_client::ClientError;
 
@@ -62,6 +64,29 @@ pub(super) fn find(cluster: &mut Cluster, name: &str) -> Result<Group, Failure> 
     }
     let request = |_| DescribeGroupsRequest { groups: vec![name.into()], ..Default::default() };
     cluster.ask_coordinator(name, request, |response| classic_group(name, response))
+}
+
+/// Asks a coordinator for groups of one type, in one request.
+pub(super) fn find_all(
+    broker: &mut Connection,
+    names: &[&str],
+    is_classic: bool,
+) -> Result<Vec<Result<Group, Failure>>, Failure> {
+    let wanted = names.iter().map(|name| (*name).into()).collect();
+    if is_classic {
+        let request = DescribeGroupsRequest { groups: wanted, ..Default::default() };
+        let name_of = |group: &DescribedGroup| group.group_id.to_string();
+        return Ok(for_each_name(names, broker.call(&request)?.groups, name_of, |name, group| {
+            let groups = Vec::from_iter(group);
+            classic_group(name, DescribeGroupsResponse { groups, ..Default::default() })
+        }));
+    }
+    let request = ConsumerGroupDescribeRequest { group_ids: wanted, ..Default::default() };
+    let name_of = |group: &DescribedConsumerGroup| group.group_id.to_string();
+    Ok(for_each_name(names, broker.call(&request)?.groups, name_of, |name, group| {
+        let groups = Vec::from_iter(group);
+        consumer_group(name, ConsumerGroupDescribeResponse { groups, ..Default::default() })
+    }))
 }
 
 /// Whether it may be a classic one, or the broker knows no others.
@@ -151,9 +176,8 @@ fn in_order(mut members: Vec<Member>) -> Vec<Member> {
 mod tests {
     use super::*;
     use corelog_wire::messages::consumer_group_describe::{
-        DescribedAssignment, DescribedConsumerGroup, DescribedPartitions,
+        DescribedAssignment, DescribedPartitions,
     };
-    use corelog_wire::messages::describe_groups::DescribedGroup;
 
     /// Partition 5 of `t`.
     const ASSIGNED: &[u8] = b"\0\0\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\x05\xff\xff\xff\xff";

@@ -13,6 +13,7 @@ mod rebalances;
 
 mod delete;
 mod describe;
+mod lag;
 mod list;
 mod reset;
 

@@ -8,6 +8,7 @@ use corelog_wire::messages::describe_log_dirs::{
 };
 use serde::Serialize;
 
+use super::sizes::Sizes;
 use crate::client::{Cluster, Partition, Topic};
 
 /// One replica's core.
@@ -24,11 +25,11 @@ pub(super) struct Cores(BTreeMap<i32, BTreeMap<i32, u16>>);
 
 impl Cores {
     /// Asks the topic's brokers, except the `silent` ones. A failure only leaves a gap: another
-    /// broker may refuse the request, or lack the API.
-    pub(super) fn ask(cluster: &mut Cluster, topic: &Topic, silent: &[i32]) -> Cores {
+    /// broker may refuse the request, or lack the API. The same responses have the sizes.
+    pub(super) fn ask(cluster: &mut Cluster, topic: &Topic, silent: &[i32]) -> (Cores, Sizes) {
         let brokers = topic.partitions.iter().flat_map(|partition| &partition.replicas);
         let brokers: BTreeSet<i32> = brokers.copied().filter(|id| !silent.contains(id)).collect();
-        let mut cores = Cores::default();
+        let (mut cores, mut sizes) = (Cores::default(), Sizes::default());
         for node in brokers {
             let hosted = topic.partitions.iter().filter(|one| one.replicas.contains(&node));
             let partitions = hosted.map(|partition| partition.index).collect();
@@ -37,10 +38,11 @@ impl Cores {
             let request =
                 DescribeLogDirsRequest { topics, include_cores: true, ..Default::default() };
             if let Ok(response) = cluster.briefly(node, |broker| Ok(broker.call(&request)?)) {
+                sizes.add(&response);
                 cores.add(node, response);
             }
         }
-        cores
+        (cores, sizes)
     }
 
     fn add(&mut self, broker: i32, response: DescribeLogDirsResponse) {

@@ -30,6 +30,9 @@ pub(crate) struct DeleteRecordsArguments {
     /// Only in this partition
     #[arg(long, value_name = "N")]
     partition: Option<i32>,
+    /// Only show what would be deleted
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
@@ -47,6 +50,23 @@ struct Start {
     earliest: i64,
 }
 
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct Preview {
+    name: String,
+    dry_run: bool,
+    partitions: Vec<Deletion>,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct Deletion {
+    partition: i32,
+    /// The first offset that would be left.
+    earliest: i64,
+    /// The offsets that would go, and those that would stay.
+    deleted: i64,
+    kept: i64,
+}
+
 pub(super) fn run(arguments: &DeleteRecordsArguments) -> Result<(), Failure> {
     let mut cluster = connect(&arguments.client.bootstrap)?;
     let topic = cluster.topic(&arguments.name)?;
@@ -55,6 +75,9 @@ pub(super) fn run(arguments: &DeleteRecordsArguments) -> Result<(), Failure> {
         None => topic.partitions.iter().map(|partition| partition.index).collect(),
     };
     let wanted = offsets(&mut cluster, &topic, &partitions, arguments.before)?;
+    if arguments.dry_run {
+        return print(arguments.client.output, &preview(&mut cluster, &topic, &wanted)?);
+    }
     let mut starts = BTreeMap::new();
     cluster.ask_leaders(&topic, &partitions, |leader, some| {
         let left = some.iter().filter(|index| !starts.contains_key(*index));
@@ -68,6 +91,35 @@ pub(super) fn run(arguments: &DeleteRecordsArguments) -> Result<(), Failure> {
     })?;
     let starts = starts.into_values().collect();
     print(arguments.client.output, &Shortened { name: topic.name, partitions: starts })
+}
+
+fn preview(cluster: &mut Cluster, topic: &Topic, wanted: &Found) -> Result<Preview, Failure> {
+    let indexes: Vec<i32> = wanted.keys().copied().collect();
+    let earliest = cluster.offsets(topic, &indexes, EARLIEST)?;
+    let latest = cluster.offsets(topic, &indexes, LATEST)?;
+    let one = |(index, wanted): (&i32, &Option<i64>)| {
+        let end = |ends: &Found| ends.get(index).copied().flatten().unwrap_or(0);
+        deletion(topic, *index, *wanted, end(&earliest), end(&latest))
+    };
+    let partitions = wanted.iter().map(one).collect::<Result<_, _>>()?;
+    Ok(Preview { name: topic.name.clone(), dry_run: true, partitions })
+}
+
+/// As a broker decides: an offset before the log deletes nothing, and one after it is refused.
+fn deletion(
+    topic: &Topic,
+    partition: i32,
+    wanted: Option<i64>,
+    earliest: i64,
+    latest: i64,
+) -> Result<Deletion, Failure> {
+    let offset = wanted.unwrap_or(latest);
+    if offset > latest {
+        let topic = topic.name.clone();
+        return Err(Failure::NoOffset { topic, partition, offset, earliest, latest });
+    }
+    let left = offset.max(earliest);
+    Ok(Deletion { partition, earliest: left, deleted: left - earliest, kept: latest - left })
 }
 
 /// The first offset that is to be left in each partition; none where all there is goes.
@@ -128,6 +180,18 @@ impl fmt::Display for Shortened {
     }
 }
 
+impl fmt::Display for Preview {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut rows =
+            vec![["partition", "earliest", "deleted", "kept"].map(str::to_owned).to_vec()];
+        rows.extend(self.partitions.iter().map(|row| {
+            let numbers = [i64::from(row.partition), row.earliest, row.deleted, row.kept];
+            numbers.map(|number| number.to_string()).to_vec()
+        }));
+        write!(f, "{}\n\nnothing was changed (--dry-run)", Table(rows))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use corelog_wire::error_code::ErrorCode;
@@ -152,6 +216,19 @@ mod tests {
         let request = request(&topic(), &[(0, Some(5)), (3, None)]);
         let asked = request.topics[0].partitions.iter().map(|p| (p.partition_index, p.offset));
         assert_eq!(asked.collect::<Vec<_>>(), [(0, 5), (3, -1)]);
+    }
+
+    #[test]
+    fn a_preview_decides_as_a_broker_does() {
+        for (wanted, expected) in [
+            (Some(2), Some((5, 0, 4))),
+            (Some(7), Some((7, 2, 2))),
+            (None, Some((9, 4, 0))),
+            (Some(10), None),
+        ] {
+            let found = deletion(&topic(), 0, wanted, 5, 9).ok();
+            assert_eq!(found.map(|one| (one.earliest, one.deleted, one.kept)), expected);
+        }
     }
 
     #[test]

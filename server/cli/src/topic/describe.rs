@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::cores::{self, Cores, ReplicaCore};
 use super::open::{self, OpenTransaction};
 use super::replicas::{self, Replicas, Survey};
+use super::sizes::Size;
 use crate::client::{
     ClientArguments, Config, EARLIEST, Found, Partition, Resource, Topic, connect,
 };
@@ -19,6 +20,8 @@ struct TopicDescription {
     name: String,
     id: String,
     internal: bool,
+    #[serde(flatten)]
+    size: Size,
     partitions: Vec<PartitionRow>,
     open_transactions: Vec<OpenTransaction>,
     /// Those that are not default.
@@ -39,27 +42,32 @@ struct PartitionRow {
     /// The offset of the next record; also null while a new leader withholds it.
     latest: Option<i64>,
     #[serde(flatten)]
+    size: Size,
+    #[serde(flatten)]
     replication: Replicas,
     /// Of each replica.
     cores: Vec<ReplicaCore>,
 }
 
-pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
+pub(super) fn run(name: &str, has_configs: bool, client: &ClientArguments) -> Result<(), Failure> {
     let mut cluster = connect(&client.bootstrap)?;
     let topic = cluster.topic(name)?;
     let survey = Survey::take(&mut cluster, &topic)?;
     let led: Vec<i32> = led_partitions(&topic, &survey.silent);
     let earliest = cluster.offsets(&topic, &led, EARLIEST)?;
     let latest = cluster.known_ends(&topic, &led)?;
-    let mut configs = cluster.configs(&Resource::topic(name))?;
+    let mut configs =
+        if has_configs { cluster.configs(&Resource::topic(name))? } else { Vec::new() };
     configs.retain(|config| !config.is_default());
     let mut description = TopicDescription::new(&topic, &earliest, &latest, configs, &survey);
     description.is_in_cluster = cluster.has_several_brokers();
     description.open_transactions = open::find(&mut cluster, &topic, &latest)?;
-    let cores = Cores::ask(&mut cluster, &topic, &survey.silent);
+    let (cores, sizes) = Cores::ask(&mut cluster, &topic, &survey.silent);
     for (row, partition) in description.partitions.iter_mut().zip(&topic.partitions) {
         row.cores = cores.of(partition);
+        row.size = sizes.of(name, partition.index);
     }
+    description.size = Size::total(description.partitions.iter().map(|row| row.size));
     print(client.output, &description)
 }
 
@@ -86,6 +94,7 @@ impl TopicDescription {
             in_sync: partition.in_sync.clone(),
             earliest: earliest.get(&partition.index).copied().flatten(),
             latest: latest.get(&partition.index).copied().flatten(),
+            size: Size::default(),
             replication: survey.replicas(partition),
             cores: Vec::new(),
         };
@@ -93,6 +102,7 @@ impl TopicDescription {
             name: topic.name.clone(),
             id: topic.id.to_string(),
             internal: topic.internal,
+            size: Size::default(),
             partitions: topic.partitions.iter().map(row).collect(),
             open_transactions: Vec::new(),
             configs,

@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
+use super::details;
 use crate::client::{ClientArguments, Topic, connect};
 use crate::failure::Failure;
 use crate::output::{Table, print};
@@ -14,7 +15,7 @@ struct TopicList {
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
-struct TopicListing {
+pub(super) struct TopicListing {
     name: String,
     id: String,
     partitions: usize,
@@ -23,13 +24,17 @@ struct TopicListing {
     internal: bool,
 }
 
-pub(super) fn run(client: &ClientArguments) -> Result<(), Failure> {
-    let topics = connect(&client.bootstrap)?.topics()?;
+pub(super) fn run(has_details: bool, client: &ClientArguments) -> Result<(), Failure> {
+    let mut cluster = connect(&client.bootstrap)?;
+    if has_details {
+        return print(client.output, &details::find(&mut cluster)?);
+    }
+    let topics = cluster.topics()?;
     print(client.output, &TopicList { topics: topics.iter().map(TopicListing::new).collect() })
 }
 
 impl TopicListing {
-    fn new(topic: &Topic) -> TopicListing {
+    pub(super) fn new(topic: &Topic) -> TopicListing {
         TopicListing {
             name: topic.name.clone(),
             id: topic.id.to_string(),
@@ -37,6 +42,15 @@ impl TopicListing {
             replication_factor: topic.partitions.first().map_or(0, |first| first.replicas.len()),
             internal: topic.internal,
         }
+    }
+
+    pub(super) fn words(&self) -> Vec<String> {
+        vec![
+            self.name.clone(),
+            self.partitions.to_string(),
+            self.replication_factor.to_string(),
+            if self.internal { "internal".to_owned() } else { String::new() },
+        ]
     }
 }
 
@@ -46,14 +60,7 @@ impl fmt::Display for TopicList {
             return f.write_str("no topics");
         }
         let mut rows = vec![["topic", "partitions", "replicas", ""].map(str::to_owned).to_vec()];
-        rows.extend(self.topics.iter().map(|row| {
-            vec![
-                row.name.clone(),
-                row.partitions.to_string(),
-                row.replication_factor.to_string(),
-                if row.internal { "internal".to_owned() } else { String::new() },
-            ]
-        }));
+        rows.extend(self.topics.iter().map(TopicListing::words));
         Table(rows).fmt(f)
     }
 }

@@ -7,11 +7,13 @@ mod create;
 mod delete;
 mod delete_records;
 mod describe;
+mod details;
 mod grow;
 mod list;
 mod open;
 mod replicas;
 mod retention;
+mod sizes;
 mod skip_damage;
 
 use clap::Subcommand;
@@ -25,6 +27,9 @@ pub(super) enum TopicCommand {
     Create(create::CreateArguments),
     /// List all topics.
     List {
+        /// Add each topic's records, size, rates, and under-replicated and offline partitions
+        #[arg(long)]
+        details: bool,
         #[command(flatten)]
         client: ClientArguments,
     },
@@ -32,6 +37,9 @@ pub(super) enum TopicCommand {
     Describe {
         /// The topic's name
         name: String,
+        /// Leave out the settings, which need the right DESCRIBE_CONFIGS
+        #[arg(long)]
+        no_configs: bool,
         #[command(flatten)]
         client: ClientArguments,
     },
@@ -62,8 +70,10 @@ pub(super) enum TopicCommand {
 pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
     match command {
         TopicCommand::Create(arguments) => create::run(&arguments),
-        TopicCommand::List { client } => list::run(&client),
-        TopicCommand::Describe { name, client } => describe::run(&name, &client),
+        TopicCommand::List { details, client } => list::run(details, &client),
+        TopicCommand::Describe { name, no_configs, client } => {
+            describe::run(&name, !no_configs, &client)
+        }
         TopicCommand::Retention { name, client } => retention::run(&name, &client),
         TopicCommand::Alter(arguments) => alter::run(&arguments),
         TopicCommand::Grow(arguments) => grow::run(&arguments),

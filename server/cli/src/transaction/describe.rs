@@ -9,7 +9,8 @@ use corelog_wire::messages::describe_transactions::{
 };
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster, connect};
+use crate::bulk::for_each_name;
+use crate::client::{ClientArguments, Cluster, Connection, connect};
 use crate::clock;
 use crate::failure::{Failure, check};
 use crate::output::{Table, duration, partitions_words, print};
@@ -30,6 +31,8 @@ pub(super) struct Transaction {
     pub(super) timeout_ms: i32,
     /// Since it began; null when it has ended.
     open_ms: Option<i64>,
+    /// Open for longer than its timeout: its coordinator has not been able to end it.
+    pub(super) overdue: bool,
     /// Those that do not know yet how it has ended.
     pub(super) partitions: BTreeMap<String, Vec<i32>>,
 }
@@ -48,6 +51,23 @@ pub(super) fn find(cluster: &mut Cluster, id: &str) -> Result<Transaction, Failu
     let request = |_| DescribeTransactionsRequest { transactional_ids: vec![id.into()] };
     let now = clock::now().0;
     cluster.ask_transaction_coordinator(id, request, |response| transaction(id, response, now))
+}
+
+/// The same for each of these ids, from their coordinator, in one request.
+pub(super) fn find_all(
+    broker: &mut Connection,
+    ids: &[&str],
+) -> Result<Vec<Result<Transaction, Failure>>, Failure> {
+    let transactional_ids = ids.iter().map(|id| (*id).into()).collect();
+    let now = clock::now().0;
+    let states =
+        broker.call(&DescribeTransactionsRequest { transactional_ids })?.transaction_states;
+    let id_of = |state: &TransactionState| state.transactional_id.to_string();
+    Ok(for_each_name(ids, states, id_of, |id, state| {
+        let transaction_states = Vec::from_iter(state);
+        let response = DescribeTransactionsResponse { transaction_states, ..Default::default() };
+        transaction(id, response, now)
+    }))
 }
 
 fn transaction(
@@ -76,13 +96,15 @@ impl Transaction {
             partitions.entry(topic.topic.to_string()).or_default().extend(topic.partitions);
         }
         partitions.values_mut().for_each(|partitions| partitions.sort_unstable());
+        let open_ms = is_open.then(|| now.saturating_sub(started).max(0));
         Transaction {
             id: found.transactional_id.to_string(),
             state,
             producer_id: found.producer_id,
             producer_epoch: found.producer_epoch,
             timeout_ms: found.transaction_timeout_ms,
-            open_ms: is_open.then(|| now.saturating_sub(started).max(0)),
+            open_ms,
+            overdue: open_ms > Some(i64::from(found.transaction_timeout_ms)),
             partitions,
         }
     }
@@ -100,12 +122,16 @@ impl Transaction {
     }
 }
 
+pub(super) fn table(transactions: &[Transaction]) -> Table {
+    let head = ["id", "state", "producer", "epoch", "timeout", "open for", "partitions"];
+    let mut rows = vec![head.map(str::to_owned).to_vec()];
+    rows.extend(transactions.iter().map(Transaction::words));
+    Table(rows)
+}
+
 impl fmt::Display for Transactions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let head = ["id", "state", "producer", "epoch", "timeout", "open for", "partitions"];
-        let mut rows = vec![head.map(str::to_owned).to_vec()];
-        rows.extend(self.transactions.iter().map(Transaction::words));
-        Table(rows).fmt(f)
+        table(&self.transactions).fmt(f)
     }
 }
 
@@ -150,6 +176,19 @@ mod tests {
         assert_eq!((&open["open_ms"], &open["timeout_ms"]), (&65_000.into(), &60_000.into()));
         assert_eq!(open["partitions"]["t"], serde_json::json!([1, 2]));
         assert_eq!(ended["open_ms"], serde_json::Value::Null);
+    }
+
+    #[test]
+    fn only_what_is_open_beyond_its_timeout_is_overdue() {
+        for (name, transaction_timeout_ms, overdue) in [
+            ("Ongoing", 64_999, true),
+            ("Ongoing", 65_000, false),
+            ("PrepareAbort", 60_000, true),
+            ("CompleteAbort", 60_000, false),
+        ] {
+            let found = answer(TransactionState { transaction_timeout_ms, ..state(name) });
+            assert_eq!(found.expect("found").overdue, overdue, "{name} {transaction_timeout_ms}");
+        }
     }
 
     #[test]

@@ -7,7 +7,9 @@ use clap::Args;
 use corelog_wire::messages::list_transactions::{ListTransactionsRequest, TransactionState};
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Cluster, connect};
+use super::details::{self, DetailedList};
+use crate::bulk::Brokers;
+use crate::client::{ClientArguments, Connection, connect};
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
 use corelog_config::setting::Unit;
@@ -41,11 +43,14 @@ pub(crate) struct ListArguments {
     /// Only ids that match this regular expression
     #[arg(long, value_name = "REGEX")]
     pattern: Option<String>,
+    /// Add what `describe` shows, and mark transactions that are open for longer than their timeout
+    #[arg(long)]
+    details: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
 
-fn milliseconds(text: &str) -> Result<i64, String> {
+pub(super) fn milliseconds(text: &str) -> Result<i64, String> {
     let parsed = units::parse(text, Unit::Millis).filter(|time| *time >= 0);
     parsed.ok_or_else(|| format!("not {}", Unit::Millis.written()))
 }
@@ -64,9 +69,18 @@ struct TransactionListing {
 
 pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
     let mut cluster = connect(&arguments.client.bootstrap)?;
+    let list = |broker: &mut Connection, node: i32| -> Result<Vec<TransactionState>, Failure> {
+        let request = request(broker.version::<ListTransactionsRequest>()?, arguments)?;
+        ask(broker, node, &request)
+    };
+    if arguments.details {
+        let mut brokers = Brokers::new(&mut cluster)?;
+        let transactions = details::find(&mut brokers, list);
+        return print(arguments.client.output, &DetailedList { transactions, gaps: brokers.gaps });
+    }
     // By id: one whose coordinator moves meanwhile is told of by two brokers.
     let mut transactions = BTreeMap::new();
-    for listed in cluster.ask_all(|cluster, node| transactions_of(cluster, node, arguments))? {
+    for listed in cluster.ask_all(|cluster, node| list(cluster.broker(node)?, node))? {
         transactions.extend(
             listed.iter().map(|one| (one.transactional_id.clone(), TransactionListing::new(one))),
         );
@@ -75,14 +89,12 @@ pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
     print(arguments.client.output, &TransactionList { transactions })
 }
 
-fn transactions_of(
-    cluster: &mut Cluster,
+pub(super) fn ask(
+    broker: &mut Connection,
     node: i32,
-    arguments: &ListArguments,
+    request: &ListTransactionsRequest,
 ) -> Result<Vec<TransactionState>, Failure> {
-    let broker = cluster.broker(node)?;
-    let version = broker.version::<ListTransactionsRequest>()?;
-    let response = broker.call(&request(version, arguments)?)?;
+    let response = broker.call(request)?;
     check(response.error_code, None, || format!("transactions of broker {node}"))?;
     Ok(response.transaction_states)
 }

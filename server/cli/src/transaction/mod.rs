@@ -3,6 +3,8 @@
 
 mod abort;
 mod describe;
+mod details;
+mod hanging;
 mod list;
 
 use clap::Subcommand;
@@ -22,6 +24,8 @@ pub(super) enum TransactionCommand {
         #[command(flatten)]
         client: ClientArguments,
     },
+    /// List transactions that are open in a partition, while no coordinator knows of them.
+    FindHanging(hanging::HangingArguments),
     /// Abort an open transaction, by its id, or by its place where its coordinator has lost it.
     Abort(abort::AbortArguments),
 }
@@ -30,6 +34,7 @@ pub(super) fn run(command: TransactionCommand) -> Result<(), Failure> {
     match command {
         TransactionCommand::List(arguments) => list::run(&arguments),
         TransactionCommand::Describe { ids, client } => describe::run(&ids, &client),
+        TransactionCommand::FindHanging(arguments) => hanging::run(&arguments),
         TransactionCommand::Abort(arguments) => abort::run(&arguments),
     }
 }

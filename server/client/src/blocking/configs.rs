@@ -25,7 +25,7 @@ const SET: i8 = 0;
 const DELETE: i8 = 1;
 
 /// The source of a value that nobody has set.
-const DEFAULT: &str = "default";
+pub(super) const DEFAULT: &str = "default";
 
 /// The kinds of things that have settings. The number is the one on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
@@ -46,7 +46,7 @@ pub enum ResourceType {
 pub struct Resource {
     /// What has the settings
     #[arg(value_enum)]
-    kind: ResourceType,
+    pub(super) kind: ResourceType,
     /// A topic's or group's name, a broker's number, or `all` for all brokers
     name: String,
 }
@@ -118,7 +118,7 @@ impl<E: Fault> Cluster<E> {
     }
 
     /// Only a broker itself knows its own settings; any broker knows the others.
-    fn broker_for(&mut self, resource: &Resource) -> Result<&mut Connection, E> {
+    pub(super) fn broker_for(&mut self, resource: &Resource) -> Result<&mut Connection, E> {
         match resource.kind {
             ResourceType::Topic => {
                 // For its words: a broker refuses a topic that does not exist too.
@@ -138,24 +138,34 @@ impl<E: Fault> Cluster<E> {
 }
 
 fn configs_at(broker: &mut Connection, resource: &Resource) -> Result<Vec<Config>, Failure> {
+    Ok(results_at(broker, resource, false)?.into_iter().map(Config::from).collect())
+}
+
+/// The settings as a broker describes them, by name.
+pub(super) fn results_at(
+    broker: &mut Connection,
+    resource: &Resource,
+    include_synonyms: bool,
+) -> Result<Vec<DescribeConfigsResourceResult>, Failure> {
     let resources = vec![DescribeConfigsResource {
         resource_type: resource.kind as i8,
         resource_name: resource.wire_name(),
         configuration_keys: None,
     }];
-    described(resource, broker.call(&DescribeConfigsRequest { resources, ..Default::default() })?)
+    let request = DescribeConfigsRequest { resources, include_synonyms, ..Default::default() };
+    described(resource, broker.call(&request)?)
 }
 
 fn described(
     resource: &Resource,
     response: DescribeConfigsResponse,
-) -> Result<Vec<Config>, Failure> {
+) -> Result<Vec<DescribeConfigsResourceResult>, Failure> {
     let what = || format!("settings of {resource}");
     let Some(result) = response.results.into_iter().next() else {
         return Err(Failure::NoAnswer { what: what() });
     };
     check(result.error_code, result.error_message, what)?;
-    let mut configs: Vec<Config> = result.configs.into_iter().map(Config::from).collect();
+    let mut configs = result.configs;
     configs.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(configs)
 }
@@ -171,7 +181,7 @@ impl Resource {
         Resource { kind: ResourceType::Broker, name: node.to_string() }
     }
 
-    fn is_all_brokers(&self) -> bool {
+    pub(super) fn is_all_brokers(&self) -> bool {
         self.kind == ResourceType::Broker && self.name == "all"
     }
 
@@ -205,18 +215,23 @@ impl Config {
     }
 }
 
+/// The words for Kafka's number of a source.
+pub(super) fn source_name(source: i8) -> &'static str {
+    match source {
+        1 => "topic",
+        2 => "broker, dynamic",
+        3 => "all brokers, dynamic",
+        4 => "broker, static",
+        5 => DEFAULT,
+        6 => "logger",
+        8 => "group",
+        _ => "other",
+    }
+}
+
 impl From<DescribeConfigsResourceResult> for Config {
     fn from(config: DescribeConfigsResourceResult) -> Config {
-        let source = match config.config_source {
-            1 => "topic",
-            2 => "broker, dynamic",
-            3 => "all brokers, dynamic",
-            4 => "broker, static",
-            5 => DEFAULT,
-            6 => "logger",
-            8 => "group",
-            _ => "other",
-        };
+        let source = source_name(config.config_source);
         Config {
             name: config.name.into(),
             value: config.value.filter(|_| !config.is_sensitive).map(String::from),

@@ -4,7 +4,7 @@
 //! - `dialer`: connections that act for the caller of a service
 //! - `cluster`: which broker to ask
 //! - `coordinator`: which broker to ask about a group or a transactional id
-//! - `configs`: settings of topics, brokers and groups
+//! - `configs`: settings of topics, brokers and groups; `config_details`: with their defaults
 //! - `features`: the cluster's feature levels
 //! - `offsets`: where a partition begins and ends
 //! - `producers`: who has written to it
@@ -14,6 +14,7 @@
 //! - `units`: config values such as `7d`
 
 mod cluster;
+mod config_details;
 mod configs;
 mod connection;
 mod coordinator;
@@ -28,6 +29,7 @@ mod send;
 mod units;
 
 pub use cluster::{Cluster, topics_at};
+pub use config_details::ConfigDetails;
 pub use configs::{Changes, Config, Resource, ResourceType, Setting};
 pub use connection::Context;
 pub use dialer::{Dialer, THIS_NODE};

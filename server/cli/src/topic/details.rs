@@ -1,0 +1,185 @@
+//! `corelog topic list --details`: the size, the rates and the health of every topic.
+
+use std::fmt;
+
+use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
+use serde::Serialize;
+
+use super::list::TopicListing;
+use super::sizes::{Size, Sizes};
+use crate::bulk::offsets::{self, End, Offsets};
+use crate::bulk::{Brokers, Gaps, all_partitions};
+use crate::client::{Cluster, Topic};
+use crate::cluster::activity::topic_rates;
+use crate::embedded;
+use crate::failure::{Failure, check};
+use crate::output::{Table, size};
+
+#[derive(Debug, Serialize)]
+pub(super) struct DetailedList {
+    topics: Vec<TopicRow>,
+    gaps: Gaps,
+}
+
+/// Null stands for a figure that is unknown.
+#[derive(Debug, Serialize)]
+struct TopicRow {
+    #[serde(flatten)]
+    listing: TopicListing,
+    /// The offsets between the ends of the logs: compaction and transactions leave fewer records.
+    records: Option<i64>,
+    #[serde(flatten)]
+    size: Size,
+    bytes_in_per_second: Option<f64>,
+    bytes_out_per_second: Option<f64>,
+    records_in_per_second: Option<f64>,
+    /// With a leader, and with a replica that is not in sync.
+    under_replicated_partitions: usize,
+    /// Without a leader.
+    offline_partitions: usize,
+}
+
+pub(super) fn find(cluster: &mut Cluster) -> Result<DetailedList, Failure> {
+    let topics = cluster.topics()?;
+    // The console asks again, and then the brokers have measured.
+    let rates = topic_rates(cluster, embedded::current().is_none());
+    let mut brokers = Brokers::new(cluster)?;
+    let sizes = sizes(&mut brokers);
+    let [earliest, latest] = [End::Earliest, End::Latest]
+        .map(|end| offsets::find(&mut brokers, &topics, all_partitions(&topics), end));
+    let mut rows = Vec::new();
+    for (at, topic) in topics.iter().enumerate() {
+        let mut row = TopicRow::new(topic, records(at, topic, &earliest, &latest), &sizes);
+        if let Some(found) = rates.of(&topic.name) {
+            row.bytes_in_per_second = Some(found.bytes_in_per_second);
+            row.bytes_out_per_second = Some(found.bytes_out_per_second);
+            row.records_in_per_second = Some(found.records_in_per_second);
+        }
+        rows.push(row);
+    }
+    if !rates.is_complete && rows.iter().any(|row| row.bytes_in_per_second.is_some()) {
+        brokers.gaps.add("parts of the rates", "not every broker has reported its own");
+    }
+    Ok(DetailedList { topics: rows, gaps: brokers.gaps })
+}
+
+fn sizes(brokers: &mut Brokers<'_>) -> Sizes {
+    let request = DescribeLogDirsRequest { topics: None, ..Default::default() };
+    let mut sizes = Sizes::default();
+    for node in brokers.listed() {
+        brokers.ask(node, "sizes", |broker| {
+            let response = broker.call(&request)?;
+            sizes.add(&response);
+            check(response.error_code, None, String::new)
+        });
+    }
+    sizes
+}
+
+/// Unknown if an end of one partition is.
+fn records(at: usize, topic: &Topic, earliest: &Offsets, latest: &Offsets) -> Option<i64> {
+    let keys = topic.partitions.iter().map(|partition| (at, partition.index));
+    keys.map(|key| Some((latest.get(&key)? - earliest.get(&key)?).max(0))).sum()
+}
+
+impl TopicRow {
+    fn new(topic: &Topic, records: Option<i64>, sizes: &Sizes) -> TopicRow {
+        let partitions = topic.partitions.iter();
+        let led = partitions.clone().filter(|partition| partition.leader.is_some());
+        TopicRow {
+            listing: TopicListing::new(topic),
+            records,
+            size: Size::total(partitions.map(|partition| sizes.of(&topic.name, partition.index))),
+            bytes_in_per_second: None,
+            bytes_out_per_second: None,
+            records_in_per_second: None,
+            offline_partitions: topic.partitions.len() - led.clone().count(),
+            under_replicated_partitions: led
+                .filter(|partition| partition.in_sync.len() < partition.replicas.len())
+                .count(),
+        }
+    }
+
+    fn words(&self) -> Vec<String> {
+        let known = |word: Option<String>| word.unwrap_or_else(|| "?".to_owned());
+        let rate = |rate: Option<f64>| known(rate.map(|rate| format!("{}/s", size(rate as i64))));
+        let mut words = self.listing.words();
+        let details = [
+            known(self.records.map(|records| records.to_string())),
+            known(self.size.bytes.map(size)),
+            rate(self.bytes_in_per_second),
+            rate(self.bytes_out_per_second),
+            self.under_replicated_partitions.to_string(),
+            self.offline_partitions.to_string(),
+        ];
+        // The mark of internal topics stays last.
+        let mark = words.pop();
+        words.into_iter().chain(details).chain(mark).collect()
+    }
+}
+
+impl fmt::Display for DetailedList {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.topics.is_empty() {
+            return f.write_str("no topics");
+        }
+        let details = ["records", "size", "in", "out", "under-replicated", "offline"];
+        let head = ["topic", "partitions", "replicas"].into_iter().chain(details);
+        let mut rows = vec![head.map(str::to_owned).collect()];
+        rows.extend(self.topics.iter().map(TopicRow::words));
+        write!(f, "{}{}", Table(rows), self.gaps)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_wire::uuid::Uuid;
+
+    use super::*;
+    use crate::client::Partition;
+
+    fn topic() -> Topic {
+        let partition = |index, leader, in_sync| Partition {
+            index,
+            leader,
+            replicas: vec![1, 2],
+            in_sync,
+            ..Default::default()
+        };
+        let partitions = vec![
+            partition(0, Some(1), vec![1, 2]),
+            partition(1, Some(1), vec![1]),
+            partition(2, None, Vec::new()),
+        ];
+        Topic { name: "t".to_owned(), id: Uuid::ZERO, internal: true, partitions }
+    }
+
+    #[test]
+    fn records_are_known_if_every_partitions_ends_are() {
+        let offsets =
+            |all: &[i64]| -> Offsets { (0..).map(|at| (4, at)).zip(all.iter().copied()).collect() };
+        let rows: [(&[i64], &[i64], _); 3] = [
+            (&[0, 5, 7], &[3, 9, 7], Some(7)),
+            (&[0, 5, 7], &[3, 9], None),
+            // The log has lost its end between the requests.
+            (&[0, 5, 7], &[3, 4, 7], Some(3)),
+        ];
+        for (earliest, latest, expected) in rows {
+            assert_eq!(records(4, &topic(), &offsets(earliest), &offsets(latest)), expected);
+        }
+    }
+
+    #[test]
+    fn unknown_figures_are_question_marks() {
+        let mut row = TopicRow::new(&topic(), Some(7), &Sizes::default());
+        row.bytes_in_per_second = Some(1536.0);
+        let list = DetailedList { topics: vec![row], gaps: Gaps::default() };
+        assert_eq!(
+            list.to_string(),
+            "topic  partitions  replicas  records  size  in         out  under-replicated  \
+             offline\n\
+             t      3           2         7        ?     1.5 KiB/s  ?    1                 \
+             1        internal"
+        );
+    }
+}

@@ -1,0 +1,74 @@
+//! The sizes of partitions, from the logs that each broker reports.
+
+use std::collections::BTreeMap;
+
+use corelog_wire::messages::describe_log_dirs::DescribeLogDirsResponse;
+use serde::Serialize;
+
+/// Of a partition or a topic. Null if no broker has reported a log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub(super) struct Size {
+    /// Of one copy: the largest replica.
+    pub(super) bytes: Option<i64>,
+    /// Of all replicas whose brokers have responded.
+    pub(super) disk_bytes: Option<i64>,
+}
+
+impl Size {
+    /// The size of a topic with these partitions; unknown if that of one is.
+    pub(super) fn total(partitions: impl Iterator<Item = Size> + Clone) -> Size {
+        Size {
+            bytes: partitions.clone().map(|size| size.bytes).sum(),
+            disk_bytes: partitions.map(|size| size.disk_bytes).sum(),
+        }
+    }
+}
+
+/// By topic, then by partition.
+#[derive(Debug, Default)]
+pub(super) struct Sizes(BTreeMap<String, BTreeMap<i32, Size>>);
+
+impl Sizes {
+    /// Adds one broker's logs.
+    pub(super) fn add(&mut self, response: &DescribeLogDirsResponse) {
+        for topic in response.results.iter().flat_map(|directory| &directory.topics) {
+            let partitions = self.0.entry(topic.name.to_string()).or_default();
+            for log in &topic.partitions {
+                let size = partitions.entry(log.partition_index).or_default();
+                size.bytes = size.bytes.max(Some(log.partition_size));
+                size.disk_bytes = Some(size.disk_bytes.unwrap_or(0) + log.partition_size);
+            }
+        }
+    }
+
+    pub(super) fn of(&self, topic: &str, partition: i32) -> Size {
+        self.0.get(topic).and_then(|sizes| sizes.get(&partition)).copied().unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_wire::messages::describe_log_dirs::{
+        DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
+    };
+
+    use super::*;
+
+    #[test]
+    fn a_partition_is_as_large_as_its_largest_replica() {
+        let mut sizes = Sizes::default();
+        for (partition_index, partition_size) in [(0, 100), (0, 70), (1, 5)] {
+            let log =
+                DescribeLogDirsPartition { partition_index, partition_size, ..Default::default() };
+            let topics = vec![DescribeLogDirsTopic { name: "t".into(), partitions: vec![log] }];
+            let results = vec![DescribeLogDirsResult { topics, ..Default::default() }];
+            sizes.add(&DescribeLogDirsResponse { results, ..Default::default() });
+        }
+        for (count, bytes, disk_bytes) in
+            [(1, Some(100), Some(170)), (2, Some(105), Some(175)), (3, None, None)]
+        {
+            let total = Size::total((0..count).map(|index| sizes.of("t", index)));
+            assert_eq!(total, Size { bytes, disk_bytes }, "{count} partitions");
+        }
+    }
+}
