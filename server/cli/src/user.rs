@@ -33,7 +33,8 @@ pub(super) enum UserCommand {
     Add {
         #[command(flatten)]
         target: Target,
-        /// A file with the new password, or - for standard input [default: CORELOG_NEW_PASSWORD, or a prompt]
+        /// A file with the new password, or - for standard input [default: CORELOG_NEW_PASSWORD,
+        /// or a prompt]
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
         /// Rounds of hashing, from 4096 to 16384
