@@ -173,7 +173,8 @@ def check_missing_rights_leave_gaps(site):
     commit(node, "seen", "hidden", 0)
     node.allow("alice", "--operation", "describe", "--topic", "seen", "--group", "seen")
     rows, gaps = topics(node, user="alice")
-    found = {name: fields(it, "records", "bytes", "bytes_in_per_second") for name, it in rows.items()}
+    figures = ("records", "bytes", "bytes_in_per_second")
+    found = {name: fields(row, *figures) for name, row in rows.items()}
     expect(found, {"seen": [1, None, None]}, "the topics")
     assert len(gaps) == 1 and "CLUSTER_AUTHORIZATION_FAILED" in gaps[0], gaps
     assert gaps[0] in node.cli("topic", "list", "--details", user="alice")

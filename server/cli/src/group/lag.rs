@@ -14,13 +14,13 @@ use super::{number, word};
 use crate::bulk::offsets::{self, End, Offsets};
 use crate::bulk::timestamps::{self, Timestamps, Wanted};
 use crate::bulk::{Brokers, Gaps, PartitionKey, all_partitions, position};
-use crate::client::{Cluster, Topic};
+use crate::client::{Cluster, Topic, connect};
 use crate::clock;
 use crate::failure::Failure;
-use crate::output::Table;
+use crate::output::{Table, print};
 
 #[derive(Debug, Serialize)]
-pub(super) struct LagList {
+struct LagList {
     groups: Vec<GroupRow>,
     gaps: Gaps,
 }
@@ -58,7 +58,12 @@ struct Reader {
 /// By name: two brokers list a group that moves meanwhile.
 type Readers = BTreeMap<String, (GroupListing, Reader)>;
 
-pub(super) fn find(cluster: &mut Cluster, arguments: &ListArguments) -> Result<LagList, Failure> {
+pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
+    let client = &arguments.client;
+    print(client.output, &find(&mut connect(&client.bootstrap)?, arguments)?)
+}
+
+fn find(cluster: &mut Cluster, arguments: &ListArguments) -> Result<LagList, Failure> {
     let topics = match &arguments.topic {
         Some(name) => vec![cluster.topic(name)?],
         None => cluster.topics()?,

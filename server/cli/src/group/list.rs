@@ -7,7 +7,7 @@ use clap::Args;
 use corelog_wire::messages::list_groups::{ListGroupsRequest, ListedGroup};
 use serde::Serialize;
 
-use super::{lag, some, word};
+use super::{some, word};
 use crate::client::{ClientArguments, Connection, connect};
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
@@ -48,12 +48,12 @@ pub(crate) struct ListArguments {
     kind: Option<String>,
     /// Add each group's members, topics, and lag in records and seconds
     #[arg(long)]
-    lag: bool,
+    pub(super) lag: bool,
     /// Only the groups that read this topic, with their lag in it
     #[arg(long, value_name = "TOPIC", requires = "lag")]
     pub(super) topic: Option<String>,
     #[command(flatten)]
-    client: ClientArguments,
+    pub(super) client: ClientArguments,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -75,9 +75,6 @@ pub(super) struct GroupListing {
 
 pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
     let mut cluster = connect(&arguments.client.bootstrap)?;
-    if arguments.lag {
-        return print(arguments.client.output, &lag::find(&mut cluster, arguments)?);
-    }
     // By name: a group that moves meanwhile is told of by two brokers.
     let mut groups = BTreeMap::new();
     for listed in

@@ -47,6 +47,7 @@ pub(super) enum GroupCommand {
 
 pub(super) fn run(command: GroupCommand) -> Result<(), Failure> {
     match command {
+        GroupCommand::List(arguments) if arguments.lag => lag::run(&arguments),
         GroupCommand::List(arguments) => list::run(&arguments),
         GroupCommand::Describe { name, client } => describe::run(&name, &client),
         GroupCommand::Delete { names, client } => delete::run(&names, &client),

@@ -9,14 +9,14 @@ use super::list::TopicListing;
 use super::sizes::{Size, Sizes};
 use crate::bulk::offsets::{self, End, Offsets};
 use crate::bulk::{Brokers, Gaps, all_partitions};
-use crate::client::{Cluster, Topic};
+use crate::client::{ClientArguments, Cluster, Topic, connect};
 use crate::cluster::activity::topic_rates;
 use crate::embedded;
 use crate::failure::{Failure, check};
-use crate::output::{Table, size};
+use crate::output::{Table, print, size};
 
 #[derive(Debug, Serialize)]
-pub(super) struct DetailedList {
+struct DetailedList {
     topics: Vec<TopicRow>,
     gaps: Gaps,
 }
@@ -39,7 +39,11 @@ struct TopicRow {
     offline_partitions: usize,
 }
 
-pub(super) fn find(cluster: &mut Cluster) -> Result<DetailedList, Failure> {
+pub(super) fn run(client: &ClientArguments) -> Result<(), Failure> {
+    print(client.output, &find(&mut connect(&client.bootstrap)?)?)
+}
+
+fn find(cluster: &mut Cluster) -> Result<DetailedList, Failure> {
     let topics = cluster.topics()?;
     // The console asks again, and then the brokers have measured.
     let rates = topic_rates(cluster, embedded::current().is_none());

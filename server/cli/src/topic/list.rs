@@ -4,7 +4,6 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::details;
 use crate::client::{ClientArguments, Topic, connect};
 use crate::failure::Failure;
 use crate::output::{Table, print};
@@ -24,12 +23,8 @@ pub(super) struct TopicListing {
     internal: bool,
 }
 
-pub(super) fn run(has_details: bool, client: &ClientArguments) -> Result<(), Failure> {
-    let mut cluster = connect(&client.bootstrap)?;
-    if has_details {
-        return print(client.output, &details::find(&mut cluster)?);
-    }
-    let topics = cluster.topics()?;
+pub(super) fn run(client: &ClientArguments) -> Result<(), Failure> {
+    let topics = connect(&client.bootstrap)?.topics()?;
     print(client.output, &TopicList { topics: topics.iter().map(TopicListing::new).collect() })
 }
 

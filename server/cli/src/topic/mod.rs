@@ -70,7 +70,8 @@ pub(super) enum TopicCommand {
 pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
     match command {
         TopicCommand::Create(arguments) => create::run(&arguments),
-        TopicCommand::List { details, client } => list::run(details, &client),
+        TopicCommand::List { details: false, client } => list::run(&client),
+        TopicCommand::List { details: true, client } => details::run(&client),
         TopicCommand::Describe { name, no_configs, client } => {
             describe::run(&name, !no_configs, &client)
         }
