@@ -3,9 +3,7 @@
 use std::borrow::Cow;
 use std::str::FromStr;
 
-use serde::Deserialize;
-use serde::de::IgnoredAny;
-
+use super::json;
 use crate::format::{Encoding, Field, Format, Piece};
 use crate::{place, separator};
 
@@ -79,7 +77,7 @@ impl InputFormat {
     /// What is wrong, as the rest of a sentence that begins with the line.
     pub(super) fn read<'a>(&self, line: &'a [u8]) -> Result<InputRecord<'a>, String> {
         match self {
-            InputFormat::Json => read_json(line),
+            InputFormat::Json => json::read(line).map(InputRecord::from),
             InputFormat::Text(Format(pieces)) => read_text(pieces, line),
         }
     }
@@ -155,59 +153,18 @@ impl<'a> InputRecord<'a> {
     }
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct JsonRecord {
-    #[serde(default, rename = "topic")]
-    _topic: IgnoredAny,
-    partition: Option<i32>,
-    #[serde(default, rename = "offset")]
-    _offset: IgnoredAny,
-    timestamp: Option<i64>,
-    key: Option<JsonBytes>,
-    /// Must be there, if as null: nobody is to delete a key by mistake.
-    #[serde(deserialize_with = "Option::deserialize")]
-    value: Option<JsonBytes>,
-    #[serde(default)]
-    headers: Vec<JsonHeader>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct JsonHeader {
-    #[serde(alias = "key")]
-    name: String,
-    value: Option<JsonBytes>,
-}
-
-#[derive(Deserialize)]
-#[serde(untagged, expecting = "expected null, a string, or an object with `base64`")]
-enum JsonBytes {
-    Text(String),
-    Encoded { base64: String },
-}
-
-fn read_json(line: &[u8]) -> Result<InputRecord<'static>, String> {
-    let record: JsonRecord = serde_json::from_slice(line).map_err(|error| {
-        // The parser sees each line as the first.
-        format!("is not a record in JSON: {error}").replace(" at line 1 column ", " at column ")
-    })?;
-    let bytes = |json| match json {
-        None => Ok(None),
-        Some(JsonBytes::Text(text)) => Ok(Some(Cow::from(text.into_bytes()))),
-        Some(JsonBytes::Encoded { base64 }) => match Encoding::Base64.decode(base64.as_bytes()) {
-            Ok(bytes) => Ok(Some(Cow::from(bytes.into_owned()))),
-            Err(expected) => Err(format!("has bytes that are not {expected}")),
-        },
-    };
-    let headers = record.headers.into_iter().map(|header| Ok((header.name, bytes(header.value)?)));
-    Ok(InputRecord {
-        partition: record.partition,
-        timestamp: record.timestamp,
-        key: bytes(record.key)?,
-        value: bytes(record.value)?,
-        headers: headers.collect::<Result<_, String>>()?,
-    })
+impl From<json::Record> for InputRecord<'_> {
+    fn from(record: json::Record) -> Self {
+        let owned = |bytes: Option<json::Blob>| bytes.map(|bytes| Cow::Owned(bytes.0));
+        let headers = record.headers.into_iter().map(|header| (header.name.0, owned(header.value)));
+        InputRecord {
+            partition: record.partition,
+            timestamp: record.timestamp,
+            key: owned(record.key),
+            value: owned(record.value),
+            headers: headers.collect(),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -5,11 +5,12 @@
 
 mod encode;
 mod input;
+mod json;
 mod lines;
 mod summary;
 
 use std::hash::{BuildHasher, RandomState};
-use std::io::{self, IsTerminal, Read};
+use std::io::Read;
 
 use clap::Args;
 use corelog_client::blocking::{Sender, producer_id};
@@ -24,7 +25,7 @@ use super::clock::now;
 use super::failure::Failure;
 use super::output::{counted, print, print_error};
 use super::place::Place;
-use super::{format, progress, separator};
+use super::{embedded, format, progress, separator};
 use encode::{EncodeArguments, Encoder};
 use input::{InputFormat, InputRecord};
 use lines::{LineRules, Lines};
@@ -48,6 +49,9 @@ pub(super) struct ProduceArguments {
     /// --help lists the fields
     #[arg(short, long, conflicts_with = "key_separator")]
     format: Option<InputFormat>,
+    /// Read lines as `consume -o json` prints them; the same as --format json
+    #[arg(long, conflicts_with_all = ["format", "key_separator"])]
+    json: bool,
     /// The key of records whose line has none
     #[arg(short, long)]
     key: Option<String>,
@@ -109,17 +113,20 @@ pub(super) fn run(arguments: &ProduceArguments) -> Result<(), Failure> {
     };
     let encoders = arguments.schemas.encoders(&topic.name, &arguments.client.bootstrap)?;
     let id = producer_id(&mut cluster, arguments.acks)?;
-    let plain = || InputFormat::plain(arguments.key_separator.as_deref());
+    let of_flags = || match arguments.json {
+        true => InputFormat::Json,
+        false => InputFormat::plain(arguments.key_separator.as_deref()),
+    };
     let mut producer = Producer {
         arguments,
-        format: arguments.format.clone().unwrap_or_else(plain),
+        format: arguments.format.clone().unwrap_or_else(of_flags),
         encoders,
         partitioner,
         batches: Batches::new(arguments.compression, id),
         summary: Summary::new(&topic.name),
         sender: Sender { cluster, topic, acks: arguments.acks, is_idempotent: id.is_some() },
     };
-    match io::stdin().is_terminal() {
+    match embedded::is_stdin_terminal() {
         true => progress::stop(),
         false => progress::set("reading standard input"),
     }
@@ -128,7 +135,7 @@ pub(super) fn run(arguments: &ProduceArguments) -> Result<(), Failure> {
         drop_cr: !arguments.raw && !producer.format.has_byte(b'\r'),
         check_bom: !arguments.raw,
     };
-    let read = producer.read_all(Lines::new(io::stdin().lock(), rules));
+    let read = producer.read_all(Lines::new(embedded::stdin(), rules));
     // Also after a bad line: else it would depend on the pipe which earlier lines are written.
     if matches!(read, Ok(()) | Err(Failure::BadLine { .. })) {
         producer.finish()?;
