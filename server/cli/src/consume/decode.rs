@@ -8,16 +8,16 @@ use clap::Args;
 use corelog_core::record::Record;
 use corelog_schema::framing::{self, SchemaId};
 use corelog_schema::{JsonStyle, Schema};
+use serde::Serialize;
 
-use super::printer::Print;
 use crate::failure::Failure;
-use crate::output::counted;
-use crate::progress;
 use crate::registry::{Part, Registry, RegistryFlag};
 
 const HEADING: &str = "Schemas";
 /// Schemas that are kept. One more empties the cache.
 const CACHED: usize = 1000;
+/// The same for the bytes of their texts.
+const CACHED_BYTES: usize = 8 << 20;
 /// How long the refusal of an id is remembered.
 const REFUSAL_AGE: Duration = Duration::from_secs(60);
 
@@ -27,6 +27,10 @@ pub(super) struct DecodeArguments {
     /// Filters see that JSON. A record that cannot be decoded is reported and skipped
     #[arg(long, value_name = "PARTS", value_enum, value_delimiter = ',', help_heading = HEADING)]
     decode: Vec<Part>,
+    /// Print what cannot be decoded as it is stored, also if the registry fails or denies a schema.
+    /// JSON then names the schema, or the reason
+    #[arg(long, requires = "decode", help_heading = HEADING)]
+    lenient: bool,
     /// The registry's context in which the ids count
     #[arg(long, value_name = "NAME", requires = "decode", help_heading = HEADING)]
     schema_context: Option<String>,
@@ -39,122 +43,155 @@ pub(crate) fn schema_header<'a>(record: &Record<'a>, name: &str) -> Option<&'a [
     record.headers.filter(|(other, _)| *other == name.as_bytes()).last()?.1
 }
 
-type Found = Result<Arc<dyn Schema>, String>;
+/// The schema that has decoded a key or a value.
+#[derive(Debug, Serialize)]
+pub(super) struct SchemaName {
+    id: Option<i32>,
+    guid: Option<String>,
+    /// Registries before Confluent 8 do not say.
+    subject: Option<String>,
+    version: Option<i32>,
+    format: &'static str,
+}
 
-/// Decodes records for another printer.
-pub(super) struct Decoder<P> {
-    printer: P,
+/// What the registry has made of a key or a value.
+#[derive(Debug, Default)]
+pub(super) enum Decoded {
+    /// Null, not wanted, or with `--lenient` without a schema id.
+    #[default]
+    Raw,
+    /// The schema is named only with `--lenient`.
+    Json(String, Option<Arc<SchemaName>>),
+    /// With the reason.
+    Failed(String),
+}
+
+impl Decoded {
+    /// The JSON, or else the `stored` bytes.
+    pub(super) fn or<'a>(&'a self, stored: Option<&'a [u8]>) -> Option<&'a [u8]> {
+        match self {
+            Decoded::Json(json, _) => Some(json.as_bytes()),
+            Decoded::Raw | Decoded::Failed(_) => stored,
+        }
+    }
+}
+
+type Found = Result<(Arc<dyn Schema>, Arc<SchemaName>), String>;
+
+/// Decodes records.
+pub(super) struct Decoder {
     parts: Vec<Part>,
+    is_lenient: bool,
     /// The topic's name within its context.
     topic: String,
     registry: Registry,
     schemas: HashMap<(Part, SchemaId), (Found, Instant)>,
-    skipped: usize,
+    cached_bytes: usize,
+    /// Why the registry has failed, and when. It is not asked again for `REFUSAL_AGE`.
+    outage: Option<(String, Instant)>,
 }
 
 impl DecodeArguments {
-    pub(super) fn is_wanted(&self) -> bool {
-        !self.decode.is_empty()
-    }
-
-    pub(super) fn decoder<P>(
-        &self,
-        printer: P,
-        topic: &str,
-        bootstrap: &str,
-    ) -> Result<Decoder<P>, Failure> {
+    /// `None` without `--decode`.
+    pub(super) fn decoder(&self, topic: &str, bootstrap: &str) -> Result<Option<Decoder>, Failure> {
+        if self.decode.is_empty() {
+            return Ok(None);
+        }
         let context = self.schema_context.as_deref().unwrap_or_default().trim_matches([':', '.']);
-        Ok(Decoder {
-            printer,
+        Ok(Some(Decoder {
             parts: self.decode.clone(),
+            is_lenient: self.lenient,
             topic: if context.is_empty() { topic.into() } else { format!(":.{context}:{topic}") },
             registry: Registry::new(&self.registry, Some(bootstrap))?,
             schemas: HashMap::new(),
-            skipped: 0,
-        })
+            cached_bytes: 0,
+            outage: None,
+        }))
     }
 }
 
-impl<P> Decoder<P> {
-    /// A failure if a record was skipped.
-    pub(super) fn finish(&self) -> Result<(), Failure> {
-        match self.skipped {
-            0 => Ok(()),
-            count => Err(Failure::BadSchema(format!(
-                "{} could not be decoded; without --decode, -f '%v{{hex}}\\n' shows the bytes",
-                counted(count, "record")
-            ))),
-        }
+impl Decoder {
+    /// The key and the value. The inner error is why the record is skipped.
+    pub(super) fn decode(
+        &mut self,
+        record: &Record<'_>,
+    ) -> Result<Result<[Decoded; 2], String>, Failure> {
+        Ok(match [self.part(Part::Key, record)?, self.part(Part::Value, record)?] {
+            [Decoded::Failed(why), _] | [_, Decoded::Failed(why)] if !self.is_lenient => Err(why),
+            both => Ok(both),
+        })
     }
 
-    /// `None` for a part that is null or not wanted. The inner error is the record's fault.
-    fn json(
-        &mut self,
-        part: Part,
-        record: &Record<'_>,
-    ) -> Result<Result<Option<String>, String>, Failure> {
+    fn part(&mut self, part: Part, record: &Record<'_>) -> Result<Decoded, Failure> {
         let bytes = if part == Part::Key { record.key } else { record.value };
-        let Some(bytes) = bytes.filter(|_| self.parts.contains(&part)) else { return Ok(Ok(None)) };
-        let header = schema_header(record, part.header());
-        let Some((id, rest)) = framing::split(header.unwrap_or(bytes)) else {
-            return Ok(Err(format!("the {part} has no schema id")));
+        let Some(bytes) = bytes.filter(|_| self.parts.contains(&part)) else {
+            return Ok(Decoded::Raw);
         };
-        let decoded = self.schema(part, id)?.and_then(|schema| {
+        let header = schema_header(record, part.header());
+        let (id, rest) = match framing::split(header.unwrap_or(bytes)) {
+            // A small big-endian number begins like id 0.
+            None | Some((SchemaId::Id(..=0), _)) if self.is_lenient => return Ok(Decoded::Raw),
+            None => return Ok(Decoded::Failed(format!("the {part} has no schema id"))),
+            Some(framed) => framed,
+        };
+        let decoded = self.schema(part, id)?.and_then(|(schema, name)| {
             let decoded = match header {
                 Some(_) => schema.decode(&[rest, bytes].concat(), JsonStyle::Plain),
                 None => schema.decode(rest, JsonStyle::Plain),
             };
-            decoded.map_err(|error| error.to_string())
+            Ok((decoded.map_err(|error| error.to_string())?, name))
         });
-        Ok(decoded.map(Some).map_err(|why| format!("the {part} cannot be decoded: {why}")))
+        Ok(match decoded {
+            Ok((json, name)) => Decoded::Json(json, self.is_lenient.then_some(name)),
+            Err(why) => Decoded::Failed(format!("the {part} cannot be decoded: {why}")),
+        })
     }
 
-    /// Fails only if the registry does. A denial may concern only this id.
+    /// Fails only if the registry does, and not with `--lenient`. A denial may concern only this id.
     fn schema(&mut self, part: Part, id: SchemaId) -> Result<Found, Failure> {
         if let Some((found, since)) = self.schemas.get(&(part, id))
             && (found.is_ok() || since.elapsed() < REFUSAL_AGE)
         {
             return Ok(found.clone());
         }
-        let version = self.registry.by_id(id, &format!("{}-{part}", self.topic));
-        let found = match version.and_then(|version| self.registry.parse(&version)) {
+        if let Some((why, _)) = self.outage.as_ref().filter(|it| it.1.elapsed() < REFUSAL_AGE) {
+            return Ok(Err(why.clone()));
+        }
+        if self.schemas.len() >= CACHED || self.cached_bytes > CACHED_BYTES {
+            self.schemas.clear();
+            self.cached_bytes = 0;
+        }
+        let found = match self.load(part, id) {
             Ok(schema) => Ok(schema),
             Err(Failure::RegistryRefused(it)) if matches!(it.status, 403 | 404 | 422) => {
                 Err(it.to_string())
             }
             Err(Failure::BadSchema(why)) => Err(why),
+            Err(failure) if self.is_lenient => {
+                self.outage = Some((failure.to_string(), Instant::now()));
+                Err(failure.to_string())
+            }
             Err(failure) => return Err(failure),
         };
-        if self.schemas.len() >= CACHED {
-            self.schemas.clear();
-        }
         self.schemas.insert((part, id), (found.clone(), Instant::now()));
         Ok(found)
     }
-}
 
-impl<P: Print> Print for Decoder<P> {
-    fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<bool, Failure> {
-        match (self.json(Part::Key, record)?, self.json(Part::Value, record)?) {
-            (Ok(key), Ok(value)) => {
-                let key = key.as_deref().map(str::as_bytes).or(record.key);
-                let value = value.as_deref().map(str::as_bytes).or(record.value);
-                self.printer.record(partition, &Record { key, value, ..*record })
-            }
-            (Err(why), _) | (_, Err(why)) => {
-                self.skipped += 1;
-                self.printer.flush()?;
-                progress::note(format_args!("skipped {partition}:{}: {why}", record.offset));
-                Ok(false)
-            }
-        }
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        self.printer.flush()
-    }
-
-    fn counts(&self) -> String {
-        self.printer.counts()
+    fn load(
+        &mut self,
+        part: Part,
+        id: SchemaId,
+    ) -> Result<(Arc<dyn Schema>, Arc<SchemaName>), Failure> {
+        let version = self.registry.by_id(id, &format!("{}-{part}", self.topic))?;
+        let schema = self.registry.parse(&version)?;
+        self.cached_bytes += version.schema.len();
+        let name = SchemaName {
+            id: Some(version.id).filter(|id| *id > 0),
+            guid: version.guid,
+            subject: Some(version.subject).filter(|_| version.version > 0),
+            version: Some(version.version).filter(|number| *number > 0),
+            format: schema.format().name(),
+        };
+        Ok((schema, Arc::new(name)))
     }
 }

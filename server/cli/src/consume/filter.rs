@@ -7,6 +7,7 @@ use corelog_core::record::Record;
 use regex::bytes::Regex;
 use serde_json::Value;
 
+use super::path;
 use crate::place::Place;
 
 /// For `--help` and the man page.
@@ -21,6 +22,9 @@ const FIELDS: &str = "key, value, key.PATH, value.PATH, header.NAME, timestamp";
 /// Each before those that it begins with.
 const OPERATORS: [&str; 8] = ["!=", "!~", "<=", ">=", "=", "~", "<", ">"];
 
+/// A longer object or array is tested as it is written, not in compact form.
+const COMPACTED_BYTES: usize = 256 << 10;
+
 /// A condition that records must meet.
 #[derive(Clone, Debug)]
 pub(super) struct Filter {
@@ -29,11 +33,11 @@ pub(super) struct Filter {
     negated: bool,
 }
 
-/// Keys and values have a JSON pointer, which is empty for their bytes as they are.
+/// Keys and values have a path into JSON, which is empty for their bytes as they are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Field {
-    Key(String),
-    Value(String),
+    Key(Vec<String>),
+    Value(Vec<String>),
     Header(String),
     Timestamp,
 }
@@ -75,8 +79,8 @@ impl Filter {
     pub(super) fn accepts(&self, record: &Record<'_>) -> bool {
         let test = &self.test;
         let holds = match &self.field {
-            Field::Key(pointer) => test.holds_at(record.key, pointer),
-            Field::Value(pointer) => test.holds_at(record.value, pointer),
+            Field::Key(steps) => test.holds_at(record.key, steps),
+            Field::Value(steps) => test.holds_at(record.value, steps),
             Field::Header(wanted) => {
                 let named = record.headers.filter(|(name, _)| *name == wanted.as_bytes());
                 named.filter_map(|(_, value)| value).any(|value| test.holds(value))
@@ -90,10 +94,10 @@ impl Filter {
 impl Field {
     fn named(name: &str) -> Result<Field, String> {
         let (first, path) = name.split_at(name.find('.').unwrap_or(name.len()));
-        let pointer = path.replace('/', "~1").replace('.', "/");
+        let steps: Vec<String> = path.split('.').skip(1).map(str::to_owned).collect();
         match (first, path.strip_prefix('.')) {
-            ("key", _) => Ok(Field::Key(pointer)),
-            ("value", _) => Ok(Field::Value(pointer)),
+            ("key", _) => Ok(Field::Key(steps)),
+            ("value", _) => Ok(Field::Value(steps)),
             ("header", Some(name)) => Ok(Field::Header(name.to_owned())),
             ("timestamp", None) => Ok(Field::Timestamp),
             _ => Err(format!("`{name}` is not one of {FIELDS}")),
@@ -118,15 +122,19 @@ impl Test {
         Ok(Test::Compares(order, number))
     }
 
-    fn holds_at(&self, bytes: Option<&[u8]>, pointer: &str) -> bool {
+    fn holds_at(&self, bytes: Option<&[u8]>, steps: &[String]) -> bool {
         let Some(bytes) = bytes else { return false };
-        if pointer.is_empty() {
+        if steps.is_empty() {
             return self.holds(bytes);
         }
-        match serde_json::from_slice::<Value>(bytes).unwrap_or_default().pointer(pointer) {
-            None | Some(Value::Null) => false,
-            Some(Value::String(text)) => self.holds(text.as_bytes()),
-            Some(other) => self.holds(other.to_string().as_bytes()),
+        let Some(json) = path::find(bytes, steps) else { return false };
+        if json.len() > COMPACTED_BYTES && !json.starts_with('"') {
+            return self.holds(json.as_bytes());
+        }
+        match serde_json::from_str::<Value>(json).unwrap_or_default() {
+            Value::Null => false,
+            Value::String(text) => self.holds(text.as_bytes()),
+            other => self.holds(other.to_string().as_bytes()),
         }
     }
 

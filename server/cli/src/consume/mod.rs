@@ -1,18 +1,26 @@
 //! `corelog consume`: prints the records of a topic, up to its end or for ever.
 
 mod bound;
+mod budget;
+mod csv;
 mod decode;
 mod filter;
+#[cfg(test)]
+mod fixture;
+mod json;
+mod merge;
+mod path;
 mod positions;
 mod printer;
+mod reader;
 pub(super) mod short_flag;
 
-use std::fmt::Display;
-use std::time::{Duration, Instant};
+use std::io::Write;
+use std::num::NonZeroU64;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 
-use super::client::{ClientArguments, Cluster, Refusal, Retries, Topic, connect, records};
+use super::client::{ClientArguments, Cluster, Topic, connect};
 use super::failure::Failure;
 use super::format::{self, Encoding, Field, Format, Piece};
 use super::output::{self, OutputFormat};
@@ -22,18 +30,25 @@ use bound::Bound;
 use decode::DecodeArguments;
 pub(super) use decode::schema_header;
 use filter::Filter;
+use json::JsonStyle;
+use merge::{Order, Page};
 use positions::{Positions, Selection};
 pub(super) use printer::Print;
-use printer::{Printer, TextStyle};
+use printer::{Printer, Renderer, Style, TextStyle};
+use reader::{Extent, PARTITION_MAX_BYTES, Reader};
+
+/// Offline partitions that a warning names.
+const NAMED_PARTITIONS: usize = 20;
 
 #[derive(Debug, Args)]
 #[command(after_long_help = [format::HELP, filter::HELP].join("\n\n"))]
+#[command(group = ArgGroup::new("page").conflicts_with("count"))]
 pub(super) struct ConsumeArguments {
     /// The topic's name
     topic: String,
     /// Where to begin in each partition: start, end, an offset, +N behind the start, -N before the
     /// end, or a time: @MILLISECONDS since 1970, @-15m, 2026-01-31T12:00:00Z, or 2026-01-31 for
-    /// midnight UTC
+    /// midnight UTC; or PARTITION:OFFSET,... with the start of the other partitions
     #[arg(long, value_name = "PLACE", default_value = "start", allow_negative_numbers = true)]
     from: Bound,
     /// Where to end, written as --from; the record there is not printed
@@ -49,6 +64,19 @@ pub(super) struct ConsumeArguments {
     /// End after so many records are printed
     #[arg(short = 'n', long, value_name = "N")]
     count: Option<u64>,
+    /// Print the newest N records that meet the filters, of all partitions, the newest first. With
+    /// --follow, do so twice a second with the records that are new
+    #[arg(long, value_name = "N", group = "page")]
+    newest: Option<NonZeroU64>,
+    /// Print the oldest N records that meet the filters, of all partitions, the oldest first
+    #[arg(long, value_name = "N", group = "page", conflicts_with = "follow")]
+    oldest: Option<NonZeroU64>,
+    /// After --newest or --oldest, print the --to of older records and the --from of newer ones
+    #[arg(long, requires = "page")]
+    cursors: bool,
+    /// Leave out partitions that have no leader, with a warning, instead of waiting for them
+    #[arg(long)]
+    skip_offline: bool,
     /// Wait for more at the end, instead of ending there; -f without a format does the same
     #[arg(short = 'F', long, conflicts_with = "to")]
     follow: bool,
@@ -67,6 +95,17 @@ pub(super) struct ConsumeArguments {
     /// What to print between offset, key and value; \t is a tab
     #[arg(long, value_name = "SEP", default_value = "\\t", value_parser = separator::parse)]
     key_separator: String,
+    /// Print CSV with a head row. Text that a spreadsheet would run as a formula gets a ' in front
+    #[arg(long, conflicts_with_all = [
+        "format", "null", "print_key", "offsets", "key_separator", "max_field_bytes", "base64"
+    ])]
+    csv: bool,
+    /// In JSON, truncate longer keys, values and headers, and state their lengths. Filters see all
+    #[arg(long, value_name = "N")]
+    max_field_bytes: Option<usize>,
+    /// In JSON, print keys, values and the values of headers in base64, even if they are text
+    #[arg(long)]
+    base64: bool,
     #[command(flatten)]
     client: ClientArguments,
     #[command(flatten)]
@@ -74,15 +113,36 @@ pub(super) struct ConsumeArguments {
 }
 
 impl ConsumeArguments {
-    /// `None` for JSON.
-    fn text_style(&self) -> Option<TextStyle> {
+    fn style(&self) -> Result<Style, Failure> {
+        let ConsumeArguments { max_field_bytes, base64: is_base64, .. } = *self;
+        if self.csv {
+            return Ok(Style::Csv);
+        }
+        if self.client.output == OutputFormat::Json {
+            return Ok(Style::Json(JsonStyle { max_field_bytes, is_base64 }));
+        }
+        if max_field_bytes.is_some() || is_base64 {
+            return Err(Failure::Usage("--max-field-bytes and --base64 need -o json".to_owned()));
+        }
         // As kcat with a format, and as Kafka's console consumer without.
         let null = if self.format.is_some() { "" } else { "null" };
-        (self.client.output == OutputFormat::Text).then(|| TextStyle {
+        Ok(Style::Text(TextStyle {
             format: self.format.clone().unwrap_or_else(|| self.format_of_flags()),
             topic: self.topic.clone(),
             null: self.null.as_deref().unwrap_or(null).to_owned(),
-        })
+        }))
+    }
+
+    fn page(&self) -> Option<Page> {
+        let newest = self.newest.map(|count| (Order::Newest, count));
+        let (order, count) = newest.or(self.oldest.map(|count| (Order::Oldest, count)))?;
+        Some(Page { order, count: count.get(), has_cursors: self.cursors })
+    }
+
+    fn selection(&self) -> Selection {
+        let ConsumeArguments { partition, count, follow, skip_offline: skips_offline, .. } = *self;
+        let (from, to) = (self.from.clone(), self.to.clone());
+        Selection { from, to, partition, count, follow, skips_offline }
     }
 
     fn format_of_flags(&self) -> Format {
@@ -100,24 +160,37 @@ impl ConsumeArguments {
     }
 }
 
-/// Of a partition, in one answer.
-const PARTITION_MAX_BYTES: i32 = 4 << 20;
-/// How often `--follow` asks another broker for the leaders.
-const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
-
 pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
+    let (style, selection) = (arguments.style()?, arguments.selection());
     let mut cluster = connect(&arguments.client.bootstrap)?;
     let topic = cluster.topic(&arguments.topic)?;
-    let ConsumeArguments { from, to, partition, count, follow, .. } = *arguments;
-    let selection = Selection { from, to, partition, count, follow };
-    let mut printer = Printer::new(output::stream(), arguments.text_style(), &arguments.filters);
-    if !arguments.schemas.is_wanted() {
-        return read(&mut cluster, topic, &selection, &mut printer);
+    if arguments.skip_offline {
+        warn_of_offline(&topic, arguments.partition);
     }
-    let mut decoder =
-        arguments.schemas.decoder(printer, &topic.name, &arguments.client.bootstrap)?;
-    read(&mut cluster, topic, &selection, &mut decoder)?;
-    decoder.finish()
+    let decoder = arguments.schemas.decoder(&topic.name, &arguments.client.bootstrap)?;
+    let renderer = Renderer::new(style, &arguments.filters, decoder);
+    let mut printer = Printer::new(output::stream(), renderer);
+    if arguments.csv {
+        printer.out.write_all(csv::HEAD.as_bytes())?;
+    }
+    match arguments.page() {
+        Some(page) => {
+            page.print(&mut Reader::new(&mut cluster, topic), &selection, &mut printer)?
+        }
+        None => read(&mut cluster, topic, &selection, &mut printer)?,
+    }
+    printer.finish()
+}
+
+fn warn_of_offline(topic: &Topic, only: Option<i32>) {
+    let wanted = topic.partitions.iter().map(|it| it.index).filter(|it| only.unwrap_or(*it) == *it);
+    let offline: Vec<i32> = wanted.filter(|index| topic.leader(*index).is_err()).collect();
+    if !offline.is_empty() {
+        let named: Vec<_> = offline.iter().take(NAMED_PARTITIONS).map(i32::to_string).collect();
+        let more = if offline.len() > named.len() { ", ..." } else { "" };
+        let (count, named) = (output::counted(offline.len(), "partition"), named.join(", "));
+        progress::note(format_args!("warning: left out {count} without a leader: {named}{more}"));
+    }
 }
 
 /// Reads at most `count` records from the ends of the partitions.
@@ -130,75 +203,18 @@ pub(super) fn newest(
     // The last offsets may be the markers of transactions.
     let share = count.div_ceil(topic.partitions.len().max(1) as u64).max(10);
     let (from, to) = (Bound::BeforeEnd(share), Bound::At(Place::End));
-    let selection = Selection { from, to, partition: None, count: Some(count), follow: false };
+    let (partition, count) = (None, Some(count));
+    let selection = Selection { from, to, partition, count, follow: false, skips_offline: false };
     read(cluster, topic, &selection, printer)
 }
 
 fn read(
     cluster: &mut Cluster,
-    mut topic: Topic,
-    arguments: &Selection,
+    topic: Topic,
+    selection: &Selection,
     printer: &mut impl Print,
 ) -> Result<(), Failure> {
-    let mut positions = Positions::find(cluster, &topic, arguments)?;
-    let total = positions.remaining();
-    let mut retries = Retries::of_records(cluster);
-    let mut checked = Instant::now();
-    // While one leader has records, the others must not hold up the next round.
-    let mut is_idle = true;
-    while !positions.are_finished() {
-        let fetched =
-            cluster.fetch(&topic, positions.unfinished(), PARTITION_MAX_BYTES, is_idle)?;
-        let mut refused = fetched.outage;
-        is_idle = true;
-        for (partition, answer) in fetched.partitions {
-            let high_watermark = answer.high_watermark;
-            match records(&topic, partition, answer) {
-                Ok(records) if records.is_empty() => {
-                    refused =
-                        refused.or(positions.shortfall(&topic.name, partition, high_watermark));
-                }
-                Ok(records) => {
-                    is_idle = !cluster.has_several_brokers();
-                    positions.take(partition, &records, printer)?;
-                }
-                Err(Refusal::Diverged { epoch, end }) => {
-                    match positions.rewind(&topic.name, partition, epoch, end) {
-                        Some(loss) if arguments.follow => {
-                            output::print_error(format_args!("warning: {loss}"))
-                        }
-                        Some(loss) => return Err(loss),
-                        None => {}
-                    }
-                }
-                Err(Refusal::OutOfRange) => {
-                    return Err(positions.out_of_range(cluster, &topic, partition));
-                }
-                Err(Refusal::ForNow(failure)) => refused = Some(failure.into()),
-                Err(Refusal::ForGood(failure)) => return Err(failure.into()),
-            }
-        }
-        printer.flush()?;
-        show_progress(positions.remaining().zip(total), printer.counts());
-        if arguments.follow && checked.elapsed() > METADATA_MAX_AGE {
-            topic = cluster.cross_check(topic);
-            checked = Instant::now();
-        }
-        match refused {
-            None => retries.reset(),
-            Some(failure) => topic = retries.refresh(cluster, &topic, failure)?,
-        }
-    }
-    Ok(())
-}
-
-/// `offsets` are the remaining ones and all, if there is an end.
-fn show_progress(offsets: Option<(u64, u64)>, counts: impl Display) {
-    match offsets {
-        Some((remaining, total)) => {
-            let percent = progress::percent(total - remaining, total);
-            progress::set(format_args!("{percent} %, {counts}"));
-        }
-        None => progress::set(counts),
-    }
+    let positions = Positions::find(cluster, &topic, selection)?;
+    let extent = positions.remaining().map(|total| Extent { total, elsewhere: 0 });
+    Reader::new(cluster, topic).read(positions, extent, PARTITION_MAX_BYTES, printer)
 }

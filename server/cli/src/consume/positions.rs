@@ -1,14 +1,15 @@
 //! The position of the consumer in each partition, and where it ends.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::ops::Range;
 
 use bytes::Bytes;
-use corelog_client::fetch::unread;
 use corelog_core::record::Record;
 use corelog_core::record::batch::{BatchHeader, FrameError, split};
-use corelog_core::record::compress::MAX_DECOMPRESSED;
 
 use super::bound::Bound;
+use super::budget;
 use super::printer::Print;
 use crate::client::{Cluster, EARLIEST, Found, LATEST, Start, Topic};
 use crate::failure::Failure;
@@ -19,13 +20,66 @@ use crate::place::Place;
 const PARTITIONS_PER_FETCH: usize = 4096;
 
 /// The records to read, as the flags of `consume` say.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Selection {
     pub(super) from: Bound,
     pub(super) to: Bound,
     pub(super) partition: Option<i32>,
     pub(super) count: Option<u64>,
     pub(super) follow: bool,
+    /// Partitions without a leader are left out.
+    pub(super) skips_offline: bool,
+}
+
+/// The offsets that a selection means in one partition, and the ends of that partition.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Span {
+    pub(super) partition: i32,
+    pub(super) earliest: i64,
+    pub(super) latest: i64,
+    pub(super) from: i64,
+    pub(super) to: i64,
+}
+
+/// Finds the first and last offsets to read, by what the broker has now.
+pub(super) fn spans(
+    cluster: &mut Cluster,
+    topic: &Topic,
+    arguments: &Selection,
+) -> Result<Vec<Span>, Failure> {
+    let mut partitions: Vec<i32> = match arguments.partition {
+        Some(index) => vec![topic.partition(index)?.index],
+        None => topic.partitions.iter().map(|partition| partition.index).collect(),
+    };
+    partitions.retain(|index| !arguments.skips_offline || topic.leader(*index).is_ok());
+    for bound in [&arguments.from, &arguments.to] {
+        if let Bound::Each(offsets) = bound {
+            offsets.0.keys().try_for_each(|index| topic.partition(*index).map(drop))?;
+        }
+    }
+    // A new leader serves committed records before it reports an end (KIP-207).
+    let latest = match arguments.follow && arguments.from == Bound::At(Place::Start) {
+        true => Found::new(),
+        false => cluster.offsets(topic, &partitions, LATEST)?,
+    };
+    let earliest = cluster.offsets(topic, &partitions, EARLIEST)?;
+    if let Bound::At(Place::Offset(offset)) = arguments.from {
+        check_offset(topic, offset, &earliest, &latest)?;
+    }
+    let mut search = |bound: &Bound| match *bound {
+        Bound::At(Place::Time(time)) => cluster.offsets(topic, &partitions, time),
+        _ => Ok(Found::new()),
+    };
+    let (from_time, to_time) = (search(&arguments.from)?, search(&arguments.to)?);
+    let span = |&partition: &i32| {
+        let (earliest, latest) = (offset(&earliest, partition, 0), offset(&latest, partition, 0));
+        let place = |bound: &Bound, by_time: &Found| {
+            bound.offset(partition, earliest, latest, offset(by_time, partition, latest))
+        };
+        let (from, to) = (place(&arguments.from, &from_time), place(&arguments.to, &to_time));
+        Span { partition, earliest, latest, from, to }
+    };
+    Ok(partitions.iter().map(span).collect())
 }
 
 /// A partition being read.
@@ -56,42 +110,30 @@ pub(super) struct Positions {
 }
 
 impl Positions {
-    /// Finds the first and last offsets to read, by what the broker has now.
     pub(super) fn find(
         cluster: &mut Cluster,
         topic: &Topic,
         arguments: &Selection,
     ) -> Result<Positions, Failure> {
-        let partitions: Vec<i32> = match arguments.partition {
-            Some(index) => vec![topic.partition(index)?.index],
-            None => topic.partitions.iter().map(|partition| partition.index).collect(),
+        let position = |Span { partition, from, to, .. }: Span| Position {
+            partition,
+            next: from,
+            end: (!arguments.follow).then_some(to),
+            last_epoch: None,
         };
-        // A new leader serves committed records before it reports an end (KIP-207).
-        let latest = match arguments.follow && arguments.from == Bound::At(Place::Start) {
-            true => Found::new(),
-            false => cluster.offsets(topic, &partitions, LATEST)?,
+        let positions = spans(cluster, topic, arguments)?.into_iter().map(position).collect();
+        Ok(Positions { positions, left: arguments.count })
+    }
+
+    /// At the starts of these ranges of offsets, by partition.
+    pub(super) fn within(ranges: &BTreeMap<i32, Range<i64>>) -> Positions {
+        let position = |(&partition, range): (&i32, &Range<i64>)| Position {
+            partition,
+            next: range.start,
+            end: Some(range.end),
+            last_epoch: None,
         };
-        let earliest = cluster.offsets(topic, &partitions, EARLIEST)?;
-        if let Bound::At(Place::Offset(offset)) = arguments.from {
-            check_offset(topic, offset, &earliest, &latest)?;
-        }
-        let mut search = |bound| match bound {
-            Bound::At(Place::Time(time)) => cluster.offsets(topic, &partitions, time),
-            _ => Ok(Found::new()),
-        };
-        let (from_time, to_time) = (search(arguments.from)?, search(arguments.to)?);
-        let position = |&partition: &i32| {
-            let (earliest, latest) =
-                (offset(&earliest, partition, 0), offset(&latest, partition, 0));
-            let next =
-                arguments.from.offset(earliest, latest, offset(&from_time, partition, latest));
-            let end = arguments.to.offset(earliest, latest, offset(&to_time, partition, latest));
-            Position { partition, next, end: (!arguments.follow).then_some(end), last_epoch: None }
-        };
-        Ok(Positions {
-            positions: partitions.iter().map(position).collect(),
-            left: arguments.count,
-        })
+        Positions { positions: ranges.iter().map(position).collect(), left: None }
     }
 
     pub(super) fn are_finished(&self) -> bool {
@@ -134,6 +176,10 @@ impl Positions {
         let position = &mut positions[at];
         let before = position.next;
         for batch in split(batches) {
+            budget::check_cancelled()?;
+            if !printer.wants(partition) {
+                position.end = Some(position.next);
+            }
             if *left == Some(0) || position.is_finished() {
                 return Ok(());
             }
@@ -215,8 +261,8 @@ impl Position {
         left: &mut Option<u64>,
         printer: &mut impl Print,
     ) -> Result<(), Failure> {
-        let records = unread(header, batch, self.next, MAX_DECOMPRESSED);
-        if let Some(records) = records.map_err(|why| self.bad_batch(&why))? {
+        let opened = budget::open(header, batch, self.next).map_err(|why| self.bad_batch(&why))?;
+        if let Some(records) = &opened.records {
             for record in records.iter() {
                 let record = record.map_err(|error| self.bad_batch(&error))?;
                 if !self.wants(&record) {

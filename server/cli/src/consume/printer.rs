@@ -1,23 +1,34 @@
-//! Prints the records that meet the filters: in a format, or as a JSON object on each line.
+//! Prints the records that meet the filters: in a format, as JSON or as CSV.
 
 use std::io::{self, Write};
 use std::time::{Duration, UNIX_EPOCH};
 
 use corelog_core::record::Record;
-use serde::Serialize;
 
+use super::csv;
+use super::decode::{Decoded, Decoder};
 use super::filter::Filter;
+use super::json::JsonStyle;
 use crate::failure::Failure;
 use crate::format::{Encoding, Field, Format, Piece};
-use crate::output::{Blob, Header, counted};
+use crate::output::counted;
+use crate::progress;
 
 /// Milliseconds since 1970 at which RFC 3339 ends.
 const YEAR_10000: u64 = 253_402_300_800_000;
+
+/// Different reasons for raw output that are reported outside JSON.
+const REPORTED_REASONS: usize = 10;
 
 /// Prints records.
 pub(crate) trait Print {
     /// Says whether the record was printed.
     fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<bool, Failure>;
+
+    /// Whether further records of this partition are of use.
+    fn wants(&self, _partition: i32) -> bool {
+        true
+    }
 
     /// Called after each round of fetches.
     fn flush(&mut self) -> io::Result<()> {
@@ -39,38 +50,128 @@ pub(super) struct TextStyle {
     pub(super) null: String,
 }
 
-pub(super) struct Printer<W> {
-    out: W,
-    /// JSON without one.
-    text: Option<TextStyle>,
+/// How records are written.
+#[derive(Clone, Debug)]
+pub(super) enum Style {
+    Text(TextStyle),
+    Json(JsonStyle),
+    Csv,
+}
+
+/// What became of a record.
+pub(super) enum Outcome {
+    Written,
+    Filtered,
+    /// With the reason.
+    Undecodable(String),
+}
+
+/// Decodes, filters and writes a record.
+pub(super) struct Renderer {
+    style: Style,
     filters: Vec<Filter>,
-    read: usize,
-    printed: usize,
+    decoder: Option<Decoder>,
+    /// Why records were written raw.
+    reported: Vec<String>,
+}
+
+impl Renderer {
+    pub(super) fn new(style: Style, filters: &[Filter], decoder: Option<Decoder>) -> Renderer {
+        Renderer { style, filters: filters.to_vec(), decoder, reported: Vec::new() }
+    }
+
+    pub(super) fn is_json(&self) -> bool {
+        matches!(self.style, Style::Json(_))
+    }
+
+    pub(super) fn write(
+        &mut self,
+        out: &mut impl Write,
+        partition: i32,
+        stored: &Record<'_>,
+    ) -> Result<Outcome, Failure> {
+        let decoded = match self.decoder.as_mut().map(|it| it.decode(stored)).transpose()? {
+            None => [Decoded::Raw, Decoded::Raw],
+            Some(Ok(decoded)) => decoded,
+            Some(Err(why)) => return Ok(Outcome::Undecodable(why)),
+        };
+        let (key, value) = (decoded[0].or(stored.key), decoded[1].or(stored.value));
+        let record = Record { key, value, ..*stored };
+        if !self.filters.iter().all(|filter| filter.accepts(&record)) {
+            return Ok(Outcome::Filtered);
+        }
+        match &self.style {
+            Style::Json(style) => style.write(out, partition, stored, &decoded)?,
+            Style::Text(style) => style.write(out, partition, &record)?,
+            Style::Csv => csv::write(out, partition, &record)?,
+        }
+        for part in &decoded {
+            if let Decoded::Failed(why) = part
+                && !self.is_json()
+                && self.reported.len() < REPORTED_REASONS
+                && !self.reported.contains(why)
+            {
+                progress::note(format_args!("{partition}:{} is raw: {why}", stored.offset));
+                self.reported.push(why.clone());
+            }
+        }
+        Ok(Outcome::Written)
+    }
+}
+
+pub(super) struct Printer<W> {
+    pub(super) out: W,
+    pub(super) renderer: Renderer,
+    pub(super) read: usize,
+    pub(super) printed: usize,
+    /// Records that could not be decoded.
+    skipped: usize,
 }
 
 impl<W: Write> Printer<W> {
-    pub(super) fn new(out: W, text: Option<TextStyle>, filters: &[Filter]) -> Printer<W> {
-        Printer { out, text, filters: filters.to_vec(), read: 0, printed: 0 }
+    pub(super) fn new(out: W, renderer: Renderer) -> Printer<W> {
+        Printer { out, renderer, read: 0, printed: 0, skipped: 0 }
+    }
+
+    /// Prints a record that the renderer has written before.
+    pub(super) fn line(&mut self, line: &[u8]) -> io::Result<()> {
+        self.printed += 1;
+        self.out.write_all(line)
+    }
+
+    /// Reports a record that cannot be decoded.
+    pub(super) fn skip(&mut self, partition: i32, offset: i64, why: &str) -> io::Result<()> {
+        self.skipped += 1;
+        self.out.flush()?;
+        progress::note(format_args!("skipped {partition}:{offset}: {why}"));
+        Ok(())
+    }
+
+    /// A failure if a record was skipped.
+    pub(super) fn finish(&mut self) -> Result<(), Failure> {
+        self.out.flush()?;
+        match self.skipped {
+            0 => Ok(()),
+            count => Err(Failure::BadSchema(format!(
+                "{} could not be decoded; without --decode, -f '%v{{hex}}\\n' shows the bytes",
+                counted(count, "record")
+            ))),
+        }
     }
 }
 
 impl<W: Write> Print for Printer<W> {
     fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<bool, Failure> {
         self.read += 1;
-        if !self.filters.iter().all(|filter| filter.accepts(record)) {
-            return Ok(false);
-        }
-        let out = &mut self.out;
-        match &self.text {
-            Some(style) => style.write(out, partition, record)?,
-            None => {
-                let line = JsonRecord::new(partition, record);
-                serde_json::to_writer(&mut *out, &line).map_err(io::Error::from)?;
-                out.write_all(b"\n")?;
+        match self.renderer.write(&mut self.out, partition, record)? {
+            Outcome::Written => {
+                self.printed += 1;
+                return Ok(true);
             }
+            Outcome::Undecodable(why) => self.skip(partition, record.offset.0, &why)?,
+            Outcome::Filtered => {}
         }
-        self.printed += 1;
-        Ok(true)
+        Ok(false)
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -109,7 +210,7 @@ impl TextStyle {
 }
 
 /// A timestamp that is no date stays a number.
-fn write_time(out: &mut impl Write, timestamp: i64) -> io::Result<()> {
+pub(super) fn write_time(out: &mut impl Write, timestamp: i64) -> io::Result<()> {
     match u64::try_from(timestamp) {
         Ok(ms) if ms < YEAR_10000 => {
             let time = UNIX_EPOCH + Duration::from_millis(ms);
@@ -133,45 +234,16 @@ fn write_headers(out: &mut impl Write, encoding: Encoding, record: &Record<'_>) 
     Ok(())
 }
 
-#[derive(Serialize)]
-struct JsonRecord<'a> {
-    partition: i32,
-    offset: i64,
-    /// Milliseconds since 1970.
-    timestamp: i64,
-    key: Blob<'a>,
-    value: Blob<'a>,
-    headers: Vec<Header<'a>>,
-}
-
-impl<'a> JsonRecord<'a> {
-    fn new(partition: i32, record: &Record<'a>) -> JsonRecord<'a> {
-        JsonRecord {
-            partition,
-            offset: record.offset.0,
-            timestamp: record.timestamp.0,
-            key: Blob(record.key),
-            value: Blob(record.value),
-            headers: Header::all(record),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use corelog_core::id::{Offset, Timestamp};
-    use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Records};
+    use crate::consume::fixture::with_record;
+    use corelog_core::id::Timestamp;
+    use corelog_core::record::NewRecord;
 
-    fn printed(mut printer: Printer<Vec<u8>>, record: NewRecord<'_>) -> String {
-        let mut builder = BatchBuilder::new(Codec::None).base_offset(Offset(7));
-        builder.append(record);
-        let batch = builder.build().expect("small");
-        let header = BatchHeader::parse(&batch).expect("whole");
-        let records = Records::open(&header, &batch, 1 << 20).expect("not compressed");
-        for record in records.iter() {
-            printer.record(3, &record.expect("well formed")).expect("memory takes all");
-        }
+    fn printed(style: Style, record: NewRecord<'_>) -> String {
+        let mut printer = Printer::new(Vec::new(), Renderer::new(style, &[], None));
+        with_record(7, record, |record| printer.record(3, record)).expect("memory takes all");
         String::from_utf8(printer.out).expect("UTF-8")
     }
 
@@ -200,14 +272,14 @@ mod tests {
         ] {
             let format = format.parse().expect(format);
             let style = TextStyle { format, topic: "t".to_owned(), null: "null".to_owned() };
-            assert_eq!(printed(Printer::new(Vec::new(), Some(style), &[]), record), expected);
+            assert_eq!(printed(Style::Text(style), record), expected);
         }
     }
 
     #[test]
     fn json_has_everything_on_one_line() {
         assert_eq!(
-            printed(Printer::new(Vec::new(), None, &[]), record()),
+            printed(Style::Json(JsonStyle::default()), record()),
             r#"{"partition":3,"offset":7,"timestamp":1700000000000,"key":"k","value":"v","#
                 .to_owned()
                 + r#""headers":[{"name":"h","value":{"base64":"/w=="}},{"name":"h","value":null}]}"#

@@ -54,7 +54,7 @@ pub(super) const ALLOWED: &[Row] = {
             ReadsRecords,
             &[
                 "from to filter partition count follow decode schema-context",
-                "newest max-field-bytes csv",
+                "newest oldest cursors skip-offline max-field-bytes base64 csv lenient",
             ],
         ),
         ("feature list", Reads, &[]),

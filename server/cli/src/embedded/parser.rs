@@ -14,6 +14,8 @@ use super::allowed::{ALLOWED, Row, flags};
 const QUOTED: usize = 40;
 /// The product of the numbers of values of all arguments. `acl add` makes an ACL of each.
 const COMBINATIONS: usize = 100_000;
+/// Filters of `consume`. Parsing compiles their regular expressions, each to 10 MiB at most.
+const FILTERS: usize = 10;
 
 /// For each allowed command, a command line that has no other. A request copies only that one.
 pub(super) struct Parser(Vec<(&'static Row, Command)>);
@@ -42,6 +44,10 @@ impl Parser {
             let words = String::from_iter(words.chars().take(QUOTED));
             return Err(format!("the console does not run `corelog {words}`; use a terminal"));
         };
+        let flags = args.iter().take_while(|word| *word != "--");
+        if flags.filter(|word| word.starts_with("--filter")).count() > FILTERS {
+            return Err(format!("the console takes at most {FILTERS} filters; use a terminal"));
+        }
         let matches = template.clone().try_get_matches_from(args).map_err(|why| message(&why))?;
         let (mut command, mut own) = (template, &matches);
         while let Some((name, inner)) = own.subcommand() {
@@ -187,8 +193,10 @@ mod tests {
     fn a_refusal_says_why() {
         let parser = Parser::new(&Cli::command());
         let many = format!("acl add {}", "--principal u --topic t --host * ".repeat(50));
+        let filters = format!("consume t {}", "--filter=key ".repeat(FILTERS + 1));
         for (line, expected) in [
             (many.as_str(), "combinations"),
+            (filters.as_str(), "at most 10 filters"),
             ("", "does not run"),
             ("start --dev", "does not run `corelog start --dev`"),
             ("topic", "does not run"),

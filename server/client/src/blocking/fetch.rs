@@ -27,12 +27,14 @@ pub struct Fetched<E> {
 
 impl<E: Fault> Cluster<E> {
     /// One request to each leader, all at once; the answers by partition. More than `most` bytes of
-    /// a partition are only in an answer that would have no whole batch else.
+    /// a partition are only in an answer that would have no whole batch else. The same holds
+    /// for more than `total` bytes of all leaders.
     pub fn fetch(
         &mut self,
         topic: &Topic,
         starts: Vec<Start>,
         most: i32,
+        total: i32,
         waits: bool,
     ) -> Result<Fetched<E>, E> {
         let mut failures: Vec<Failure> = Vec::new();
@@ -44,6 +46,7 @@ impl<E: Fault> Cluster<E> {
             }
         }
         let (mut sent, may_diverge) = (Vec::new(), self.has_several_brokers());
+        let max_bytes = MAX_BYTES.min(total / i32::try_from(leaders.len()).unwrap_or(1).max(1));
         for (leader, starts) in leaders {
             let pending = self.broker(leader).and_then(|broker| {
                 let has_epochs =
@@ -51,6 +54,7 @@ impl<E: Fault> Cluster<E> {
                 let max_wait_ms = if waits { MAX_WAIT_MS } else { 0 };
                 broker.send(&FetchRequest {
                     max_wait_ms,
+                    max_bytes,
                     ..request(topic, &starts, most, has_epochs)
                 })
             });

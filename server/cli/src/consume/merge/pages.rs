@@ -1,0 +1,167 @@
+//! Finds the ranges that a merge reads, and says where the pages before and after it begin.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+
+use super::{Merge, Order, Ranges, Source, len};
+use crate::consume::bound::{Bound, Offsets};
+use crate::consume::budget;
+use crate::consume::positions::{Positions, Selection, Span, spans};
+use crate::consume::printer::{Print, Printer};
+use crate::consume::reader::{Extent, PARTITION_MAX_BYTES, Reader};
+use crate::failure::Failure;
+use crate::progress;
+
+/// From the start of one round of `--follow` to the next.
+const ROUND: Duration = Duration::from_millis(500);
+/// How soon a pause between rounds notices a cancellation.
+const NAP: Duration = Duration::from_millis(50);
+/// A guess, for the size of a window's first fetch.
+const RECORD_BYTES: u64 = 512;
+const LEAST_FETCH_BYTES: u64 = 64 << 10;
+
+/// What `--newest` or `--oldest` asks for.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::consume) struct Page {
+    pub(in crate::consume) order: Order,
+    pub(in crate::consume) count: u64,
+    pub(in crate::consume) has_cursors: bool,
+}
+
+/// The line of `--cursors`.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct Cursors {
+    /// For `--newest N --to`.
+    older: String,
+    has_older: bool,
+    /// For `--oldest N --from`.
+    newer: String,
+    has_newer: bool,
+    /// Offsets between `--from` and `--to` that the page has not reached.
+    remaining: u64,
+    /// Records so far.
+    read: usize,
+}
+
+impl Page {
+    /// Prints the page. With `--follow`, each round prints a page of the records that are new.
+    pub(in crate::consume) fn print(
+        self,
+        reader: &mut Reader<'_>,
+        selection: &Selection,
+        printer: &mut Printer<impl Write>,
+    ) -> Result<(), Failure> {
+        let mut round = Selection { follow: false, ..selection.clone() };
+        let mut ends = match &selection.from {
+            Bound::Each(Offsets(offsets)) => offsets.clone(),
+            _ => BTreeMap::new(),
+        };
+        let mut is_first = true;
+        loop {
+            let began = Instant::now();
+            let spans = spans(reader.cluster, &reader.topic, &round)?;
+            let ranges: Ranges = spans.iter().map(|it| (it.partition, self.range(it))).collect();
+            let rest = Merge::new(&mut *reader, &mut *printer, &ranges, self.order, self.count);
+            let rest = rest.run()?;
+            if self.has_cursors && (is_first || len(&ranges) > 0) {
+                write_cursors(printer, &self.cursors(&spans, &rest, printer.read))?;
+            } else if !is_first && len(&rest) > 0 {
+                progress::note(format_args!("skipped {} offsets to keep up", len(&rest)));
+            }
+            printer.flush()?;
+            if !selection.follow {
+                return Ok(());
+            }
+            ends.extend(ranges.iter().map(|(partition, range)| (*partition, range.end)));
+            (round.from, is_first) = (Bound::Each(Offsets(ends.clone())), false);
+            budget::check_cancelled()?;
+            while began.elapsed() < ROUND {
+                thread::sleep(NAP);
+                budget::check_cancelled()?;
+            }
+            reader.check_leaders();
+        }
+    }
+
+    /// A range that ends before it begins is empty, at the place where the page begins.
+    fn range(self, span: &Span) -> std::ops::Range<i64> {
+        match self.order {
+            Order::Newest => span.from.min(span.to)..span.to,
+            Order::Oldest => span.from..span.to.max(span.from),
+        }
+    }
+
+    fn cursors(self, spans: &[Span], rest: &Ranges, read: usize) -> Cursors {
+        let (mut older, mut newer, mut has_newer) = (BTreeMap::new(), BTreeMap::new(), false);
+        for span in spans {
+            let (all, rest) = (self.range(span), &rest[&span.partition]);
+            let (first, next) = match self.order {
+                Order::Newest => (rest.end, all.end),
+                Order::Oldest => (all.start, rest.start),
+            };
+            // A partition that is not named is at its start.
+            older.extend((first > span.earliest).then_some((span.partition, first)));
+            newer.extend((next > span.earliest).then_some((span.partition, next)));
+            has_newer |= next < span.latest;
+        }
+        Cursors {
+            has_older: !older.is_empty(),
+            older: Offsets(older).to_string(),
+            newer: Offsets(newer).to_string(),
+            has_newer,
+            remaining: len(rest),
+            read,
+        }
+    }
+}
+
+fn write_cursors(printer: &mut Printer<impl Write>, cursors: &Cursors) -> io::Result<()> {
+    if printer.renderer.is_json() {
+        serde_json::to_writer(&mut printer.out, &BTreeMap::from([("cursors", cursors)]))?;
+        return printer.out.write_all(b"\n");
+    }
+    printer.flush()?;
+    if cursors.has_older {
+        progress::note(format_args!("older records: --newest N --to {}", cursors.older));
+    }
+    progress::note(format_args!("newer records: --oldest N --from {}", cursors.newer));
+    Ok(())
+}
+
+impl Source for Reader<'_> {
+    fn read(
+        &mut self,
+        ranges: &Ranges,
+        extent: Extent,
+        to: &mut impl Print,
+    ) -> Result<(), Failure> {
+        let width = len(ranges) / ranges.len().max(1) as u64;
+        let bytes = width.saturating_mul(RECORD_BYTES).max(LEAST_FETCH_BYTES);
+        let bytes = i32::try_from(bytes).unwrap_or(i32::MAX).min(PARTITION_MAX_BYTES);
+        Reader::read(self, Positions::within(ranges), Some(extent), bytes, to)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cursors_enclose_what_the_page_has_covered() {
+        let span = |partition| Span { partition, earliest: 10, latest: 50, from: 10, to: 50 };
+        for (order, rest, older, newer, has_newer, remaining) in [
+            (Order::Newest, [10..40, 10..10], "0:40", "0:50,1:50", false, 30),
+            (Order::Newest, [10..10, 10..10], "start", "0:50,1:50", false, 0),
+            (Order::Oldest, [10..50, 20..50], "start", "1:20", true, 70),
+        ] {
+            let page = Page { order, count: 1, has_cursors: true };
+            let found = page.cursors(&[span(0), span(1)], &(0..).zip(rest).collect(), 0);
+            let (has_older, older, newer) = (older != "start", older.into(), newer.into());
+            assert_eq!(found, Cursors { older, has_older, newer, has_newer, remaining, read: 0 });
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Fetches until all positions are at their ends, through changes of leaders.
+
+use std::fmt::Display;
+use std::time::{Duration, Instant};
+
+use corelog_wire::messages::fetch::PartitionData;
+
+use super::budget;
+use super::positions::Positions;
+use super::printer::Print;
+use crate::client::{Cluster, Refusal, Retries, Topic, records};
+use crate::failure::Failure;
+use crate::{output, progress};
+
+/// Of a partition, in one answer.
+pub(super) const PARTITION_MAX_BYTES: i32 = 4 << 20;
+/// How often `--follow` asks another broker for the leaders.
+const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How far a scan is, in offsets.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Extent {
+    pub(super) total: u64,
+    /// Unread, and not among the positions that are being read.
+    pub(super) elsewhere: u64,
+}
+
+/// Reads one topic.
+pub(super) struct Reader<'a> {
+    pub(super) cluster: &'a mut Cluster,
+    pub(super) topic: Topic,
+    /// When the leaders were last looked up.
+    checked: Instant,
+    /// When the progress was last shown.
+    shown: Instant,
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn new(cluster: &'a mut Cluster, topic: Topic) -> Reader<'a> {
+        Reader { cluster, topic, checked: Instant::now(), shown: Instant::now() }
+    }
+
+    /// Without an `extent` it follows. The first fetch asks for `bytes` of each partition, and
+    /// each further one for twice as many.
+    pub(super) fn read(
+        &mut self,
+        mut positions: Positions,
+        extent: Option<Extent>,
+        mut bytes: i32,
+        printer: &mut impl Print,
+    ) -> Result<(), Failure> {
+        let (follows, round_bytes) = (extent.is_none(), budget::round_bytes());
+        let mut retries = Retries::of_records(self.cluster);
+        // While one leader has records, the others must not hold up the next round.
+        let mut is_idle = true;
+        while !positions.are_finished() {
+            let starts = positions.unfinished();
+            let fetched = self.cluster.fetch(&self.topic, starts, bytes, round_bytes, is_idle)?;
+            bytes = bytes.saturating_mul(2).min(PARTITION_MAX_BYTES);
+            let mut refused = fetched.outage;
+            is_idle = true;
+            for (partition, answer) in fetched.partitions {
+                match self.take(&mut positions, partition, answer, follows, printer)? {
+                    Answer::Records => is_idle = !self.cluster.has_several_brokers(),
+                    Answer::Nothing => {}
+                    Answer::Refused(failure) => refused = Some(failure),
+                }
+                if self.shown.elapsed() > PROGRESS_INTERVAL {
+                    self.show_progress(&positions, extent, printer.counts());
+                }
+            }
+            printer.flush()?;
+            budget::check_cancelled()?;
+            self.show_progress(&positions, extent, printer.counts());
+            if follows {
+                self.check_leaders();
+            }
+            match refused {
+                None => retries.reset(),
+                Some(failure) => {
+                    self.topic = retries.refresh(self.cluster, &self.topic, failure)?
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Asks another broker for the leaders, if it is time.
+    pub(super) fn check_leaders(&mut self) {
+        if self.checked.elapsed() > METADATA_MAX_AGE {
+            self.topic = self.cluster.cross_check(self.topic.clone());
+            self.checked = Instant::now();
+        }
+    }
+
+    fn take(
+        &mut self,
+        positions: &mut Positions,
+        partition: i32,
+        answer: PartitionData,
+        follows: bool,
+        printer: &mut impl Print,
+    ) -> Result<Answer, Failure> {
+        let (topic, high_watermark) = (&self.topic, answer.high_watermark);
+        match records(topic, partition, answer) {
+            Ok(records) if records.is_empty() => {
+                let shortfall = positions.shortfall(&topic.name, partition, high_watermark);
+                Ok(shortfall.map_or(Answer::Nothing, Answer::Refused))
+            }
+            Ok(records) => positions.take(partition, &records, printer).map(|()| Answer::Records),
+            Err(Refusal::Diverged { epoch, end }) => {
+                match positions.rewind(&topic.name, partition, epoch, end) {
+                    Some(loss) if follows => output::print_error(format_args!("warning: {loss}")),
+                    Some(loss) => return Err(loss),
+                    None => {}
+                }
+                Ok(Answer::Nothing)
+            }
+            Err(Refusal::OutOfRange) => Err(positions.out_of_range(self.cluster, topic, partition)),
+            Err(Refusal::ForNow(failure)) => Ok(Answer::Refused(failure.into())),
+            Err(Refusal::ForGood(failure)) => Err(failure.into()),
+        }
+    }
+
+    fn show_progress(&mut self, left: &Positions, extent: Option<Extent>, counts: impl Display) {
+        self.shown = Instant::now();
+        match left.remaining().zip(extent) {
+            Some((remaining, Extent { total, elsewhere })) => {
+                let done = total.saturating_sub(remaining).saturating_sub(elsewhere);
+                progress::set(format_args!("{} %, {counts}", progress::percent(done, total)));
+            }
+            None => progress::set(counts),
+        }
+    }
+}
+
+/// What a partition's part of a response had.
+enum Answer {
+    Records,
+    Nothing,
+    /// A later attempt may succeed.
+    Refused(Failure),
+}
