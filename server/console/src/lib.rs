@@ -1,6 +1,34 @@
-//! The web console.
+//! The web console. Its page, in `web`, sends the words of a `corelog` command. This crate runs
+//! that command for the logged-in user, and streams the command's JSON back.
+//!
+//! ```text
+//! routes -> user (sessions) -> launch -> pool (slots) -> the command -> run (output) -> browser
+//! ```
+//!
+//! `sessions`, `jobs`, `slots` and `output` decide without I/O. `docs/design/services.md` describes
+//! the design.
 
+mod routes;
+
+mod launch;
+mod services;
+mod user;
+
+mod console;
+mod pool;
+mod run;
+
+mod assets;
 mod commands;
+mod cookie;
+mod guard;
+mod jobs;
+mod limits;
+mod output;
+mod sessions;
+mod slots;
 
 pub use axum::http;
 pub use commands::{Command, Commands, Dialers, Effect, Exit, Invocation, Services, Terminal};
+pub use console::{Host, Settings};
+pub use routes::router;

@@ -16,7 +16,7 @@ use corelog_client::{Connection, Options};
 use corelog_config::broker::Config;
 use corelog_config::load::Sources;
 use corelog_config::security::STANDARD_AUTHORIZER;
-use corelog_config::services::REGISTRY;
+use corelog_config::services::{CONSOLE, REGISTRY};
 use corelog_core::metadata::image::Address;
 use corelog_drive::Stop;
 use corelog_security::endpoint::{ClientSecurity, EndpointSettings};
@@ -74,6 +74,9 @@ impl DevSecurity {
             address
         });
         let hosts = hosts.into_iter().chain(registry.as_ref().map(|address| &*address.host));
+        let console = CONSOLE.address(base.settings());
+        let console = console.as_ref().map(|address| &*address.host);
+        let hosts = hosts.chain(console.filter(|host| !matches!(*host, "" | "0.0.0.0" | "::")));
         let hosts = BTreeSet::from_iter(hosts);
         let password = write_files(&directory, &hosts, registry.as_ref()).map_err(|error| {
             let fact = format!("{} cannot be written: {error}", directory.display());
@@ -191,6 +194,20 @@ impl DevSecurity {
         writeln!(out, "  kcat -L -b {address} -F {}", shell_word(&self.path("kcat.conf")))?;
         out.flush()
     }
+}
+
+/// Prints the URL of the console of `--dev`, and under `--secure` how to log in.
+pub(crate) fn announce_console(
+    url: &str,
+    dev: Option<&DevSecurity>,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    writeln!(out, "Console: {url}")?;
+    if let Some(dev) = dev {
+        writeln!(out, "  Log in as {ADMIN} with the password in {}", dev.path("password"))?;
+        writeln!(out, "  The browser warns unless it trusts {}", dev.path("ca.pem"))?;
+    }
+    out.flush()
 }
 
 /// Returns the administrator's password.

@@ -5,11 +5,12 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Instant;
 
+use corelog_config::services::CONSOLE;
 use corelog_drive::{Ready, RunError, Settings, Stop};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::controller::Controller;
-use super::dev_security::DevSecurity;
+use super::dev_security::{DevSecurity, announce_console};
 use super::ownership::{self, Home};
 use super::probe::retry_pause;
 use super::ready::{ReadyLine, shown_addresses};
@@ -244,6 +245,10 @@ fn run(
         if let Some((dev, [address])) = &dev {
             // The node runs whether or not anybody reads this.
             let _ = dev.announce(address, &mut io::stdout().lock());
+        }
+        let is_for_a_person = dev.is_some() || CONSOLE.is_implied(config.settings());
+        if let Some(url) = services.console_url().filter(|_| is_for_a_person) {
+            _ = announce_console(url, dev.map(|(dev, _)| dev), &mut io::stdout().lock());
         }
     };
     corelog_kafka::run(settings, stop, &ready, service)

@@ -1,5 +1,5 @@
 //! The HTTP listener for metrics and health, on the control thread. `docs/reference/metrics.md`
-//! describes it. The listeners of the registry and the proxy are in [`service`].
+//! describes it. The listeners of the services are in [`service`].
 
 mod access;
 mod log_gate;

@@ -17,7 +17,7 @@ use corelog_drive::Stop;
 use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal};
 
 use crate::cores::comma_separated;
-use crate::dev_security::{DevSecurity, write_private};
+use crate::dev_security::{DevSecurity, announce_console, write_private};
 use crate::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
 use crate::remedy::shell_word;
 use crate::run_settings;
@@ -174,6 +174,9 @@ impl Cluster {
         }
         if let Some(dev) = &self.dev {
             dev.announce(&self.nodes[0].address.to_string(), out)?;
+        }
+        if let Some(url) = self.nodes.iter().find_map(|node| node.console_url.as_ref()) {
+            announce_console(url, self.dev.as_ref(), out)?;
         }
         let restart = self.restart_command(&self.nodes[0]);
         writeln!(out, "Kill a node, and the others go on. Restart node 1 with: {restart}")?;

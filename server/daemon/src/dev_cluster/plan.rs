@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use corelog_config::broker::Config;
 use corelog_config::load::{Flags, Mode, Sources, load_voter};
 use corelog_config::origin::{Origin, Source};
-use corelog_config::services::{PORTS_OPTIONAL, SERVICES, Service};
+use corelog_config::services::{CONSOLE, PORTS_OPTIONAL, SERVICES, Service};
 use corelog_config::table;
 use corelog_core::metadata::image::Address;
 use corelog_security::protocol::SecurityProtocol;
@@ -32,6 +32,7 @@ pub(super) struct Node {
     pub(super) http: Option<SocketAddr>,
     /// The services that are on.
     pub(super) services: Vec<(Service, Address)>,
+    pub(super) console_url: Option<String>,
     pub(super) directory: PathBuf,
     /// The contents of its file of settings.
     pub(super) text: String,
@@ -103,7 +104,8 @@ pub(super) fn nodes(
         let services = services(base, index);
         let fixed = Vec::from_iter(fixed.into_iter().chain(service_settings(base, &services)));
         let text = settings(sources, &fixed, &defaults(count, memory))?;
-        Ok(Node { id, address, http, services, directory, text })
+        let console_url = console_url(base, &services);
+        Ok(Node { id, address, http, services, console_url, directory, text })
     };
     (0..count).map(node).collect()
 }
@@ -156,6 +158,15 @@ fn services(base: &Config, index: u16) -> Vec<(Service, Address)> {
         Some((service, address))
     };
     SERVICES.into_iter().filter_map(shifted).collect()
+}
+
+/// `None` if the console is off, or if only the node's log will know the port.
+fn console_url(base: &Config, on: &[(Service, Address)]) -> Option<String> {
+    let (_, address) = on.iter().find(|(one, address)| *one == CONSOLE && address.port != 0)?;
+    let listener = base.security.services.iter().find(|one| one.service == CONSOLE)?;
+    let scheme = if listener.endpoint.protocol.uses_tls() { "https" } else { "http" };
+    let host = if address.host.is_empty() { "localhost" } else { "" };
+    Some(format!("{scheme}://{host}{address}"))
 }
 
 /// A port of `--dev` may also be taken later, before a node is restarted.

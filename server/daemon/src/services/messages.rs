@@ -26,12 +26,25 @@ pub(super) struct Setup {
     pub(super) registry_group: String,
     pub(super) replication_factor: i16,
     pub(super) advertised_url: Option<String>,
+    pub(super) console: ConsoleSetup,
     pub(super) listeners: Vec<ListenerSetup>,
     pub(super) to_brokers: NodeLogin,
     pub(super) to_controllers: NodeLogin,
     /// The addresses of the controllers in the settings; none on a single node.
     pub(super) controllers: Vec<String>,
     pub(super) live: Live,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct ConsoleSetup {
+    /// The address of this node for the commands that the page shows.
+    pub(super) bootstrap: String,
+    pub(super) is_read_only: bool,
+    pub(super) may_export: bool,
+    pub(super) session_idle_ms: u64,
+    pub(super) session_lifetime_ms: u64,
+    /// Each name with its URLs.
+    pub(super) connect_clusters: Vec<(String, String)>,
 }
 
 #[derive(Serialize, Deserialize)]

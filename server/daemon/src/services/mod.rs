@@ -1,5 +1,5 @@
-//! Runs the schema registry and the REST proxy in one child process, so that no schema and no
-//! request can end the broker. `docs/design/services.md` describes the design.
+//! Runs the schema registry, the REST proxy and the console in one child process, so that no schema
+//! and no request can end the broker. `docs/design/services.md` describes the design.
 //!
 //! ```text
 //! broker: ports -> supervisor -> answers  == control socket ==  link <- listeners :child
@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
 use corelog_config::broker::Config;
+use corelog_config::services::CONSOLE;
 use corelog_drive::Stop;
 use corelog_kafka::{LocalListener, ServiceFactory};
 use corelog_metrics::monitor::Monitor;
@@ -38,6 +39,7 @@ pub(crate) struct Services(Option<Running>);
 
 struct Running {
     local: Arc<LocalListener>,
+    console_url: Option<String>,
     /// Whether the broker serves. The thread ends when this is dropped.
     is_ready: watch::Sender<bool>,
     thread: JoinHandle<()>,
@@ -61,6 +63,8 @@ impl Services {
         }
         let local = LocalListener::new(config);
         let answers = Answers::new(config, &ports, monitor, local.clone());
+        let console = ports.iter().find(|port| port.listener.service == CONSOLE);
+        let console_url = console.map(|port| port.url.clone());
         let source = SetupSource { config: config.clone(), security: security.clone(), ports };
         let supervisor = Supervisor::new(source, answers, monitor, stop.clone());
         let (is_ready, readiness) = watch::channel(false);
@@ -78,7 +82,7 @@ impl Services {
             let remedy = "see what limits this process, such as its container";
             Refusal::new(format!("the thread for the services cannot start: {error}"), remedy)
         })?;
-        Ok(Services(Some(Running { local, is_ready, thread })))
+        Ok(Services(Some(Running { local, console_url, is_ready, thread })))
     }
 
     /// The same brokers, which also serve the child's local connections.
@@ -90,6 +94,11 @@ impl Services {
             local.register(&shard);
             service(shard)
         })
+    }
+
+    /// The URL of the console, if that is on.
+    pub(crate) fn console_url(&self) -> Option<&str> {
+        self.0.as_ref()?.console_url.as_deref()
     }
 
     /// The broker serves. Connections to the services have queued up so far.

@@ -31,6 +31,7 @@ pub(super) struct Port {
     pub(super) socket: TcpListener,
     /// With port 0 resolved.
     pub(super) address: SocketAddr,
+    pub(super) url: String,
 }
 
 /// Binds the port of each service that is on, and logs its URL.
@@ -45,9 +46,10 @@ pub(super) fn bind(config: &Config, security: &NodeSecurity) -> Result<Vec<Port>
                     "" | "0.0.0.0" => ([0, 0, 0, 0], address.port()).into(),
                     _ => address,
                 };
-                tracing::info!("the {} is at {scheme}://{shown}", listener.service.title);
+                let url = format!("{scheme}://{shown}");
+                tracing::info!("the {} is at {url}", listener.service.title);
                 let (listener, security) = (listener.clone(), security.clone());
-                ports.push(Port { listener, security, socket, address });
+                ports.push(Port { listener, security, socket, address, url });
             }
             Err(refusal) if is_optional => tracing::warn!("{refusal}"),
             Err(refusal) => return Err(refusal),

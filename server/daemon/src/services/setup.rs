@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use corelog_config::broker::Config;
 use corelog_config::loggers::Logger;
-use corelog_config::services::ServiceSettings;
+use corelog_config::services::{CONSOLE, ConsoleSettings, ServiceSettings};
 use corelog_security::endpoint::{EndpointSettings, NodeSecurity};
 use corelog_security::sasl::Mechanism;
 use corelog_security::tls::{Reloadable, Stores};
 use tracing::level_filters::LevelFilter;
 
-use super::messages::{EncodedStores, ListenerSetup, Live, NodeLogin, Setup, exposed};
+use super::messages::{
+    ConsoleSetup, EncodedStores, ListenerSetup, Live, NodeLogin, Setup, exposed,
+};
 use super::ports::Port;
 use crate::cores::machine;
 
@@ -74,6 +76,7 @@ impl SetupSource {
             registry_group: settings.registry_group,
             replication_factor: of_offsets.unwrap_or(1),
             advertised_url: settings.advertised_url,
+            console: self.console(),
             to_brokers: login(&security.to_brokers),
             to_controllers: login(&security.to_controllers),
             controllers: controllers(config),
@@ -81,10 +84,35 @@ impl SetupSource {
         }
     }
 
+    fn console(&self) -> ConsoleSetup {
+        let (config, settings) = (&*self.config, ConsoleSettings::of(self.config.settings()));
+        let own = config.security.services.iter().find(|one| one.service == CONSOLE);
+        // The console's users can log in to the listener whose users the console shares.
+        let shared = own.and_then(|own| own.sasl_of.as_ref().or(own.tls_of.as_ref()));
+        let listener = config.listeners.iter().find(|one| Some(&one.name) == shared);
+        let listener = listener.or(config.listeners.first()).expect("a broker has a listener");
+        let clusters = settings.connect_clusters.into_iter();
+        ConsoleSetup {
+            bootstrap: listener.advertised.to_string(),
+            is_read_only: settings.is_read_only,
+            may_export: settings.may_export,
+            session_idle_ms: settings.session_idle_ms,
+            session_lifetime_ms: settings.session_lifetime_ms,
+            connect_clusters: clusters
+                .map(|(name, urls)| (name, urls.expose().to_owned()))
+                .collect(),
+        }
+    }
+
     fn listener(&self, port: &Port, settings: &ServiceSettings) -> ListenerSetup {
         // Containers and load balancers reach other addresses under names that no setting has.
         let is_loopback = port.address.ip().to_canonical().is_loopback();
-        let any = (settings.allowed_hosts.is_empty() && !is_loopback).then_some("*");
+        // Only this check keeps a web page from an open console by DNS rebinding.
+        let is_open_console = port.listener.service == CONSOLE
+            && port.security.sasl.is_none()
+            && port.security.tls.is_none();
+        let is_checked = is_loopback || is_open_console || !settings.allowed_hosts.is_empty();
+        let any = (!is_checked).then_some("*");
         let advertised = self.config.listeners.iter().map(|one| &*one.advertised.host);
         let own =
             advertised.chain([&*port.listener.address.host]).chain(settings.advertised_host());

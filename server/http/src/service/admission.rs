@@ -131,17 +131,33 @@ impl Admission {
     ) -> Result<Arc<str>, Box<Response>> {
         let logins = self.logins.as_deref().expect("the connection has no principal");
         let header = header.as_ref().and_then(|header| header.to_str().ok());
-        let Some(header) = header.filter(|header| header.len() <= HEADER_BYTES) else {
-            return Err(challenge(logins).into());
-        };
-        match self.check(logins, peer, header).await {
+        let Some(header) = header else { return Err(challenge(logins).into()) };
+        match self.principal_of(peer, header).await {
             Ok(Some(principal)) => Ok(principal),
-            Ok(None) => {
-                sleep(logins.failure_delay()).await;
-                Err(challenge(logins).into())
-            }
+            Ok(None) => Err(challenge(logins).into()),
             Err(error) => Err(error.into_response().into()),
         }
+    }
+
+    /// The principal of an `Authorization` header. Wrong credentials give `None`, after a delay.
+    pub(super) async fn principal_of(
+        &self,
+        peer: SocketAddr,
+        header: &str,
+    ) -> Result<Option<Arc<str>>, ApiError> {
+        let logins = self.logins.as_deref().expect("the connection has no principal");
+        let principal = match self.fresh(header, Instant::now()) {
+            None if header.len() <= HEADER_BYTES => self.check(logins, peer, header).await?,
+            known => return Ok(known),
+        };
+        if principal.is_none() {
+            sleep(logins.failure_delay()).await;
+        }
+        Ok(principal)
+    }
+
+    pub(super) fn takes_tokens(&self) -> bool {
+        self.logins.as_ref().is_some_and(|logins| logins.takes_tokens())
     }
 
     /// Whether credentials that were accepted are wrong now. Not if they cannot be checked.

@@ -37,6 +37,7 @@ use super::admission::Admission;
 use super::error::ApiError;
 use super::origin::OriginPolicy;
 use super::request_login::RequestLogin;
+use super::visitor::{LoginBy, Visitor};
 use crate::log_gate::LogGate;
 
 /// Bytes of a request's head, and of each of a connection's two buffers.
@@ -50,7 +51,8 @@ const LINGER: Duration = Duration::from_secs(5);
 pub(super) struct Site {
     pub(super) name: &'static str,
     pub(super) router: TowerToHyperService<Router>,
-    pub(super) admission: Admission,
+    pub(super) admission: Arc<Admission>,
+    pub(super) login_by: LoginBy,
     pub(super) origins: OriginPolicy,
 }
 
@@ -117,7 +119,7 @@ impl Connection {
         let mut http = http1::Builder::new();
         // A vectored write keeps a response's own buffer, and so its charge, until it is sent.
         http.max_buf_size(BUFFER_BYTES).writev(true);
-        let logs_in = matches!(this.principal, Ok(None));
+        let logs_in = matches!(this.principal, Ok(None)) && this.site.login_by == LoginBy::Listener;
         let ended = tokio::select! {
             biased;
             ended = http.serve_connection(TokioIo::new(&mut stream), service) => ended,
@@ -173,6 +175,13 @@ impl Connection {
     async fn route(&self, mut request: Request<Upload>) -> Response {
         let (admission, header) = (&self.site.admission, request.headers().get(AUTHORIZATION));
         let known = match &self.principal {
+            Ok(principal) if self.site.login_by == LoginBy::Router => {
+                let (principal, admission) = (principal.clone(), admission.clone());
+                let (peer, activity) = (self.peer, self.activity.clone());
+                request.extensions_mut().insert(Visitor { peer, principal, admission, activity });
+                let Ok(response) = self.site.router.call(request).await;
+                return response;
+            }
             Ok(principal) => principal.clone().or_else(|| admission.known(header)),
             Err(error) => return self.refuse(request, error.clone()),
         };

@@ -15,6 +15,7 @@ use super::activity::{Activity, victim};
 use super::admission::Admission;
 use super::connection::{self, Site, log_closed};
 use super::origin::OriginPolicy;
+use super::visitor::LoginBy;
 use super::workers::Workers;
 use crate::log_gate::LogGate;
 
@@ -38,6 +39,8 @@ pub struct Listener {
     pub router: Router,
     /// TLS and users.
     pub admission: Admission,
+    /// Who finds the caller of a request.
+    pub login_by: LoginBy,
     /// The allowed values of `Host` and `Origin`.
     pub origins: OriginPolicy,
     /// Connections at a time. A further one evicts the least useful.
@@ -50,12 +53,13 @@ impl Listener {
     /// # Errors
     /// The socket cannot be polled.
     pub async fn serve(self, workers: Arc<Workers>) -> io::Result<()> {
-        let Listener { name, socket, router, admission, origins, max_connections } = self;
+        let Listener { name, socket, router, admission, login_by, origins, max_connections } = self;
         socket.set_nonblocking(true)?;
         let socket = tokio::net::TcpListener::from_std(socket)?;
         // Without this call axum would prepare a handler anew for each request.
         let router = TowerToHyperService::new(router.with_state(()));
-        let site = Arc::new(Site { name, router, admission, origins });
+        let admission = Arc::new(admission);
+        let site = Arc::new(Site { name, router, admission, login_by, origins });
         let mut connections = Connections { site, open: Vec::new(), max: max_connections };
         let mut sweeps = interval(SWEEP);
         sweeps.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -1,10 +1,11 @@
-//! The listeners of the schema registry and the REST proxy, and what their routes share.
+//! The listeners of the schema registry, the REST proxy and the console, and what their routes share.
 //!
 //! ```text
 //! accept -> TLS -> request head -> Host and Origin -> login -> router
 //! ```
 //!
-//! A request that reaches a router has the extensions `Caller` and [`Scheme`].
+//! A request that reaches a router has the extensions `Caller` and [`Scheme`]. The console logs
+//! its users in itself, and gets a [`Visitor`] instead.
 
 mod activity;
 mod admission;
@@ -17,6 +18,7 @@ mod memory;
 mod origin;
 mod request_login;
 mod rights;
+mod visitor;
 mod workers;
 
 pub use admission::{Admission, Logins, Scheme};
@@ -27,6 +29,7 @@ pub use listener::Listener;
 pub use memory::{Charged, Reservation, charged_body, read_body, reserve, set_budget};
 pub use origin::OriginPolicy;
 pub use rights::{Right, Rights};
+pub use visitor::{LoginBy, Visitor};
 pub use workers::Workers;
 
 pub use crate::log_gate::LogGate;

@@ -20,7 +20,8 @@ pub struct OriginPolicy {
     /// Names besides `localhost` and IP addresses. `*` is any, and `*.a.b` any name below `a.b`.
     pub hosts: Vec<String>,
     /// Origins besides the listener's own, such as `https://app.example.com`. `*` is any.
-    pub origins: Vec<String>,
+    /// `None` if no setting can allow another origin.
+    pub origins: Option<Vec<String>>,
 }
 
 impl OriginPolicy {
@@ -43,7 +44,12 @@ impl OriginPolicy {
         if authority.zip(host).is_some_and(|(one, other)| one.eq_ignore_ascii_case(other)) {
             return Ok(None);
         }
-        match self.origins.iter().any(|one| one == "*" || one.eq_ignore_ascii_case(origin)) {
+        let Some(origins) = &self.origins else {
+            let why = "Only this service's own pages may send requests; a reverse proxy must pass \
+                       on the Host header unchanged";
+            return Err(ApiError::new(40301, why));
+        };
+        match origins.iter().any(|one| one == "*" || one.eq_ignore_ascii_case(origin)) {
             true => Ok(Some(value.clone())),
             false => Err(refusal("the origin", origin, "services.allowed.origins")),
         }
@@ -82,7 +88,7 @@ mod tests {
     fn only_known_hosts_and_origins_pass() {
         let policy = OriginPolicy {
             hosts: vec!["kafka".to_owned(), "*.corp.test".to_owned()],
-            origins: vec!["https://app.test".to_owned()],
+            origins: Some(vec!["https://app.test".to_owned()]),
         };
         let (own, cors, refused) = (Some(false), Some(true), None);
         for (lines, expected) in [

@@ -16,7 +16,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use corelog_config::loggers::Logger;
-use corelog_http::service::{self, Admission, Listener, Logins, OriginPolicy, Workers};
+use corelog_config::services::CONSOLE;
+use corelog_console::Commands;
+use corelog_http::service::{self, Admission, Listener, LoginBy, Logins, OriginPolicy, Workers};
 use corelog_security::tls::{Reloadable, Stores, TlsServer};
 use tokio::runtime;
 use tokio::sync::mpsc;
@@ -24,14 +26,13 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::channel::Channel;
-use super::messages::{Api, EncodedStores, ListenerSetup, Setup, ToBroker, ToChild};
+use super::messages::{EncodedStores, ListenerSetup, Setup, ToBroker, ToChild};
 use crate::logging;
 use connector::NodeConnector;
 use dialer::NodeDialers;
 use directory::Directory;
 use link::{BrokerLogins, Link};
-use rights::BrokerRights;
-use routers::Routers;
+use routers::{ConsoleParts, Routers};
 
 /// The time between two signs of life.
 const HEARTBEAT: Duration = Duration::from_secs(2);
@@ -47,12 +48,12 @@ type Failure = Box<dyn Error>;
 /// The users of the stores in a `Live` message, in its order.
 type TlsUsers = Vec<Option<Arc<dyn Reloadable>>>;
 
-/// Runs the services for the broker that has started this process.
+/// Runs the services for the broker that has started this process. The console runs `commands`.
 #[must_use]
-pub fn run() -> ExitCode {
+pub fn run(commands: Arc<dyn Commands>) -> ExitCode {
     let runtime = runtime::Builder::new_current_thread().enable_all().build();
     let ended = runtime.map_err(Failure::from).and_then(|runtime| {
-        let ended = runtime.block_on(Box::pin(serve()));
+        let ended = runtime.block_on(Box::pin(serve(commands)));
         runtime.shutdown_background();
         ended
     });
@@ -65,13 +66,13 @@ pub fn run() -> ExitCode {
     }
 }
 
-async fn serve() -> Result<(), Failure> {
+async fn serve(commands: Arc<dyn Commands>) -> Result<(), Failure> {
     let (channel, mut setup, sockets) = greet().await.map_err(|error| {
         format!("only `corelog start` runs this command: its control socket has failed: {error}")
     })?;
     let _flush = logging::start_in_child(setup.logs_json);
     set_levels(&setup.live.levels);
-    process::prepare(setup.memory_bytes)?;
+    let data_limit = process::prepare(setup.memory_bytes)?;
     service::set_budget(usize::try_from(setup.memory_bytes / BODIES_DIVISOR)?);
     let mut stores = Vec::from_iter(decode(std::mem::take(&mut setup.live.stores)));
     let to_controllers =
@@ -83,8 +84,8 @@ async fn serve() -> Result<(), Failure> {
     let connector = Arc::new(NodeConnector::new(&setup, to_brokers, link.clone()));
     let directory = Directory::new(connector.clone(), to_controllers, setup.controllers.clone());
     let dialers = NodeDialers { connector: connector.clone(), directory: Arc::new(directory) };
-    let rights = BrokerRights::new(Api::SchemaRegistry, link.clone(), setup.super_users.clone());
-    let routers = Routers::new(&setup, connector, Arc::new(rights));
+    let console = ConsoleParts { commands, dialers: Arc::new(dialers), data_limit };
+    let routers = Routers::new(&setup, connector, link.clone(), console);
     let (workers, mut listeners, mut tls_users) = (Workers::start()?, JoinSet::new(), Vec::new());
     for (index, (socket, stores)) in sockets.into_iter().zip(stores).enumerate() {
         let tls = stores.map(|one| TlsServer::of_stores(&one).map(Arc::new)).transpose()?;
@@ -133,11 +134,22 @@ fn listener(
     routers: &Routers,
 ) -> Result<Listener, Failure> {
     let (name, router) = routers.of(&own.service);
-    let (hosts, origins) = (own.allowed_hosts.clone(), setup.allowed_origins.clone());
-    let origins = OriginPolicy { hosts, origins };
+    let (login_by, origins) = match name == CONSOLE.name {
+        true => (LoginBy::Router, None),
+        false => (LoginBy::Listener, Some(setup.allowed_origins.clone())),
+    };
+    let origins = OriginPolicy { hosts: own.allowed_hosts.clone(), origins };
     let max_connections = usize::try_from(setup.memory_bytes / CONNECTION_BYTES)?;
     let max_connections = max_connections.min(process::descriptors() / 4);
-    Ok(Listener { name, socket: socket.into(), router, admission, origins, max_connections })
+    Ok(Listener {
+        name,
+        socket: socket.into(),
+        router,
+        admission,
+        login_by,
+        origins,
+        max_connections,
+    })
 }
 
 fn set_levels(levels: &[String]) {

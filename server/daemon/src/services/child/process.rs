@@ -14,7 +14,7 @@ const JOB_BYTES: usize = 272 << 20;
 const BESIDE_JOBS_BYTES: usize = 128 << 20;
 
 /// Applies them. Call it before any other thread serves.
-pub(super) fn prepare(memory_bytes: u64) -> io::Result<()> {
+pub(super) fn prepare(memory_bytes: u64) -> io::Result<DataLimit> {
     let report = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         report(info);
@@ -30,12 +30,30 @@ pub(super) fn prepare(memory_bytes: u64) -> io::Result<()> {
     // stop the broker too.
     let stacks = (compute_threads() * COMPUTE_STACK_BYTES + Workers::STACK_BYTES) as u64;
     let heap = memory_bytes.max((compute_threads() * JOB_BYTES + BESIDE_JOBS_BYTES) as u64);
-    let data = getrlimit(Resource::Data);
-    let limit = heap.saturating_add(stacks).min(data.current.unwrap_or(u64::MAX));
-    setrlimit(Resource::Data, Rlimit { current: Some(limit), ..data })?;
+    let limit =
+        DataLimit { bytes: heap.saturating_add(stacks), inherited: getrlimit(Resource::Data) };
+    limit.apply(0)?;
     // Without the file the kernel chooses its victim by size.
     _ = fs::write("/proc/self/oom_score_adj", "1000");
-    Ok(())
+    Ok(limit)
+}
+
+/// `RLIMIT_DATA`, which also counts the whole stack of each thread.
+#[derive(Clone, Copy)]
+pub(super) struct DataLimit {
+    /// Without the stacks of the console's commands.
+    bytes: u64,
+    inherited: Rlimit,
+}
+
+impl DataLimit {
+    /// Sets the limit with room for these stacks. Room for the most that may ever run would loosen
+    /// the limit on the heap by gigabytes.
+    pub(super) fn apply(self, stack_bytes: usize) -> io::Result<()> {
+        let wanted = self.bytes.saturating_add(stack_bytes as u64);
+        let current = Some(wanted.min(self.inherited.current.unwrap_or(u64::MAX)));
+        Ok(setrlimit(Resource::Data, Rlimit { current, ..self.inherited })?)
+    }
 }
 
 /// The limit of open descriptors, which the broker has raised.

@@ -1,28 +1,42 @@
 //! The router of each service.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use corelog_client::nonblocking::{Connector, Identity, Pool};
-use corelog_config::services::{REGISTRY, REST};
-use corelog_http::service::Rights;
+use corelog_config::services::{CONSOLE, REGISTRY, REST};
+use corelog_console::{Commands, Dialers, Host};
 use corelog_metrics::version::{VERSION, commit};
 use corelog_registry::Registry;
 
-use crate::services::messages::Setup;
+use super::link::Link;
+use super::process::DataLimit;
+use super::rights::BrokerRights;
+use crate::services::messages::{Api, Setup};
+
+/// What only the console needs.
+pub(super) struct ConsoleParts {
+    pub(super) commands: Arc<dyn Commands>,
+    pub(super) dialers: Arc<dyn Dialers>,
+    pub(super) data_limit: DataLimit,
+}
 
 /// What the services share.
 pub(super) struct Routers<'a> {
     setup: &'a Setup,
     pool: Arc<Pool>,
     registry: Arc<Registry>,
+    link: Arc<Link>,
+    console: ConsoleParts,
 }
 
 impl Routers<'_> {
     pub(super) fn new(
         setup: &Setup,
         connector: Arc<dyn Connector>,
-        rights: Arc<dyn Rights>,
+        link: Arc<Link>,
+        console: ConsoleParts,
     ) -> Routers<'_> {
         let pool = Pool::new(connector);
         let settings = corelog_registry::Settings {
@@ -32,8 +46,10 @@ impl Routers<'_> {
             version: VERSION,
             commit: commit().unwrap_or("unknown"),
         };
-        let registry = Registry::new(pool.client(Identity::Node), rights, settings);
-        Routers { setup, pool, registry }
+        let rights =
+            BrokerRights::new(Api::SchemaRegistry, link.clone(), setup.super_users.clone());
+        let registry = Registry::new(pool.client(Identity::Node), Arc::new(rights), settings);
+        Routers { setup, pool, registry, link, console }
     }
 
     /// The router of the service with this name, and the name again.
@@ -46,7 +62,37 @@ impl Routers<'_> {
                 let settings = corelog_rest::Settings { advertised_url, node_id };
                 (REST.name, corelog_rest::router(self.pool.clone(), registry, settings))
             }
+            _ if service == CONSOLE.name => (CONSOLE.name, self.console()),
             _ => unreachable!("the service {service} has no router"),
         }
+    }
+
+    fn console(&self) -> Router {
+        let (Setup { node_id, super_users, console: own, .. }, parts) = (self.setup, &self.console);
+        let cluster = |(name, urls): &(String, String)| (name.clone(), urls.as_str().into());
+        let settings = corelog_console::Settings {
+            node_id: *node_id,
+            version: VERSION,
+            bootstrap: own.bootstrap.clone(),
+            is_read_only: own.is_read_only,
+            may_export: own.may_export,
+            session_idle: Duration::from_millis(own.session_idle_ms),
+            session_lifetime: Duration::from_millis(own.session_lifetime_ms),
+            connect_clusters: own.connect_clusters.iter().map(cluster).collect(),
+        };
+        let limit = parts.data_limit;
+        let host = Host {
+            commands: parts.commands.clone(),
+            dialers: parts.dialers.clone(),
+            registry: corelog_registry::router(self.registry.clone()),
+            rights: Arc::new(BrokerRights::new(
+                Api::Console,
+                self.link.clone(),
+                super_users.clone(),
+            )),
+            // If the limit cannot grow, a command's thread fails to start, which is reported.
+            report_stacks: Box::new(move |bytes| _ = limit.apply(bytes)),
+        };
+        corelog_console::router(settings, host)
     }
 }

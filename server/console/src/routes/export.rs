@@ -1,0 +1,88 @@
+//! `GET /api/export`: the output of a command that reads records, as a download.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Extension;
+use axum::extract::{Query, State};
+use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::http::{HeaderMap, Uri};
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use corelog_http::service::{ApiError, Visitor};
+use serde::Deserialize;
+
+use crate::commands::{Effect, Exit};
+use crate::console::Console;
+use crate::launch::{self, Prepared};
+use crate::limits::refusal;
+use crate::output::Form;
+use crate::user::{Presence, User};
+
+/// How long the response's head waits for a failure, which can then have a status and a message.
+const PATIENCE: Duration = Duration::from_secs(2);
+const NAME_CHARS: usize = 255;
+
+#[derive(Deserialize)]
+struct Asked {
+    args: String,
+    #[serde(default)]
+    name: String,
+}
+
+pub(super) async fn run(
+    State(console): State<Arc<Console>>,
+    Extension(visitor): Extension<Visitor>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let user = User::require(&console, &visitor, &headers, Presence::Active).await?;
+    if !console.settings.may_export {
+        return Err(refusal(40301, "Exports are off (console.export.enable)".to_owned()));
+    }
+    let Query(Asked { args, name }) = Query::try_from_uri(&uri)
+        .map_err(|error| ApiError::new(400, format!("Send ?args=JSON_ARRAY&name=FILE: {error}")))?;
+    let prepared =
+        launch::on_thread(&console, &user, move |console| Prepared::parse(console, &args)).await?;
+    if prepared.command.effect() != Effect::ReadsRecords {
+        return Err(ApiError::new(400, "Only a command that reads records can be exported"));
+    }
+    let reader = launch::start(console, user, prepared, Bytes::new(), Form::Raw).await?;
+    if let Some(Exit { code, error }) = reader.early_failure(PATIENCE).await {
+        let why = error.unwrap_or_else(|| format!("The command has ended with exit code {code}"));
+        return Err(ApiError::new(422, why));
+    }
+    let disposition = format!("attachment; filename=\"{}\"", file_name(&name));
+    let head = [(CONTENT_TYPE, "application/octet-stream"), (CONTENT_DISPOSITION, &*disposition)];
+    Ok((head, reader.into_body()).into_response())
+}
+
+/// Records are anyone's text, so no link may have them saved as a page or a script.
+fn file_name(asked: &str) -> String {
+    let is_safe = |one: char| one.is_ascii_alphanumeric() || "._-".contains(one);
+    let (stem, extension) = match asked.rsplit_once('.') {
+        Some((stem, known @ ("csv" | "json" | "jsonl" | "ndjson" | "txt"))) => (stem, known),
+        _ => (asked, "txt"),
+    };
+    let stem = stem.trim_start_matches('.').chars().take(NAME_CHARS - 1 - extension.len());
+    let stem = String::from_iter(stem.map(|one| if is_safe(one) { one } else { '_' }));
+    format!("{}.{extension}", if stem.is_empty() { "records" } else { &stem })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_name_is_harmless() {
+        for (asked, expected) in [
+            ("a.b-c.csv", "a.b-c.csv"),
+            ("", "records.txt"),
+            ("...jsonl", "records.jsonl"),
+            ("../a\"\r\nä.html", "_a____.html.txt"),
+        ] {
+            assert_eq!(file_name(asked), expected);
+        }
+        assert_eq!(file_name(&"a".repeat(1000)).len(), NAME_CHARS);
+    }
+}

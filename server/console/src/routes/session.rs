@@ -1,0 +1,119 @@
+//! `/api/session`: who the user is, the login, and the logout.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::HeaderMap;
+use axum::http::header::SET_COOKIE;
+use axum::response::Response;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use corelog_http::service::{ApiError, LogGate, Visitor, read_body};
+use corelog_security::secret::Secret;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::reply::json_response;
+use crate::console::{Console, random_id};
+use crate::limits::LOGIN_BYTES;
+use crate::user::{Presence, User};
+use crate::{cookie, guard};
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Login {
+    user: Option<String>,
+    password: Option<String>,
+    token: Option<String>,
+}
+
+pub(super) async fn show(
+    State(console): State<Arc<Console>>,
+    Extension(visitor): Extension<Visitor>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let user = User::find(&console, &visitor, &headers, Presence::Passive).await?;
+    Ok(describe(&console, &visitor, user.as_ref().map(|user| &*user.caller.principal)))
+}
+
+pub(super) async fn log_in(
+    State(console): State<Arc<Console>>,
+    Extension(visitor): Extension<Visitor>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, ApiError> {
+    static LOG: LogGate = LogGate::new();
+    let body = read_body(body, LOGIN_BYTES).await?;
+    guard::require_json(&headers)?;
+    if visitor.principal().is_some() {
+        return Err(ApiError::new(400, "This console has no login; send the request without one"));
+    }
+    let credentials = authorization(&body)?;
+    let principal = visitor.log_in(credentials.expose()).await?;
+    let principal =
+        principal.ok_or_else(|| ApiError::new(40101, "The user, password or token is wrong"))?;
+    let (id, mut response) = (random_id(), describe(&console, &visitor, Some(&principal)));
+    response.headers_mut().insert(SET_COOKIE, cookie::set(&headers, visitor.scheme(), Some(&id)));
+    close(&console, &headers);
+    let evicted = console.sessions().open(id, principal, credentials, Instant::now());
+    if let Some(principal) = evicted.as_deref().filter(|_| LOG.opens()) {
+        tracing::warn!(principal, "ended a session of the console, since too many are open");
+    }
+    Ok(response)
+}
+
+pub(super) async fn log_out(
+    State(console): State<Arc<Console>>,
+    Extension(visitor): Extension<Visitor>,
+    headers: HeaderMap,
+) -> Response {
+    close(&console, &headers);
+    let mut response = describe(&console, &visitor, visitor.principal().as_deref());
+    response.headers_mut().insert(SET_COOKIE, cookie::set(&headers, visitor.scheme(), None));
+    response
+}
+
+fn close(console: &Console, headers: &HeaderMap) {
+    if let Some(id) = cookie::session_id(headers) {
+        console.sessions().close(id);
+    }
+}
+
+/// A login as an `Authorization` header. The parser's error is not shown: it may quote a password.
+fn authorization(body: &[u8]) -> Result<Secret, ApiError> {
+    match serde_json::from_slice(body) {
+        Ok(Login { user: Some(user), .. }) if user.contains(':') => {
+            Err(ApiError::new(400, "A user whose name has a colon cannot log in over HTTP"))
+        }
+        Ok(Login { user: Some(user), password: Some(password), token: None }) => {
+            Ok(format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))).into())
+        }
+        Ok(Login { user: None, password: None, token: Some(token) }) => {
+            Ok(format!("Bearer {}", token.trim()).into())
+        }
+        _ => Err(ApiError::new(400, r#"Send {"user": ..., "password": ...} or {"token": ...}"#)),
+    }
+}
+
+/// A visitor without a login learns only how to log in.
+fn describe(console: &Console, visitor: &Visitor, principal: Option<&str>) -> Response {
+    let (settings, has_login) = (&console.settings, visitor.principal().is_none());
+    let takes_tokens = visitor.takes_tokens();
+    json_response(&match principal {
+        None => json!({"principal": null, "has_login": has_login, "takes_tokens": takes_tokens}),
+        Some(principal) => json!({
+            "principal": principal,
+            "has_login": has_login,
+            "takes_tokens": takes_tokens,
+            "read_only": settings.is_read_only,
+            "may_export": settings.may_export,
+            "node_id": settings.node_id,
+            "version": settings.version,
+            "bootstrap": settings.bootstrap,
+            "connect": Vec::from_iter(settings.connect_clusters.iter().map(|(name, _)| name)),
+        }),
+    })
+}
