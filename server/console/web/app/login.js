@@ -1,0 +1,68 @@
+// The login form. It takes the place of the view, so the URL that was asked for stays.
+
+import { html, useLayoutEffect, useRef, useState } from "../lib/html.js";
+import { messageOf } from "../lib/http.js";
+import { logIn } from "../lib/session.js";
+import { Button } from "../ui/button.js";
+import { Segmented, TextField, useForm } from "../ui/fields.js";
+import { Notice } from "../ui/loaded.js";
+import { ThemeSwitch } from "./sidebar.js";
+
+const METHODS = [
+  { value: "password", label: "Kafka user" },
+  { value: "token", label: "OAuth" },
+];
+
+/** @param {{session: import("../lib/session.js").Session}} props */
+export function Login({ session }) {
+  const form = useForm({ method: "password", user: "", password: "", token: "" });
+  const { method, user, password, token } = form.values;
+  const [attempt, setAttempt] = useState({ isRunning: false, error: "" });
+  const element = useRef(/** @type {HTMLFormElement | null} */ (null));
+  /** @param {string} selector */
+  const focus = (selector) => element.current?.querySelector(selector)?.closest("input")?.focus();
+  useLayoutEffect(() => {
+    document.title = "Log in · Corelog";
+    focus(".field input");
+  }, []);
+
+  /** @param {Event} event */
+  const onSubmit = async (event) => {
+    event.preventDefault();
+    if (attempt.isRunning) return;
+    setAttempt({ isRunning: true, error: "" });
+    try {
+      await logIn(method === "token" ? { token: token.trim() } : { user, password });
+    } catch (error) {
+      setAttempt({ isRunning: false, error: messageOf(error) });
+      form.set({ password: "", token: "" });
+      focus("[type=password]");
+    }
+  };
+  const secret = { type: "password", required: true };
+  return html`<form class="login stack" ref=${element} onSubmit=${onSubmit}>
+    <div class="spread">
+      <img src="/assets/logo.svg" alt="" width="36" height="36" /><${ThemeSwitch} />
+    </div>
+    <div>
+      <h1>Log in to Corelog</h1>
+      <p class="muted">You will have the rights of your Kafka user.</p>
+    </div>
+    ${session.hasEnded && html`<${Notice}>Your session has ended. Log in to continue.<//>`}
+    ${session.takes_tokens &&
+    html`<${Segmented} label="Method" options=${METHODS} ...${form.field("method")} />`}
+    ${method === "token"
+      ? html`<${TextField} key="token" label="Token" ...${secret} ...${form.field("token")} />`
+      : html`
+          <${TextField} label="User" autocomplete="username" required ...${form.field("user")} />
+          <${TextField}
+            label="Password"
+            autocomplete="current-password"
+            ...${secret}
+            ...${form.field("password")}
+          />
+        `}
+    ${attempt.error && html`<${Notice} tone="bad" title="Could not log in">${attempt.error}<//>`}
+    <${Button} kind="primary" type="submit" aria-disabled=${attempt.isRunning}>Log in<//>
+  </form>`;
+}

@@ -1,0 +1,187 @@
+// A button that opens a dialog, which shows a `corelog` command and runs it.
+
+import { useCommand } from "../lib/api.js";
+import { visible } from "../lib/format.js";
+import { html, useEffect, useState } from "../lib/html.js";
+import { useSession } from "../lib/session.js";
+import { Button } from "./button.js";
+import { useChange } from "./change.js";
+import { CommandLine, Json } from "./code.js";
+import { Dialog } from "./dialog.js";
+import { TextField } from "./fields.js";
+import { Boundary, Loaded, Notice, Spinner } from "./loaded.js";
+import { toast } from "./toast.js";
+
+/** @typedef {import("../lib/html.js").View} View */
+/** @typedef {import("../lib/api.js").Outcome} Outcome */
+/**
+ * @typedef {object} Props
+ * @property {string} label
+ * @property {string} [title]
+ * @property {string} [submit]
+ * @property {string} [icon]
+ * @property {"primary" | "danger" | "ghost"} [kind]
+ * @property {boolean} [small]
+ * @property {boolean} [iconOnly]
+ * @property {boolean} [wide]
+ * @property {string | boolean} [disabled] Why the action is not possible now.
+ * @property {string[] | null} args Null while the form is incomplete.
+ * @property {string} [input] Standard input.
+ * @property {string} [inputFile] Shown in place of a secret input.
+ * @property {string[]} [shownArgs] The words at a terminal, if they differ.
+ * @property {string} [confirm] The name that the user must type.
+ * @property {string[] | null} [preview] A command that reads, run before the change.
+ * @property {(value: any) => View} [renderPreview]
+ * @property {(value: any, outcome: Outcome) => View} [renderResult] Keeps the dialog open.
+ * @property {string} [done] The message after a success.
+ * @property {() => void} [onOpen]
+ * @property {(outcome: Outcome) => void} [onDone]
+ * @property {boolean} [reads] The command changes nothing, so read-only mode offers it.
+ * @property {View} [children]
+ */
+
+const TYPING_PAUSE_MS = 300;
+
+/** @param {Props} props */
+export function Action(props) {
+  const { label, icon, kind, small, iconOnly, disabled, reads, onOpen } = props;
+  const [isOpen, setOpen] = useState(false);
+  if (useSession().read_only && !reads) return null;
+  const open = () => {
+    onOpen?.();
+    setOpen(true);
+  };
+  return html`
+    <${Button}
+      kind=${kind ?? (iconOnly ? "ghost" : undefined)}
+      icon=${icon}
+      small=${small}
+      label=${iconOnly ? label : undefined}
+      title=${typeof disabled === "string" && disabled ? disabled : iconOnly ? label : undefined}
+      disabled=${Boolean(disabled)}
+      aria-haspopup="dialog"
+      onClick=${open}
+      children=${iconOnly ? undefined : label}
+    />
+    ${isOpen && html`<${ActionDialog} ...${props} onClose=${() => setOpen(false)} />`}
+  `;
+}
+
+/**
+ * Runs the preview once the user pauses. Until then the query is loading.
+ * @param {string[] | null} args
+ * @param {string | undefined} input
+ */
+function usePreview(args, input) {
+  const key = JSON.stringify([args, input]);
+  const [settled, setSettled] = useState(key);
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(key), TYPING_PAUSE_MS);
+    return () => clearTimeout(timer);
+  }, [key]);
+  const query = useCommand(settled === key ? args : null, { input });
+  return settled === key ? query : { ...query, isLoading: args !== null };
+}
+
+/** @param {Props & {onClose: () => void}} props */
+function ActionDialog(props) {
+  const { label, title = label, submit = label, args, input, confirm, preview, onClose } = props;
+  const change = useChange();
+  const { isRunning, outcome, error } = change;
+  const [typed, setTyped] = useState("");
+  // The page's data, and so the arguments, may change under a command that has started.
+  const [started, setStarted] = useState(props);
+  const previewed = usePreview(outcome ? null : (preview ?? null), input);
+  const hasConfirm = typeof confirm === "string";
+  const isConfirmed = !hasConfirm || typed === confirm || typed === visible(confirm);
+  const isPreviewed = !preview || (previewed.data !== undefined && !previewed.error);
+  const isReady = Boolean(args) && isConfirmed && isPreviewed && !isRunning && !outcome;
+
+  const onSubmit = () => {
+    if (!args || !isReady) return;
+    const view = location.href;
+    setStarted(props);
+    change.start(args, input, (ended, isOpen) => {
+      const staysOpen = isOpen && (props.renderResult || ended.exit !== 0 || ended.notes.length);
+      if (isOpen && !staysOpen) onClose();
+      if (ended.exit === 0 && !(staysOpen && props.renderResult)) toast(props.done ?? `${title}: done`);
+      else if (!isOpen) toast(ended.error ?? `${title}: not complete`, "warn");
+      if (location.href === view) props.onDone?.(ended);
+    });
+  };
+  const kind = hasConfirm || props.kind === "danger" ? "danger" : "primary";
+  const footer = html`
+    ${isRunning && html`<${Spinner} label=${change.progress ?? "Running"} />`}
+    ${change.job && html`<${Button} onClick=${change.cancel}>Stop<//>`}
+    <${Button} key="close" onClick=${onClose}>
+      ${outcome ? "Done" : isRunning ? "Continue in background" : "Cancel"}
+    <//>
+    ${!outcome &&
+    html`<${Button} type="submit" kind=${kind} class="solid" disabled=${!isReady}>${submit}<//>`}
+  `;
+  const form = html`<fieldset class="stack" disabled=${isRunning}>
+    ${props.children}
+    ${preview && html`<${Preview} query=${previewed} view=${props.renderPreview} />`}
+    ${hasConfirm && html`<${Confirmation} name=${confirm} value=${typed} onChange=${setTyped} />`}
+  </fieldset>`;
+  return html`<${Dialog} ...${{ title, onClose, onSubmit, footer }} wide=${props.wide}>
+    <${Boundary} what="this dialog">
+      ${outcome ? html`<${Result} outcome=${outcome} view=${started.renderResult} />` : form}
+    <//>
+    <${Command} ...${isRunning || outcome ? started : props} />
+    ${error && html`<${Failure} message=${error} />`}
+  <//>`;
+}
+
+/** @param {{query: import("../lib/api.js").Query<any>, view: Props["renderPreview"]}} props */
+function Preview({ query, view = (value) => html`<${Json} value=${value} />` }) {
+  return html`<div class="preview">
+    <h3>Preview</h3>
+    <${Loaded} query=${query} what="the preview">${view}<//>
+  </div>`;
+}
+
+/** @param {{name: string, value: string, onChange: (value: string) => void}} props */
+function Confirmation({ name, value, onChange }) {
+  const hint = html`Type <strong class="mono name">${visible(name)}</strong>`;
+  const field = { name: "confirmation", value, onChange, hint };
+  return html`<${TextField} label="Type the name to confirm" mono ...${field} />`;
+}
+
+/** @param {Props} props */
+function Command({ args, shownArgs, input, inputFile }) {
+  const hasLogin = useSession().has_login;
+  return html`<div class="action-command">
+    <h3>Command</h3>
+    ${args
+      ? html`<${CommandLine} args=${shownArgs ?? args} input=${input} inputFile=${inputFile} />`
+      : html`<p class="command-pending">Complete the form to see the command.</p>`}
+    ${args && hasLogin && args[0] !== "connect" &&
+    html`<p class="hint">At a terminal, set CORELOG_COMMAND_CONFIG to a file with your login.</p>`}
+  </div>`;
+}
+
+/** @param {{outcome: Outcome, view: Props["renderResult"]}} props */
+function Result({ outcome, view }) {
+  const { value, exit, error, notes } = outcome;
+  const text = [...notes, error].filter(Boolean).join("\n");
+  const title = view ? undefined : exit === 0 ? "Done" : "Not complete";
+  return html`
+    ${(text || title) &&
+    html`<${Notice} tone=${exit !== 0 ? "warn" : view ? "info" : "ok"} title=${title}>
+      <span class="lines">${text}</span>
+    <//>`}
+    ${view ? view(value, outcome) : exit !== 0 && html`<${Json} value=${value} label="Result" />`}
+  `;
+}
+
+/** @param {{message: string}} props */
+function Failure({ message }) {
+  // The end of a long form may be out of sight.
+  const [reveal] = useState(() => (/** @type {Element | null} */ element) => {
+    element?.scrollIntoView({ block: "nearest" });
+  });
+  return html`<div ref=${reveal}>
+    <${Notice} tone="bad" title="The command failed"><span class="lines">${message}</span><//>
+  </div>`;
+}

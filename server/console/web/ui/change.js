@@ -1,0 +1,68 @@
+// The life of one change that a dialog starts: its progress, its end, and its hand-over to the jobs.
+
+import { isAbort, messageOf, refreshAll, run } from "../lib/api.js";
+import { useLayoutEffect, useRef, useState } from "../lib/html.js";
+import { attended, cancelJob, loadJobs } from "../lib/jobs.js";
+import { toast } from "./toast.js";
+
+/** @typedef {import("../lib/api.js").Outcome} Outcome */
+/**
+ * @typedef {{isRunning?: boolean, job?: string, progress?: string, error?: string,
+ *   outcome?: Outcome}} State
+ */
+
+// A closed dialog waits this long for its answer. Then it frees its connection, and the list of
+// jobs follows the change.
+const LINGER_MS = 2000;
+
+export function useChange() {
+  const [state, setState] = useState(/** @type {State} */ ({}));
+  const own = useRef({ isOpen: true, controller: new AbortController() }).current;
+  useLayoutEffect(
+    () => () => {
+      own.isOpen = false;
+      setTimeout(() => own.controller.abort(), LINGER_MS);
+    },
+    [],
+  );
+  /** @param {State} change */
+  const update = (change) => setState((old) => ({ ...old, ...change }));
+
+  /**
+   * @param {string[]} args
+   * @param {string | undefined} input
+   * @param {(outcome: Outcome, isOpen: boolean) => void} onDone
+   */
+  async function start(args, input, onDone) {
+    let job = "";
+    setState({ isRunning: true });
+    try {
+      const outcome = await run(args, {
+        input,
+        signal: own.controller.signal,
+        onProgress: (progress) => update({ progress }),
+        onJob: (id) => {
+          attended.add((job = id));
+          update({ job });
+        },
+      });
+      setState({ outcome });
+      onDone(outcome, own.isOpen);
+    } catch (error) {
+      if (!isAbort(error)) {
+        setState({ error: messageOf(error) });
+        if (!own.isOpen) toast(messageOf(error), "bad");
+      } else if (job) toast("The change continues. Follow it under Jobs.", "info");
+    }
+    attended.delete(job);
+    if (job) loadJobs();
+    // A change that failed may have done a part of its work.
+    refreshAll();
+  }
+
+  function cancel() {
+    if (state.job) cancelJob(state.job).catch((error) => update({ error: messageOf(error) }));
+  }
+
+  return { ...state, start, cancel };
+}

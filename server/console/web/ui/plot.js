@@ -1,0 +1,120 @@
+// Draws a chart with uPlot, in the colours of the theme.
+
+import { clock, compact } from "../lib/format.js";
+import { loadStyle } from "../lib/html.js";
+import uPlot from "../vendor/uplot.js";
+
+await loadStyle(new URL("../vendor/uplot.css", import.meta.url));
+
+/** @typedef {import("./chart.js").Props} Props */
+
+const COLOURS = 6;
+// Lines differ by more than their colour.
+const DASHES = [[], [6, 3], [2, 3]];
+const POWERS_OF_TWO = Array.from({ length: 64 }, (_, power) => 2 ** power);
+
+/** @param {string} name */
+function token(name) {
+  return getComputedStyle(document.documentElement).getPropertyValue(name).trim();
+}
+
+/**
+ * @param {{current: Props}} props
+ * @returns {uPlot.Axis[]}
+ */
+function axes(props) {
+  const common = { stroke: token("--muted"), font: `11px ${token("--font")}`, ticks: { show: false } };
+  return [
+    {
+      ...common,
+      size: 26,
+      space: 80,
+      grid: { show: false },
+      values: (_, ticks, _axis, _space, step) =>
+        ticks.map((ms) => clock(ms).slice(0, step < 60_000 ? 8 : 5)),
+    },
+    {
+      ...common,
+      size: 70,
+      space: 34,
+      grid: { stroke: token("--border"), width: 1 },
+      ...(props.current.binary ? { incrs: POWERS_OF_TWO } : {}),
+      values: (_, ticks) => ticks.map((value) => (props.current.format ?? compact)(value)),
+    },
+  ];
+}
+
+/**
+ * @param {import("./chart.js").Series[]} series
+ * @returns {uPlot.Series[]}
+ */
+function lines(series) {
+  return series.map(({ label }, index) => {
+    const stroke = token(`--series-${(index % COLOURS) + 1}`);
+    const dash = DASHES[index % DASHES.length].map((length) => length * devicePixelRatio);
+    const fill = index === 0 ? `${stroke}1a` : undefined;
+    return { label, stroke, dash, fill, width: 1.5, points: { show: false } };
+  });
+}
+
+export class Plot {
+  #props;
+  #plot;
+  #observer;
+
+  /**
+   * @param {HTMLElement} holder
+   * @param {{current: Props}} props
+   * @param {(index: number | null) => void} onHover
+   */
+  constructor(holder, props, onHover) {
+    const { height = 180, series } = props.current;
+    this.#props = props;
+    /** @type {uPlot.Options} */
+    const options = {
+      width: holder.clientWidth,
+      height,
+      ms: 1,
+      padding: [8, 16, 0, 0],
+      legend: { show: false },
+      cursor: { y: false, drag: { x: false, y: false }, sync: { key: "time" } },
+      scales: {
+        x: { range: () => this.#timeRange() },
+        y: { range: (_, _least, most) => [0, most > 0 ? most * 1.1 : 1] },
+      },
+      axes: axes(props),
+      series: [{}, ...lines(series)],
+      hooks: { setCursor: [({ cursor }) => onHover(cursor.idx ?? null)] },
+    };
+    this.#plot = new uPlot(options, this.#data(), holder);
+    this.#observer = new ResizeObserver(() => this.#plot.setSize({ width: holder.clientWidth, height }));
+    this.#observer.observe(holder);
+  }
+
+  /** @returns {[number, number]} */
+  #timeRange() {
+    const { times, spanMs } = this.#props.current;
+    const end = times.at(-1) ?? Date.now();
+    return [spanMs ? end - spanMs : Math.min(times[0] ?? end, end - 10_000), end];
+  }
+
+  /** @returns {uPlot.AlignedData} */
+  #data() {
+    const { times, series } = this.#props.current;
+    const columns = series.map(({ values }) =>
+      times.map((_, at) => ((values[at] ?? null) === null ? null : Number(values[at]))),
+    );
+    return [times, ...columns];
+  }
+
+  update() {
+    if (this.#props.current.series.length + 1 === this.#plot.series.length) {
+      this.#plot.setData(this.#data());
+    }
+  }
+
+  destroy() {
+    this.#observer.disconnect();
+    this.#plot.destroy();
+  }
+}
