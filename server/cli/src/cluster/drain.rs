@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use clap::Args;
 use corelog_core::quorum::settings::DRAINED_NODES;
 use corelog_wire::error_code::ErrorCode;
 use serde::Serialize;
@@ -26,6 +27,15 @@ use crate::progress;
 /// The wait ends if no leadership has moved for so long.
 const PATIENCE: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Args)]
+pub(crate) struct DrainArguments {
+    /// Only print what would happen
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    common: NodeArguments,
+}
 
 /// The consequences of stopping a node.
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
@@ -55,8 +65,8 @@ struct Undrained {
     dry_run: bool,
 }
 
-pub(super) fn drain(arguments: &NodeArguments) -> Result<ExitCode, Failure> {
-    let NodeArguments { node, dry_run, client } = arguments;
+pub(super) fn drain(arguments: &DrainArguments) -> Result<ExitCode, Failure> {
+    let DrainArguments { common: NodeArguments { node, client }, dry_run } = arguments;
     let mut cluster = connect(&client.bootstrap)?;
     let survey = cluster.retrying(Survey::complete)?;
     check(&survey, *node)?;
@@ -112,8 +122,8 @@ fn check(survey: &Survey, node: i32) -> Result<(), Failure> {
     Err(Failure::Declined(why))
 }
 
-pub(super) fn undrain(arguments: &NodeArguments) -> Result<(), Failure> {
-    let NodeArguments { node, dry_run, client } = arguments;
+pub(super) fn undrain(arguments: &DrainArguments) -> Result<(), Failure> {
+    let DrainArguments { common: NodeArguments { node, client }, dry_run } = arguments;
     let mut cluster = connect(&client.bootstrap)?;
     if *dry_run {
         let survey = cluster.retrying(Survey::complete)?;

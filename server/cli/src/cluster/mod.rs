@@ -40,9 +40,9 @@ pub(super) enum ClusterCommand {
     /// Read all replicas from their disks and compare them; exit code 10 if one is wrong.
     Verify(verify::VerifyArguments),
     /// Move all leaderships off a node; exit code 10 if stopping it is still unsafe.
-    Drain(NodeArguments),
+    Drain(drain::DrainArguments),
     /// Let a drained node lead again.
-    Undrain(NodeArguments),
+    Undrain(drain::DrainArguments),
     /// Elect the preferred leaders, or with --unclean any leader for partitions that have none.
     Elect(elect::ElectArguments),
     /// Spread replicas and leaders evenly over brokers and racks.
@@ -62,9 +62,6 @@ pub(super) struct NodeArguments {
     /// The node's id
     #[arg(value_parser = clap::value_parser!(i32).range(0..))]
     node: i32,
-    /// Only print what would happen
-    #[arg(long)]
-    dry_run: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
