@@ -6,7 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use corelog_core::record::Record;
 
 use super::json;
-use super::printer::write_time;
+use super::time::write_time;
 
 /// The first row.
 pub(super) const HEAD: &str =

@@ -147,7 +147,7 @@ impl Decoder {
         })
     }
 
-    /// Fails only if the registry does, and not with `--lenient`. A denial may concern only this id.
+    /// Fails only if the registry does, without `--lenient`. A denial may concern only this id.
     fn schema(&mut self, part: Part, id: SchemaId) -> Result<Found, Failure> {
         if let Some((found, since)) = self.schemas.get(&(part, id))
             && (found.is_ok() || since.elapsed() < REFUSAL_AGE)

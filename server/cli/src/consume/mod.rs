@@ -14,6 +14,7 @@ mod positions;
 mod printer;
 mod reader;
 pub(super) mod short_flag;
+mod time;
 
 use std::io::Write;
 use std::num::NonZeroU64;

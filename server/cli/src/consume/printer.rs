@@ -1,7 +1,6 @@
 //! Prints the records that meet the filters: in a format, as JSON or as CSV.
 
 use std::io::{self, Write};
-use std::time::{Duration, UNIX_EPOCH};
 
 use corelog_core::record::Record;
 
@@ -9,13 +8,11 @@ use super::csv;
 use super::decode::{Decoded, Decoder};
 use super::filter::Filter;
 use super::json::JsonStyle;
+use super::time::write_time;
 use crate::failure::Failure;
 use crate::format::{Encoding, Field, Format, Piece};
 use crate::output::counted;
 use crate::progress;
-
-/// Milliseconds since 1970 at which RFC 3339 ends.
-const YEAR_10000: u64 = 253_402_300_800_000;
 
 /// Different reasons for raw output that are reported outside JSON.
 const REPORTED_REASONS: usize = 10;
@@ -206,17 +203,6 @@ impl TextStyle {
                 Field::HeaderCount => write!(out, "{}", record.headers.count()),
             },
         })
-    }
-}
-
-/// A timestamp that is no date stays a number.
-pub(super) fn write_time(out: &mut impl Write, timestamp: i64) -> io::Result<()> {
-    match u64::try_from(timestamp) {
-        Ok(ms) if ms < YEAR_10000 => {
-            let time = UNIX_EPOCH + Duration::from_millis(ms);
-            write!(out, "{}", humantime::format_rfc3339_millis(time))
-        }
-        _ => write!(out, "{timestamp}"),
     }
 }
 
