@@ -7,6 +7,8 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
+import vendor
+
 # Files of this release are exempt.
 BASE = "fc2dec7"
 
@@ -39,11 +41,13 @@ def new_files() -> list[str]:
 def language(path: str) -> str:
     """The file's suffix; for a file without one, the suffix that its first lines imply."""
     if suffix := Path(path).suffix:
-        return suffix
+        return ".js" if suffix in (".cjs", ".mjs") else suffix
     with open(path, "rb") as file:
         head = file.read(200)
     if re.match(rb"#!.*python", head):
         return ".py"
+    if re.match(rb"#!.*\bnode\b", head):
+        return ".js"
     if re.match(rb"#!.*\b(ba)?sh\b", head) or b"# shellcheck shell=" in head:
         return ".sh"
     return ""
@@ -112,6 +116,21 @@ def shellcheck(files: list[str]) -> str:
     return failure(run("shellcheck", "--external-sources", "--source-path=SCRIPTDIR", *files))
 
 
+def eslint(files: list[str]) -> str:
+    own = [path for path in files if Path(path).resolve().parent != vendor.VENDOR]
+    flags = ["--config=scripts/lib/js/eslint.config.cjs", "--max-warnings=0"]
+    return failure(run("eslint", *flags, *own))
+
+
+def tsc(_files: list[str]) -> str:
+    return failure(run("tsc", "--project", "server/console", "--pretty", "false"))
+
+
+def vendored(_files: list[str]) -> str:
+    remedy = "differs from the pinned packages: delete it, and run python3 scripts/lib/vendor.py"
+    return "".join(f"{vendor.VENDOR / name} {remedy}\n" for name in vendor.differences())
+
+
 # Each linter's language, and the function that returns its findings.
 LINTERS: dict[str, tuple[str, Callable[[list[str]], str]]] = {
     "rustfmt": (".rs", rustfmt),
@@ -120,6 +139,9 @@ LINTERS: dict[str, tuple[str, Callable[[list[str]], str]]] = {
     "mypy": (".py", mypy),
     "vet": (".go", vet),
     "shellcheck": (".sh", shellcheck),
+    "eslint": (".js", eslint),
+    "tsc": (".js", tsc),
+    "vendor": (".js", vendored),
 }
 
 
@@ -138,6 +160,9 @@ def main(names: list[str]) -> int:
         files = [path for path, found in languages.items() if found == suffix]
         if name == "mypy":
             files = [path for path in files if "tests" not in Path(path).parts]
+        if name in ("tsc", "vendor"):
+            folder = vendor.VENDOR if name == "vendor" else vendor.VENDOR.parent
+            files = [path for path in files if Path(path).resolve().is_relative_to(folder)]
         if not files:
             print(f"lint/{name}: no new files")
         elif findings := lint(files):

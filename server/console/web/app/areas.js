@@ -57,12 +57,15 @@ export function CurrentArea() {
     if (area && !component) load(area).then(() => redraw({}));
   }, [area]);
   if (!area) return html`<${NotFound} />`;
-  if (!component) return html`<div class="page"><${Skeleton} label="Loading ${area.label}" /></div>`;
+  if (!component)
+    return html`<div class="page"><${Skeleton} label="Loading ${area.label}" /></div>`;
   if (component instanceof Error) {
     // A browser does not repeat a failed import, so only a reload helps.
     const reload = html`<${Button} small onClick=${() => location.reload()}>Reload<//>`;
     return html`<${Page} title=${area.label}>
-      <${Notice} tone="bad" title="Could not load this page" actions=${reload}>${component.message}<//>
+      <${Notice} tone="bad" title="Could not load this page" actions=${reload}>
+        ${component.message}
+      <//>
     <//>`;
   }
   return html`<${Boundary} key=${area.id} what="this page" resetKey=${route}><${component} /><//>`;

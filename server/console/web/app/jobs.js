@@ -19,7 +19,10 @@ const POLL_MS = 1000;
 
 /** @param {Job} job */
 function titleOf({ args }) {
-  return args.slice(0, 2).filter((word) => !word.startsWith("-")).join(" ");
+  return args
+    .slice(0, 2)
+    .filter((word) => !word.startsWith("-"))
+    .join(" ");
 }
 
 /** Polls while a job runs, and announces the end of each job that no dialog follows. */
@@ -36,7 +39,9 @@ function useJobs() {
       else toast(`${titleOf(job)}: ${job.error ?? "not complete"}`, "bad");
     }
     if (ended.length > 0) refreshAll();
-    followed.current = list.filter((job) => isRunning(job) && !attended.has(job.id)).map(({ id }) => id);
+    followed.current = list
+      .filter((job) => isRunning(job) && !attended.has(job.id))
+      .map(({ id }) => id);
     const timer = isVisible && list.some(isRunning) ? setTimeout(loadJobs, POLL_MS) : 0;
     return () => clearTimeout(timer);
   }, [list, isVisible]);
@@ -48,14 +53,20 @@ function JobItem({ job }) {
   const [refusal, setRefusal] = useState("");
   const stop = () => cancelJob(job.id).catch((error) => setRefusal(messageOf(error)));
   const [tone, verdict] =
-    job.exit === 0 ? ["ok", "Done"] : job.exit === 10 ? ["warn", "Not complete"] : ["bad", "Failed"];
+    job.exit === 0
+      ? ["ok", "Done"]
+      : job.exit === 10
+        ? ["warn", "Not complete"]
+        : ["bad", "Failed"];
   return html`<li class="job">
     <div class="row">
       <strong>${titleOf(job)}</strong>
       <span class="muted small grow" title=${time(job.started)}>${ago(job.started)}</span>
-      ${isRunning(job)
-        ? html`<${Button} small icon="stop" onClick=${stop}>Stop<//>`
-        : html`<${Badge} tone=${tone}>${verdict}<//>`}
+      ${
+        isRunning(job)
+          ? html`<${Button} small icon="stop" onClick=${stop}>Stop<//>`
+          : html`<${Badge} tone=${tone}>${verdict}<//>`
+      }
     </div>
     <code class="muted break">${commandLine(job.args)}</code>
     ${isRunning(job) && html`<${Spinner} label=${job.progress || "Running"} />`}
@@ -80,15 +91,19 @@ export function Jobs() {
       <${Icon} name="jobs" /><span class="grow">Jobs</span>
       ${running > 0 && html` <${Badge} tone="info"><span class="spinner" />${running} running<//>`}
     </button>
-    ${isOpen &&
-    html`<${Dialog} title="Jobs" onClose=${() => setOpen(false)}>
-      ${list.length > 0
-        ? html`<ul class="jobs" tabindex="0" aria-label="Jobs">
+    ${
+      isOpen &&
+      html`<${Dialog} title="Jobs" onClose=${() => setOpen(false)}>
+      ${
+        list.length > 0
+          ? html`<ul class="jobs" tabindex="0" aria-label="Jobs">
             ${ordered.map((job) => html`<${JobItem} key=${job.id} job=${job} />`)}
           </ul>`
-        : html`<${Empty} icon="jobs" title="No jobs">
-            Changes that you start through this node appear here, and continue if you close the page.
-          <//>`}
-    <//>`}
+          : html`<${Empty} icon="jobs" title="No jobs">
+            Your changes through this node appear here. They continue if you close the page.
+          <//>`
+      }
+    <//>`
+    }
   `;
 }

@@ -25,7 +25,7 @@ function Navigation({ path }) {
     ${AREAS.map(
       (area, index) => html`
         ${area.section !== AREAS[index - 1]?.section && html`<p>${area.section}</p>`}
-        <a class="nav-item" href=${area.path} aria-current=${area.path === path ? "page" : undefined}>
+        <a class="nav-item" href=${area.path} aria-current=${area.path === path ? "page" : null}>
           <${Icon} name=${area.id} />${area.label}
         </a>
       `,
@@ -35,18 +35,21 @@ function Navigation({ path }) {
 
 function Account() {
   const { principal, has_login: hasLogin, node_id: node, version } = useSession();
-  const onLogOut = () => logOut().catch((error) => toast(`Not logged out: ${messageOf(error)}`, "bad"));
+  const onLogOut = () =>
+    logOut().catch((error) => toast(`Not logged out: ${messageOf(error)}`, "bad"));
   return html`<div class="account">
     <div class="grow">
       <div class="truncate strong" title=${principal}>
-        ${hasLogin || principal !== "User:ANONYMOUS" ? principal?.replace(/^User:/, "") : "No login"}
+        ${principal === "User:ANONYMOUS" ? "No login" : principal?.replace(/^User:/, "")}
       </div>
       <a class="small" href=${paths.node(node)} title="The node that serves this console">
         Node ${node} · ${version}
       </a>
     </div>
     <${ThemeSwitch} />
-    ${hasLogin && html`<${Button} kind="ghost" icon="logout" label="Log out" onClick=${onLogOut} />`}
+    ${
+      hasLogin && html`<${Button} kind="ghost" icon="logout" label="Log out" onClick=${onLogOut} />`
+    }
   </div>`;
 }
 
@@ -63,9 +66,12 @@ export function Sidebar() {
   };
   /** @param {MouseEvent & {target: Element}} event */
   const onClick = ({ target }) => target.closest("a") && setOpen(false);
-  return html`<header class=${isOpen ? "sidebar open" : "sidebar"} ref=${header} onKeyDown=${onKeyDown}>
+  const classes = isOpen ? "sidebar open" : "sidebar";
+  return html`<header class=${classes} ref=${header} onKeyDown=${onKeyDown}>
     <div class="sidebar-top">
-      <a class="brand" href="/"><img src="/assets/logo.svg" alt="" width="24" height="24" />Corelog</a>
+      <a class="brand" href="/">
+        <img src="/assets/logo.svg" alt="" width="24" height="24" />Corelog
+      </a>
       ${useSession().read_only && html`<${Badge} icon="lock">Read-only<//>`}
       <${Button}
         kind="ghost"

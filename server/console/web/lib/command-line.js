@@ -41,7 +41,8 @@ export function quote(word) {
 function addressFlags([command]) {
   const { bootstrap = "", registry = "" } = session.value ?? {};
   if (command === "connect") return [];
-  if (command === "schema") return DEFAULT_REGISTRY.test(registry ?? "") ? [] : flag("registry", registry);
+  if (command === "schema")
+    return DEFAULT_REGISTRY.test(registry ?? "") ? [] : flag("registry", registry);
   return DEFAULT_BOOTSTRAP.test(bootstrap) ? [] : flag("bootstrap", bootstrap);
 }
 

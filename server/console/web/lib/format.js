@@ -8,7 +8,12 @@ export { visible } from "./text.js";
 export const MISSING = "–";
 const GROUPED = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 /** @type {[string, number][]} */
-const SPANS = [["d", 86_400_000], ["h", 3_600_000], ["min", 60_000], ["s", 1000]];
+const SPANS = [
+  ["d", 86_400_000],
+  ["h", 3_600_000],
+  ["min", 60_000],
+  ["s", 1000],
+];
 
 /**
  * @param {(value: number) => string} format
@@ -46,7 +51,9 @@ export function integer(value) {
   return value === null || value === undefined ? MISSING : GROUPED.format(value);
 }
 
-export const compact = orMissing((value) => scaled(value, 1000, ["", " k", " M", " G", " T", " P"]));
+export const compact = orMissing((value) =>
+  scaled(value, 1000, ["", " k", " M", " G", " T", " P"]),
+);
 
 export const bytes = orMissing((value) =>
   scaled(value, 1024, [" B", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"]),
@@ -74,7 +81,8 @@ export const duration = orMissing((ms) => {
   const first = SPANS.findIndex(([, span]) => whole >= span);
   const [[unit, span], [minorUnit, minorSpan]] = SPANS.slice(first);
   const minor = Math.floor((whole % span) / minorSpan);
-  return `${sign}${integer(Math.floor(whole / span))} ${unit}${minor ? ` ${minor} ${minorUnit}` : ""}`;
+  const major = `${sign}${integer(Math.floor(whole / span))} ${unit}`;
+  return minor ? `${major} ${minor} ${minorUnit}` : major;
 });
 
 /** @type {(value: number, digits?: number) => string} */
@@ -122,7 +130,8 @@ export function plural(count, one, many = `${one}s`) {
 export function sum(values) {
   const known = values.map((value) => value ?? 0);
   const near = known.reduce((/** @type {number} */ total, value) => total + Number(value), 0);
-  const isSmall = Math.abs(near) <= Number.MAX_SAFE_INTEGER && known.every((v) => typeof v === "number");
+  const isSmall =
+    Math.abs(near) <= Number.MAX_SAFE_INTEGER && known.every((v) => typeof v === "number");
   if (isSmall || !known.every((value) => Number.isInteger(Number(value)))) return near;
   return known.reduce((/** @type {bigint} */ total, value) => total + BigInt(value), 0n);
 }

@@ -56,7 +56,9 @@ export async function request(method, path, { body, signal } = {}) {
   if (response.ok) return response;
   if (status === 401 && path !== "/api/session") loginDemands.set(loginDemands.value + 1);
   const refusal = await response.json().catch(() => null);
-  throw new CommandError(refusal?.message ?? `The server answered with HTTP ${status}.`, { status });
+  throw new CommandError(refusal?.message ?? `The server answered with HTTP ${status}.`, {
+    status,
+  });
 }
 
 /**

@@ -33,7 +33,7 @@ function endOfString(text, start) {
 export function* tokens(text) {
   const plain = /(-?\d[\d.eE+-]*)|([a-zA-Z]+)|(\s+)|[^]/uy;
   const colon = /\s*:/y;
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     if (text[at] === '"') {
       const end = endOfString(text, at);
       colon.lastIndex = end;

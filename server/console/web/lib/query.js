@@ -17,7 +17,8 @@ import { Store, useStore } from "./store.js";
  * @property {() => void} refresh
  */
 /**
- * @typedef {{signal: AbortSignal, isBackground: boolean, onProgress: (text: string) => void}} Context
+ * @typedef {{signal: AbortSignal, isBackground: boolean,
+ *   onProgress: (text: string) => void}} Context
  * @typedef {(context: Context) => Promise<Partial<Query<any>>>} Loader
  */
 

@@ -104,7 +104,8 @@ function ActionDialog(props) {
     change.start(args, input, (ended, isOpen) => {
       const staysOpen = isOpen && (props.renderResult || ended.exit !== 0 || ended.notes.length);
       if (isOpen && !staysOpen) onClose();
-      if (ended.exit === 0 && !(staysOpen && props.renderResult)) toast(props.done ?? `${title}: done`);
+      if (ended.exit === 0 && !(staysOpen && props.renderResult))
+        toast(props.done ?? `${title}: done`);
       else if (!isOpen) toast(ended.error ?? `${title}: not complete`, "warn");
       if (location.href === view) props.onDone?.(ended);
     });
@@ -116,8 +117,10 @@ function ActionDialog(props) {
     <${Button} key="close" onClick=${onClose}>
       ${outcome ? "Done" : isRunning ? "Continue in background" : "Cancel"}
     <//>
-    ${!outcome &&
-    html`<${Button} type="submit" kind=${kind} class="solid" disabled=${!isReady}>${submit}<//>`}
+    ${
+      !outcome &&
+      html`<${Button} type="submit" kind=${kind} class="solid" disabled=${!isReady}>${submit}<//>`
+    }
   `;
   const form = html`<fieldset class="stack" disabled=${isRunning}>
     ${props.children}
@@ -153,11 +156,17 @@ function Command({ args, shownArgs, input, inputFile }) {
   const hasLogin = useSession().has_login;
   return html`<div class="action-command">
     <h3>Command</h3>
-    ${args
-      ? html`<${CommandLine} args=${shownArgs ?? args} input=${input} inputFile=${inputFile} />`
-      : html`<p class="command-pending">Complete the form to see the command.</p>`}
-    ${args && hasLogin && args[0] !== "connect" &&
-    html`<p class="hint">At a terminal, set CORELOG_COMMAND_CONFIG to a file with your login.</p>`}
+    ${
+      args
+        ? html`<${CommandLine} args=${shownArgs ?? args} input=${input} inputFile=${inputFile} />`
+        : html`<p class="command-pending">Complete the form to see the command.</p>`
+    }
+    ${
+      args &&
+      hasLogin &&
+      args[0] !== "connect" &&
+      html`<p class="hint">At a terminal, set CORELOG_COMMAND_CONFIG to a file with your login.</p>`
+    }
   </div>`;
 }
 
@@ -167,21 +176,27 @@ function Result({ outcome, view }) {
   const text = [...notes, error].filter(Boolean).join("\n");
   const title = view ? undefined : exit === 0 ? "Done" : "Not complete";
   return html`
-    ${(text || title) &&
-    html`<${Notice} tone=${exit !== 0 ? "warn" : view ? "info" : "ok"} title=${title}>
+    ${
+      (text || title) &&
+      html`<${Notice} tone=${exit !== 0 ? "warn" : view ? "info" : "ok"} title=${title}>
       <span class="lines">${text}</span>
-    <//>`}
+    <//>`
+    }
     ${view ? view(value, outcome) : exit !== 0 && html`<${Json} value=${value} label="Result" />`}
-  `;
+  </div>`;
+}
+
+/**
+ * The focus was lost with the disabled form, and the end of a long form may be out of sight.
+ * @param {HTMLElement | null} element
+ */
+function reveal(element) {
+  element?.focus();
 }
 
 /** @param {{message: string}} props */
 function Failure({ message }) {
-  // The end of a long form may be out of sight.
-  const [reveal] = useState(() => (/** @type {Element | null} */ element) => {
-    element?.scrollIntoView({ block: "nearest" });
-  });
-  return html`<div ref=${reveal}>
+  return html`<div tabindex="-1" ref=${reveal}>
     <${Notice} tone="bad" title="The command failed"><span class="lines">${message}</span><//>
   </div>`;
 }

@@ -1,4 +1,4 @@
-// The life of one change that a dialog starts: its progress, its end, and its hand-over to the jobs.
+// A change that a dialog starts: its progress, its end, and its hand-over to the jobs.
 
 import { isAbort, messageOf, refreshAll, run } from "../lib/api.js";
 import { useLayoutEffect, useRef, useState } from "../lib/html.js";

@@ -56,8 +56,10 @@ export function Chart(props) {
   return html`<div class="chart">
     <div class="chart-plot" role="img" aria-label=${label} style=${{ height: `${height}px` }}>
       <div ref=${holder} />
-      ${(isEmpty || hasFailed) &&
-      html`<p>${hasFailed ? "Could not load the chart. Reload the page." : "No data yet"}</p>`}
+      ${
+        (isEmpty || hasFailed) &&
+        html`<p>${hasFailed ? "Could not load the chart. Reload the page." : "No data yet"}</p>`
+      }
     </div>
     <ul class="chart-legend">
       ${legend}${hovered !== null && html`<li class="chart-time">${clock(times[hovered])}</li>`}
@@ -71,7 +73,8 @@ export function Sparkline({ values, label }) {
   const steps = values.map((value, index) => {
     if (value === null) return "";
     const command = (values[index - 1] ?? null) === null ? "M" : "L";
-    return `${command}${(100 * index) / (values.length - 1 || 1)} ${23 - (22 * value) / (top || 1)}`;
+    const [x, y] = [(100 * index) / (values.length - 1 || 1), 23 - (22 * value) / (top || 1)];
+    return `${command}${x} ${y}`;
   });
   const frame = { viewBox: "0 0 100 24", preserveAspectRatio: "none" };
   return html`<svg class="sparkline" role="img" aria-label=${label} ...${frame}>

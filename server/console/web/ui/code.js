@@ -36,11 +36,13 @@ export function Code({ text, language, label = "Text", copy = true, wrap = true 
       <code>${language === "json" ? html`<${Highlight} text=${shown} />` : shown}</code>
     </pre>
     ${copy && html`<${CopyButton} text=${text} label="Copy ${label.toLowerCase()}" />`}
-    ${text.length > limit &&
-    html`<div class="code-more spread">
+    ${
+      text.length > limit &&
+      html`<div class="code-more spread">
       <span>The first ${integer(limit)} of ${integer(text.length)} characters</span>
       <${Button} small onClick=${() => setLimit(limit + MORE_CHARACTERS)}>Show more<//>
-    </div>`}
+    </div>`
+    }
   </div>`;
 }
 

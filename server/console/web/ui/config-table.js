@@ -33,13 +33,16 @@ const COLUMNS = [
     key: "value",
     label: "Value",
     wrap: true,
-    render: ({ value, isSecret }) => (isSecret ? html`<${Badge} icon="lock">secret<//>` : text(value)),
+    render: ({ value, isSecret }) =>
+      isSecret ? html`<${Badge} icon="lock">secret<//>` : text(value),
   },
   {
     key: "origin",
     label: "Origin",
     render: ({ origin, isDefault }) =>
-      isDefault ? html`<span class="muted">${origin}</span>` : html`<${Badge} tone="info">${origin}<//>`,
+      isDefault
+        ? html`<span class="muted">${origin}</span>`
+        : html`<${Badge} tone="info">${origin}<//>`,
   },
   {
     key: "default",

@@ -1,13 +1,6 @@
 // A modal dialog. The browser's own element traps the focus and closes on Escape.
 
-import {
-  createContext,
-  createPortal,
-  html,
-  useId,
-  useLayoutEffect,
-  useRef,
-} from "../lib/html.js";
+import { createContext, createPortal, html, useId, useLayoutEffect, useRef } from "../lib/html.js";
 import { Button } from "./button.js";
 
 /** @typedef {import("../lib/html.js").View} View */

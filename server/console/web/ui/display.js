@@ -7,14 +7,18 @@ import { Icon } from "./icon.js";
 /** @typedef {import("../lib/html.js").View} View */
 /** @typedef {"ok" | "warn" | "bad" | "info" | "neutral"} Tone */
 
-/** @param {{title?: View, subtitle?: View, actions?: View, flush?: boolean, children: View}} props */
+/**
+ * @param {{title?: View, subtitle?: View, actions?: View, flush?: boolean, children: View}} props
+ */
 export function Card({ title, subtitle, actions, flush, children }) {
   return html`<section class="card">
-    ${(title || actions) &&
-    html`<div class="card-head">
+    ${
+      (title || actions) &&
+      html`<div class="card-head">
       <div>${title && html`<h2>${title}</h2>`}${subtitle && html`<p>${subtitle}</p>`}</div>
       ${actions && html`<div class="row">${actions}</div>`}
-    </div>`}
+    </div>`
+    }
     <div class=${flush ? "card-flush" : "card-body"}>${children}</div>
   </section>`;
 }
@@ -46,7 +50,9 @@ export function Badge({ tone = "neutral", icon, title, children }) {
 /** @param {{items: ([string, View] | false | null | undefined)[]}} props */
 export function Facts({ items }) {
   return html`<dl class="facts">
-    ${items.map((item) => item && html`<div><dt>${item[0]}</dt><dd>${item[1] ?? MISSING}</dd></div>`)}
+    ${items.map(
+      (item) => item && html`<div><dt>${item[0]}</dt><dd>${item[1] ?? MISSING}</dd></div>`,
+    )}
   </dl>`;
 }
 

@@ -48,8 +48,10 @@ function Field({ tag, label, hint, error, onChange, after, inputRef, ...rest }) 
       ...${rest}
     />
     ${after}
-    ${(error || hint) &&
-    html`<div id="${id}-hint" class=${error ? "hint tone-bad" : "hint"}>${error || hint}</div>`}
+    ${
+      (error || hint) &&
+      html`<div id="${id}-hint" class=${error ? "hint tone-bad" : "hint"}>${error || hint}</div>`
+    }
   </div>`;
 }
 
@@ -86,13 +88,16 @@ export function NumberField({ min, max, step, error, ...rest }) {
   const number = isWhole ? BigInt(text) : Number(text);
   let problem = "";
   if (text === "") problem = "";
-  else if (step ? Number.isNaN(number) : !isWhole) problem = `Enter a ${step ? "" : "whole "}number.`;
+  else if (!step && !isWhole) problem = "Enter a whole number.";
+  else if (Number.isNaN(number)) problem = "Enter a number.";
   else if (number < (min ?? -Infinity)) problem = `Enter at least ${min}.`;
   else if (number > (max ?? Infinity)) problem = `Enter at most ${max}.`;
+  /** @param {HTMLInputElement | null} input */
+  const blockSubmit = (input) => void input?.setCustomValidity(problem);
   return html`<${TextField}
     inputmode=${(min ?? -1) >= 0 ? "decimal" : undefined}
     error=${error || problem}
-    inputRef=${(/** @type {HTMLInputElement | null} */ input) => void input?.setCustomValidity(problem)}
+    inputRef=${blockSubmit}
     ...${rest}
   />`;
 }
@@ -105,7 +110,9 @@ function spelledOut(option) {
 /** @param {Props<string> & {options: Option[]}} props */
 export function SelectField({ options, ...rest }) {
   return html`<${Field} tag="select" ...${rest}>
-    ${options.map(spelledOut).map(({ value, label }) => html`<option value=${value}>${label}</option>`)}
+    ${options
+      .map(spelledOut)
+      .map(({ value, label }) => html`<option value=${value}>${label}</option>`)}
   <//>`;
 }
 

@@ -89,7 +89,9 @@ export function Loaded({ query, what = "the data", isEmpty, empty, children }) {
   const { data, error, notes } = query;
   if (data === undefined) {
     if (error) return html`<${Failure} query=${query} what=${what} />`;
-    return query.isLoading && html`<${Skeleton} label="Loading ${what}" progress=${query.progress} />`;
+    return (
+      query.isLoading && html`<${Skeleton} label="Loading ${what}" progress=${query.progress} />`
+    );
   }
   /** @param {T} loaded */
   const view = (loaded) => {
@@ -98,8 +100,10 @@ export function Loaded({ query, what = "the data", isEmpty, empty, children }) {
   };
   return html`
     <${Failure} query=${query} what=${what} />
-    ${notes.length > 0 &&
-    html`<${Notice} tone="info"><span class="lines">${notes.join("\n")}</span><//>`}
+    ${
+      notes.length > 0 &&
+      html`<${Notice} tone="info"><span class="lines">${notes.join("\n")}</span><//>`
+    }
     <${Boundary} what=${what} resetKey=${data}><${Content} data=${data} view=${view} /><//>
   `;
 }

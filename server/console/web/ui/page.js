@@ -33,12 +33,15 @@ export function Page({ title, crumbs = [], subtitle, badges, actions, children }
   }, [fullTitle, route]);
   return html`<div class="page">
     <div class="page-head">
-      ${crumbs.length > 0 &&
-      html`<nav class="crumbs" aria-label="Breadcrumbs">
+      ${
+        crumbs.length > 0 &&
+        html`<nav class="crumbs" aria-label="Breadcrumbs">
         ${crumbs.map(
-          (crumb) => html`<a href=${crumb.href}>${visible(crumb.label)}</a><${Icon} name="right" />`,
+          (crumb) =>
+            html`<a href=${crumb.href}>${visible(crumb.label)}</a><${Icon} name="right" />`,
         )}
-      </nav>`}
+      </nav>`
+      }
       <div class="page-title">
         <div class="row"><h1 ref=${heading} tabindex="-1">${name}</h1>${badges}</div>
         ${subtitle && html`<div class="muted">${subtitle}</div>`}
@@ -75,7 +78,10 @@ export function Tabs({ tabs, param = "tab", keep = IDENTITY, label = "Sections" 
   return html`<nav class="tabs" aria-label=${label} ref=${list}>
     ${tabs.map(
       ({ id, label: text, count }) =>
-        html`<a href=${href(path, { ...kept, [param]: id })} aria-current=${id === current ? "page" : undefined}>
+        html`<a
+          href=${href(path, { ...kept, [param]: id })}
+          aria-current=${id === current ? "page" : undefined}
+        >
           ${text}${(count ?? null) !== null && html` <span class="count">${integer(count)}</span>`}
         </a>`,
     )}

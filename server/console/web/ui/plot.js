@@ -23,7 +23,11 @@ function token(name) {
  * @returns {uPlot.Axis[]}
  */
 function axes(props) {
-  const common = { stroke: token("--muted"), font: `11px ${token("--font")}`, ticks: { show: false } };
+  const common = {
+    stroke: token("--muted"),
+    font: `11px ${token("--font")}`,
+    ticks: { show: false },
+  };
   return [
     {
       ...common,
@@ -87,7 +91,9 @@ export class Plot {
       hooks: { setCursor: [({ cursor }) => onHover(cursor.idx ?? null)] },
     };
     this.#plot = new uPlot(options, this.#data(), holder);
-    this.#observer = new ResizeObserver(() => this.#plot.setSize({ width: holder.clientWidth, height }));
+    this.#observer = new ResizeObserver(() =>
+      this.#plot.setSize({ width: holder.clientWidth, height }),
+    );
     this.#observer.observe(holder);
   }
 

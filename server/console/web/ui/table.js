@@ -43,7 +43,10 @@ function select(rows, columns, search, sort) {
   const searched = columns.filter((column) => !column.numeric);
   /** @param {Row} row */
   const matches = (row) => {
-    const text = searched.map((column) => textOf(valueOf(column, row))).join("\n").toLowerCase();
+    const text = searched
+      .map((column) => textOf(valueOf(column, row)))
+      .join("\n")
+      .toLowerCase();
     return words.every((word) => text.includes(word));
   };
   const found = words.length > 0 ? rows.filter(matches) : rows;
@@ -54,7 +57,9 @@ function select(rows, columns, search, sort) {
   keyed.sort(({ value: a }, { value: b }) => {
     if (a === null || b === null) return Number(a === null) - Number(b === null);
     const isText = typeof a === "string" || typeof a === "object";
-    return direction * (isText ? COLLATOR.compare(textOf(a), textOf(b)) : Number(a > b) - Number(a < b));
+    return (
+      direction * (isText ? COLLATOR.compare(textOf(a), textOf(b)) : Number(a > b) - Number(a < b))
+    );
   });
   return keyed.map(({ row }) => row);
 }
@@ -78,15 +83,18 @@ function useTableState(id) {
 /** @param {{column: Column<any>, sort: string, onSort: (sort: string) => void}} props */
 function Heading({ column, sort, onSort }) {
   const { key, label, numeric, hideLabel, sortable = true } = column;
-  if (hideLabel || !label) return html`<th scope="col"><span class="sr-only">${label || key}</span></th>`;
+  if (hideLabel || !label)
+    return html`<th scope="col"><span class="sr-only">${label || key}</span></th>`;
   const order = sort === key ? "ascending" : sort === `-${key}` ? "descending" : undefined;
   const descends = order ? order === "ascending" : numeric;
   return html`<th scope="col" class=${numeric ? "num" : undefined} aria-sort=${order}>
-    ${sortable
-      ? html`<button type="button" onClick=${() => onSort(descends ? `-${key}` : key)}>
+    ${
+      sortable
+        ? html`<button type="button" onClick=${() => onSort(descends ? `-${key}` : key)}>
           ${label}<${Icon} name=${order === "ascending" ? "up" : "down"} />
         </button>`
-      : label}
+        : label
+    }
   </th>`;
 }
 
@@ -120,10 +128,12 @@ function TableRow({ row, columns, expand }) {
       </td>
       ${cells}
     </tr>
-    ${isOpen &&
-    html`<tr class="details">
+    ${
+      isOpen &&
+      html`<tr class="details">
       <td colspan=${columns.length + 1}><div class="stack">${expand(row)}</div></td>
-    </tr>`}
+    </tr>`
+    }
   <//>`;
 }
 
@@ -169,28 +179,36 @@ export function Table({ label, rows, columns, rowKey, search, toolbar, expand, .
     return html`<${TableRow} key=${key} row=${row} columns=${columns} expand=${expand} />`;
   });
   return html`<div class="table">
-    ${(search || toolbar) &&
-    html`<div class="table-tools">
+    ${
+      (search || toolbar) &&
+      html`<div class="table-tools">
       ${search && html`<${SearchBox} label=${search} value=${q} onChange=${onSearch} />`}${toolbar}
-      ${search &&
-      html`<span class="table-count" aria-live="polite">
+      ${
+        search &&
+        html`<span class="table-count" aria-live="polite">
         ${q && `${integer(found.length)} of ${integer(rows.length)}`}
-      </span>`}
-    </div>`}
+      </span>`
+      }
+    </div>`
+    }
     <div class="table-scroll" role="group" aria-label="${label} table" tabindex="0">
       <table aria-label=${label}>
         <thead>
           <tr>
             ${expand && html`<th scope="col"><span class="sr-only">Details</span></th>`}
-            ${columns.map((column) => html`<${Heading} column=${column} sort=${sort} onSort=${onSort} />`)}
+            ${columns.map((column) => html`<${Heading} ...${{ column, sort, onSort }} />`)}
           </tr>
         </thead>
         <tbody>${body}</tbody>
       </table>
     </div>
-    ${found.length === 0 &&
-    html`<div class="table-empty">${rows.length > 0 ? `Nothing matches “${q}”` : empty}</div>`}
-    ${lastPage > 1 &&
-    html`<${Pager} page=${page} size=${pageSize} total=${found.length} onPage=${onPage} />`}
+    ${
+      found.length === 0 &&
+      html`<div class="table-empty">${rows.length > 0 ? `Nothing matches “${q}”` : empty}</div>`
+    }
+    ${
+      lastPage > 1 &&
+      html`<${Pager} page=${page} size=${pageSize} total=${found.length} onPage=${onPage} />`
+    }
   </div>`;
 }
