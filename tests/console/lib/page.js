@@ -53,19 +53,24 @@ export async function openAction(scope, button, fields = {}) {
 }
 
 /**
- * Submits the dialog of an `Action`, after typing `confirm` if it asks for a name. Returns the
- * command that the dialog has shown, and the failure if `fails`.
+ * Submits the dialog of an `Action`, after typing `confirm` if it asks for a name, and closes it.
+ * Returns the `command` that it has shown, the `text` of a result, and the `error` if `fails`.
  */
 export async function submit(dialog, { confirm, fails = false } = {}) {
   if (confirm !== undefined) await dialog.locator("input[name=confirmation]").fill(confirm);
-  const command = await dialog.getByText(/^corelog /).innerText();
-  await dialog.locator("button[type=submit]").click();
-  const failure = dialog.getByRole("alert");
-  await eventually(async () => (await failure.count()) || !(await dialog.locator("form").count()));
+  const button = dialog.locator("button[type=submit]:enabled");
+  await button.waitFor();
+  const command = await dialog.locator(".action-command code").textContent();
+  await button.click();
+  const failure = dialog.getByRole("alert").filter({ hasText: "The command failed" });
+  const anyButton = dialog.locator("button[type=submit]");
+  await eventually(async () => (await failure.count()) > 0 || (await anyButton.count()) === 0);
   const [error] = await failure.allInnerTexts();
-  assert.equal(error !== undefined, fails, `${command}: ${error ?? "no failure"}`);
-  await dialog.page().keyboard.press("Escape");
-  return { command, error };
+  assert.ok((error !== undefined) === fails, `${command}: ${error ?? "no failure"}`);
+  const [text] = await dialog.allInnerTexts();
+  if (text !== undefined) await dialog.getByLabel("Close dialog").click();
+  await dialog.waitFor({ state: "detached" });
+  return { command, text, error };
 }
 
 /** `openAction` with `fields`, and `submit`. */
