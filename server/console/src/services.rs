@@ -36,7 +36,7 @@ impl CallerServices {
             tokio::select! {
                 biased;
                 () = run.cancelled() => {}
-                done = work => _ = sender.send(done),
+                done = work => drop(sender.send(done)),
             }
         });
         result.recv().map_err(|_| io::Error::new(io::ErrorKind::BrokenPipe, "cancelled"))
@@ -72,7 +72,7 @@ impl Services for CallerServices {
         let decision = self.wait(check).map_err(|error| error.to_string())?;
         if !decision.map_err(|error| error.message)? {
             return Err(format!(
-                "{} lacks {needed} on the cluster, which Kafka Connect needs; see `corelog acl add`",
+                "{} lacks {needed} on the cluster, which Connect needs; see `corelog acl add`",
                 caller.principal
             ));
         }

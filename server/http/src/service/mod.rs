@@ -1,4 +1,4 @@
-//! The listeners of the schema registry, the REST proxy and the console, and what their routes share.
+//! The listeners of the HTTP services, and what their routes share.
 //!
 //! ```text
 //! accept -> TLS -> request head -> Host and Origin -> login -> router
