@@ -25,6 +25,8 @@ pub struct Settings {
     pub version: &'static str,
     /// The address under which a command at a terminal reaches this node.
     pub bootstrap: String,
+    /// The same for the schema registry, if its listener is on.
+    pub registry_url: Option<String>,
     /// `console.read.only`
     pub is_read_only: bool,
     /// `console.export.enable`

@@ -113,6 +113,7 @@ fn describe(console: &Console, visitor: &Visitor, principal: Option<&str>) -> Re
             "node_id": settings.node_id,
             "version": settings.version,
             "bootstrap": settings.bootstrap,
+            "registry": settings.registry_url,
             "connect": Vec::from_iter(settings.connect_clusters.iter().map(|(name, _)| name)),
         }),
     })

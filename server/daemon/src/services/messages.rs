@@ -39,6 +39,8 @@ pub(super) struct Setup {
 pub(super) struct ConsoleSetup {
     /// The address of this node for the commands that the page shows.
     pub(super) bootstrap: String,
+    /// The same for the registry, if its listener is on.
+    pub(super) registry_url: Option<String>,
     pub(super) is_read_only: bool,
     pub(super) may_export: bool,
     pub(super) session_idle_ms: u64,

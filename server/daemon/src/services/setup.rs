@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use corelog_config::broker::Config;
 use corelog_config::loggers::Logger;
-use corelog_config::services::{CONSOLE, ConsoleSettings, ServiceSettings};
+use corelog_config::services::{CONSOLE, ConsoleSettings, REGISTRY, ServiceSettings};
+use corelog_core::metadata::image::Address;
 use corelog_security::endpoint::{EndpointSettings, NodeSecurity};
 use corelog_security::sasl::Mechanism;
 use corelog_security::tls::{Reloadable, Stores};
@@ -91,9 +92,19 @@ impl SetupSource {
         let shared = own.and_then(|own| own.sasl_of.as_ref().or(own.tls_of.as_ref()));
         let listener = config.listeners.iter().find(|one| Some(&one.name) == shared);
         let listener = listener.or(config.listeners.first()).expect("a broker has a listener");
+        let registry = self.ports.iter().find(|port| port.listener.service == REGISTRY);
+        let url = |port: &Port| match port.address.ip().is_unspecified() {
+            true => {
+                let host = listener.advertised.host.clone();
+                let scheme = if port.security.tls.is_some() { "https" } else { "http" };
+                format!("{scheme}://{}", Address { host, port: port.address.port() })
+            }
+            false => port.url.clone(),
+        };
         let clusters = settings.connect_clusters.into_iter();
         ConsoleSetup {
             bootstrap: listener.advertised.to_string(),
+            registry_url: registry.map(url),
             is_read_only: settings.is_read_only,
             may_export: settings.may_export,
             session_idle_ms: settings.session_idle_ms,

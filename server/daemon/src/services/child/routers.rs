@@ -74,6 +74,7 @@ impl Routers<'_> {
             node_id: *node_id,
             version: VERSION,
             bootstrap: own.bootstrap.clone(),
+            registry_url: own.registry_url.clone(),
             is_read_only: own.is_read_only,
             may_export: own.may_export,
             session_idle: Duration::from_millis(own.session_idle_ms),
