@@ -62,11 +62,9 @@ function JobItem({ job }) {
     <div class="row">
       <strong>${titleOf(job)}</strong>
       <span class="muted small grow" title=${time(job.started)}>${ago(job.started)}</span>
-      ${
-        isRunning(job)
-          ? html`<${Button} small icon="stop" onClick=${stop}>Stop<//>`
-          : html`<${Badge} tone=${tone}>${verdict}<//>`
-      }
+      ${isRunning(job)
+        ? html`<${Button} small icon="stop" onClick=${stop}>Stop<//>`
+        : html`<${Badge} tone=${tone}>${verdict}<//>`}
     </div>
     <code class="muted break">${commandLine(job.args)}</code>
     ${isRunning(job) && html`<${Spinner} label=${job.progress || "Running"} />`}
@@ -91,19 +89,15 @@ export function Jobs() {
       <${Icon} name="jobs" /><span class="grow">Jobs</span>
       ${running > 0 && html` <${Badge} tone="info"><span class="spinner" />${running} running<//>`}
     </button>
-    ${
-      isOpen &&
-      html`<${Dialog} title="Jobs" onClose=${() => setOpen(false)}>
-      ${
-        list.length > 0
-          ? html`<ul class="jobs" tabindex="0" aria-label="Jobs">
+    ${isOpen &&
+    html`<${Dialog} title="Jobs" onClose=${() => setOpen(false)}>
+      ${list.length > 0
+        ? html`<ul class="jobs" tabindex="0" aria-label="Jobs">
             ${ordered.map((job) => html`<${JobItem} key=${job.id} job=${job} />`)}
           </ul>`
-          : html`<${Empty} icon="jobs" title="No jobs">
+        : html`<${Empty} icon="jobs" title="No jobs">
             Your changes through this node appear here. They continue if you close the page.
-          <//>`
-      }
-    <//>`
-    }
+          <//>`}
+    <//>`}
   `;
 }

@@ -49,14 +49,11 @@ export function Login({ session }) {
       <p class="muted">You will have the rights of your Kafka user.</p>
     </div>
     ${session.hasEnded && html`<${Notice}>Your session has ended. Log in to continue.<//>`}
-    ${
-      session.takes_tokens &&
-      html`<${Segmented} label="Method" options=${METHODS} ...${form.field("method")} />`
-    }
-    ${
-      method === "token"
-        ? html`<${TextField} key="token" label="Token" ...${secret} ...${form.field("token")} />`
-        : html`
+    ${session.takes_tokens &&
+    html`<${Segmented} label="Method" options=${METHODS} ...${form.field("method")} />`}
+    ${method === "token"
+      ? html`<${TextField} key="token" label="Token" ...${secret} ...${form.field("token")} />`
+      : html`
           <${TextField} label="User" autocomplete="username" required ...${form.field("user")} />
           <${TextField}
             label="Password"
@@ -64,8 +61,7 @@ export function Login({ session }) {
             ...${secret}
             ...${form.field("password")}
           />
-        `
-    }
+        `}
     ${attempt.error && html`<${Notice} tone="bad" title="Could not log in">${attempt.error}<//>`}
     <${Button} kind="primary" type="submit" aria-disabled=${attempt.isRunning}>Log in<//>
   </form>`;

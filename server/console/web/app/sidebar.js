@@ -47,9 +47,7 @@ function Account() {
       </a>
     </div>
     <${ThemeSwitch} />
-    ${
-      hasLogin && html`<${Button} kind="ghost" icon="logout" label="Log out" onClick=${onLogOut} />`
-    }
+    ${hasLogin && html`<${Button} kind="ghost" icon="logout" label="Log out" onClick=${onLogOut} />`}
   </div>`;
 }
 

@@ -117,10 +117,8 @@ function ActionDialog(props) {
     <${Button} key="close" onClick=${onClose}>
       ${outcome ? "Done" : isRunning ? "Continue in background" : "Cancel"}
     <//>
-    ${
-      !outcome &&
-      html`<${Button} type="submit" kind=${kind} class="solid" disabled=${!isReady}>${submit}<//>`
-    }
+    ${!outcome &&
+    html`<${Button} type="submit" kind=${kind} class="solid" disabled=${!isReady}>${submit}<//>`}
   `;
   const form = html`<fieldset class="stack" disabled=${isRunning}>
     ${props.children}
@@ -156,17 +154,13 @@ function Command({ args, shownArgs, input, inputFile }) {
   const hasLogin = useSession().has_login;
   return html`<div class="action-command">
     <h3>Command</h3>
-    ${
-      args
-        ? html`<${CommandLine} args=${shownArgs ?? args} input=${input} inputFile=${inputFile} />`
-        : html`<p class="command-pending">Complete the form to see the command.</p>`
-    }
-    ${
-      args &&
-      hasLogin &&
-      args[0] !== "connect" &&
-      html`<p class="hint">At a terminal, set CORELOG_COMMAND_CONFIG to a file with your login.</p>`
-    }
+    ${args
+      ? html`<${CommandLine} args=${shownArgs ?? args} input=${input} inputFile=${inputFile} />`
+      : html`<p class="command-pending">Complete the form to see the command.</p>`}
+    ${args &&
+    hasLogin &&
+    args[0] !== "connect" &&
+    html`<p class="hint">At a terminal, set CORELOG_COMMAND_CONFIG to a file with your login.</p>`}
   </div>`;
 }
 
@@ -175,13 +169,11 @@ function Result({ outcome, view }) {
   const { value, exit, error, notes } = outcome;
   const text = [...notes, error].filter(Boolean).join("\n");
   const title = view ? undefined : exit === 0 ? "Done" : "Not complete";
-  return html`
-    ${
-      (text || title) &&
-      html`<${Notice} tone=${exit !== 0 ? "warn" : view ? "info" : "ok"} title=${title}>
+  return html`<div class="stack" tabindex="-1" ref=${reveal}>
+    ${(text || title) &&
+    html`<${Notice} tone=${exit !== 0 ? "warn" : view ? "info" : "ok"} title=${title}>
       <span class="lines">${text}</span>
-    <//>`
-    }
+    <//>`}
     ${view ? view(value, outcome) : exit !== 0 && html`<${Json} value=${value} label="Result" />`}
   </div>`;
 }

@@ -56,10 +56,8 @@ export function Chart(props) {
   return html`<div class="chart">
     <div class="chart-plot" role="img" aria-label=${label} style=${{ height: `${height}px` }}>
       <div ref=${holder} />
-      ${
-        (isEmpty || hasFailed) &&
-        html`<p>${hasFailed ? "Could not load the chart. Reload the page." : "No data yet"}</p>`
-      }
+      ${(isEmpty || hasFailed) &&
+      html`<p>${hasFailed ? "Could not load the chart. Reload the page." : "No data yet"}</p>`}
     </div>
     <ul class="chart-legend">
       ${legend}${hovered !== null && html`<li class="chart-time">${clock(times[hovered])}</li>`}

@@ -26,6 +26,18 @@ export function Highlight({ text }) {
 }
 
 /**
+ * Keeps each flag that fits a narrow screen on one line.
+ * @param {string} text
+ */
+function shellWords(text) {
+  const parts = text.split(/(?<=^| )(--[^ \n]{0,32})(?= |$)/);
+  return parts.map((part, at) => (at % 2 ? html`<span class="word">${part}</span>` : part));
+}
+
+/** @type {Record<string, (text: string) => import("../lib/html.js").View>} */
+const LANGUAGES = { json: (text) => html`<${Highlight} text=${text} />`, shell: shellWords };
+
+/**
  * @param {{text: string, language?: string, label?: string, copy?: boolean, wrap?: boolean}} props
  */
 export function Code({ text, language, label = "Text", copy = true, wrap = true }) {
@@ -33,16 +45,14 @@ export function Code({ text, language, label = "Text", copy = true, wrap = true 
   const shown = text.slice(0, limit);
   return html`<div class="code">
     <pre class=${wrap ? "wrap" : undefined} tabindex="0" role="group" aria-label=${label}>
-      <code>${language === "json" ? html`<${Highlight} text=${shown} />` : shown}</code>
+      <code>${LANGUAGES[language ?? ""]?.(shown) ?? shown}</code>
     </pre>
     ${copy && html`<${CopyButton} text=${text} label="Copy ${label.toLowerCase()}" />`}
-    ${
-      text.length > limit &&
-      html`<div class="code-more spread">
+    ${text.length > limit &&
+    html`<div class="code-more spread">
       <span>The first ${integer(limit)} of ${integer(text.length)} characters</span>
       <${Button} small onClick=${() => setLimit(limit + MORE_CHARACTERS)}>Show more<//>
-    </div>`
-    }
+    </div>`}
   </div>`;
 }
 
@@ -55,5 +65,5 @@ export function Json({ value, text, label = "JSON" }) {
 /** @param {{args: string[], input?: string, inputFile?: string}} props */
 export function CommandLine({ args, input, inputFile }) {
   const text = commandLine(args, { input, inputFile });
-  return html`<div class="command"><${Code} text=${text} label="Command" /></div>`;
+  return html`<div class="command"><${Code} text=${text} language="shell" label="Command" /></div>`;
 }

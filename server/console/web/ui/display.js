@@ -12,13 +12,11 @@ import { Icon } from "./icon.js";
  */
 export function Card({ title, subtitle, actions, flush, children }) {
   return html`<section class="card">
-    ${
-      (title || actions) &&
-      html`<div class="card-head">
+    ${(title || actions) &&
+    html`<div class="card-head">
       <div>${title && html`<h2>${title}</h2>`}${subtitle && html`<p>${subtitle}</p>`}</div>
       ${actions && html`<div class="row">${actions}</div>`}
-    </div>`
-    }
+    </div>`}
     <div class=${flush ? "card-flush" : "card-body"}>${children}</div>
   </section>`;
 }

@@ -48,10 +48,8 @@ function Field({ tag, label, hint, error, onChange, after, inputRef, ...rest }) 
       ...${rest}
     />
     ${after}
-    ${
-      (error || hint) &&
-      html`<div id="${id}-hint" class=${error ? "hint tone-bad" : "hint"}>${error || hint}</div>`
-    }
+    ${(error || hint) &&
+    html`<div id="${id}-hint" class=${error ? "hint tone-bad" : "hint"}>${error || hint}</div>`}
   </div>`;
 }
 

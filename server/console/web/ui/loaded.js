@@ -100,10 +100,8 @@ export function Loaded({ query, what = "the data", isEmpty, empty, children }) {
   };
   return html`
     <${Failure} query=${query} what=${what} />
-    ${
-      notes.length > 0 &&
-      html`<${Notice} tone="info"><span class="lines">${notes.join("\n")}</span><//>`
-    }
+    ${notes.length > 0 &&
+    html`<${Notice} tone="info"><span class="lines">${notes.join("\n")}</span><//>`}
     <${Boundary} what=${what} resetKey=${data}><${Content} data=${data} view=${view} /><//>
   `;
 }

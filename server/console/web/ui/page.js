@@ -33,15 +33,13 @@ export function Page({ title, crumbs = [], subtitle, badges, actions, children }
   }, [fullTitle, route]);
   return html`<div class="page">
     <div class="page-head">
-      ${
-        crumbs.length > 0 &&
-        html`<nav class="crumbs" aria-label="Breadcrumbs">
+      ${crumbs.length > 0 &&
+      html`<nav class="crumbs" aria-label="Breadcrumbs">
         ${crumbs.map(
           (crumb) =>
             html`<a href=${crumb.href}>${visible(crumb.label)}</a><${Icon} name="right" />`,
         )}
-      </nav>`
-      }
+      </nav>`}
       <div class="page-title">
         <div class="row"><h1 ref=${heading} tabindex="-1">${name}</h1>${badges}</div>
         ${subtitle && html`<div class="muted">${subtitle}</div>`}

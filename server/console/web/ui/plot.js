@@ -9,8 +9,6 @@ await loadStyle(new URL("../vendor/uplot.css", import.meta.url));
 /** @typedef {import("./chart.js").Props} Props */
 
 const COLOURS = 6;
-// Lines differ by more than their colour.
-const DASHES = [[], [6, 3], [2, 3]];
 const POWERS_OF_TWO = Array.from({ length: 64 }, (_, power) => 2 ** power);
 
 /** @param {string} name */
@@ -55,7 +53,8 @@ function axes(props) {
 function lines(series) {
   return series.map(({ label }, index) => {
     const stroke = token(`--series-${(index % COLOURS) + 1}`);
-    const dash = DASHES[index % DASHES.length].map((length) => length * devicePixelRatio);
+    // Once the colours repeat, the lines are dashed.
+    const dash = index < COLOURS ? [] : [6 * devicePixelRatio, 3 * devicePixelRatio];
     const fill = index === 0 ? `${stroke}1a` : undefined;
     return { label, stroke, dash, fill, width: 1.5, points: { show: false } };
   });

@@ -88,13 +88,11 @@ function Heading({ column, sort, onSort }) {
   const order = sort === key ? "ascending" : sort === `-${key}` ? "descending" : undefined;
   const descends = order ? order === "ascending" : numeric;
   return html`<th scope="col" class=${numeric ? "num" : undefined} aria-sort=${order}>
-    ${
-      sortable
-        ? html`<button type="button" onClick=${() => onSort(descends ? `-${key}` : key)}>
+    ${sortable
+      ? html`<button type="button" onClick=${() => onSort(descends ? `-${key}` : key)}>
           ${label}<${Icon} name=${order === "ascending" ? "up" : "down"} />
         </button>`
-        : label
-    }
+      : label}
   </th>`;
 }
 
@@ -128,12 +126,10 @@ function TableRow({ row, columns, expand }) {
       </td>
       ${cells}
     </tr>
-    ${
-      isOpen &&
-      html`<tr class="details">
+    ${isOpen &&
+    html`<tr class="details">
       <td colspan=${columns.length + 1}><div class="stack">${expand(row)}</div></td>
-    </tr>`
-    }
+    </tr>`}
   <//>`;
 }
 
@@ -179,18 +175,14 @@ export function Table({ label, rows, columns, rowKey, search, toolbar, expand, .
     return html`<${TableRow} key=${key} row=${row} columns=${columns} expand=${expand} />`;
   });
   return html`<div class="table">
-    ${
-      (search || toolbar) &&
-      html`<div class="table-tools">
+    ${(search || toolbar) &&
+    html`<div class="table-tools">
       ${search && html`<${SearchBox} label=${search} value=${q} onChange=${onSearch} />`}${toolbar}
-      ${
-        search &&
-        html`<span class="table-count" aria-live="polite">
+      ${search &&
+      html`<span class="table-count" aria-live="polite">
         ${q && `${integer(found.length)} of ${integer(rows.length)}`}
-      </span>`
-      }
-    </div>`
-    }
+      </span>`}
+    </div>`}
     <div class="table-scroll" role="group" aria-label="${label} table" tabindex="0">
       <table aria-label=${label}>
         <thead>
@@ -202,13 +194,9 @@ export function Table({ label, rows, columns, rowKey, search, toolbar, expand, .
         <tbody>${body}</tbody>
       </table>
     </div>
-    ${
-      found.length === 0 &&
-      html`<div class="table-empty">${rows.length > 0 ? `Nothing matches “${q}”` : empty}</div>`
-    }
-    ${
-      lastPage > 1 &&
-      html`<${Pager} page=${page} size=${pageSize} total=${found.length} onPage=${onPage} />`
-    }
+    ${found.length === 0 &&
+    html`<div class="table-empty">${rows.length > 0 ? `Nothing matches “${q}”` : empty}</div>`}
+    ${lastPage > 1 &&
+    html`<${Pager} page=${page} size=${pageSize} total=${found.length} onPage=${onPage} />`}
   </div>`;
 }
