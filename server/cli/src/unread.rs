@@ -33,7 +33,7 @@ fn since_in_one_fetch(
     topic: &Topic,
     starts: &[Start],
 ) -> Result<BTreeMap<i32, Timestamp>, Failure> {
-    let answers = cluster.fetch(topic, starts.to_vec(), FEW_BYTES, true)?.partitions;
+    let answers = cluster.fetch(topic, starts.to_vec(), FEW_BYTES, i32::MAX, true)?.partitions;
     let mut found = BTreeMap::new();
     let mut left = Vec::new();
     for (partition, answer) in answers {
@@ -49,7 +49,9 @@ fn since_in_one_fetch(
     }
     // A batch that is fetched alone is complete, however large it is.
     for start in left {
-        for (partition, answer) in cluster.fetch(topic, vec![start], FEW_BYTES, true)?.partitions {
+        for (partition, answer) in
+            cluster.fetch(topic, vec![start], FEW_BYTES, i32::MAX, true)?.partitions
+        {
             let Ok(batches) = records(topic, partition, answer) else { continue };
             if let First::Written(timestamp) = first(&batches, start.offset) {
                 found.insert(partition, timestamp);
