@@ -35,7 +35,7 @@ function Navigation({ path }) {
 
 function Account() {
   const { principal, has_login: hasLogin, node_id: node, version } = useSession();
-  const onLogOut = () =>
+  const leave = () =>
     logOut().catch((error) => toast(`Not logged out: ${messageOf(error)}`, "bad"));
   return html`<div class="account">
     <div class="grow">
@@ -47,7 +47,7 @@ function Account() {
       </a>
     </div>
     <${ThemeSwitch} />
-    ${hasLogin && html`<${Button} kind="ghost" icon="logout" label="Log out" onClick=${onLogOut} />`}
+    ${hasLogin && html`<${Button} kind="ghost" icon="logout" label="Log out" onClick=${leave} />`}
   </div>`;
 }
 

@@ -26,6 +26,11 @@ loginDemands.subscribe(() => {
   if (old?.principal) session.set({ ...old, principal: null, has_login: true, hasEnded: true });
 });
 
+// Another tab may have logged in or out. The banner reports a failure.
+document.addEventListener("visibilitychange", () => {
+  if (!document.hidden) loadSession().catch(() => {});
+});
+
 /** For the pages, which are shown only in a session. */
 export function useSession() {
   return /** @type {Session} */ (useStore(session));
