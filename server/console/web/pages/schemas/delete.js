@@ -20,7 +20,11 @@ function Delete({ target, isDeleted, what, ...action }) {
     onOpen=${form.reset}
     ...${action}
   >
-    <${CheckboxField} label="Delete permanently" disabled=${isDeleted} ...${form.field("isPermanent")} />
+    <${CheckboxField}
+      label="Delete permanently"
+      disabled=${isDeleted}
+      ...${form.field("isPermanent")}
+    />
     ${
       form.values.isPermanent
         ? html`<${Notice} tone="warn">

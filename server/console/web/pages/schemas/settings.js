@@ -88,7 +88,8 @@ function SetSetting({ subject, current, verb, field, meanings }) {
 
 /** @param {Props} props */
 export function SetLevel(props) {
-  return html`<${SetSetting} ...${props} verb="level" field="Compatibility level" meanings=${LEVELS} />`;
+  const field = "Compatibility level";
+  return html`<${SetSetting} ...${props} verb="level" field=${field} meanings=${LEVELS} />`;
 }
 
 /** @param {Props} props */

@@ -39,7 +39,8 @@ function Protobuf({ text }) {
 export function SchemaText({ text, schemaType }) {
   const isProtobuf = schemaType === "PROTOBUF";
   if (!isProtobuf || text.length > MAX_COLOURED_CHARACTERS) {
-    return html`<${Code} text=${text} language=${isProtobuf ? undefined : "json"} label="Schema" />`;
+    const language = isProtobuf ? undefined : "json";
+    return html`<${Code} text=${text} language=${language} label="Schema" />`;
   }
   return html`<div class="code">
     <pre class="wrap" tabindex="0" role="group" aria-label="Schema">

@@ -58,8 +58,8 @@ function Shown({ details }) {
     <div class="schema-version">
       <div class="stack">
         <${SchemaText} text=${indented} schemaType=${schemaType} />
-        ${metadata && html`<${Card} title="Metadata"><${Json} value=${metadata} label="Metadata" /><//>`}
-        ${ruleSet && html`<${Card} title="Rules"><${Json} value=${ruleSet} label="Rules" /><//>`}
+        <${Attachment} title="Metadata" value=${metadata} />
+        <${Attachment} title="Rules" value=${ruleSet} />
       </div>
       <div class="stack">
         <${Card}><${Facts} items=${facts} /><//>
@@ -73,6 +73,11 @@ function Shown({ details }) {
       </div>
     </div>
   `;
+}
+
+/** @param {{title: string, value: unknown}} props */
+function Attachment({ title, value }) {
+  return value && html`<${Card} title=${title}><${Json} value=${value} label=${title} /><//>`;
 }
 
 /** @param {{id: string, title: string, links: Link[], none: string}} props */
