@@ -1,0 +1,90 @@
+// One group: its key figures, its tabs and its actions.
+
+import { useCostlyCommand } from "../../lib/costly.js";
+import { integer, plural, sum } from "../../lib/format.js";
+import { html } from "../../lib/html.js";
+import { paths } from "../../lib/router.js";
+import { Button, Empty, Loaded, Page, Stat, Stats, Tabs, useTab } from "../../ui/index.js";
+import { DeleteGroup, ResetOffsets } from "./actions.js";
+import { age, GroupState, lagText } from "./columns.js";
+import { Lag, Members, Rebalances } from "./tables.js";
+
+/** @typedef {import("./types.js").Group} Group */
+
+const CRUMBS = [{ label: "Groups", href: paths.groups() }];
+
+/** @param {{group: Group}} props */
+function Figures({ group: { members, partitions, rebalances } }) {
+  const committed = partitions.filter((row) => row.committed !== null);
+  const known = committed.filter((row) => row.lag !== null);
+  const lag = known.length > 0 ? sum(known.map((row) => row.lag)) : null;
+  const oldest = known.reduce((most, row) => Math.max(most, Number(row.lag_seconds ?? -1)), -1);
+  const isAgeKnown = known.some((row) => row.lag_seconds !== null && (row.lag || !lag));
+  const topics = new Set(partitions.map((row) => row.topic));
+  const last = rebalances.at(-1);
+  return html`<${Stats}>
+    <${Stat} label="Lag in records" value=${lagText(lag, committed.length - known.length)} />
+    <${Stat}
+      label="Lag in time"
+      value=${age(isAgeKnown ? oldest : null)}
+      hint="Age of the oldest unread record"
+    />
+    <${Stat} label="Members" value=${integer(members.length)} />
+    <${Stat}
+      label="Partitions"
+      value=${integer(partitions.length)}
+      hint="In ${plural(topics.size, "topic")}"
+    />
+    <${Stat} label="Last rebalance" value=${last && `${age(last.seconds_ago)} ago`} />
+  <//>`;
+}
+
+/** @param {{group: Group}} props */
+function Details({ group }) {
+  const tabs = [
+    { id: "lag", label: "Lag" },
+    { id: "members", label: "Members", count: group.members.length },
+    { id: "rebalances", label: "Rebalances", count: group.rebalances.length },
+  ];
+  const tab = useTab(tabs);
+  return html`
+    <${Figures} group=${group} />
+    <${Tabs} tabs=${tabs} />
+    <${tab === "lag" ? Lag : tab === "members" ? Members : Rebalances} group=${group} />
+  `;
+}
+
+/** @param {Group} group */
+function summary({ type, protocol_type: purpose, assignor, epoch }) {
+  const parts = [
+    type === "classic" ? "Classic protocol" : "Consumer protocol",
+    purpose && purpose !== "consumer" && `protocol type ${purpose}`,
+    assignor && `assignor ${assignor}`,
+    epoch !== null && `epoch ${epoch}`,
+  ];
+  return parts.filter(Boolean).join(" · ");
+}
+
+/** @param {{name: string}} props */
+export function GroupPage({ name }) {
+  /** @type {import("../../lib/api.js").Query<Group>} */
+  const query = useCostlyCommand(["group", "describe", "--", name]);
+  const group = query.data;
+  const title = name || "(empty)";
+  if (query.error?.message.includes("there is no group")) {
+    return html`<${Page} title=${title} crumbs=${CRUMBS}>
+      <${Empty} icon="groups" title="There is no such group">
+        <${Button} href=${paths.groups()}>Show all groups<//>
+      <//>
+    <//>`;
+  }
+  return html`<${Page}
+    title=${title}
+    crumbs=${CRUMBS}
+    subtitle=${group && summary(group)}
+    badges=${group && html`<${GroupState} state=${group.state} />`}
+    actions=${group && html`<${ResetOffsets} group=${group} /><${DeleteGroup} group=${group} />`}
+  >
+    <${Loaded} query=${query} what="this group">${() => html`<${Details} group=${group} />`}<//>
+  <//>`;
+}

@@ -1,0 +1,122 @@
+// The changes of a whole topic: more partitions, other replicas, other cores, and its deletion.
+
+import { bytes, flag, percent, plural } from "../../lib/format.js";
+import { html } from "../../lib/html.js";
+import { navigate, paths } from "../../lib/router.js";
+import { Action, Facts, Notice, NumberField, TextField, useForm } from "../../ui/index.js";
+
+/** @typedef {import("./types.js").Topic} Topic */
+
+/** @param {{topic: Topic}} props */
+export function Grow({ topic: { name, partitions } }) {
+  const { values, field, reset } = useForm({ count: String(partitions.length + 1) });
+  const isMore = Number(values.count) > partitions.length;
+  return html`<${Action}
+    label="Add partitions"
+    icon="plus"
+    small
+    args=${isMore ? ["topic", "grow", `--partitions=${values.count}`, "--", name] : null}
+    done="${name} has ${plural(Number(values.count), "partition")}"
+    onOpen=${reset}
+  >
+    <${NumberField}
+      label="Partitions"
+      min=${partitions.length + 1}
+      hint="The new total. The topic has ${partitions.length} now."
+      required
+      ...${field("count")}
+    />
+    <${Notice} tone="warn">
+      ${"Partitions cannot be removed. New records of a key may go to another partition than its " +
+      "old ones, which breaks their order."}
+    <//>
+  <//>`;
+}
+
+/** @param {{topic: Topic}} props */
+export function Replicate({ topic: { name, partitions } }) {
+  const current = partitions[0]?.replicas.length ?? 0;
+  const { values, field, reset } = useForm({ factor: String(current), throttle: "" });
+  const factor = Number(values.factor);
+  const flags = [`--replication-factor=${values.factor}`, ...flag("throttle", values.throttle)];
+  return html`<${Action}
+    label="Change replicas"
+    icon="nodes"
+    small
+    args=${factor >= 1 ? ["topic", "alter", ...flags, "--", name] : null}
+    confirm=${factor >= 1 && factor < current ? name : undefined}
+    done="${name} has ${plural(factor, "replica")}"
+    onOpen=${reset}
+  >
+    <div class="fields">
+      <${NumberField}
+        label="Replication factor"
+        min=${1}
+        hint="The topic has ${plural(current, "replica")} now."
+        required
+        ...${field("factor")}
+      />
+      <${TextField}
+        label="Throttle"
+        placeholder="None"
+        hint="Bytes per second and node, such as 50MiB"
+        ...${field("throttle")}
+      />
+    </div>
+    <p class="muted">The change ends when every new replica has copied its partition.</p>
+  <//>`;
+}
+
+/** @param {{activity?: import("./types.js").Activity}} props */
+function CoreLoads({ activity }) {
+  /** @param {import("./types.js").Core} core */
+  const words = ({ core, busy, pinned }) =>
+    `core ${core ?? "?"}: ${percent(busy)} busy${pinned ? ", pinned" : ""}`;
+  const items = (activity?.brokers ?? []).map(
+    ({ id, cores }) => cores?.length && [`Node ${id}`, cores.map(words).join("; ")],
+  );
+  return html`<${Facts} items=${items.filter(Boolean)} />`;
+}
+
+/** @param {{name: string, current?: string, activity?: import("./types.js").Activity}} props */
+export function Pin({ name, current = "", activity }) {
+  const { values, field, reset } = useForm({ cores: current });
+  const cores = values.cores.replaceAll(" ", "");
+  const change = cores ? `--config=pinned.cores=${cores}` : "--unset=pinned.cores";
+  return html`<${Action}
+    label="Pin to cores"
+    submit=${current && !cores ? "Unpin" : "Pin"}
+    icon="pin"
+    small
+    args=${cores || current ? ["topic", "alter", change, "--", name] : null}
+    done=${cores ? `Pinned ${name} to ${cores}` : `Unpinned ${name}`}
+    onOpen=${reset}
+  >
+    <p>These cores serve the topic on each node, and other topics leave them. No data is copied.</p>
+    <${TextField}
+      label="Cores"
+      mono
+      hint="CPU numbers, such as 2,4-5. Leave the field empty to unpin the topic."
+      ...${field("cores")}
+    />
+    <${CoreLoads} activity=${activity} />
+  <//>`;
+}
+
+/** @param {{name: string, topic?: Topic}} props */
+export function DeleteTopic({ name, topic }) {
+  const size = topic?.bytes ? ` (${bytes(topic.bytes)})` : "";
+  return html`<${Action}
+    label="Delete"
+    title="Delete topic"
+    submit="Delete topic"
+    icon="trash"
+    kind="danger"
+    args=${["topic", "delete", "--", name]}
+    confirm=${name}
+    done="Deleted topic ${name}"
+    onDone=${() => navigate(paths.topics())}
+  >
+    <p>The topic, all its records${size} and its groups' offsets are deleted for good.</p>
+  <//>`;
+}

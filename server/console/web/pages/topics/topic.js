@@ -1,0 +1,124 @@
+// One topic: its actions, its key figures and its tabs.
+
+import { useCommand } from "../../lib/api.js";
+import { useCostlyCommand } from "../../lib/costly.js";
+import { byteRate, bytes, integer, plural, rate, sum } from "../../lib/format.js";
+import { html } from "../../lib/html.js";
+import { href, paths } from "../../lib/router.js";
+import { Badge, Button, Empty, Loaded, Page, Stat, Stats, Tabs, useTab } from "../../ui/index.js";
+import { Acls } from "./acls.js";
+import { DeleteTopic, Grow, Pin, Replicate } from "./actions.js";
+import { Configs, valueOf } from "./configs.js";
+import { Consumers } from "./consumers.js";
+import { Health } from "./health.js";
+import { Partitions, recordsOf } from "./partitions.js";
+import { Retention } from "./retention.js";
+import { Trim } from "./trim.js";
+
+/** @typedef {import("./types.js").Topic} Topic */
+/** @typedef {import("./types.js").Activity} Activity */
+
+const CRUMBS = [{ label: "Topics", href: paths.topics() }];
+const TABS = [
+  { id: "partitions", label: "Partitions" },
+  { id: "consumers", label: "Consumers" },
+  { id: "configs", label: "Configs" },
+  { id: "retention", label: "Retention" },
+  { id: "acls", label: "ACLs" },
+];
+const IDLE = { bytes_in_per_second: 0, bytes_out_per_second: 0, records_in_per_second: 0 };
+const POLL_MS = 5000;
+
+/** @param {{topic: Topic, activity?: Activity}} props */
+function Figures({ topic, activity }) {
+  const counts = topic.partitions.map(recordsOf);
+  const rates = activity?.topics ? (activity.topics[0] ?? IDLE) : undefined;
+  return html`<${Stats}>
+    <${Stat}
+      label="Partitions"
+      value=${integer(topic.partitions.length)}
+      hint="${plural(topic.partitions[0]?.replicas.length, "replica")} each"
+    />
+    <${Stat}
+      label="Records"
+      value=${integer(counts.includes(null) ? null : sum(counts))}
+      hint="By offsets"
+    />
+    <${Stat}
+      label="Size"
+      value=${bytes(topic.bytes)}
+      hint=${topic.disk_bytes !== null && `${bytes(topic.disk_bytes)} with replicas`}
+    />
+    <${Stat}
+      label="In"
+      value=${byteRate(rates?.bytes_in_per_second)}
+      hint=${rates && rate(rates.records_in_per_second, "records")}
+    />
+    <${Stat} label="Out" value=${byteRate(rates?.bytes_out_per_second)} />
+  <//>`;
+}
+
+/** @param {{topic: Topic, configs: import("./types.js").Configs}} props */
+function Badges({ topic, configs }) {
+  const led = topic.partitions.filter(({ leader }) => leader !== null);
+  const behind = led.filter(({ in_sync, replicas }) => in_sync.length < replicas.length);
+  const cores = valueOf(configs, "pinned.cores");
+  return html`
+    <${Health} offline=${topic.partitions.length - led.length} underReplicated=${behind.length} />
+    ${topic.internal && html`<${Badge}>internal<//>`}
+    ${valueOf(configs, "cleanup.policy")?.includes("compact") && html`<${Badge}>compacted<//>`}
+    ${cores && html`<${Badge} tone="info" icon="pin">Pinned to ${cores}<//>`}
+  `;
+}
+
+/** @param {{name: string}} props */
+function Missing({ name }) {
+  return html`<${Page} title=${name} crumbs=${CRUMBS}>
+    <${Empty} icon="topics" title="There is no such topic">
+      <${Button} href=${paths.topics()}>Show all topics<//>
+    <//>
+  <//>`;
+}
+
+/** @param {{name: string}} props */
+export function TopicPage({ name }) {
+  /** @type {import("../../lib/api.js").Query<Topic>} */
+  const described = useCostlyCommand(["topic", "describe", "--no-configs", "--", name]);
+  const topic = described.data;
+  const configs = useCommand(["config", "get", "--all", "--details", "--", "topic", name], {
+    refreshMs: 6 * POLL_MS,
+  });
+  const asked = topic ? ["cluster", "activity", `--topic=${name}`, "--no-history"] : null;
+  const activity = useCommand(asked, { refreshMs: POLL_MS }).data;
+  const tab = useTab(TABS);
+  if (described.error?.message.includes("there is no topic")) {
+    return html`<${Missing} name=${name} />`;
+  }
+  // A user without rights on the cluster is warned of the reassignments, every time.
+  const notes = described.notes.filter((note) => !note.includes("AUTHORIZATION_FAILED"));
+  const actions = html`
+    <${Button} kind="primary" icon="records" href=${paths.records(name)}>Records<//>
+    <${Button} icon="schemas" href=${href(paths.schemas(), { q: `${name}-` })}>Schemas<//>
+    <${Trim} name=${name} />
+    <${DeleteTopic} name=${name} topic=${topic} />
+  `;
+  const badges = topic && html`<${Badges} topic=${topic} configs=${configs} />`;
+  const subtitle = topic && html`ID <span class="mono">${topic.id}</span>`;
+  return html`<${Page} title=${name} crumbs=${CRUMBS} ...${{ actions, badges, subtitle }}>
+    <${Loaded} query=${{ ...described, notes }} what="this topic">
+      ${() => html`<${Figures} topic=${topic} activity=${activity} />`}
+    <//>
+    <${Tabs} tabs=${TABS} />
+    ${tab === "partitions" &&
+    topic &&
+    html`<${Partitions} topic=${topic}>
+      <${Grow} topic=${topic} />
+      <${Replicate} topic=${topic} />
+      <${Pin} name=${name} current=${valueOf(configs, "pinned.cores")} activity=${activity} />
+    <//>`}
+    ${tab === "consumers" && html`<${Consumers} name=${name} />`}
+    ${tab === "configs" && html`<${Configs} name=${name} query=${configs} />`}
+    ${tab === "retention" && html`<${Retention} name=${name} configs=${configs} />`}
+    ${tab === "acls" && html`<${Acls} name=${name} />`}
+  <//>`;
+}

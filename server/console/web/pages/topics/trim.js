@@ -1,0 +1,56 @@
+// Deletes the oldest records of a topic, after a preview.
+
+import { flag, integer, plural, sum } from "../../lib/format.js";
+import { html } from "../../lib/html.js";
+import { Action, Table, useForm } from "../../ui/index.js";
+import { NO_POSITION, PositionFields, positionWord } from "../../ui/position.js";
+
+/** @typedef {import("./types.js").Int} Int */
+/** @typedef {{partition: number, earliest: Int, deleted: Int, kept: Int}} Deletion */
+
+const POSITIONS = [
+  { value: "time", label: "Records before a time" },
+  { value: "offset", label: "Records before an offset" },
+  { value: "end", label: "All records" },
+];
+/** @type {import("../../ui/table.js").Column<Deletion>[]} */
+const COLUMNS = [
+  { key: "partition", label: "Partition" },
+  { key: "deleted", label: "Deleted", numeric: true },
+  { key: "kept", label: "Kept", numeric: true },
+  { key: "earliest", label: "New earliest offset", numeric: true },
+];
+
+/** @param {{partitions: Deletion[]}} preview */
+function renderPreview({ partitions }) {
+  const deleted = plural(sum(partitions.map((row) => row.deleted)), "record");
+  return html`
+    <p>Deletes ${deleted} and keeps ${integer(sum(partitions.map((row) => row.kept)))}.</p>
+    <${Table} label="Preview" rows=${partitions} columns=${COLUMNS} pageSize=${6} />
+  `;
+}
+
+/** @param {{name: string}} props */
+export function Trim({ name }) {
+  const form = useForm({ ...NO_POSITION, position: "time" });
+  const before = positionWord(form.values);
+  const flags = [...flag("before", before), ...flag("partition", form.values.partition)];
+  /** @param {string[]} more */
+  const command = (...more) => before && ["topic", "delete-records", ...flags, ...more, "--", name];
+  return html`<${Action}
+    label="Trim"
+    title="Trim topic"
+    submit="Delete records"
+    icon="scissors"
+    wide
+    args=${command()}
+    preview=${command("--dry-run")}
+    renderPreview=${renderPreview}
+    confirm=${name}
+    done="Trimmed ${name}"
+    onOpen=${form.reset}
+  >
+    <p>The oldest records are deleted for good. The other records keep their offsets.</p>
+    <${PositionFields} label="Delete" options=${POSITIONS} form=${form} />
+  <//>`;
+}

@@ -1,0 +1,112 @@
+// The last transaction of one transactional id, and its abort.
+
+import { useCommand } from "../../lib/api.js";
+import { duration, integer, plural, sum } from "../../lib/format.js";
+import { html } from "../../lib/html.js";
+import { paths } from "../../lib/router.js";
+import {
+  Action,
+  Button,
+  Empty,
+  Loaded,
+  Name,
+  Notice,
+  Page,
+  Stat,
+  Stats,
+  Table,
+} from "../../ui/index.js";
+import { ranges } from "../../ui/names.js";
+import { TransactionState } from "./state.js";
+
+/** @typedef {import("./state.js").Transaction} Transaction */
+/** @typedef {{topic: string, partitions: number[]}} Row */
+
+const CRUMBS = [{ label: "Transactions", href: paths.transactions() }];
+const POLL_MS = 3000;
+/** @type {import("../../ui/table.js").Column<Row>[]} */
+const COLUMNS = [
+  {
+    key: "topic",
+    label: "Topic",
+    render: ({ topic }) => html`<${Name} text=${topic} href=${paths.topic(topic)} />`,
+  },
+  { key: "partitions", label: "Partitions", wrap: true, render: (row) => ranges(row.partitions) },
+];
+
+/** @param {{transaction: Transaction}} props */
+function Abort({ transaction: { id, state } }) {
+  return html`<${Action}
+    label="Abort"
+    title="Abort transaction"
+    submit="Abort transaction"
+    icon="stop"
+    kind="danger"
+    disabled=${state !== "Ongoing" && "Only an ongoing transaction can be aborted"}
+    args=${["transaction", "abort", `--id=${id}`]}
+    confirm=${id}
+    done="Aborted the transaction of ${id}"
+  >
+    <p>
+      ${"Consumers with read_committed never see the transaction's records. Its producer is " +
+      "fenced, and must be started again."}
+    </p>
+  <//>`;
+}
+
+/** @param {{transaction: Transaction}} props */
+function Details({ transaction }) {
+  const { overdue, open_ms: open, timeout_ms: timeout, partitions = {} } = transaction;
+  const rows = Object.entries(partitions).map(([topic, all]) => ({ topic, partitions: all }));
+  return html`
+    ${overdue &&
+    html`<${Notice} tone="warn" title="The transaction has outlasted its timeout">
+      ${"The coordinator ends it as soon as the partitions below take writes. Check that each " +
+      "has a leader and enough in-sync replicas."}
+    <//>`}
+    <${Stats}>
+      <${Stat} label="Open for" value=${duration(open)} tone=${overdue ? "bad" : "neutral"} />
+      <${Stat} label="Timeout" value=${duration(timeout)} />
+      <${Stat}
+        label="Producer"
+        value=${String(transaction.producer_id)}
+        hint="Epoch ${transaction.producer_epoch}"
+      />
+      <${Stat}
+        label="Partitions"
+        value=${integer(sum(rows.map((row) => row.partitions.length)))}
+        hint="In ${plural(rows.length, "topic")}"
+      />
+    <//>
+    <${Table}
+      label="Partitions"
+      rows=${rows}
+      columns=${COLUMNS}
+      empty="No partition waits for an outcome"
+    />
+  `;
+}
+
+/** @param {{id: string}} props */
+export function TransactionPage({ id }) {
+  /** @type {import("../../lib/api.js").Query<{transactions: Transaction[]}>} */
+  const query = useCommand(["transaction", "describe", "--", id], { refreshMs: POLL_MS });
+  const transaction = query.data?.transactions[0];
+  if (query.error?.message.includes("there is no transactional id")) {
+    return html`<${Page} title=${id} crumbs=${CRUMBS}>
+      <${Empty} icon="transactions" title="There is no such transactional id">
+        <${Button} href=${paths.transactions()}>Show all transactions<//>
+      <//>
+    <//>`;
+  }
+  return html`<${Page}
+    title=${id}
+    crumbs=${CRUMBS}
+    badges=${transaction && html`<${TransactionState} transaction=${transaction} />`}
+    actions=${transaction && html`<${Abort} transaction=${transaction} />`}
+  >
+    <${Loaded} query=${query} what="this transaction">
+      ${() => html`<${Details} transaction=${transaction} />`}
+    <//>
+  <//>`;
+}

@@ -1,0 +1,27 @@
+// What a list lacks, because a node is down or the user has no right to see it.
+
+import { html } from "../lib/html.js";
+import { Notice, Spinner } from "./loaded.js";
+
+/** @typedef {import("../lib/api.js").Query<{gaps: string[]}>} Details */
+
+/** @param {{query: Details}} props */
+export function Gaps({ query: { data, error } }) {
+  const gaps = data?.gaps ?? (error ? [error.message] : []);
+  if (gaps.length === 0) return null;
+  const isDenied = gaps.every((gap) => gap.includes("AUTHORIZATION_FAILED"));
+  const look = isDenied
+    ? { tone: "info", icon: "lock", title: "Your rights do not cover every figure" }
+    : { tone: "warn", title: "Some figures are missing" };
+  const sentences = gaps.map((gap) => gap[0].toUpperCase() + gap.slice(1));
+  return html`<${Notice} ...${look}><span class="lines">${sentences.join("\n")}</span><//>`;
+}
+
+/**
+ * For the toolbar of a table whose details have not arrived yet.
+ * @param {{query: Details}} props
+ */
+export function LoadingDetails({ query }) {
+  if (query.data || !query.isLoading) return null;
+  return html`<span aria-busy="true"><${Spinner} label="Loading details" /></span>`;
+}
