@@ -1,6 +1,7 @@
 //! What reading may take. In the console, many commands share the memory of one process.
 
 use std::io;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, TryLockError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -12,8 +13,12 @@ use corelog_core::record::{BatchHeader, Records, RecordsError};
 use crate::embedded;
 use crate::failure::Failure;
 
-/// The responses of all leaders in one round of fetches, in the console.
-const ROUND_BYTES: i32 = 16 << 20;
+/// What the console's commands divide among them for their fetches, and the bounds of a share.
+const SHARED_BYTES: usize = 48 << 20;
+const LEAST_SHARE: usize = 1 << 20;
+const LARGEST_SHARE: usize = 12 << 20;
+/// Lines that a merge keeps at a terminal.
+const KEPT_BYTES: usize = 16 << 20;
 /// What any command in the console may decompress a batch to.
 const ORDINARY_BYTES: u64 = 4 << 20;
 /// What one command at a time may. A growing buffer doubles, and this fits into 64 MiB.
@@ -23,6 +28,23 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(20);
 
 static LARGE_BATCH: Mutex<()> = Mutex::new(());
+static READERS: AtomicUsize = AtomicUsize::new(0);
+
+/// Counts a command among those that share the memory, until the command ends.
+pub(super) struct Membership(());
+
+impl Membership {
+    pub(super) fn new() -> Membership {
+        READERS.fetch_add(1, Ordering::Relaxed);
+        Membership(())
+    }
+}
+
+impl Drop for Membership {
+    fn drop(&mut self) {
+        READERS.fetch_sub(1, Ordering::Relaxed);
+    }
+}
 
 /// The records of a batch, and the right to hold so many bytes.
 pub(super) struct Opened<'a> {
@@ -31,9 +53,20 @@ pub(super) struct Opened<'a> {
     _turn: Option<MutexGuard<'static, ()>>,
 }
 
-/// The most bytes that one round of fetches asks for.
+/// `None` at a terminal.
+fn share() -> Option<usize> {
+    let share = SHARED_BYTES / READERS.load(Ordering::Relaxed).max(1);
+    embedded::current().map(|_| share.clamp(LEAST_SHARE, LARGEST_SHARE))
+}
+
+/// The most bytes that the next round of fetches asks all leaders for.
 pub(super) fn round_bytes() -> i32 {
-    if embedded::current().is_some() { ROUND_BYTES } else { i32::MAX }
+    share().and_then(|share| i32::try_from(share).ok()).unwrap_or(i32::MAX)
+}
+
+/// The most bytes of lines that a merge keeps of all partitions.
+pub(super) fn kept_bytes() -> usize {
+    share().map_or(KEPT_BYTES, |share| share / 2)
 }
 
 /// Fails like a closed pipe once the console has cancelled the command.

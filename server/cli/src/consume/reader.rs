@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use corelog_wire::messages::fetch::PartitionData;
 
-use super::budget;
+use super::budget::{self, Membership};
 use super::positions::Positions;
 use super::printer::Print;
 use crate::client::{Cluster, Refusal, Retries, Topic, records};
@@ -34,11 +34,13 @@ pub(super) struct Reader<'a> {
     checked: Instant,
     /// When the progress was last shown.
     shown: Instant,
+    _membership: Membership,
 }
 
 impl<'a> Reader<'a> {
     pub(super) fn new(cluster: &'a mut Cluster, topic: Topic) -> Reader<'a> {
-        Reader { cluster, topic, checked: Instant::now(), shown: Instant::now() }
+        let now = Instant::now();
+        Reader { cluster, topic, checked: now, shown: now, _membership: Membership::new() }
     }
 
     /// Without an `extent` it follows. The first fetch asks for `bytes` of each partition, and
@@ -50,12 +52,12 @@ impl<'a> Reader<'a> {
         mut bytes: i32,
         printer: &mut impl Print,
     ) -> Result<(), Failure> {
-        let (follows, round_bytes) = (extent.is_none(), budget::round_bytes());
+        let follows = extent.is_none();
         let mut retries = Retries::of_records(self.cluster);
         // While one leader has records, the others must not hold up the next round.
         let mut is_idle = true;
         while !positions.are_finished() {
-            let starts = positions.unfinished();
+            let (starts, round_bytes) = (positions.unfinished(), budget::round_bytes());
             let fetched = self.cluster.fetch(&self.topic, starts, bytes, round_bytes, is_idle)?;
             bytes = bytes.saturating_mul(2).min(PARTITION_MAX_BYTES);
             let mut refused = fetched.outage;

@@ -22,6 +22,7 @@ use std::ops::Range;
 
 use corelog_core::record::Record;
 
+use super::budget;
 use super::printer::{Outcome, Print, Printer};
 use super::reader::Extent;
 use crate::failure::Failure;
@@ -29,8 +30,7 @@ pub(super) use lane::Order;
 use lane::{Lane, Output, Room, Window};
 pub(super) use pages::Page;
 
-/// Lines that all partitions together keep.
-const KEPT_BYTES: usize = 16 << 20;
+/// Of lines in each partition, however many partitions there are.
 const LEAST_KEPT_BYTES: usize = 256;
 /// Bounds for the offsets in a partition's first window.
 const FIRST_WIDTH: Range<u64> = 2..4096;
@@ -70,7 +70,7 @@ impl<'a, S: Source, W: Write> Merge<'a, S, W> {
             (count.saturating_mul(2) / used as u64).clamp(FIRST_WIDTH.start, FIRST_WIDTH.end);
         let lanes: Vec<Lane> =
             ranges.iter().map(|(at, range)| Lane::new(*at, order, range.clone(), width)).collect();
-        let bytes = (KEPT_BYTES / used).max(LEAST_KEPT_BYTES);
+        let bytes = (budget::kept_bytes() / used).max(LEAST_KEPT_BYTES);
         Merge { source, printer, total: unread(&lanes), lanes, left: count, bytes }
     }
 
