@@ -1,0 +1,82 @@
+// Problems with their remedies, and the way to the page that deals with each.
+
+import { html, useState } from "../../lib/html.js";
+import { paths } from "../../lib/router.js";
+import { plural } from "../../lib/format.js";
+import { Button, Card, Icon } from "../../ui/index.js";
+
+/** @typedef {import("./status.js").Finding} Finding */
+
+const FIRST_SHOWN = 6;
+const OF_TOPICS = ["offline", "under_min_isr", "under_replicated", "internal_topic_factor"];
+const OF_NODES = /^(no_|voter_|even_voters|not_a_voter|reassigning|imbalance|rack_|.*throttle)/;
+
+/**
+ * The command line's messages put commands and names in backticks.
+ * @param {{text: string}} props
+ */
+function Message({ text }) {
+  const parts = (text.charAt(0).toUpperCase() + text.slice(1)).split(/`([^`]*)`/);
+  return parts.map((part, index) => (index % 2 ? html`<code>${part}</code>` : part));
+}
+
+/**
+ * A broker's advice on its hot cores, as notes.
+ * @param {import("./activity.js").Broker} broker
+ * @returns {Finding[]}
+ */
+export function hotCores({ id, advice }) {
+  return advice.map((line) => {
+    const [problem, ...remedy] = line.split(": ");
+    const about = { kind: "hot_core", is_fault: false, node: id };
+    return { ...about, problem: `broker ${id}: ${problem}`, remedy: remedy.join(": ") };
+  });
+}
+
+/**
+ * @param {Finding} finding
+ * @returns {[string, string] | null} A label and a URL.
+ */
+function destination({ kind, node }) {
+  const tab = kind === "hot_core" ? "cores" : undefined;
+  if (node !== null) return [`Node ${node}`, paths.node(node, tab)];
+  if (OF_TOPICS.includes(kind)) return ["Topics", paths.topics()];
+  return OF_NODES.test(kind) ? ["Nodes", paths.nodes()] : null;
+}
+
+/** @param {{finding: Finding, hasLink: boolean}} props */
+function Item({ finding, hasLink }) {
+  const tone = finding.is_fault ? "bad" : "warn";
+  const [label, href] = (hasLink && destination(finding)) || [];
+  return html`<li class="finding">
+    <span class="tone-${tone}">
+      <${Icon} name=${tone} /><span class="sr-only">${finding.is_fault ? "Fault" : "Note"}</span>
+    </span>
+    <div class="finding-text">
+      <strong><${Message} text=${finding.problem} /></strong>
+      <div class="muted"><${Message} text=${finding.remedy} /></div>
+    </div>
+    ${href && html`<${Button} small href=${href}>${label}<${Icon} name="right" /><//>`}
+  </li>`;
+}
+
+/** @param {{findings: Finding[], hasLinks?: boolean}} props */
+export function Findings({ findings, hasLinks = false }) {
+  const [showsAll, setShowsAll] = useState(false);
+  const shown = showsAll ? findings : findings.slice(0, FIRST_SHOWN);
+  if (findings.length === 0) return null;
+  return html`<ul class="findings" aria-label="Findings">
+    ${shown.map((finding) => html`<${Item} finding=${finding} hasLink=${hasLinks} />`)}
+    ${shown.length < findings.length &&
+    html`<li class="finding">
+      <${Button} small onClick=${() => setShowsAll(true)}>
+        Show ${plural(findings.length - shown.length, "more finding")}
+      <//>
+    </li>`}
+  </ul>`;
+}
+
+/** @param {{findings: Finding[]}} props */
+export function FindingsCard({ findings }) {
+  return findings.length > 0 && html`<${Card} flush><${Findings} findings=${findings} /><//>`;
+}

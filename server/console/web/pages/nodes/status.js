@@ -1,0 +1,67 @@
+// The output of `corelog cluster status`, and the badges of a node's state.
+
+import { useCommand } from "../../lib/api.js";
+import { html } from "../../lib/html.js";
+import { paths } from "../../lib/router.js";
+import { Badge, Meter } from "../../ui/display.js";
+import { bytes } from "../../lib/format.js";
+
+/** @typedef {import("../../lib/api.js").Int} Int */
+/**
+ * @typedef {{kind: string, is_fault: boolean, problem: string, remedy: string,
+ *   node: number | null}} Finding
+ * @typedef {{path: string, online: boolean, cordoned: boolean, replicas: number, bytes: Int,
+ *   free_bytes: Int | null, total_bytes: Int | null}} Directory
+ * @typedef {{id: number, roles: string[], rack: string | null, address: string | null,
+ *   state: string, drained: boolean, replicas: number | null, leaders: number | null,
+ *   bytes: Int | null, free_bytes: Int | null, directories: Directory[]}} Node
+ * @typedef {{id: number, address: string | null, state: string, lag: Int | null,
+ *   last_contact_ms_ago: number | null}} Voter
+ * @typedef {{leader: number, epoch: number, high_watermark: Int, voters: Voter[],
+ *   observers: Voter[]}} Quorum
+ * @typedef {{topic: string, partition: number, from: number[], to: number[], bytes: Int}} Move
+ * @typedef {{healthy: boolean, cluster_id: string | null, topics: number, partitions: number,
+ *   nodes: Node[], quorum: Quorum | null, findings: Finding[], is_single_node: boolean,
+ *   reassigning: number | null, reassignments: Move[]}} Status
+ * @typedef {import("../../lib/api.js").Query<Status>} StatusQuery
+ */
+
+// The status costs the cluster a look at every partition.
+const REFRESH_MS = 10_000;
+// Where `corelog status` begins to warn of a disk.
+const FULL = 0.9;
+
+/** @returns {StatusQuery} */
+export function useStatus() {
+  return useCommand(["cluster", "status"], { refreshMs: REFRESH_MS });
+}
+
+/** @param {{id: number, tab?: string}} props */
+export function NodeLink({ id, tab }) {
+  return html`<a class="name nowrap" href=${paths.node(id, tab)}>Node ${id}</a>`;
+}
+
+/** @param {{node: Node}} props */
+export function StateBadges({ node }) {
+  return html`<span class="badges">
+    <${Badge} tone=${node.state === "up" ? "ok" : "bad"}>${node.state}<//>
+    ${node.drained && html`<${Badge} tone="warn">drained<//>`}
+  </span>`;
+}
+
+/** @param {Directory} directory */
+export function usedShare({ free_bytes: free, total_bytes: total }) {
+  return free === null || !total ? null : 1 - Number(free) / Number(total);
+}
+
+/** @param {{directory: Directory | undefined}} props */
+export function DiskMeter({ directory }) {
+  const used = directory ? usedShare(directory) : null;
+  if (!directory || used === null) return "–";
+  return html`<${Meter}
+    label="Used share of the disk of ${directory.path}"
+    value=${used}
+    tone=${used > FULL ? "bad" : "info"}
+    text="${bytes(directory.free_bytes)} free"
+  />`;
+}

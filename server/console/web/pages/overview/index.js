@@ -1,0 +1,52 @@
+// The overview: whether the cluster is healthy, what to do if not, and what it has done lately.
+
+import { html, loadStyle } from "../../lib/html.js";
+import { paths, useParam } from "../../lib/router.js";
+import { useSession } from "../../lib/session.js";
+import { Button, Empty, Loaded, Page } from "../../ui/index.js";
+import { useCluster } from "../nodes/activity.js";
+import { Charts } from "../nodes/charts.js";
+import { Figures } from "./figures.js";
+import { Guide, useGuideForEmptyCluster } from "./guide.js";
+import { Health } from "./health.js";
+import { Rankings } from "./rankings.js";
+
+const STYLES = ["../nodes/style.css", "./style.css"];
+await Promise.all(STYLES.map((path) => loadStyle(new URL(path, import.meta.url))));
+
+function Denied() {
+  return html`<${Empty} icon="lock" title="You may not see the cluster's health and activity">
+    <p>That takes the rights Describe and DescribeConfigs on the cluster.</p>
+    <div class="row">
+      <${Button} kind="primary" href=${paths.topics()}>Your topics<//>
+      <${Button} href=${paths.groups()}>Your groups<//>
+    </div>
+  <//>`;
+}
+
+export default function Overview() {
+  const { status, activity } = useCluster();
+  const { version } = useSession();
+  const [guide, setGuide] = useParam("guide");
+  const isEmpty = useGuideForEmptyCluster(status.data);
+  const showsGuide = guide ? guide === "on" : isEmpty;
+  if (status.error?.isDenied && activity.error?.isDenied) {
+    return html`<${Page} title="Overview"><${Denied} /><//>`;
+  }
+  const id = status.data?.cluster_id;
+  return html`<${Page}
+    title="Overview"
+    subtitle="Corelog ${version}${id ? ` · cluster ${id}` : ""}"
+    actions=${!showsGuide &&
+    html`<${Button} icon="terminal" onClick=${() => setGuide("on")}>Get started<//>`}
+  >
+    <${Loaded} query=${status} what="the cluster's health">
+      ${(/** @type {import("../nodes/status.js").Status} */ found) =>
+        html`<${Health} status=${found} activity=${activity.data} updatedAt=${status.updatedAt} />`}
+    <//>
+    ${showsGuide && html`<${Guide} onClose=${() => setGuide("off")} />`}
+    <${Figures} status=${status.data} activity=${activity.data} />
+    <${Charts} query=${activity} />
+    ${activity.data && html`<${Rankings} activity=${activity.data} />`}
+  <//>`;
+}
