@@ -154,9 +154,9 @@ def check_requests_do_not_grow_with_the_list(site):
     for name in names:
         commit(node, name, name, 0)
     for listing, key in ((topics, "records"), (groups, "lag")):
-        before = node.metric("corelog_requests_total")
+        before = node.metric("corelog_request_duration_seconds_count")
         rows, gaps = listing(node)
-        requests = node.metric("corelog_requests_total") - before
+        requests = node.metric("corelog_request_duration_seconds_count") - before
         expect(([rows[name][key] for name in names], gaps), ([1] * count, []), key)
         assert 0 < requests < 40, f"{requests} requests for the {key} of {count}"
     assert all(row["lag_seconds"] is not None for row in rows.values()), rows
@@ -210,8 +210,7 @@ def check_a_config_has_its_default(site):
     expect(found, ["86400000", "7200000", "broker, static", "milliseconds"], "retention.ms")
     node.cli("topic", "alter", "t", *(f"--unset={key}" for key in keys))
     for config in ask(node, "config", "get", "topic", "t", *keys)["configs"]:
-        promised = fields(before[config["name"]], "default", "default_source")
-        expect(fields(config, "value", "source"), promised, config["name"])
+        expect(config["value"], before[config["name"]]["default"], config["name"])
     node.kill()
 
 

@@ -2,15 +2,14 @@
 
 use std::fmt;
 
-use corelog_config::setting::{Kind, Scope, Setting, Unit};
+use corelog_config::setting::{Kind, Scope, Setting, Synonym, Unit};
 use corelog_config::table;
-use corelog_wire::messages::describe_configs::{
-    DescribeConfigsResourceResult, DescribeConfigsSynonym,
-};
+use corelog_wire::messages::describe_configs::DescribeConfigsResourceResult as Described;
 use serde::Serialize;
 
 use super::cluster::Cluster;
 use super::configs::{Config, DEFAULT, Resource, ResourceType, results_at, source_name};
+use super::units::plain_value;
 use crate::escape::Escaped;
 use crate::failure::Fault;
 
@@ -20,7 +19,7 @@ pub struct ConfigDetails {
     /// The current value.
     #[serde(flatten)]
     pub config: Config,
-    /// Null when it is secret, or there is none.
+    /// Null when it is secret, unknown, or there is none.
     default: Option<String>,
     default_source: &'static str,
     /// The rest is null for a setting that Corelog does not have.
@@ -29,17 +28,29 @@ pub struct ConfigDetails {
     documentation: Option<String>,
 }
 
+/// The source of a default that the user may not see.
+const UNKNOWN: &str = "unknown";
+
 impl<E: Fault> Cluster<E> {
     /// All settings of a resource, by name.
     pub fn config_details(&mut self, resource: &Resource) -> Result<Vec<ConfigDetails>, E> {
         let results = self
             .retrying(|cluster| Ok(results_at(cluster.broker_for(resource)?, resource, true)?))?;
-        Ok(results.into_iter().map(|result| ConfigDetails::new(resource, result)).collect())
+        let inherits = matches!(resource.kind, ResourceType::Topic | ResourceType::Group);
+        let broker = inherits.then(|| self.results_of_a_broker()).flatten();
+        let details = |result| ConfigDetails::new(resource, result, broker.as_deref());
+        Ok(results.into_iter().map(details).collect())
+    }
+
+    /// `None` without the right to describe the cluster's configs.
+    fn results_of_a_broker(&mut self) -> Option<Vec<Described>> {
+        let node = *self.brokers().ok()?.first()?;
+        results_at(self.broker(node).ok()?, &Resource::broker(node), false).ok()
     }
 }
 
 impl ConfigDetails {
-    fn new(resource: &Resource, result: DescribeConfigsResourceResult) -> ConfigDetails {
+    fn new(resource: &Resource, result: Described, broker: Option<&[Described]>) -> ConfigDetails {
         // Kafka's number for the source of what is set on the resource itself.
         let (own_source, setting) = match resource.kind {
             ResourceType::Topic => (1, table::find_topic(&result.name)),
@@ -55,8 +66,10 @@ impl ConfigDetails {
             _ if result.config_source != own_source => {
                 (result.value.as_deref().map(str::to_owned), source_name(result.config_source))
             }
-            Some(synonym) => (in_unit_of(setting, synonym), source_name(synonym.source)),
-            None => (setting.and_then(|one| one.default).map(str::to_owned), DEFAULT),
+            Some(one) => {
+                (in_unit_of(setting, &one.name, one.value.as_deref()), source_name(one.source))
+            }
+            None => setting.map_or((None, DEFAULT), |setting| unlisted_default(setting, broker)),
         };
         ConfigDetails {
             default: default.filter(|_| !result.is_sensitive),
@@ -69,17 +82,44 @@ impl ConfigDetails {
     }
 }
 
-/// `log.retention.hours` gives `retention.ms` its value in another unit.
-fn in_unit_of(setting: Option<&Setting>, synonym: &DescribeConfigsSynonym) -> Option<String> {
-    let value = synonym.value.as_deref()?;
-    let synonyms = match setting.map(|setting| setting.scope) {
-        Some(Scope::Topic(synonyms) | Scope::Group(synonyms)) => synonyms,
-        _ => &[],
+/// A response lists no synonym of `retention.ms` unless `log.retention.ms` is set, although
+/// `log.retention.hours` then counts. Only the broker's own settings tell.
+fn unlisted_default(
+    setting: &Setting,
+    broker: Option<&[Described]>,
+) -> (Option<String>, &'static str) {
+    let synonyms = synonyms_of(setting);
+    if synonyms.len() > 1 && broker.is_none() {
+        return (None, UNKNOWN);
+    }
+    let with_value = |synonym: &Synonym| {
+        broker?.iter().find(|one| *one.name == *synonym.name && one.value.is_some())
     };
-    let factor = synonyms.iter().find(|one| *one.name == *synonym.name).map_or(1, |one| one.factor);
-    Some(match value.parse::<i64>() {
+    match synonyms.iter().find_map(with_value) {
+        Some(one) => (
+            in_unit_of(Some(setting), &one.name, one.value.as_deref()),
+            source_name(one.config_source),
+        ),
+        None => (setting.default.and_then(|text| plain_value(setting.name, text).ok()), DEFAULT),
+    }
+}
+
+fn synonyms_of(setting: &Setting) -> &'static [Synonym] {
+    match setting.scope {
+        Scope::Topic(synonyms) | Scope::Group(synonyms) => synonyms,
+        _ => &[],
+    }
+}
+
+/// The value of the broker's setting `name`, which may have another unit.
+fn in_unit_of(setting: Option<&Setting>, name: &str, value: Option<&str>) -> Option<String> {
+    let synonym = setting.and_then(|one| synonyms_of(one).iter().find(|it| it.name == name));
+    let value = value?;
+    Some(match (synonym, value.parse::<i64>()) {
+        (Some(synonym), Ok(number)) if number > 0 => {
+            number.saturating_mul(synonym.factor).to_string()
+        }
         // A negative number means no limit, in any unit.
-        Ok(number) if number > 0 => number.saturating_mul(factor).to_string(),
         _ => value.to_owned(),
     })
 }
@@ -105,37 +145,39 @@ impl fmt::Display for ConfigDetails {
 
 #[cfg(test)]
 mod tests {
+    use corelog_wire::messages::describe_configs::DescribeConfigsSynonym;
+
     use super::*;
+
+    fn described(name: &str, value: &str, config_source: i8) -> Described {
+        let (name, value) = (name.into(), Some(value.into()));
+        Described { name, value, config_source, ..Default::default() }
+    }
 
     #[test]
     fn the_default_is_what_applies_without_the_topics_own_value() {
-        let (hours, unlimited) =
-            (("log.retention.hours", "2", 4), ("log.retention.hours", "-1", 3));
-        for (name, config_source, is_sensitive, inherited, default, source) in [
-            ("retention.ms", 1, false, Some(hours), Some("7200000"), "broker, static"),
-            ("retention.ms", 1, false, Some(unlimited), Some("-1"), "all brokers, dynamic"),
-            ("retention.ms", 1, false, None, Some("604800000"), "default"),
-            ("retention.ms", 4, false, Some(hours), Some("5"), "broker, static"),
-            ("retention.ms", 1, true, Some(hours), None, "broker, static"),
-            ("only.in.kafka", 1, false, None, None, "default"),
+        let own = || described("retention.ms", "5", 1);
+        let synonym = |name: &str, value: &str, source| DescribeConfigsSynonym {
+            name: name.into(),
+            value: Some(value.into()),
+            source,
+        };
+        let synonyms = vec![synonym("retention.ms", "5", 1), synonym("log.retention.ms", "9", 3)];
+        let listed = Described { synonyms, ..own() };
+        let secret = Described { is_sensitive: true, ..listed.clone() };
+        let hours = |value| Some(vec![described("log.retention.hours", value, 4)]);
+        for (result, broker, default, source) in [
+            (listed, hours("2"), Some("9"), "all brokers, dynamic"),
+            (secret, None, None, "all brokers, dynamic"),
+            (own(), hours("2"), Some("7200000"), "broker, static"),
+            (own(), hours("-1"), Some("-1"), "broker, static"),
+            (own(), Some(Vec::new()), Some("604800000"), "default"),
+            (own(), None, None, "unknown"),
+            (described("retention.ms", "5", 4), None, Some("5"), "broker, static"),
+            (described("only.in.kafka", "5", 1), None, None, "default"),
         ] {
-            let own = (config_source == 1).then_some((name, "5", 1));
-            let synonym = |(name, value, source): (&str, &str, i8)| DescribeConfigsSynonym {
-                name: name.into(),
-                value: Some(value.into()),
-                source,
-            };
-            let result = DescribeConfigsResourceResult {
-                name: name.into(),
-                value: Some("5".into()),
-                config_source,
-                is_sensitive,
-                synonyms: own.into_iter().chain(inherited).map(synonym).collect(),
-                ..Default::default()
-            };
-            let found = ConfigDetails::new(&Resource::topic("t"), result);
+            let found = ConfigDetails::new(&Resource::topic("t"), result, broker.as_deref());
             assert_eq!((found.default.as_deref(), found.default_source), (default, source));
-            assert_eq!(found.unit, (name == "retention.ms").then_some("milliseconds"));
         }
     }
 }

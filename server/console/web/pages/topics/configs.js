@@ -34,6 +34,7 @@ function meaning({ documentation }) {
 
 /** @param {Config} config */
 function defaultOf({ default: value, default_source: source, unit }) {
+  if (source === "unknown") return "The broker's, which you may not see";
   return `${readable(value, unit) || "empty"}${source === "default" ? "" : `, from ${source}`}`;
 }
 
