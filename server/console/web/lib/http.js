@@ -7,7 +7,7 @@ export const isReachable = new Store(true);
 /** Counts the answers that said "log in". */
 export const loginDemands = new Store(0);
 
-const DENIED = /not authori[sz]ed|AUTHORIZATION_FAILED|authorization failed|\bdenied\b/i;
+const DENIED = /not authori[sz]ed|authorization[ _]failed|\bdenied\b|\(error 40301\)/i;
 
 /** A refused request or a failed command. */
 export class CommandError extends Error {

@@ -58,7 +58,7 @@ function Fields({ form, asksSubject }) {
       }
       <${SelectField} label="Format" options=${FORMATS} ...${form.field("format")} />
     </div>
-    <${TextArea} label="Schema" rows=${12} required ...${form.field("text")} />
+    <${TextArea} label="Schema" rows=${9} required ...${form.field("text")} />
     <${PairsField}
       label="References"
       keyLabel="Name"
