@@ -43,11 +43,13 @@ class Worker(http.server.BaseHTTPRequestHandler):
         elif isinstance(response, list):
             response = response.pop(0)
         if response:
+            text = json.dumps(response[1]).encode()
             self.send_response(response[0])
+            self.send_header("Content-Length", str(len(text)))
             self.send_header("Location", "/elsewhere")
             self.end_headers()
             with contextlib.suppress(ConnectionError):
-                self.wfile.write(json.dumps(response[1]).encode())
+                self.wfile.write(text)
 
     do_GET = do_PUT = do_POST = do_PATCH = do_DELETE = answer
 

@@ -172,7 +172,7 @@ test.long("the browser names no worker, and validates nothing in read-only mode"
   const page = await open("/connect", { on });
   for (const [args, refusal] of [
     [["list", `--workers=${on.url}`], /does not take --workers/],
-    [["list", `--cluster=${on.url}`], /no Connect cluster/i],
+    [["list", `--cluster=${on.url}`], /has no Connect cluster/],
     [["list"], /use --cluster/],
     [["alter", "--cluster=main", "--config=a=b", "--dry-run", "c"], /does not take --config/],
     [["alter", "--cluster=main", "--file=-", "--dry-run", "c"], /read.only/],

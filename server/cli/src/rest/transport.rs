@@ -56,6 +56,7 @@ pub(crate) struct Transport<S> {
 struct Connection {
     sender: SendRequest<Body>,
     is_private: bool,
+    has_answered: bool,
     /// Set after the node has asked for credentials.
     login: Option<HeaderValue>,
 }
@@ -114,7 +115,6 @@ impl<S: Service> Transport<S> {
         body: &Bytes,
         logs_in: bool,
     ) -> Result<(StatusCode, Bytes), String> {
-        let is_kept = self.connection.is_some();
         let mut connection = self.connection.take().map_or_else(|| self.connect(), Ok)?;
         let endpoint = self.endpoint();
         if logs_in {
@@ -131,7 +131,7 @@ impl<S: Service> Transport<S> {
                 self.connection = Some(connection);
                 Ok(response)
             }
-            Err(_) if is_kept => self.exchange(method, path, body, logs_in),
+            Err(_) if connection.has_answered => self.exchange(method, path, body, logs_in),
             Err(error) if endpoint.is_https || !error.is::<hyper::Error>() => {
                 Err(error.to_string())
             }
@@ -183,7 +183,8 @@ async fn open<S: Service>(service: &S, endpoint: &Endpoint) -> Result<Connection
         false => sender(socket).await,
     };
     let sender = sender.map_err(|error| error.to_string())?;
-    Ok(Connection { sender, is_private: endpoint.is_https || is_loopback, login: None })
+    let is_private = endpoint.is_https || is_loopback;
+    Ok(Connection { sender, is_private, has_answered: false, login: None })
 }
 
 impl Connection {
@@ -208,6 +209,7 @@ impl Connection {
         let body = to_bytes(Body::new(body), S::LARGEST_BODY).await.map_err(|error| {
             format!("the response is cut short or above {} MiB: {error}", S::LARGEST_BODY >> 20)
         })?;
+        self.has_answered = true;
         Ok((head.status, body))
     }
 }
