@@ -104,6 +104,14 @@ def check_details_show_the_latest_versions_and_the_referrers(site):
         expect(json.loads(shown["indented"]), json.loads(text), "the indented schema")
 
 
+def check_details_of_more_schemas_than_a_response_holds(site):
+    node = site.node("large-schemas")
+    for number in range(20):
+        register(node, f"large-{number}", record(ID | {"doc": "x" * 1_000_000}))
+    expect([it["latest"]["id"] for it in found(node, "list", "--details")], [1] * 20, "the ids")
+    node.kill()
+
+
 def check_files_as_people_save_them(site):
     node = site.plain
     texts = {"a.avsc": record(ID | {"doc": "é"}), "a.proto": PROTO, "a.json": OBJECT}

@@ -12,8 +12,9 @@ use crate::failure::Failure;
 use crate::output::{Table, print};
 use crate::registry::{Registry, Version, encoded};
 
-/// Subjects in one response with their schemas, of which each may have a megabyte.
-const DETAILS_PAGE: usize = 25;
+/// Subjects in one response with their schemas, and as many as fit if each has a megabyte.
+const DETAILS_PAGE: usize = 1000;
+const LARGE_DETAILS_PAGE: usize = 8;
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArguments {
@@ -92,7 +93,10 @@ fn latest_versions(
 ) -> Result<BTreeMap<String, Latest>, Failure> {
     let path =
         format!("/schemas?latestOnly=true&subjectPrefix={}", encoded(prefix.unwrap_or(":*:")));
-    let all: BTreeSet<Latest> = registry.list_by(&path, DETAILS_PAGE)?;
+    let all: BTreeSet<Latest> = match registry.list_by(&path, DETAILS_PAGE) {
+        Err(Failure::RegistryRefused(_)) => registry.list_by(&path, LARGE_DETAILS_PAGE)?,
+        listed => listed?,
+    };
     Ok(all.into_iter().map(|one| (one.subject.clone(), one)).collect())
 }
 
