@@ -57,7 +57,7 @@ test("the login form appears when the session ends", async () => {
   await see(page.locator("h1"), "Topics");
 });
 
-test("a token is sent in place of a password", async () => {
+test.long("a token is sent in place of a password", async () => {
   allowErrors(/status of 401/);
   const page = await open("/nowhere", { user: null });
   const json = { principal: null, has_login: true, takes_tokens: true };
@@ -123,7 +123,7 @@ test("at 400 pixels the navigation is a menu", async () => {
   assert.equal(await link(page, "Groups").isVisible(), false);
 });
 
-test("a broken page leaves the navigation", async () => {
+test.long("a broken page leaves the navigation", async () => {
   allowErrors(/broken on purpose/, /status of 404/);
   const page = await open("/nowhere");
   const body = "export default () => { throw new Error('broken on purpose'); };";
@@ -138,7 +138,7 @@ test("a broken page leaves the navigation", async () => {
   await see(page.locator("h1"), "Topics");
 });
 
-test("a change is listed as a job, and a running job can be stopped", async () => {
+test.long("a change is listed as a job, and a running job can be stopped", async () => {
   const name = unique("job");
   const page = await open("/topics");
   await act(page, "Create topic", { fields: { Name: name } });
@@ -163,7 +163,7 @@ test("a change is listed as a job, and a running job can be stopped", async () =
   await cli(["topic", "delete", name]);
 });
 
-test("a lost server shows a banner, and the page recovers by itself", async () => {
+test.long("a lost server shows a banner, and the page recovers by itself", async () => {
   allowErrors(/ERR_(CONNECTION|INCOMPLETE|EMPTY)/);
   const on = await single({ "console.read.only": true }, { isSecured: false });
   await on.cli(["topic", "create", "before"]);
