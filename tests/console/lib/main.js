@@ -6,7 +6,7 @@ import { options, serve } from "./runner.js";
 import { cleanUp, loadSpec, tests } from "./tests.js";
 
 const SPECS = new URL("../specs/", import.meta.url);
-const TEST_MS = 600_000;
+const TEST_MS = 600_000 + 1000 * options.trafficSeconds;
 
 /** Fails the running test. */
 let fail = (error) => console.error(error);

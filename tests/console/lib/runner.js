@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 
 /**
  * @type {{corelog: string, directory: string, isQuick: boolean, web: string | null,
- *   screenshots: string | null}}
+ *   screenshots: string | null, trafficSeconds: number}}
  */
 export const options = JSON.parse(process.argv[2]);
 

@@ -1,0 +1,213 @@
+// What must hold on every page: looks, URLs, rights, read-only mode, hostile names, a dead node.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { allowErrors, assert, audit, cli, consumer, HOSTILE, node, open } from "../lib/index.js";
+import { options, produce, screenshot, see, test, textOf, transaction } from "../lib/index.js";
+import { openShop } from "../lib/shop.js";
+import { idle, load, openWatched, VIEWS, walk } from "../lib/views.js";
+
+const ALL_VIEWS = Object.values(VIEWS).flat();
+const LOOKS = [
+  { look: "dark", colorScheme: "dark", width: 1280 },
+  { look: "narrow", colorScheme: "light", width: 400 },
+  { look: "light", colorScheme: "light", width: 1280 },
+];
+
+async function dress(page, { colorScheme, width }) {
+  await page.emulateMedia({ colorScheme });
+  await page.setViewportSize({ width, height: 800 });
+  await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
+  await idle(page);
+}
+
+/** The view shows its data, and no failure. Connect has no worker here. */
+async function expectData(page, name, text) {
+  if (text) await see(page.locator("main"), text);
+  if (name.startsWith("connect")) return;
+  const failures = page.locator("main .notice").filter({ hasText: /Could not|may not see/ });
+  assert.deepEqual(await failures.allInnerTexts(), [], `failures in ${page.url()}`);
+}
+
+test("tour", async () => {
+  await openShop();
+  const page = await openWatched();
+  for (const [index, [[name, path, text]]] of Object.values(VIEWS).entries()) {
+    await page.locator(`nav[aria-label=Main] a[href="${path}"]`).click();
+    await dress(page, LOOKS[index % LOOKS.length]);
+    await expectData(page, name, text);
+    await audit(page);
+    await page.setViewportSize({ width: 1280, height: 800 });
+  }
+});
+
+/** What tells one view from another. */
+async function outline(page) {
+  const parts = page.locator("main :is(h1, thead th), nav a[aria-current]");
+  const texts = await parts.allTextContents();
+  return [page.url(), await page.title(), ...texts.map((text) => text.replace(/[\d,]+/g, ""))];
+}
+
+for (const [area, views] of Object.entries(VIEWS)) {
+  test.long(`looks/${area}`, async () => {
+    await openShop();
+    const page = await openWatched();
+    await walk(page, views, async (name, text) => {
+      await expectData(page, name, text);
+      const before = await outline(page);
+      await load(page);
+      assert.deepEqual(await outline(page), before);
+      for (const look of LOOKS) {
+        await dress(page, look);
+        await audit(page);
+      }
+    });
+  });
+}
+
+test.long("looks/login-and-unknown-page", async () => {
+  for (const [user, text] of [[null, "Log in"], ["admin", "Page not found"]]) {
+    const page = await openWatched({ user });
+    await see(page, text);
+    for (const look of LOOKS) {
+      await dress(page, look);
+      await audit(page);
+    }
+  }
+});
+
+// Names and data of the shop that no URL of a view has.
+const SECRETS = /page-views|fulfilment|nightly|billing-1|checkout|espresso|shipments|orders-failed/;
+const DENIAL = /may not|denied|not authori[sz]ed|\brights?\b|permission|allowed|\bACLs? /i;
+
+test("no-rights", async () => {
+  await openShop();
+  const page = await openWatched({ user: "nobody" });
+  const [answers, unexplained] = [[], []];
+  page.on("requestfinished", (request) => {
+    if (!request.url().includes("/api/")) return;
+    // The body is gone once the page has navigated.
+    answers.push(request.response().then((response) => response.text()).catch(() => ""));
+  });
+  const views = options.isQuick ? Object.values(VIEWS).map((all) => all.at(-1)) : ALL_VIEWS;
+  await walk(page, views, async (name, text) => {
+    const shown = await textOf(page.locator("main"));
+    assert.doesNotMatch(shown, SECRETS);
+    if (text && !DENIAL.test(shown)) unexplained.push(`${name}: ${shown}`);
+    await Promise.all(answers);
+    await screenshot(page, `no-rights/${name}`);
+  });
+  const bodies = (await Promise.all(answers)).filter(Boolean);
+  assert.ok(bodies.length >= views.length, "the answers were recorded");
+  for (const body of bodies) assert.doesNotMatch(body, SECRETS);
+  assert.deepEqual(unexplained, []);
+});
+
+// Dialogs that change nothing.
+const READING = /^(Check|Export|Explain|Show)/;
+
+test.long("read-only", async () => {
+  const on = await node(2);
+  await on.restart({ "console.read.only": true });
+  await openShop();
+  const page = await openWatched({ on });
+  const offered = [];
+  await walk(page, ALL_VIEWS, async (name, text) => {
+    await expectData(page, name, text);
+    await page.locator("main tbody button[aria-expanded=false]").evaluateAll(([row]) => row?.click());
+    await idle(page);
+    const buttons = page.locator("main button[aria-haspopup=dialog]");
+    const labels = await buttons.evaluateAll((all) => all.map((it) => it.ariaLabel ?? it.innerText));
+    offered.push(...labels.filter((label) => !READING.test(label)).map((it) => `${name}: ${it}`));
+    await screenshot(page, `read-only/${name}`);
+  });
+  assert.deepEqual(offered, []);
+  await see(page, "Read-only");
+  const data = { args: ["topic", "delete", "orders"] };
+  const refusal = await page.request.post("/api/command", { data, headers: { Origin: on.url } });
+  assert.equal(refusal.status(), 403);
+  await cli(["topic", "describe", "orders"]);
+});
+
+const ODD_NAMES = {
+  markup: HOSTILE,
+  dots: "..",
+  flag: "--help",
+  property: "__proto__",
+  long: `${"w".repeat(200)}名前🙂`,
+};
+
+/** Gives `name` to whatever can have it. */
+async function useName(name, topic) {
+  await cli(["topic", "create", "--partitions=1", "--", topic]);
+  const record = { key: name, value: name, headers: [[name, name]] };
+  await produce(topic, [record]);
+  const schema = JSON.stringify({ type: "string", description: name });
+  await Promise.all([
+    consumer(name, [topic], { settings: { "client.id": name } }),
+    transaction(name, topic, [record]),
+    cli(["schema", "register", "--format=json", "--", name, "-"], { input: schema }),
+    cli(["user", "add", "--password-file=-", "--", name], { input: "a password" }),
+    cli(["quota", "set", `--client-id=${name}`, "producer_byte_rate=1GiB"]),
+    cli(["acl", "add", "--verbatim", `--principal=User:${name}`, `--group=${name}`, "--operation=read"]),
+  ]);
+}
+
+for (const [kind, name] of Object.entries(ODD_NAMES)) {
+  test.long(`odd-names/${kind}`, async () => {
+    const topic = /^[\w-]+$/.test(name) ? name : kind === "long" ? "w".repeat(249) : `odd.${kind}`;
+    await useName(name, topic);
+    const page = await openWatched({ width: 400 });
+    const lists = { topics: topic, groups: name, transactions: name, schemas: name };
+    for (const [area, title] of Object.entries(lists)) {
+      await load(page, `/${area}?q=${encodeURIComponent(title)}`);
+      await audit(page);
+      await page.locator("tbody").getByRole("link", { name: title, exact: true }).first().click();
+      await walk(page, [[area, page.url()]], async (view) => {
+        assert.equal(await page.locator("h1").textContent(), title);
+        await expectData(page, view);
+        await screenshot(page, `odd-names/${kind}-${view}`);
+        await audit(page);
+      });
+    }
+    const others = [`/records?topic=${topic}`, "/security?tab=users", "/security?tab=acls"];
+    for (const path of [...others, "/security?tab=quotas"]) {
+      await load(page, path);
+      await see(page.locator("main"), name.slice(0, 30));
+      await audit(page);
+    }
+  });
+}
+
+test.long("node-killed", async () => {
+  await openShop();
+  const victim = await node(3);
+  const [page, orphan] = [await openWatched(), await open("/topics?name=orders", { on: victim })];
+  allowErrors(new RegExp(`net::ERR_.*${victim.url}`));
+  await victim.kill();
+  await see(orphan, "does not answer", "orders");
+  await load(page, "/");
+  await see(page.locator("main"), /[nN]ode 3|[bB]roker 3/, /fenced/i);
+  await walk(page, ALL_VIEWS, async (name, text) => {
+    await expectData(page, name, text);
+    await screenshot(page, `node-killed/${name}`);
+  });
+  await victim.start();
+  await orphan.getByText("does not answer").waitFor({ state: "detached" });
+});
+
+if (options.screenshots) {
+  test.long("screenshots", async () => {
+    await openShop({ hasTraffic: true });
+    // The charts need a history.
+    await sleep(1000 * options.trafficSeconds);
+    const page = await openWatched();
+    await walk(page, ALL_VIEWS, async (name, text) => {
+      await expectData(page, name, text);
+      await page.mouse.move(0, 0);
+      for (const look of LOOKS) {
+        await dress(page, look);
+        await screenshot(page, `${name}-${look.look}`);
+      }
+    });
+  });
+}
