@@ -99,7 +99,7 @@ test("ACLs by role, explained and removed", async () => {
   await see(page, "Allowed", "This ACL allows it", "prefix");
   await screenshot(page, "security-explain");
 
-  await page.getByRole("link", { name: "All its ACLs" }).click();
+  await page.getByRole("link", { name: "Resource's ACLs" }).click();
   const all = await openAction(page, "Remove ACLs", { Principal: user });
   await see(all, "This removes 5 ACLs.");
   await submit(all, { confirm: user });
@@ -114,7 +114,7 @@ test.long("a denial is explained, and can be lifted", async () => {
   await see(page, "Allowed");
   const admin = await open(`/security?tab=acls&principal=${user}`);
   const resource = { Role: "custom", "Resource type": "GROUP", "Resource name": group };
-  const denial = { ...resource, ALL: true, "Deny these operations": true, Host: "192.0.2.7" };
+  const denial = { ...resource, ALL: true, Permission: "Deny", Host: "192.0.2.7" };
   const dialog = await openAction(admin, "Add ACLs", denial);
   await audit(admin);
   await screenshot(admin, "security-add-acl");
@@ -133,7 +133,7 @@ test.long("a denial is explained, and can be lifted", async () => {
   assert.match(error, /would never match/);
 });
 
-test("quotas", async () => {
+test.long("quotas", async () => {
   const client = `${unique("client")}${HOSTILE}`;
   const stored = async () => (await cli(["quota", "list", `--client-id=${client}`])).quotas;
   const page = await open("/security?tab=quotas");

@@ -16,7 +16,8 @@ const MOST_SECRETS: usize = 2000;
 /// A shorter secret counts only as a word of its own.
 const SHORTEST_IN_WORD: usize = 4;
 
-const SECRET_WORDS: &str = "pass(?:word|wd|phrase)|pwd|secret|token|key|jaas|credential|user[._-]?info|authorization|signature";
+const SECRET_WORDS: &str = "pass(?:word|wd|phrase)|pwd|secret|token|key|jaas|credential|\
+                            user[._-]?info|authorization|signature";
 
 /// Connect's own settings. A plugin cannot give them another meaning.
 const PUBLIC: [&str; 11] = [

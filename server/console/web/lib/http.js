@@ -7,7 +7,8 @@ export const isReachable = new Store(true);
 /** Counts the answers that said "log in". */
 export const loginDemands = new Store(0);
 
-const DENIED = /not authori[sz]ed|authorization[ _]failed|\bdenied\b|\(error 40301\)/i;
+const DENIED =
+  /not authori[sz]ed|authorization[ _]failed|\bdenied\b|\(error 40301\)| lacks [A-Z_]+ on /i;
 
 /** A refused request or a failed command. */
 export class CommandError extends Error {

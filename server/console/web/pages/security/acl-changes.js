@@ -18,6 +18,7 @@ const ROLE_HINTS = {
   producer: "Write, describe and create on the topic; write and describe on the transactional id.",
   consumer: "Read and describe on the topic; read on the group.",
 };
+const PERMISSIONS = ["Allow", "Deny"];
 const ANY_NAME = "* stands for all.";
 const BLANK = {
   principal: "",
@@ -29,7 +30,7 @@ const BLANK = {
   name: "",
   operations: /** @type {string[]} */ ([]),
   isPrefixed: false,
-  denies: false,
+  permission: "Allow",
   host: "",
 };
 
@@ -47,8 +48,9 @@ function grantFlags({ role, topic, group, type, name, ...values }) {
   }
   const resource = resourceFlags(type, name);
   const operations = flag("operation", values.operations.map(operationWord).join(","));
+  const denies = values.permission === "Deny";
   const isComplete = resource.length > 0 && operations.length > 0;
-  return isComplete ? [...operations, ...resource, ...flag("deny", values.denies)] : null;
+  return isComplete ? [...operations, ...resource, ...flag("deny", denies)] : null;
 }
 
 /** @param {Partial<typeof BLANK> & {label?: string}} props The form's first values. */
@@ -119,7 +121,7 @@ function OperationFields({ form }) {
       <legend>Operations</legend>
       <div class="fields">${[...KINDS[type].operations, "ALL"].map(checkbox)}</div>
     </fieldset>
-    <${CheckboxField} label="Deny these operations" ...${form.field("denies")} />
+    <${SelectField} label="Permission" options=${PERMISSIONS} ...${form.field("permission")} />
   `;
 }
 
@@ -156,7 +158,7 @@ export function RemoveAcl({ acl }) {
     ...flag("deny", acl.permission === "DENY"),
   ];
   // Without a flag for each part, the command would also remove other ACLs.
-  const isExact = resource.length > 0 && acl.host !== "";
+  const isExact = resource.length > 0 && acl.host !== "" && acl.principal !== "";
   return html`<${Action}
     label="Remove ACL"
     small

@@ -123,7 +123,7 @@ function Answer({ answer, args }) {
   const grant = { principal, type, name, role: "custom", operations: [operation] };
   const actions = html`
     ${answer.rule !== "no_authorizer" &&
-    html`<${Button} href=${paths.security("acls", { type, resource: name })}>All its ACLs<//>`}
+    html`<${Button} href=${paths.security("acls", { type, resource: name })}>Resource's ACLs<//>`}
     ${!allowed && !acl && html`<${AddAcls} label="Allow it" ...${grant} />`}
   `;
   return html`<${Card} title=${verdict} actions=${actions}>
