@@ -17,9 +17,7 @@ fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=web");
     let directory = |variable| PathBuf::from(env::var_os(variable).expect("Cargo sets it"));
     let (web, mut files) = (directory("CARGO_MANIFEST_DIR").join("web"), Vec::new());
-    if web.exists() {
-        collect(&web, &mut files)?;
-    }
+    collect(&web, &mut files)?;
     files.sort();
     let mut table = String::from("&[\n");
     for (file, media_type) in files {

@@ -114,6 +114,9 @@ impl Output {
 
     /// Returns whether to wake the response. Earlier progress that is unsent has woken it already.
     pub(crate) fn set_progress(&mut self, text: &str) -> bool {
+        if self.progress == text {
+            return false;
+        }
         self.progress = shortened(text, TEXT_BYTES);
         self.form == Form::Lines && !mem::replace(&mut self.has_new_progress, true)
     }
@@ -259,6 +262,16 @@ mod tests {
             assert_eq!((&*end, next), (if code == 0 { closed } else { "" }, last));
             assert!(sent.strip_prefix("{\"value\":") == Some(&line));
         }
+    }
+
+    #[test]
+    fn only_the_latest_progress_is_sent_and_only_once() {
+        let mut output = Output::new(Form::Lines);
+        assert_eq!(["a", "b"].map(|text| output.set_progress(text)), [true, false]);
+        assert_eq!(output.next(false), Next::Wait);
+        assert_eq!(output.next(true), Next::Send(b"{\"progress\":\"b\"}\n".to_vec()));
+        output.set_progress("b");
+        assert_eq!(output.next(true), Next::Wait);
     }
 
     #[test]

@@ -52,12 +52,12 @@ impl Restarts {
         let (kind, cause) = ("services", &self.cause);
         let recent = self.ends.iter().filter(|end| now - **end < RECENT).count();
         if self.failed_starts >= MANY_ENDS {
-            let problem = format!("the schema registry and the REST proxy cannot start: {cause}");
+            let problem = format!("the registry, the proxy and the console cannot start: {cause}");
             return Some(Finding::fault(kind, problem, "see the node's log"));
         }
         let problem = format!(
-            "the process of the schema registry and the REST proxy has ended {recent} times in {} \
-             minutes, last with: {cause}",
+            "the process of the registry, the proxy and the console has ended {recent} times in \
+             {} minutes, last with: {cause}",
             RECENT.as_secs() / 60
         );
         let remedy = "see the node's log; if memory has run out, raise services.memory.bytes";
