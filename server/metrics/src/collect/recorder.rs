@@ -44,10 +44,14 @@ pub const RANKED_GROUPS: usize = 1_000;
 const AGED_PARTITIONS: usize = 20;
 
 /// The pause after a survey that took so long: surveys take 2% of the time while somebody
-/// watches, and 0.5% otherwise.
-fn pause(took: Duration, is_watched: bool) -> Duration {
-    let (factor, least) = if is_watched { (50, PERIOD) } else { (200, 3 * PERIOD) };
-    took.saturating_mul(factor).clamp(least, Duration::from_secs(300))
+/// watches, and 0.5% otherwise. Unwatched, it also grows with each incomplete survey in a row,
+/// since a leader that denies this broker's requests logs every denial.
+fn pause(took: Duration, is_watched: bool, incomplete: u32) -> Duration {
+    let (factor, least) = match is_watched {
+        true => (50, PERIOD),
+        false => (200, (3 * PERIOD).saturating_mul(incomplete.max(1))),
+    };
+    took.saturating_mul(factor).max(least).min(Duration::from_secs(300))
 }
 
 /// The sums of all shards at one moment.
@@ -170,13 +174,15 @@ impl Recorder {
     async fn survey_backlog(&self) {
         // The first survey precedes the second sample.
         sleep(PERIOD / 2).await;
-        let mut unwatched = WATCHED;
+        let (mut unwatched, mut incomplete) = (WATCHED, 0_u32);
         loop {
             let found = self.timed(Box::pin(self.collector.backlog(AGED_PARTITIONS))).await.ok();
             let took = found.as_ref().map_or(Duration::ZERO, |(_, took)| *took);
+            let is_complete = found.as_ref().is_some_and(|((lag, _), _)| lag.is_complete);
+            incomplete = if is_complete { 0 } else { incomplete.saturating_add(1) };
             self.activity().set_backlog(found.map(|((lag, bytes), _)| backlog(&lag, bytes)));
             let mut waited = Duration::ZERO;
-            while waited < pause(took, unwatched < WATCHED) {
+            while waited < pause(took, unwatched < WATCHED, incomplete) {
                 sleep(PERIOD).await;
                 waited += PERIOD;
                 let is_watched = self.activity().take_watched();
@@ -198,7 +204,7 @@ impl Recorder {
                 let traffic = now.clone().zip(earlier).map(|(now, earlier)| now.since(&earlier));
                 // A failure is published too, since queries may wait for a result.
                 self.activity().set_rates(Some(traffic.map(Measured::of).unwrap_or_default()));
-                (earlier, wait) = (now, pause(took.unwrap_or_default(), true));
+                (earlier, wait) = (now, pause(took.unwrap_or_default(), true, 0));
             }
             self.activity().set_rates(None);
         }
@@ -230,10 +236,17 @@ mod tests {
 
     #[test]
     fn a_costly_survey_runs_less_often() {
-        for (took_ms, is_watched, seconds) in
-            [(1, true, 5), (1, false, 15), (400, true, 20), (400, false, 80), (9_000, true, 300)]
-        {
-            assert_eq!(pause(Duration::from_millis(took_ms), is_watched).as_secs(), seconds);
+        for (took_ms, is_watched, incomplete, seconds) in [
+            (1, true, 9, 5),
+            (1, false, 0, 15),
+            (1, false, 4, 60),
+            (1, false, u32::MAX, 300),
+            (400, true, 0, 20),
+            (400, false, 0, 80),
+            (9_000, true, 0, 300),
+        ] {
+            let found = pause(Duration::from_millis(took_ms), is_watched, incomplete);
+            assert_eq!(found.as_secs(), seconds);
         }
     }
 
