@@ -74,7 +74,7 @@ export function DrainAction({ node: { id, drained }, small }) {
     <p>
       ${wasDrained
         ? "Lets the node lead partitions and the quorum again."
-        : "Moves all leaderships off the node, so that it can stop unnoticed. Its replicas stay."}
+        : "Moves the node's leaderships to other nodes, as before maintenance. Its replicas stay."}
     </p>
   <//>`;
 }

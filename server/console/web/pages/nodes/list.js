@@ -27,12 +27,23 @@ const COLUMNS = [
     render: ({ id, address, rack }) => html`<${NodeLink} id=${id} />
       <div class="hint nowrap">${address}${rack !== null && `, rack ${rack}`}</div>`,
   },
-  { key: "state", label: "State", render: (node) => html`<${StateBadges} node=${node} />` },
-  { key: "roles", label: "Roles" },
+  {
+    key: "state",
+    label: "State",
+    render: (node) => html`<${StateBadges} node=${node} />
+      <div class="hint nowrap">${node.roles.join(", ")}</div>`,
+  },
   { key: "leaders", label: "Leaders", numeric: true },
   { key: "replicas", label: "Replicas", numeric: true },
-  figure("in", "In", byteRate),
-  figure("out", "Out", byteRate),
+  {
+    key: "in",
+    label: "Throughput",
+    numeric: true,
+    render: (node) =>
+      node.in === null
+        ? "–"
+        : html`${byteRate(node.in)} in<div class="hint">${byteRate(node.out)} out</div>`,
+  },
   {
     key: "busy",
     label: "Busiest core",
@@ -100,7 +111,7 @@ export function NodeList({ status, activity }) {
   const up = found?.nodes.filter(({ state }) => state === "up").length;
   const subtitle = found && `${up} of ${plural(found.nodes.length, "node")} up`;
   const actions =
-    found && !found.is_single_node && html`<${CancelAction} status=${found} /><${BalanceAction} />`;
+    found && !found.is_single_node && html`<${BalanceAction} /><${CancelAction} status=${found} />`;
   return html`<${Page} title="Nodes" subtitle=${subtitle} actions=${actions}>
     <${Loaded} query=${status} what="the nodes">
       ${(/** @type {Status} */ data) => html`<${Nodes} status=${data} activity=${activity.data} />`}

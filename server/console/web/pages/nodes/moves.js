@@ -21,7 +21,7 @@ const MOVE_COLUMNS = [
     label: "Topic",
     render: ({ topic }) => html`<${Name} text=${topic} href=${paths.topic(topic)} />`,
   },
-  { key: "partition", label: "Partition", numeric: true },
+  { key: "partition", label: "Partition" },
   { key: "from", label: "From" },
   { key: "to", label: "To" },
   { key: "bytes", label: "Size", numeric: true, render: (move) => bytes(move.bytes) },

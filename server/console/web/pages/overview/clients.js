@@ -7,12 +7,15 @@ import { useParam } from "../../lib/router.js";
 import { useSession } from "../../lib/session.js";
 import { Code, Segmented } from "../../ui/index.js";
 
-/** @type {Map<string, (bootstrap: string, topic: string) => string[]>} */
+/**
+ * For each client a producer, and perhaps a consumer.
+ * @type {Map<string, (bootstrap: string, topic: string) => string[]>}
+ */
 const EXAMPLES = new Map([
   [
     "corelog",
     (_, topic) => [
-      `while sleep 0.1; do date; done | ${commandLine(["produce", "--", topic])} &`,
+      `while sleep 0.1; do date; done | ${commandLine(["produce", "--", topic])}`,
       commandLine(["consume", "--follow", "--", topic]),
     ],
   ],
@@ -36,10 +39,10 @@ const EXAMPLES = new Map([
   [
     "Python",
     (bootstrap, topic) => [
-      "from confluent_kafka import Producer",
-      `producer = Producer({"bootstrap.servers": ${JSON.stringify(bootstrap)}})`,
-      `producer.produce(${JSON.stringify(topic)}, b"hello")`,
-      "producer.flush()",
+      `from confluent_kafka import Producer
+producer = Producer({"bootstrap.servers": ${JSON.stringify(bootstrap)}})
+producer.produce(${JSON.stringify(topic)}, b"hello")
+producer.flush()`,
     ],
   ],
 ]);
@@ -50,7 +53,7 @@ export function Clients({ topic }) {
   const [asked, choose] = useParam("client", "corelog");
   const client = EXAMPLES.has(asked) ? asked : "corelog";
   const options = [...EXAMPLES.keys()];
-  const text = EXAMPLES.get(client)?.(bootstrap, topic).join("\n");
+  const [producer, consumer] = EXAMPLES.get(client)?.(bootstrap, topic) ?? [];
   return html`
     <div class="spread">
       <p class="muted">
@@ -59,6 +62,9 @@ export function Clients({ topic }) {
       </p>
       <${Segmented} label="Client" options=${options} value=${client} onChange=${choose} />
     </div>
-    <${Code} text=${text} label="Example" />
+    <${Code} text=${producer} label="Producer" />
+    ${consumer &&
+    html`<p class="muted">Read the records in a second terminal:</p>
+      <${Code} text=${consumer} label="Consumer" />`}
   `;
 }

@@ -52,7 +52,7 @@ export function Figures({ status, activity }) {
     {
       label: "Stored",
       value: bytes(latest(activity, "log_bytes")),
-      hint: free !== null && `${bytes(free)} free${isAlone ? "" : " on the fullest node"}`,
+      hint: free !== null && `${isAlone ? "free" : "least free"}: ${bytes(free)}`,
       href: paths.nodes(),
     },
   ];

@@ -97,7 +97,7 @@ export function Guide({ onClose }) {
         <p class="muted">
           ${topic
             ? html`Topic <${Name} text=${topic} href=${paths.topic(topic)} /> is ready.`
-            : "A topic is a log of records. Producers append to it, and consumers read it."}
+            : "A topic is a log that producers write and consumers read."}
         </p>
         <div class="row"><${CreateTopic} isNext=${!topic} onCreated=${onCreated} /></div>
       <//>
