@@ -23,7 +23,8 @@ function dismiss(old) {
  */
 export function toast(text, tone = "ok") {
   const added = { text, tone };
-  toasts.set([...toasts.value, added].slice(-MAX_TOASTS));
+  const others = toasts.value.filter((other) => other.text !== text);
+  toasts.set([...others, added].slice(-MAX_TOASTS));
   if (tone !== "bad") setTimeout(() => dismiss(added), SHOWN_MS);
 }
 
