@@ -16,7 +16,7 @@ from .servers import Apicurio, Corelog
 
 Registry = Apicurio | Corelog
 LOOKUP_CONNECTIONS, FILL_CONNECTIONS = 32, 8
-RECORD_BYTES, RECORDS = 100, 100
+RECORD_BYTES, RECORDS, WARM_UP_S = 100, 100, 0.2
 # Bounds the disk space of a native load.
 TOPIC: dict[str, object] = {"segment.bytes": 16 << 20, "retention.bytes": 16 << 20}
 
@@ -168,8 +168,8 @@ def native_produce(bench: Path, node: Corelog, topic: str, seconds: int, *flags:
     path.unlink(missing_ok=True)
     run(bench, "produce", f"--bootstrap={node.address}", f"--topic={topic}", "--existing",
         f"--record-size={RECORD_BYTES}", f"--records-per-batch={records}", "--acks=all",
-        "--warm-up=200ms", f"--seconds={seconds}", f"--broker-pid={node.pids()[0]}",
-        "--no-errors", "--quiet", f"--json={path}", *flags)
+        f"--warm-up={1000 * WARM_UP_S:.0f}ms", f"--seconds={seconds}",
+        f"--broker-pid={node.pids()[0]}", "--no-errors", "--quiet", f"--json={path}", *flags)
     settle(node)
     readings = {one["name"]: one["value"] for one in json.loads(path.read_text())["readings"]}
     return Sample(readings["records"], readings["broker cpu per 1M requests"], readings["steal"])

@@ -113,10 +113,11 @@ test.long("read-only", async () => {
   const offered = [];
   await walk(page, ALL_VIEWS, async (name, text) => {
     await expectData(page, name, text);
-    await page.locator("main tbody button[aria-expanded=false]").evaluateAll(([row]) => row?.click());
+    const closedRows = page.locator("main tbody button[aria-expanded=false]");
+    await closedRows.evaluateAll(([first]) => first?.click());
     await idle(page);
     const buttons = page.locator("main button[aria-haspopup=dialog]");
-    const labels = await buttons.evaluateAll((all) => all.map((it) => it.ariaLabel ?? it.innerText));
+    const labels = await buttons.evaluateAll((all) => all.map((b) => b.ariaLabel ?? b.innerText));
     offered.push(...labels.filter((label) => !READING.test(label)).map((it) => `${name}: ${it}`));
     await screenshot(page, `read-only/${name}`);
   });
@@ -142,13 +143,14 @@ async function useName(name, topic) {
   const record = { key: name, value: name, headers: [[name, name]] };
   await produce(topic, [record]);
   const schema = JSON.stringify({ type: "string", description: name });
+  const acl = [`--principal=User:${name}`, `--group=${name}`];
   await Promise.all([
     consumer(name, [topic], { settings: { "client.id": name } }),
     transaction(name, topic, [record]),
     cli(["schema", "register", "--format=json", "--", name, "-"], { input: schema }),
     cli(["user", "add", "--password-file=-", "--", name], { input: "a password" }),
     cli(["quota", "set", `--client-id=${name}`, "producer_byte_rate=1GiB"]),
-    cli(["acl", "add", "--verbatim", `--principal=User:${name}`, `--group=${name}`, "--operation=read"]),
+    cli(["acl", "add", "--verbatim", "--operation=read", ...acl]),
   ]);
 }
 
