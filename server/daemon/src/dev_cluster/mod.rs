@@ -175,12 +175,12 @@ impl Cluster {
         if let Some(dev) = &self.dev {
             dev.announce(&self.nodes[0].address.to_string(), out)?;
         }
-        if let Some(url) = self.nodes.iter().find_map(|node| node.console_url.as_ref()) {
-            announce_console(url, self.dev.as_ref(), out)?;
-        }
         let restart = self.restart_command(&self.nodes[0]);
         writeln!(out, "Kill a node, and the others go on. Restart node 1 with: {restart}")?;
         writeln!(out, "Ctrl-C stops all nodes.")?;
+        if let Some(url) = self.nodes.iter().find_map(|node| node.console_url.as_ref()) {
+            announce_console(url, self.dev.as_ref(), out)?;
+        }
         out.flush()
     }
 

@@ -248,9 +248,10 @@ mod tests {
     use super::*;
 
     fn plan(set: &[&str], cores: &[usize], count: u16) -> Result<Vec<Node>, Refusal> {
-        let off = ["http.listener=off", "schema.registry.listener=off", "console.listener=off"];
-        let has_proxy = set.iter().any(|pair| pair.starts_with("rest."));
-        let off = off.into_iter().chain((!has_proxy).then_some("rest.listener=off"));
+        let is_unset =
+            |off: &&str| !set.iter().any(|pair| pair.split('.').next() == off.split('.').next());
+        let services = ["rest.listener=off", "console.listener=off"].into_iter().filter(is_unset);
+        let off = ["http.listener=off", "schema.registry.listener=off"].into_iter().chain(services);
         let set = set.iter().copied().chain(off).map(str::to_owned);
         let sources = Sources {
             mode: Mode::Dev,
@@ -262,6 +263,19 @@ mod tests {
             unknown: UnknownNames::Refused,
         };
         nodes(&sources, &load(&sources).expect("valid").config, cores, count)
+    }
+
+    #[test]
+    fn each_node_has_a_console_of_its_own() {
+        for (set, expected) in [
+            ("console.listener=:7", Some("http://localhost:27")),
+            ("console.listener=[::1]:7", Some("http://[::1]:27")),
+            ("console.listener=:0", None),
+            ("console.listener=off", None),
+        ] {
+            let last = plan(&[set], &[0], 3).expect("a plan").pop().expect("a node");
+            assert_eq!(last.console_url.as_deref(), expected, "{set}");
+        }
     }
 
     #[test]
