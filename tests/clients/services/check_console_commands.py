@@ -2,7 +2,6 @@
 
 import base64
 import contextlib
-import hashlib
 import http.client
 import json
 import os
@@ -32,7 +31,6 @@ def check_large_records_and_slow_browsers(site):
     console.values("topic", "create", "t")
     for _ in range(3):
         console.values("produce", "t", "--format=%v{base64}", input=value)
-    digest = hashlib.sha256(value.encode()).hexdigest()
     with console.stream("consume", "t") as slow:
         with console.stream("consume", "t"):
             # Neither command can end: the sockets' buffers hold less than the 42 MB of each.
@@ -41,10 +39,8 @@ def check_large_records_and_slow_browsers(site):
         await_commands(node, 1)
         lines = list(slow)
     expect(lines[-1], {"exit": 0}, "the end of the slow stream")
-    records = [line["value"] for line in lines if "value" in line]
-    texts = [text for record in records for text in record.values() if isinstance(text, str)]
-    found = [hashlib.sha256(text.encode()).hexdigest() for text in texts if len(text) > 100]
-    expect(found, [digest] * 3, "the values")
+    found = [line["value"]["value"] == {"base64": value} for line in lines if "value" in line]
+    expect(found, [True] * 3, "the values")
     console.post("produce", "t", input="x" * (32 << 20)).error(413)
     node.kill()
 
