@@ -4,7 +4,13 @@ import contextlib
 import json
 import time
 
-from confluent_kafka import Consumer, KafkaException, Producer
+from confluent_kafka import (
+    Consumer,
+    ConsumerGroupTopicPartitions,
+    KafkaException,
+    Producer,
+    TopicPartition,
+)
 from confluent_kafka.admin import AdminClient, NewTopic
 from report import eventually, expect
 
@@ -50,6 +56,16 @@ def commit(node, group, topic, *offsets):
     for partition, offset in enumerate(offsets):
         place = ("--topic", topic, "--partition", str(partition))
         node.cli("group", "reset", group, *place, "--to", str(offset))
+
+
+def commit_all(admin, places):
+    """Makes many groups. Each place is a group, a topic, and an offset in partition 0."""
+    pending = []
+    for group, topic, offset in places:
+        offsets = ConsumerGroupTopicPartitions(group, [TopicPartition(topic, 0, offset)])
+        pending += admin.alter_consumer_group_offsets([offsets]).values()
+    for future in pending:
+        expect(future.result(60).topic_partitions[0].error, None, "the error of a commit")
 
 
 def lag_of(row):
@@ -144,15 +160,16 @@ def check_members_of_both_protocols_count(site):
 def check_requests_do_not_grow_with_the_list(site):
     node, count = site.node("lists-many"), 300
     names = [f"many-{number}" for number in range(count)]
-    admin = AdminClient(node.kafka_config())
+    admin = AdminClient(node.kafka_config() | QUIET)
     for created in admin.create_topics([NewTopic(name, 1) for name in names]).values():
         created.result(60)
-    producer = Producer(node.kafka_config())
+    producer = Producer(node.kafka_config() | QUIET | {"linger.ms": 0})
     for name in names:
         producer.produce(name, b"x")
     expect(producer.flush(60), 0, "unsent records")
-    for name in names:
-        commit(node, name, name, 0)
+    # The first commit waits for the coordinator.
+    commit(node, names[0], names[0], 0)
+    commit_all(admin, [(name, name, 0) for name in names])
     for listing, key in ((topics, "records"), (groups, "lag")):
         before = node.metric("corelog_request_duration_seconds_count")
         rows, gaps = listing(node)
@@ -160,12 +177,21 @@ def check_requests_do_not_grow_with_the_list(site):
         expect(([rows[name][key] for name in names], gaps), ([1] * count, []), key)
         assert 0 < requests < 40, f"{requests} requests for the {key} of {count}"
     assert all(row["lag_seconds"] is not None for row in rows.values()), rows
+
+    # Each group is in another large batch of one partition, which takes a fetch of its own.
+    create(node, "long", 1)
+    write(producer, "long", 0, [1] * count, size=20_000)
+    commit_all(admin, [(name, "long", offset) for offset, name in enumerate(names)])
+    rows, gaps = groups(node, "--topic", "long")
+    expected = [(count - offset, 1 if offset < 256 else None) for offset in range(count)]
+    expect([lag_of(rows[name]) for name in names], expected, "the lags at the limit")
+    assert len(gaps) == 1 and "256 fetches" in gaps[0], gaps
     node.kill()
 
 
 def check_missing_rights_leave_gaps(site):
     node = site.node("lists-rights", is_secured=True)
-    producer = Producer(node.kafka_config())
+    producer = Producer(node.kafka_config() | QUIET)
     for name in ("seen", "hidden"):
         create(node, name, 1)
         write(producer, name, 0, [2])

@@ -18,7 +18,7 @@ import { age } from "./columns.js";
 /** A link to the first unread record, if there is one. @param {Partition} row */
 function committedOffset({ topic, partition, committed, lag }) {
   if (!lag) return integer(committed);
-  const link = paths.records(topic, { partition, from: "offset", offset: committed });
+  const link = paths.records(topic, { partition, offset: committed });
   return html`<a href=${link} title="Show the unread records">${integer(committed)}</a>`;
 }
 

@@ -42,9 +42,10 @@ export function Acls({ name }) {
       Every client may use the topic. Set authorizer.class.name to use ACLs.
     <//>`;
   }
+  const resource = { type: "TOPIC", resource: name };
   const toolbar = html`
-    <${Button} small href=${paths.security("acls")}>Edit ACLs<//>
-    <${Button} small href=${paths.security("explain")}>Explain a denial<//>
+    <${Button} small href=${paths.security("acls", resource)}>Edit ACLs<//>
+    <${Button} small href=${paths.security("explain", resource)}>Explain a denial<//>
   `;
   return html`<${Loaded} query=${query} what="the ACLs">
     ${(/** @type {{acls: Acl[]}} */ { acls }) => html`<${Table}

@@ -92,7 +92,10 @@ export function Pin({ name, current = "", activity }) {
     done=${cores ? `Pinned ${name} to ${cores}` : `Unpinned ${name}`}
     onOpen=${reset}
   >
-    <p>These cores serve the topic on each node, and other topics leave them. No data is copied.</p>
+    <p>
+      ${"These cores serve the topic, and other topics leave them. No data is copied. A node " +
+      "that has none of the cores ignores the pin."}
+    </p>
     <${TextField}
       label="Cores"
       mono

@@ -77,8 +77,7 @@ function Limits({ name, configs }) {
     ["Cleanup policy", valueOf(configs, "cleanup.policy")],
     ["Time limit", limit("retention.ms", duration)],
     ["Size limit per partition", limit("retention.bytes", bytes)],
-    ["Segment size", limit("segment.bytes", bytes)],
-    ["Segment age", limit("segment.ms", duration)],
+    ["Segments", `${limit("segment.bytes", bytes)} or ${limit("segment.ms", duration)}`],
   ];
   const link = href("/topics", { name, tab: "configs", q: "retention" });
   return html`<${Card}
