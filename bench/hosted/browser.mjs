@@ -1,4 +1,5 @@
 // Chromium for bench/console. Each line of input calls a function; see `Browser` in consoles.py.
+/* global document, MutationObserver, requestAnimationFrame */
 
 import { createInterface } from "node:readline";
 import { launch } from "../../tests/console/lib/chromium.js";

@@ -3,6 +3,7 @@
 import http.client
 import importlib
 import json
+import select
 import subprocess
 import threading
 import time
@@ -130,9 +131,11 @@ class Replay:
         connection = http.client.HTTPConnection(HOST, self.node.console_port, timeout=TIMEOUT_S)
         with closing(connection):
             if poll.period_ms is None:
-                stream = poll.send(connection)
-                while not has_ended.is_set():
-                    assert stream.read1(1 << 20), f"{poll.args} has ended"
+                with poll.send(connection):
+                    while not has_ended.is_set():
+                        if select.select([connection.sock], [], [], 0.2)[0]:
+                            data = connection.sock.recv(1 << 20)
+                            assert data and b'{"exit":' not in data, f"{poll.args}: {data[-300:]}"
                 return
             while not has_ended.wait(started + self.due_s[index] - time.monotonic()):
                 last = poll.send(connection).read().rstrip().rpartition(b"\n")[2]

@@ -67,14 +67,15 @@ export function scratch() {
 export async function eventually(probe, wanted, waitMs = WAIT_MS) {
   const deadline = Date.now() + waitMs;
   for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 500)) {
-    let found;
+    let found, failure;
     try {
       found = await probe();
       if (wanted === undefined ? found : isDeepStrictEqual(found, wanted)) return found;
     } catch (error) {
-      found = error.message;
+      failure = error;
     }
     if (Date.now() > deadline) {
+      if (failure) throw new Error(failure.message);
       const expected = wanted === undefined ? `a result of ${probe}` : inspect(wanted);
       throw new Error(`expected ${expected}, found ${inspect(found, { depth: 5 })}`);
     }

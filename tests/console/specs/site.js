@@ -77,7 +77,7 @@ test.long("looks/login-and-unknown-page", async () => {
 
 // Names and data of the shop that no URL of a view has.
 const SECRETS = /page-views|fulfilment|nightly|billing-1|checkout|espresso|shipments|orders-failed/;
-const DENIAL = /may not|denied|not authori[sz]ed|\brights?\b|permission|allowed|\bACLs? /i;
+const DENIAL = /you may|denied|not authori[sz]ed|\brights?\b|permission|allowed|\bACLs? /i;
 
 test("no-rights", async () => {
   await openShop();
@@ -92,14 +92,14 @@ test("no-rights", async () => {
   await walk(page, views, async (name, text) => {
     const shown = await textOf(page.locator("main"));
     assert.doesNotMatch(shown, SECRETS);
-    if (text && !DENIAL.test(shown)) unexplained.push(`${name}: ${shown}`);
+    if (text && !DENIAL.test(shown)) unexplained.push(`${name}: ${shown.replace(/\s+/g, " ")}`);
     await Promise.all(answers);
     await screenshot(page, `no-rights/${name}`);
   });
   const bodies = (await Promise.all(answers)).filter(Boolean);
   assert.ok(bodies.length >= views.length, "the answers were recorded");
   for (const body of bodies) assert.doesNotMatch(body, SECRETS);
-  assert.deepEqual(unexplained, []);
+  assert.ok(unexplained.length === 0, `no word of rights in ${unexplained.join("\n")}`);
 });
 
 // Dialogs that change nothing.
