@@ -135,7 +135,7 @@ class Replay:
                     while not has_ended.is_set():
                         if select.select([connection.sock], [], [], 0.2)[0]:
                             data = connection.sock.recv(1 << 20)
-                            assert data and b'{"exit":' not in data, f"{poll.args}: {data[-300:]}"
+                            assert data and b'{"exit":' not in data, f"{poll.args}: {data[-99:]!r}"
                 return
             while not has_ended.wait(started + self.due_s[index] - time.monotonic()):
                 last = poll.send(connection).read().rstrip().rpartition(b"\n")[2]
