@@ -58,7 +58,7 @@ async function follow({ path, text, waitMs }) {
         requestAnimationFrame(() => setTimeout(() => resolve(performance.now() - started)));
       };
       const observer = new MutationObserver(check);
-      observer.observe(document.body, { subtree: true, childList: true, characterData: true });
+      observer.observe(document.body, { subtree: true, childList: true, attributes: true });
       setTimeout(() => reject(new Error(document.body.innerText)), waitMs);
     });
   const hasRows = () => document.querySelector("main tbody")?.textContent.includes(text);
