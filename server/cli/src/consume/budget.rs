@@ -102,15 +102,22 @@ fn open_shared<'a>(
         Err(why) if why == too_large(ordinary).to_string() => {}
         other => return Ok(Opened { records: other?, _turn: None }),
     }
-    let turn = await_turn()?;
+    let turn = await_turn().map_err(logged)?;
     match unread(header, batch, offset, large) {
-        Err(why) if why == too_large(large).to_string() => Err(format!(
+        Err(why) if why == too_large(large).to_string() => Err(logged(format!(
             "it expands to more than the console's limit of {large} bytes; read it with `corelog \
              consume` at a terminal, or go on at offset {}",
             header.next_offset()
-        )),
+        ))),
         other => Ok(Opened { records: other?, _turn: Some(turn) }),
     }
+}
+
+fn logged(why: String) -> String {
+    if !embedded::is_cancelled() {
+        tracing::warn!(why, "refused a batch in the console");
+    }
+    why
 }
 
 fn await_turn() -> Result<MutexGuard<'static, ()>, String> {
