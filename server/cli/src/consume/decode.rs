@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use corelog_core::record::Record;
-use corelog_schema::framing::{self, SchemaId};
+use corelog_schema::framing::{self, KEY_HEADER, SchemaId, VALUE_HEADER};
 use corelog_schema::{JsonStyle, Schema};
 use serde::Serialize;
 
@@ -111,6 +111,14 @@ impl DecodeArguments {
 }
 
 impl Decoder {
+    /// False if the record is certainly printed as stored. This keeps a scan of plain records fast.
+    pub(super) fn concerns(&self, record: &Record<'_>) -> bool {
+        let is_framed = |bytes: Option<&[u8]>| bytes.and_then(framing::split).is_some();
+        let is_named = |name: &[u8]| [KEY_HEADER, VALUE_HEADER].map(str::as_bytes).contains(&name);
+        !self.is_lenient || is_framed(record.key) || is_framed(record.value) || { record.headers }
+            .any(|(name, _)| is_named(name))
+    }
+
     /// The key and the value. The inner error is why the record is skipped.
     pub(super) fn decode(
         &mut self,

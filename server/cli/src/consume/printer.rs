@@ -87,22 +87,39 @@ impl Renderer {
         partition: i32,
         stored: &Record<'_>,
     ) -> Result<Outcome, Failure> {
-        let decoded = match self.decoder.as_mut().map(|it| it.decode(stored)).transpose()? {
-            None => [Decoded::Raw, Decoded::Raw],
-            Some(Ok(decoded)) => decoded,
-            Some(Err(why)) => return Ok(Outcome::Undecodable(why)),
+        let Some(decoder) = self.decoder.as_mut().filter(|it| it.concerns(stored)) else {
+            return match self.accepts(stored) {
+                true => self.emit(out, partition, stored, &Default::default()),
+                false => Ok(Outcome::Filtered),
+            };
         };
-        let (key, value) = (decoded[0].or(stored.key), decoded[1].or(stored.value));
-        let record = Record { key, value, ..*stored };
-        if !self.filters.iter().all(|filter| filter.accepts(&record)) {
-            return Ok(Outcome::Filtered);
+        match decoder.decode(stored)? {
+            Err(why) => Ok(Outcome::Undecodable(why)),
+            Ok(decoded) if self.accepts(&shown(stored, &decoded)) => {
+                self.emit(out, partition, stored, &decoded)
+            }
+            Ok(_) => Ok(Outcome::Filtered),
         }
+    }
+
+    fn accepts(&self, record: &Record<'_>) -> bool {
+        self.filters.iter().all(|filter| filter.accepts(record))
+    }
+
+    fn emit(
+        &mut self,
+        out: &mut impl Write,
+        partition: i32,
+        stored: &Record<'_>,
+        decoded: &[Decoded; 2],
+    ) -> Result<Outcome, Failure> {
+        let record = shown(stored, decoded);
         match &self.style {
-            Style::Json(style) => style.write(out, partition, stored, &decoded)?,
+            Style::Json(style) => style.write(out, partition, stored, decoded)?,
             Style::Text(style) => style.write(out, partition, &record)?,
             Style::Csv => csv::write(out, partition, &record)?,
         }
-        for part in &decoded {
+        for part in decoded {
             if let Decoded::Failed(why) = part
                 && !self.is_json()
                 && self.reported.len() < REPORTED_REASONS
@@ -114,6 +131,11 @@ impl Renderer {
         }
         Ok(Outcome::Written)
     }
+}
+
+/// The record with the JSON of its decoded parts.
+fn shown<'a>(stored: &Record<'a>, [key, value]: &'a [Decoded; 2]) -> Record<'a> {
+    Record { key: key.or(stored.key), value: value.or(stored.value), ..*stored }
 }
 
 pub(super) struct Printer<W> {

@@ -7,6 +7,11 @@ use std::ops::Range;
 const GROWTH: u64 = 4;
 /// until one has so many bytes. The fetch that passes a window's end is then a small part.
 const WIDE_BYTES: usize = 16 << 20;
+/// After a window without a match they grow faster towards so many bytes: each small window
+/// costs whole batches. Many partitions aim lower, at this multiple of their room.
+const SCAN_BYTES: usize = 2 << 20;
+const SCAN_ROOMS: usize = 32;
+const SCAN_GROWTH: u64 = 64;
 /// What a record costs besides its key and value, or its line.
 const OVERHEAD: usize = 48;
 
@@ -187,7 +192,7 @@ impl Lane {
     /// Takes over a window that has been read.
     pub(super) fn absorb(&mut self, window: Window) {
         assert!(self.found.is_empty(), "a window follows the last record found");
-        let Window { range, mut found, read_bytes, rank, has_overflowed, .. } = window;
+        let Window { range, room, mut found, read_bytes, rank, has_overflowed, .. } = window;
         match self.order {
             Order::Newest => {
                 found.make_contiguous().reverse();
@@ -206,7 +211,9 @@ impl Lane {
         }
         self.rank = self.rank.max(rank);
         if read_bytes < WIDE_BYTES {
-            self.width = self.width.saturating_mul(GROWTH);
+            let aim = room.bytes.saturating_mul(SCAN_ROOMS).min(SCAN_BYTES);
+            let growth = aim.checked_div(read_bytes).filter(|_| self.found.is_empty()).unwrap_or(0);
+            self.width = self.width.saturating_mul((growth as u64).clamp(GROWTH, SCAN_GROWTH));
         }
     }
 }

@@ -91,14 +91,14 @@ impl<'a, S: Source, W: Write> Merge<'a, S, W> {
         let is_due = |lane: &&Lane| !lane.is_ready() && lane.rank().is_some_and(|it| it <= first);
         let room = Room { records: self.left, bytes: self.bytes };
         let due = self.lanes.iter().filter(is_due);
-        let windows: BTreeMap<_, _> = due.map(|lane| (lane.partition, lane.window(room))).collect();
+        let windows: Vec<_> = due.map(|lane| (lane.partition, lane.window(room))).collect();
         let ranges: Ranges = windows.iter().map(|(at, it)| (*at, it.range.clone())).collect();
         let elsewhere = unread(&self.lanes).saturating_sub(len(&ranges));
         let line = Capped { bytes: Vec::new(), most: self.bytes, is_cut: false };
-        let mut collector = Collector { printer: &mut *self.printer, windows, line };
+        let mut collector = Collector { printer: &mut *self.printer, windows, current: 0, line };
         let read =
             self.source.read(&ranges, Extent { total: self.total, elsewhere }, &mut collector);
-        let mut windows = collector.windows;
+        let mut windows = BTreeMap::from_iter(collector.windows);
         if let Err(failure) = read {
             return self.survive(failure);
         }
@@ -164,15 +164,28 @@ fn len(ranges: &Ranges) -> u64 {
 /// Puts records into windows instead of printing them.
 struct Collector<'a, W> {
     printer: &'a mut Printer<W>,
-    windows: BTreeMap<i32, Window>,
+    /// Sorted by partition.
+    windows: Vec<(i32, Window)>,
+    /// The index of the last record's window, which is mostly that of the next record.
+    current: usize,
     line: Capped,
+}
+
+impl<W> Collector<'_, W> {
+    /// The index of the partition's window, unless that window is full.
+    fn index(&self, partition: i32) -> Option<usize> {
+        let index = match self.windows.get(self.current) {
+            Some((current, _)) if *current == partition => self.current,
+            _ => self.windows.binary_search_by_key(&partition, |(at, _)| *at).ok()?,
+        };
+        (!self.windows[index].1.is_full()).then_some(index)
+    }
 }
 
 impl<W: Write> Print for Collector<'_, W> {
     fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<bool, Failure> {
-        let Some(window) = self.windows.get_mut(&partition).filter(|it| !it.is_full()) else {
-            return Ok(false);
-        };
+        let Some(index) = self.index(partition) else { return Ok(false) };
+        self.current = index;
         self.printer.read += 1;
         self.line.bytes.clear();
         self.line.is_cut = false;
@@ -184,12 +197,12 @@ impl<W: Write> Print for Collector<'_, W> {
             Ok(Outcome::Filtered) => None,
         };
         let len = record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len);
-        window.add(record.offset.0, record.timestamp.0, len, output);
+        self.windows[index].1.add(record.offset.0, record.timestamp.0, len, output);
         Ok(false)
     }
 
     fn wants(&self, partition: i32) -> bool {
-        self.windows.get(&partition).is_some_and(|window| !window.is_full())
+        self.index(partition).is_some()
     }
 
     fn counts(&self) -> String {

@@ -139,7 +139,7 @@ fn a_partition_without_matches_is_read_only_as_far_as_it_could_matter() {
     let mut logs = Logs { partitions, start: 0 };
     let (lines, _, read) = logs.page(&logs.ranges(), (Order::Newest, 2), "y", 1 << 20);
     assert_eq!(lines, ["1:4999 y", "1:4998 y"]);
-    assert!(read < 50, "{read}");
+    assert!(read < 500, "{read}");
 }
 
 #[test]

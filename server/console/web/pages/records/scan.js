@@ -33,7 +33,7 @@ export class Scan {
   notes = [];
   percent = 0;
   read = 0;
-  /** What the command says in place of a percentage, such as why it retries. */
+  /** Why the command retries. */
   remark = "";
   /** Offsets that a live view has passed over. */
   skipped = 0;
@@ -106,7 +106,7 @@ export class Scan {
   /** @param {string} text */
   #progress(text) {
     const [, percent, read] = PROGRESS.exec(text) ?? [];
-    this.remark = percent ? "" : text;
+    this.remark = text.startsWith("trying again") ? text : "";
     // Progress is sent at its own pace, and may come after the page's end.
     if (percent && !this.cursors) Object.assign(this, { percent: +percent, read: +read });
     this.#changed();
