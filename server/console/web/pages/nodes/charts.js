@@ -101,7 +101,7 @@ function ChartCard({ chart: { id, title, views }, activity, ids, times, isSplit 
       : view.lines.map(([label, column]) => ({ label, values: values(ids, column) }));
   }, [activity, times, view, isSplit, ids.join()]);
   let subtitle = view.subtitle;
-  if (isSplit && view.lines.length > 1) subtitle += `: ${view.lines[0][0].toLowerCase()}`;
+  if (isSplit && view.lines.length > 1) subtitle = `${view.lines[0][0]}, by node`;
   else if (!isSplit && ids.length > 1 && view.combine !== total) subtitle += ", on the worst node";
   const options = views.map((one) => ({ value: one, label: VIEWS[one].label }));
   const actions =

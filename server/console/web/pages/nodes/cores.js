@@ -68,7 +68,7 @@ function BrokerCores({ broker }) {
   const hottest = cores.flatMap(({ core, name, hottest_partitions: all }) =>
     all.map((hot, rank) => ({ ...hot, core, key: `${name}/${rank}` })),
   );
-  const measured = `Measured over ${duration(Number(seconds) * 1000)}. Polling is no load.`;
+  const measured = `In ${duration(Number(seconds) * 1000)}, without the time spent polling`;
   return html`
     <${FindingsCard} findings=${hotCores(broker)} />
     <${Card} title="Cores" subtitle=${measured} flush>

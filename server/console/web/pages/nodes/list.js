@@ -6,7 +6,7 @@ import { Loaded, Page, Table } from "../../ui/index.js";
 import { LoadMeter } from "./cores.js";
 import { DrainAction } from "./drain.js";
 import { figure } from "./figure.js";
-import { FindingsCard } from "./findings.js";
+import { FindingsCard, findingsOf } from "./findings.js";
 import { BalanceAction, CancelAction, Reassignments } from "./moves.js";
 import { QuorumCard } from "./quorum.js";
 import { highest, latest, total } from "./series.js";
@@ -86,9 +86,9 @@ function row(node, activity) {
 
 /** @param {{status: Status, activity?: Activity}} props */
 function Nodes({ status, activity }) {
-  const { nodes, findings, is_single_node: isAlone } = status;
+  const { nodes, is_single_node: isAlone } = status;
   return html`
-    <${FindingsCard} findings=${findings} />
+    <${FindingsCard} findings=${findingsOf(status)} />
     <${Table}
       label="Nodes"
       rows=${nodes.map((node) => row(node, activity))}

@@ -29,7 +29,7 @@ import { bytes } from "../../lib/format.js";
 // The status costs the cluster a look at every partition.
 const REFRESH_MS = 10_000;
 // Where `corelog status` begins to warn of a disk.
-const FULL = 0.9;
+export const FULL = 0.9;
 
 /** @returns {StatusQuery} */
 export function useStatus() {

@@ -44,9 +44,9 @@ export function Figures({ status, activity }) {
       hint: records !== null && "without replication",
     },
     {
-      label: "Consumer lag",
+      label: "Unread records",
       value: compact(lag),
-      hint: lag !== null && (lag && age ? `records, up to ${duration(age * 1000)} old` : "records"),
+      hint: lag !== null && (lag && age ? `oldest: ${duration(age * 1000)}` : "by consumer groups"),
       href: paths.groups(),
     },
     {
