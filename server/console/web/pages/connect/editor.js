@@ -17,7 +17,10 @@ import { CLASS, command, HIDDEN } from "./model.js";
 
 /** @typedef {import("./model.js").Definition} Definition */
 /** @typedef {ReturnType<typeof import("./draft.js").useDraft>} Draft */
-/** @typedef {{key: string, errors?: Record<string, string[]>, failure?: string}} Verdict */
+/**
+ * @typedef {{key: string, plugin?: string | null, errors?: Record<string, string[]>,
+ *   failure?: string}} Verdict
+ */
 
 const HINT_CHARACTERS = 140;
 
@@ -29,16 +32,19 @@ const HINT_CHARACTERS = 140;
 export function Editor({ cluster, draft, validation, input, children }) {
   const [verdict, setVerdict] = useState(/** @type {Verdict | null} */ (null));
   const key = JSON.stringify([validation, input]);
+  const plugin = draft.config?.[CLASS];
   const validate = async () => {
     setVerdict({ key });
     const ended = await run(validation ?? [], { input }).then(
-      ({ value }) => ({ key, errors: value.errors }),
+      ({ value }) => ({ key, plugin, errors: value.errors }),
       (error) => ({ key, failure: messageOf(error) }),
     );
     setVerdict((latest) => (latest?.key === key ? ended : latest));
   };
   const isJson = draft.json !== null;
-  const fields = { cluster, draft, errors: verdict?.errors ?? {} };
+  // The errors stay at their fields while the user corrects them.
+  const errors = (verdict?.plugin === plugin && verdict?.errors) || {};
+  const fields = { cluster, draft, errors };
   return html`
     <${Segmented}
       label="Editor"
