@@ -19,7 +19,7 @@ use crate::forwarding;
 use crate::response::ResponseHeader;
 
 /// Every KRaft controller serves this version of CreateTopics.
-pub(crate) const VERSION: i16 = 7;
+pub(crate) const VERSION: i16 = forwarding::CREATION_VERSION;
 
 /// Milliseconds that a client waits for the controller.
 const WAIT_MS: u64 = 2_000;

@@ -93,6 +93,13 @@ def check_the_identity_is_fixed(site):
             node.kill()
 
 
+def check_the_services_can_forward_only_the_creation_of_topics(site):
+    with contextlib.closing(Link(site.cluster[0], "internal", "node")) as link:
+        assert link.act(None)
+        response = link.call("ListPartitionReassignments", 0, TimeoutMs=30_000, Topics=None)
+        expect(response["ErrorCode"], 31, "CLUSTER_AUTHORIZATION_FAILED")
+
+
 def led_partitions(link, topic):
     def led():
         return [index for index in range(3 * PARTITIONS) if link.produce(topic, index) == 0]

@@ -35,6 +35,9 @@ use crate::translate::{self, ApiError};
 use principal::encode_principal;
 use refusals::Refuse;
 
+/// The version of the CreateTopics that a broker sends for itself.
+pub(crate) const CREATION_VERSION: i16 = 7;
+
 /// Memory of a decoded response, for each of its encoded bytes.
 const DECODED: u64 = 6;
 
@@ -204,6 +207,15 @@ pub(crate) fn envelope(
     request: Bytes,
     Origin { principal, address }: Origin,
 ) -> Result<Envelope, ApiError> {
+    // Without a principal the request travels as the broker's own CreateTopics.
+    let own = [ApiKey::CreateTopics as i16, CREATION_VERSION].map(i16::to_be_bytes);
+    if principal.is_empty() && !request.starts_with(own.as_flattened()) {
+        let why = format!(
+            "For a node's services a broker forwards only CreateTopics v{CREATION_VERSION}; act \
+             for a caller."
+        );
+        return Err(ApiError::new(ErrorCode::ClusterAuthorizationFailed, why));
+    }
     let bytes = request.len() + principal.len() + ENVELOPE_BYTES;
     let max = broker.config.connections.request_max_bytes;
     if bytes > max as usize {
