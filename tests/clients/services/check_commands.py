@@ -1,6 +1,7 @@
 """The command line inside the console: its rights, its input, and its view of the controllers."""
 
 import json
+import re
 
 from broker import free_port
 from report import eventually, expect, side_by_side
@@ -156,7 +157,15 @@ def check_controllers_with_their_own_login_are_asked(site):
         }
 
     first, second, third = site.new_cluster("voters", settings)
-    run(first, "topic create t --partitions=3")
+    # The first node's settings no longer name the third voter, which only the quorum then does.
+    first.kill()
+    servers = ",".join(f"127.0.0.1:{node.ports['controller']}" for node in (first, second))
+    setting = f"controller.quorum.bootstrap.servers={servers}"
+    text, count = re.subn(r"controller\.quorum\.voters\b.*", setting, first.file.read_text())
+    expect(count, 1, "the lines with the voters")
+    first.file.write_text(text)
+    first.start()
+    first.cli("topic", "create", "t", "--partitions=3")
     eventually(lambda: run(first, "cluster status", None)[0]["findings"], [], "the findings")
     assert run(first, "cluster drain 3")[0]["safe_to_stop"]
     assert run(first, "cluster undrain 3")[0]["was_drained"]
@@ -168,7 +177,9 @@ def check_controllers_with_their_own_login_are_asked(site):
         return "voter_silent" in found and found == kinds(at_terminal)
 
     def has_one_vote():
-        return "1 of 3 voters can vote" in str(run(first, "cluster status", None))
+        text = str(run(first, "cluster status", None))
+        refusal = f"node 3: 127.0.0.1:{third.ports['controller']} refuses connections"
+        return "1 of 3 voters can vote" in text and refusal in text
 
     third.kill()
     eventually(faults, True, "the same faults as at a terminal")

@@ -103,7 +103,7 @@ impl Dialer for CallerDialer {
             return Err(cancelled());
         }
         let options = Options { response_max: RESPONSE_BYTES, ..Options::new(CLIENT_ID, timeout) };
-        let mut connection = match self.node.directory.find(address)? {
+        let mut connection = match self.node.directory.find(address, &self.caller)? {
             Some(Place::Here(named)) => self.open_here(&named, options),
             Some(Place::Broker) => self.open_broker(address, options),
             Some(Place::Controller) => self.open_controller(address, options),

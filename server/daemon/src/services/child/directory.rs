@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use corelog_client::blocking::THIS_NODE;
+use corelog_client::nonblocking::Caller;
 use corelog_client::topic::address;
 use corelog_client::{ClientError, ClientSecurity, Connection, Options};
 use corelog_wire::error_code::ErrorCode;
@@ -72,7 +73,11 @@ impl Directory {
     }
 
     /// `None` if the cluster does not name this address.
-    pub(super) fn find(&self, address: &str) -> Result<Option<Place>, ClientError> {
+    pub(super) fn find(
+        &self,
+        address: &str,
+        caller: &Caller,
+    ) -> Result<Option<Place>, ClientError> {
         let own = self.connector.node_id();
         let brokers = self.brokers.within(LIFETIME).map_or_else(|| self.ask_brokers(), Ok)?;
         if let Some(place) = broker_at(&brokers, own, address) {
@@ -88,7 +93,7 @@ impl Directory {
             return Ok(Some(place));
         }
         // While no controller responds, the last known voters are the ones to look for.
-        let voters = self.ask_voters().or_else(|| self.voters.within(Duration::MAX));
+        let voters = self.ask_voters(caller).or_else(|| self.voters.within(Duration::MAX));
         Ok(voters.is_some_and(has).then_some(Place::Controller))
     }
 
@@ -101,31 +106,40 @@ impl Directory {
         Connection::open(address, options.secured(&self.to_controllers))
     }
 
-    fn open_here(&self, timeout: Duration) -> Result<Connection, ClientError> {
-        Connection::over(self.connector.socket(None)?, THIS_NODE, Options::new(CLIENT_ID, timeout))
+    fn open_here(
+        &self,
+        caller: Option<&Caller>,
+        timeout: Duration,
+    ) -> Result<Connection, ClientError> {
+        Connection::over(
+            self.connector.socket(caller)?,
+            THIS_NODE,
+            Options::new(CLIENT_ID, timeout),
+        )
     }
 
     fn ask_brokers(&self) -> Result<Arc<BTreeMap<String, i32>>, ClientError> {
         let request = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
-        let brokers = self.open_here(BROKERS_TIMEOUT)?.call(&request)?.brokers;
+        let brokers = self.open_here(None, BROKERS_TIMEOUT)?.call(&request)?.brokers;
         // A fenced broker may have left its address to a running one, which thus comes last.
         let (fenced, running): (Vec<_>, Vec<_>) = brokers.iter().partition(|one| one.is_fenced);
         let all = fenced.into_iter().chain(running);
         Ok(self.brokers.set(all.map(|one| (address_of(one), one.broker_id)).collect()))
     }
 
-    fn ask_voters(&self) -> Option<Arc<BTreeSet<String>>> {
+    fn ask_voters(&self, caller: &Caller) -> Option<Arc<BTreeSet<String>>> {
         if self.configured.is_empty() {
             return None;
         }
         let of_controller = || self.configured.iter().find_map(|one| self.voters_known_to(one));
-        Some(self.voters.set(self.voters_of_leader().or_else(of_controller)?))
+        Some(self.voters.set(self.voters_of_leader(caller).or_else(of_controller)?))
     }
 
-    fn voters_of_leader(&self) -> Option<BTreeSet<String>> {
+    /// For the node itself a broker forwards only CreateTopics.
+    fn voters_of_leader(&self, caller: &Caller) -> Option<BTreeSet<String>> {
         let partitions = vec![PartitionRequest { partition_index: 0 }];
         let topics = vec![TopicRequest { topic_name: "__cluster_metadata".into(), partitions }];
-        let mut here = self.open_here(VOTERS_TIMEOUT).ok()?;
+        let mut here = self.open_here(Some(caller), VOTERS_TIMEOUT).ok()?;
         let nodes = here.call(&DescribeQuorumRequest { topics }).ok()?.nodes;
         let listeners = nodes.iter().filter_map(|node| node.listeners.first());
         let voters = BTreeSet::from_iter(listeners.map(|at| address(&at.host, at.port.into())));
