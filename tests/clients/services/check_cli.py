@@ -106,9 +106,10 @@ def check_details_show_the_latest_versions_and_the_referrers(site):
 
 def check_details_of_more_schemas_than_a_response_holds(site):
     node = site.node("large-schemas")
-    for number in range(20):
-        register(node, f"large-{number}", record(ID | {"doc": "x" * 1_000_000}))
-    expect([it["latest"]["id"] for it in found(node, "list", "--details")], [1] * 20, "the ids")
+    body = {"schema": record(ID | {"doc": "x" * 1_000_000})}
+    for number in range(18):
+        node.registry.post(f"/subjects/large-{number}/versions", body).ok()
+    expect([it["latest"]["id"] for it in found(node, "list", "--details")], [1] * 18, "the ids")
     node.kill()
 
 

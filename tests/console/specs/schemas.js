@@ -109,7 +109,9 @@ test.long("the list, Protobuf, and a name that ends like a version", async () =>
   await see(page.getByRole("group", { name: "Schema" }), "message Visit {", "string page = 2;");
   await page.locator(".json-key", { hasText: "message" }).waitFor();
   assert.ok(await page.getByRole("button", { name: "Delete subject" }).isDisabled());
-  await screenshot(page, "schemas-protobuf");
+  const narrow = await open(urlOf(`${name}@1`), { theme: "dark", width: 400 });
+  await audit(narrow);
+  await screenshot(narrow, "schemas-protobuf");
 });
 
 test.long("a user has the rights of the subject's topic", async () => {
