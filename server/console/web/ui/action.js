@@ -125,11 +125,11 @@ function ActionDialog(props) {
     ${preview && html`<${Preview} query=${previewed} view=${props.renderPreview} />`}
     ${hasConfirm && html`<${Confirmation} name=${confirm} value=${typed} onChange=${setTyped} />`}
   </fieldset>`;
-  return html`<${Dialog} ...${{ title, onClose, onSubmit, footer }} wide=${props.wide}>
+  const pinned = html`<${Command} ...${isRunning || outcome ? started : props} />`;
+  return html`<${Dialog} ...${{ title, onClose, onSubmit, pinned, footer }} wide=${props.wide}>
     <${Boundary} what="this dialog">
       ${outcome ? html`<${Result} outcome=${outcome} view=${started.renderResult} />` : form}
     <//>
-    <${Command} ...${isRunning || outcome ? started : props} />
     ${error && html`<${Failure} message=${error} />`}
   <//>`;
 }

@@ -47,7 +47,7 @@ export function Chart(props) {
 
   const isEmpty = times.length < 2 || series.length === 0;
   const legend = series.map(({ label: name, values }, index) => {
-    const value = hovered === null ? values.findLast((v) => (v ?? null) !== null) : values[hovered];
+    const value = values.at(hovered ?? -1);
     return html`<li>
       <i style=${{ background: `var(--series-${(index % COLOURS) + 1})` }} />${name}
       <b>${(value ?? null) === null ? "–" : format(Number(value))}</b>

@@ -26,7 +26,7 @@ const COLUMNS = [
     wrap: true,
     render: ({ name, doc, isDefault }) => html`
       <span class=${isDefault ? "mono nowrap" : "mono nowrap strong"}>${name}</span>
-      ${doc && html`<div class="hint">${doc}</div>`}
+      ${doc && html`<div class="hint config-doc">${doc}</div>`}
     `,
   },
   {

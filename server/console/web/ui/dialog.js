@@ -13,9 +13,9 @@ const FIRST_FIELD = ".dialog-body :is(input, select, textarea):enabled";
 /**
  * Open while it is rendered. With `onSubmit` the dialog is a form.
  * @param {{title: string, onClose: () => void, onSubmit?: () => void, wide?: boolean,
- *   footer?: View, children: View}} props
+ *   pinned?: View, footer?: View, children: View}} props `pinned` does not scroll with the body.
  */
-export function Dialog({ title, onClose, onSubmit, wide, footer, children }) {
+export function Dialog({ title, onClose, onSubmit, wide, pinned, footer, children }) {
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null));
   const id = useId();
   useLayoutEffect(() => {
@@ -47,6 +47,7 @@ export function Dialog({ title, onClose, onSubmit, wide, footer, children }) {
           <${Button} kind="ghost" small icon="close" label="Close dialog" onClick=${onClose} />
         </div>
         <div class="dialog-body"><${InDialog.Provider} value=${true}>${children}<//></div>
+        ${pinned && html`<div class="dialog-pinned">${pinned}</div>`}
         ${footer && html`<div class="dialog-foot">${footer}</div>`}
       <//>
     </dialog>`,

@@ -56,6 +56,13 @@ export function Boundary({ what, resetKey, children }) {
   <//>`;
 }
 
+/** @param {{notes: string[]}} props What a command wrote to standard error. */
+function Notes({ notes }) {
+  if (notes.length === 0) return null;
+  const tone = notes.some((note) => note.startsWith("warning:")) ? "warn" : "info";
+  return html`<${Notice} tone=${tone}><span class="lines">${notes.join("\n")}</span><//>`;
+}
+
 /** @param {{data: unknown, view: (data: any) => View}} props */
 function Content({ data, view }) {
   return view(data);
@@ -100,8 +107,7 @@ export function Loaded({ query, what = "the data", isEmpty, empty, children }) {
   };
   return html`
     <${Failure} query=${query} what=${what} />
-    ${notes.length > 0 &&
-    html`<${Notice} tone="info"><span class="lines">${notes.join("\n")}</span><//>`}
+    <${Notes} notes=${notes} />
     <${Boundary} what=${what} resetKey=${data}><${Content} data=${data} view=${view} /><//>
   `;
 }

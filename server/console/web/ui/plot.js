@@ -47,6 +47,16 @@ function axes(props) {
 }
 
 /**
+ * The values between two gaps, which no line shows.
+ * @param {uPlot} plot
+ * @param {number} series
+ */
+function lonePoints({ data }, series) {
+  const has = (/** @type {number} */ at) => typeof data[series][at] === "number";
+  return Array.from(data[0], (_, at) => at).filter((at) => has(at) && !has(at - 1) && !has(at + 1));
+}
+
+/**
  * @param {import("./chart.js").Series[]} series
  * @returns {uPlot.Series[]}
  */
@@ -56,7 +66,8 @@ function lines(series) {
     // Once the colours repeat, the lines are dashed.
     const dash = index < COLOURS ? [] : [6 * devicePixelRatio, 3 * devicePixelRatio];
     const fill = index === 0 ? `${stroke}1a` : undefined;
-    return { label, stroke, dash, fill, width: 1.5, points: { show: false } };
+    const points = { show: false, filter: lonePoints, size: 5, fill: stroke };
+    return { label, stroke, dash, fill, width: 1.5, points };
   });
 }
 
@@ -78,7 +89,7 @@ export class Plot {
       width: holder.clientWidth,
       height,
       ms: 1,
-      padding: [8, 16, 0, 0],
+      padding: [8, 28, 0, 0],
       legend: { show: false },
       cursor: { y: false, drag: { x: false, y: false }, sync: { key: "time" } },
       scales: {
