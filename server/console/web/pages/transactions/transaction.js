@@ -31,7 +31,12 @@ const COLUMNS = [
     label: "Topic",
     render: ({ topic }) => html`<${Name} text=${topic} href=${paths.topic(topic)} />`,
   },
-  { key: "partitions", label: "Partitions", wrap: true, render: (row) => ranges(row.partitions) },
+  {
+    key: "partitions",
+    label: "Partition numbers",
+    wrap: true,
+    render: (row) => ranges(row.partitions),
+  },
 ];
 
 /** @param {{transaction: Transaction}} props */
