@@ -11,9 +11,10 @@ import { useMemo, useRef } from "./html.js";
 // The second answer comes early: brokers measure rates only once they have been asked.
 const SECOND_POLL_MS = 2000;
 const LEAST_POLL_MS = 5000;
-// A command runs for at most a twentieth of the time.
+// A command runs for about a twentieth of the time.
 const REST_FACTOR = 20;
-const MOST_POLL_MS = 120_000;
+// Brokers stop measuring rates a minute after the last request.
+const MOST_POLL_MS = 45_000;
 
 /**
  * Like `useCommand`, with polls in proportion to the command's time.
@@ -26,14 +27,13 @@ export function useCostlyCommand(args) {
     args && JSON.stringify(args),
     async (context) => {
       const started = performance.now();
-      try {
-        const { value, notes } = await run(args ?? [], context);
-        last.notes = notes;
-        return value;
-      } finally {
-        const rest = Math.min(MOST_POLL_MS, REST_FACTOR * (performance.now() - started));
-        last.refreshMs = Math.max(context.isBackground ? LEAST_POLL_MS : SECOND_POLL_MS, rest);
-      }
+      // A failure takes long because of its retries, which says nothing about the cost.
+      last.refreshMs = LEAST_POLL_MS;
+      const { value, notes } = await run(args ?? [], context);
+      const rest = Math.min(MOST_POLL_MS, REST_FACTOR * (performance.now() - started));
+      last.refreshMs = context.isBackground ? Math.max(LEAST_POLL_MS, rest) : SECOND_POLL_MS;
+      last.notes = notes;
+      return value;
     },
     { refreshMs: last.refreshMs },
   );

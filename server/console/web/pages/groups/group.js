@@ -16,6 +16,7 @@ const CRUMBS = [{ label: "Groups", href: paths.groups() }];
 /** @param {{group: Group}} props */
 function Figures({ group: { members, partitions, rebalances } }) {
   const committed = partitions.filter((row) => row.committed !== null);
+  const uncommitted = partitions.length - committed.length;
   const known = committed.filter((row) => row.lag !== null);
   const lag = known.length > 0 ? sum(known.map((row) => row.lag)) : null;
   const oldest = known.reduce((most, row) => Math.max(most, Number(row.lag_seconds ?? -1)), -1);
@@ -23,11 +24,15 @@ function Figures({ group: { members, partitions, rebalances } }) {
   const topics = new Set(partitions.map((row) => row.topic));
   const last = rebalances.at(-1);
   return html`<${Stats}>
-    <${Stat} label="Lag in records" value=${lagText(lag, committed.length - known.length)} />
+    <${Stat}
+      label="Lag in records"
+      value=${lagText(lag, committed.length - known.length)}
+      hint=${uncommitted > 0 && `No offset in ${plural(uncommitted, "partition")}`}
+    />
     <${Stat}
       label="Lag in time"
       value=${age(isAgeKnown ? oldest : null)}
-      hint="Age of the oldest unread record"
+      hint="Oldest unread record"
     />
     <${Stat} label="Members" value=${integer(members.length)} />
     <${Stat}
