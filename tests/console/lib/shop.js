@@ -1,8 +1,10 @@
 // A small web shop, so that every page has something to show.
 
+import { join } from "node:path";
 import { commit, consumer, produce, traffic, transaction } from "./clients.js";
+import { connectWorker } from "./connect.js";
 import { allow, cli } from "./nodes.js";
-import { once } from "./tests.js";
+import { eventually, once, scratch } from "./tests.js";
 
 const COUNTRIES = ["DE", "US", "FR", "JP", "BR", "IN", "GB"];
 const PRODUCTS = ["espresso-machine", "grinder", "kettle", "filter-paper", "beans-1kg", "scale"];
@@ -132,4 +134,14 @@ export async function openShop({ hasTraffic = false } = {}) {
     }
   }
   await Promise.all(clients);
+}
+
+/** A Connect worker that copies the orders to a file, until the end of the test. */
+export async function archiveOrders() {
+  const worker = await connectWorker();
+  const file = join(scratch(), "orders");
+  const input = JSON.stringify({ "connector.class": "FileStreamSink", topics: "orders", file });
+  await worker.cli(["create", "--file=-", "orders-archive"], { input });
+  const state = async () => (await worker.cli(["describe", "orders-archive"])).tasks[0].state;
+  await eventually(state, "RUNNING");
 }

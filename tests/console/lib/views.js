@@ -12,11 +12,11 @@ export const VIEWS = {
     ["node", "/nodes?id=1", "127.0.0.1"],
   ],
   topics: [
-    ["topics", "/topics", "Partitions"],
+    ["topics", "/topics", "customers"],
     ["topic", "/topics?name=orders", "Partitions"],
   ],
   records: [
-    ["records-choice", "/records", "Topic"],
+    ["records-choice", "/records", "customers"],
     ["records", "/records?topic=orders", "customer-1"],
     ["records-avro", "/records?topic=payments", "EUR"],
   ],
@@ -35,6 +35,12 @@ export const VIEWS = {
   security: [["security", "/security", "checkout"]],
   connect: [["connect", "/connect", "main"]],
 };
+
+/** The views that need `archiveOrders`. */
+export const WORKER_VIEWS = [
+  ["connectors", "/connect?cluster=main", "orders-archive"],
+  ["connector", "/connect?cluster=main&name=orders-archive", "FileStreamSink"],
+];
 
 const loading = new WeakMap();
 

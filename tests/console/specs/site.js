@@ -1,10 +1,26 @@
 // What must hold on every page: looks, URLs, rights, read-only mode, hostile names, a dead node.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { allowErrors, assert, audit, cli, consumer, HOSTILE, node, open } from "../lib/index.js";
-import { options, produce, screenshot, see, test, textOf, transaction } from "../lib/index.js";
-import { openShop } from "../lib/shop.js";
-import { idle, load, openWatched, VIEWS, walk } from "../lib/views.js";
+import {
+  allowErrors,
+  assert,
+  audit,
+  cli,
+  consumer,
+  eventually,
+  HOSTILE,
+  node,
+  open,
+  options,
+  produce,
+  screenshot,
+  see,
+  test,
+  textOf,
+  transaction,
+} from "../lib/index.js";
+import { archiveOrders, openShop } from "../lib/shop.js";
+import { idle, load, openWatched, VIEWS, walk, WORKER_VIEWS } from "../lib/views.js";
 
 const ALL_VIEWS = Object.values(VIEWS).flat();
 const LOOKS = [
@@ -20,10 +36,10 @@ async function dress(page, { colorScheme, width }) {
   await idle(page);
 }
 
-/** The view shows its data, and no failure. Connect has no worker here. */
+/** The view shows its data, and no failure. The view `connect` may have no worker. */
 async function expectData(page, name, text) {
   if (text) await see(page.locator("main"), text);
-  if (name.startsWith("connect")) return;
+  if (name === "connect") return;
   const failures = page.locator("main .notice").filter({ hasText: /Could not|may not see/ });
   assert.deepEqual(await failures.allInnerTexts(), [], `failures in ${page.url()}`);
 }
@@ -50,8 +66,9 @@ async function outline(page) {
 for (const [area, views] of Object.entries(VIEWS)) {
   test.long(`looks/${area}`, async () => {
     await openShop();
+    if (area === "connect") await archiveOrders();
     const page = await openWatched();
-    await walk(page, views, async (name, text) => {
+    await walk(page, area === "connect" ? WORKER_VIEWS : views, async (name, text) => {
       await expectData(page, name, text);
       const before = await outline(page);
       await load(page);
@@ -187,8 +204,12 @@ test.long("node-killed", async () => {
   allowErrors(new RegExp(`net::ERR_.*${victim.url}`));
   await victim.kill();
   await see(orphan, "does not answer", "orders");
+  await eventually(async () => {
+    const { partitions } = await cli(["topic", "describe", "orders"]);
+    return partitions.every(({ isr }) => !isr.includes(victim.id));
+  });
   await load(page, "/");
-  await see(page.locator("main"), /[nN]ode 3|[bB]roker 3/, /fenced/i);
+  await see(page.locator("main"), /(node|broker|voter) 3/i, /replica/i);
   await walk(page, ALL_VIEWS, async (name, text) => {
     await expectData(page, name, text);
     await screenshot(page, `node-killed/${name}`);
@@ -200,10 +221,11 @@ test.long("node-killed", async () => {
 if (options.screenshots) {
   test.long("screenshots", async () => {
     await openShop({ hasTraffic: true });
+    await archiveOrders();
     // The charts need a history.
     await sleep(1000 * options.trafficSeconds);
     const page = await openWatched();
-    await walk(page, ALL_VIEWS, async (name, text) => {
+    await walk(page, [...ALL_VIEWS, ...WORKER_VIEWS], async (name, text) => {
       await expectData(page, name, text);
       await page.mouse.move(0, 0);
       for (const look of LOOKS) {
