@@ -15,7 +15,8 @@ from report import eventually, expect
 def check_a_closed_request_cancels_a_read(site):
     node, topic = site.plain, "console-live"
     console = Console.of(node)
-    lines = console.lines("topic", "create", topic)
+    any_time = "--config=message.timestamp.after.max.ms=9223372036854775807"
+    lines = console.lines("topic", "create", topic, any_time)
     expect((list(lines[0]), lines[-1]), (["job"], {"exit": 0}), "the lines of a change")
     with console.stream("consume", topic, "--follow") as lines:
         assert any(line == {} for line in lines), "a quiet stream has keep-alives"
