@@ -157,8 +157,10 @@ mod tests {
     #[test]
     fn no_variable_and_no_address_is_used() {
         for (row, template) in &Parser::new(&Cli::command()).0 {
-            let inner = |outer, word| Command::find_subcommand(outer, word);
-            let command = row.0.split(' ').try_fold(template, inner).expect(row.0);
+            let mut command = template;
+            for word in row.0.split(' ') {
+                command = command.find_subcommand(word).expect(row.0);
+            }
             for argument in command.get_arguments() {
                 assert_eq!(argument.get_env(), None, "{}", row.0);
                 let mut values = argument.get_value_names().into_iter().flatten();

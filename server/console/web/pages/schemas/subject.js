@@ -32,11 +32,11 @@ export function Subject({ subject }) {
   const actions =
     latest &&
     html`
-      <${DeleteSubject} subject=${subject} isDeleted=${latest.deleted} />
-      <${SetMode} subject=${subject} current=${settings.mode.data} />
-      <${SetLevel} subject=${subject} current=${settings.level.data} />
-      <${Check} subject=${subject} latest=${draft.data} />
       <${Register} subject=${subject} latest=${draft.data} />
+      <${Check} subject=${subject} latest=${draft.data} />
+      <${SetLevel} subject=${subject} current=${settings.level.data} />
+      <${SetMode} subject=${subject} current=${settings.mode.data} />
+      <${DeleteSubject} subject=${subject} isDeleted=${latest.deleted} />
     `;
   const badges =
     latest &&

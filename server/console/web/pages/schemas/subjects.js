@@ -47,9 +47,9 @@ export function Subjects() {
   const settings = useSettings(null);
   const live = query.data?.filter((row) => !row.deleted);
   const actions = html`
-    <${SetMode} subject=${null} current=${settings.mode.data} />
-    <${SetLevel} subject=${null} current=${settings.level.data} />
     <${Register} />
+    <${SetLevel} subject=${null} current=${settings.level.data} />
+    <${SetMode} subject=${null} current=${settings.mode.data} />
   `;
   const empty = html`<${Empty} title="No schemas yet" icon="schemas">
     Register a schema here, or let a producer's serializer register one. Subjects that you may not
