@@ -24,13 +24,17 @@ export default function Records() {
   return topic ? html`<${TopicRecords} key=${topic} topic=${topic} />` : html`<${Chooser} />`;
 }
 
-/** @param {Partition[]} partitions */
-function summary(partitions) {
+/**
+ * @param {Partition[]} partitions
+ * @param {boolean} isLive The count of records would lag behind the rows.
+ */
+function summary(partitions, isLive) {
   const sizes = partitions.map(({ earliest, latest }) =>
     earliest === null || latest === null ? 0 : BigInt(latest) - BigInt(earliest),
   );
+  const [count, records] = [plural(partitions.length, "partition"), sum(sizes)];
   // Compaction and transaction markers leave offsets without a record.
-  return `${plural(partitions.length, "partition")}, up to ${plural(sum(sizes), "record")}`;
+  return isLive || !records ? count : `${count}, up to ${plural(records, "record")}`;
 }
 
 /** @param {{topic: string}} props */
@@ -55,7 +59,7 @@ function TopicRecords({ topic }) {
   return html`<${Page}
     title=${topic}
     crumbs=${[{ label: "Records", href: paths.records() }]}
-    subtitle=${described.data ? summary(partitions) : "\u00a0"}
+    subtitle=${described.data ? summary(partitions, view.mode === "live") : "\u00a0"}
     actions=${actions}
   >
     <div class=${record ? "records has-details" : "records"}>
