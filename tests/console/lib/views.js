@@ -88,7 +88,9 @@ export async function walk(page, views, check) {
     for (const tab of tabs) {
       await page.locator(`nav.tabs a[href="${tab}"]`).click();
       await idle(page);
-      await check(`${name}-${new URL(page.url()).searchParams.get("tab")}`);
+      // The tabs of Connect's list are its clusters.
+      const { searchParams } = new URL(page.url());
+      await check(`${name}-${searchParams.get("tab") ?? searchParams.get("cluster")}`);
     }
   }
 }

@@ -36,10 +36,10 @@ async function dress(page, { colorScheme, width }) {
   await idle(page);
 }
 
-/** The view shows its data, and no failure. The view `connect` may have no worker. */
+/** The view shows its data, and no failure. Some views of Connect have no worker. */
 async function expectData(page, name, text) {
   if (text) await see(page.locator("main"), text);
-  if (name === "connect") return;
+  if (["connect", "connect-down", "connectors-down"].includes(name)) return;
   const failures = page.locator("main .notice").filter({ hasText: /Could not|may not see/ });
   assert.deepEqual(await failures.allInnerTexts(), [], `failures in ${page.url()}`);
 }
@@ -206,7 +206,7 @@ test.long("node-killed", async () => {
   await see(orphan, "does not answer", "orders");
   await eventually(async () => {
     const { partitions } = await cli(["topic", "describe", "orders"]);
-    return partitions.every(({ isr }) => !isr.includes(victim.id));
+    return partitions.every(({ in_sync: replicas }) => !replicas.includes(victim.id));
   });
   await load(page, "/");
   await see(page.locator("main"), /(node|broker|voter) 3/i, /replica/i);
