@@ -34,8 +34,9 @@ public class Vault extends SourceConnector {
     @Override public Config validate(Map<String, String> given) {
         Config config = super.validate(given);
         if ("wall".equals(given.get("door"))) {
+            String why = given.get("combination") + " opens no wall";
             config.configValues().stream().filter(value -> value.name().equals("door"))
-                .forEach(value -> value.addErrorMessage(given.get("combination") + " opens no wall"));
+                .forEach(value -> value.addErrorMessage(why));
         }
         return config;
     }
