@@ -42,13 +42,29 @@ function states(worker, name, wanted) {
   }, wanted);
 }
 
-/** Everything that the page gets from the API. */
-function received(page) {
+/** Reloads the page, and collects what it fetches. Playwright keeps no streamed bodies. */
+async function received(page) {
   const bodies = [];
-  page.on("response", async (response) => {
-    if (response.url().includes("/api/")) bodies.push(await response.text().catch(() => ""));
+  await page.exposeFunction("keepBody", (text) => void bodies.push(text));
+  await page.addInitScript(() => {
+    const original = window.fetch;
+    window.fetch = async (...request) => {
+      const response = await original(...request);
+      response.clone().text().then(window.keepBody, () => {});
+      return response;
+    };
   });
+  await visit(page, page.url());
   return bodies;
+}
+
+/** Neither the page's answers, the jobs nor the node's log have a secret. */
+async function checkSecrets(page, answers) {
+  const jobs = await (await page.request.get("/api/jobs")).text();
+  assert.match(jobs, /"connect"/);
+  await eventually(() => answers.some((text) => text.includes("does not open")));
+  const seen = [...answers, jobs, readFileSync((await node()).log, "utf8")].join("\n");
+  for (const secret of [COMBINATION, URL_PASSWORD]) assert.ok(!seen.includes(secret), secret);
 }
 
 async function createVault(page, door) {
@@ -72,7 +88,7 @@ async function createVault(page, door) {
 test.long("a failed task, from creation to deletion", async () => {
   const [worker, door] = [await connectWorker(), join(scratch(), "door")];
   const page = await open("/connect");
-  const answers = received(page);
+  const answers = await received(page);
   await see(page, "No connectors yet");
   await createVault(page, door);
   await states(worker, NAME, ["RUNNING", "RUNNING", "FAILED"]);
@@ -107,10 +123,7 @@ test.long("a failed task, from creation to deletion", async () => {
   await act(page, "Delete", { confirm: NAME });
   await see(page, "No connectors yet");
   assert.deepEqual((await worker.cli(["list"])).connectors, []);
-  const jobs = await (await page.request.get("/api/jobs")).text();
-  const seen = [...answers, jobs, readFileSync((await node()).log, "utf8")].join("\n");
-  assert.ok(seen.includes("does not open") && jobs.includes("create"));
-  for (const secret of [COMBINATION, URL_PASSWORD]) assert.ok(!seen.includes(secret), secret);
+  await checkSecrets(page, answers);
 });
 
 test.long("a sink from JSON, rights, and a worker that dies", async () => {
@@ -135,10 +148,12 @@ test.long("a sink from JSON, rights, and a worker that dies", async () => {
     assert.ok(code === 1 && /exists|cannot address/.test(stderr), `${name}: ${stderr}`);
   }
   await states(worker, "vault", ["RUNNING", "FAILED"]);
-  await visit(page, "/connect?cluster=main");
+  const answers = await received(page);
+  await page.getByRole("link", { name: "main", exact: true }).click();
   await see(page, "1 failed", "[hidden] does not open");
   await audit(page);
   await screenshot(page, "connect-list");
+  await checkSecrets(page, answers);
 
   await see(await open("/connect", { user: "nobody" }), "You may not see the connectors");
   await allow("carol", "--cluster", "--operation=describe-configs");

@@ -8,11 +8,11 @@ import {
   Notice,
   PairsField,
   Segmented,
+  Skeleton,
   Spinner,
   TextArea,
   TextField,
 } from "../../ui/index.js";
-import { Skeleton } from "../../ui/loaded.js";
 import { CLASS, command, HIDDEN } from "./model.js";
 
 /** @typedef {import("./model.js").Definition} Definition */

@@ -44,7 +44,7 @@ export function Acls() {
       </p>
       ${!query.error?.isDenied &&
       html`<div class="row">
-        <${RemoveAcls} principal=${named} /><${AddAcls} principal=${named} />
+        <${AddAcls} principal=${named} /><${RemoveAcls} principal=${named} />
       </div>`}
     </div>
     <div class="fields" role="search" aria-label="Filter ACLs">
