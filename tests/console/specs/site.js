@@ -230,6 +230,9 @@ if (options.screenshots) {
       await page.mouse.move(0, 0);
       for (const look of LOOKS) {
         await dress(page, look);
+        // The sidebar is only as high as the window.
+        const height = await page.evaluate("document.documentElement.scrollHeight");
+        await page.setViewportSize({ width: look.width, height });
         await screenshot(page, `${name}-${look.look}`);
       }
     });
