@@ -45,7 +45,7 @@ test("the list and a node's tabs", async () => {
   await see(page, "3 of 3 nodes up", `Node ${status.quorum.leader} leads`);
   await see(nodeRow(page, 2), /127\.0\.0\.1:\d+/, "broker, controller", /[\d.]+ %/, / free/);
   const states = (await rows(table(page, "Voters"))).map(([, state]) => state);
-  assert.deepEqual(states.sort(), ["follower", "follower", "leader"]);
+  assert.deepEqual(states.sort(), ["Follower", "Follower", "Leader"]);
   await screenshot(page, "nodes");
 
   await nodeRow(page, 2).getByRole("link").click();
@@ -54,7 +54,7 @@ test("the list and a node's tabs", async () => {
   await see(table(page, "Hottest partitions"), `${name}-1`);
   await screenshot(page, "node-cores");
   await page.getByRole("link", { name: "Disks and repairs" }).click();
-  await see(page, status.nodes[1].directories[0].path, "online", /Repairs\s+0/);
+  await see(page, status.nodes[1].directories[0].path, "Online", /Repairs\s+0/);
   await screenshot(page, "node-disks");
 
   await page.getByRole("link", { name: "Settings" }).click();
@@ -141,10 +141,10 @@ test.long("with a node killed, the others still show", async () => {
   await topic("--partitions=3");
   const page = await open("/nodes");
   await (await node(3)).kill();
-  await see(nodeRow(page, 3), /fenced/);
+  await see(nodeRow(page, 3), "Fenced");
   await see(page, "2 of 3 nodes up", "under-replicated");
-  await see(table(page, "Voters"), "silent");
-  await see(nodeRow(page, 2), "up", /[\d.]+ %/);
+  await see(table(page, "Voters"), "Silent");
+  await see(nodeRow(page, 2), "Up", /[\d.]+ %/);
   await screenshot(page, "nodes-down");
   const dialog = await openAction(nodeRow(page, 2), "Drain");
   await see(dialog, "not safe to stop", "The quorum would lose its majority");

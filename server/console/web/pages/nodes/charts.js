@@ -143,7 +143,7 @@ export function Charts({ query, node }) {
   const isSplit = split === "node" && ids.length > 1;
   return html`<section class="stack charts">
     <div class="spread">
-      <h2>Activity</h2>
+      <h2>${node === undefined ? "Activity" : "History"}</h2>
       ${query.data &&
       html`<div class="row">
         ${ids.length > 1 &&

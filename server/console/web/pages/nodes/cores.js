@@ -32,7 +32,7 @@ const CORE_COLUMNS = [
   {
     key: "core",
     label: "Core",
-    render: ({ core, pinned }) => html`${core} ${pinned && html`<${Badge} icon="pin">pinned<//>`}`,
+    render: ({ core, pinned }) => html`${core} ${pinned && html`<${Badge} icon="pin">Pinned<//>`}`,
   },
   { key: "name", label: "Shard" },
   {

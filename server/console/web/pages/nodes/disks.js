@@ -15,8 +15,8 @@ const COLUMNS = [
     key: "online",
     label: "State",
     render: ({ online, cordoned }) => html`<span class="badges">
-      <${Badge} tone=${online ? "ok" : "bad"}>${online ? "online" : "failed"}<//>
-      ${cordoned && html`<${Badge} tone="warn">cordoned<//>`}
+      <${Badge} tone=${online ? "ok" : "bad"}>${online ? "Online" : "Failed"}<//>
+      ${cordoned && html`<${Badge} tone="warn">Cordoned<//>`}
     </span>`,
   },
   { key: "replicas", label: "Replicas", numeric: true },

@@ -4,7 +4,7 @@ import { html, useState } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
 import { bytes, plural } from "../../lib/format.js";
 import { Button, Card, Icon } from "../../ui/index.js";
-import { FULL, usedShare } from "./status.js";
+import { capitalised, FULL, usedShare } from "./status.js";
 
 /** @typedef {import("./status.js").Finding} Finding */
 
@@ -18,7 +18,7 @@ const OF_NODES = /^(no_|voter_|even_voters|not_a_voter|reassigning|imbalance|rac
  * @param {{text: string}} props
  */
 function Message({ text }) {
-  const parts = (text.charAt(0).toUpperCase() + text.slice(1)).split(/`([^`]*)`/);
+  const parts = capitalised(text).split(/`([^`]*)`/);
   return parts.map((part, index) => (index % 2 ? html`<code>${part}</code>` : part));
 }
 

@@ -81,7 +81,7 @@ export function NodePage({ id, status, activity }) {
     subtitle=${facts?.filter(Boolean).join(" · ")}
     badges=${node &&
     html`<${StateBadges} node=${node} />
-      ${leads && html`<${Badge} tone="info">active controller<//>`}`}
+      ${leads && html`<${Badge} tone="info">Active controller<//>`}`}
     actions=${isInCluster && html`<${DrainAction} key=${id} node=${node} />`}
   >
     <${Loaded} query=${status} what="the node">

@@ -3,7 +3,7 @@
 import { duration, integer } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { Badge, Card, Notice, Table } from "../../ui/index.js";
-import { NodeLink } from "./status.js";
+import { capitalised, NodeLink } from "./status.js";
 
 /** @typedef {import("./status.js").Voter} Voter */
 
@@ -16,7 +16,7 @@ const COLUMNS = [
   {
     key: "state",
     label: "State",
-    render: ({ state }) => html`<${Badge} tone=${TONES[state]}>${state}<//>`,
+    render: ({ state }) => html`<${Badge} tone=${TONES[state]}>${capitalised(state)}<//>`,
   },
   { key: "address", label: "Controller address" },
   { key: "lag", label: "Offsets behind", numeric: true },

@@ -36,6 +36,11 @@ export function useStatus() {
   return useCommand(["cluster", "status"], { refreshMs: REFRESH_MS });
 }
 
+/** @param {string} text */
+export function capitalised(text) {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
 /** @param {{id: number, tab?: string}} props */
 export function NodeLink({ id, tab }) {
   return html`<a class="name nowrap" href=${paths.node(id, tab)}>Node ${id}</a>`;
@@ -44,8 +49,8 @@ export function NodeLink({ id, tab }) {
 /** @param {{node: Node}} props */
 export function StateBadges({ node }) {
   return html`<span class="badges">
-    <${Badge} tone=${node.state === "up" ? "ok" : "bad"}>${node.state}<//>
-    ${node.drained && html`<${Badge} tone="warn">drained<//>`}
+    <${Badge} tone=${node.state === "up" ? "ok" : "bad"}>${capitalised(node.state)}<//>
+    ${node.drained && html`<${Badge} tone="warn">Drained<//>`}
   </span>`;
 }
 
