@@ -77,6 +77,9 @@ test("a shell reads the shown command back exactly", async () => {
   const secret = { input: "hunter2", inputFile: "password.txt" };
   const line = await call(page, "format", "commandLine", ["user", "add"], secret);
   assert.equal(line, `corelog user add ${bootstrap} < password.txt`);
+  const decoding = await call(page, "format", "commandLine", ["consume", "--decode=key"]);
+  const registry = `--registry=${(await node()).registryUrl}`;
+  assert.equal(decoding, `corelog consume --decode=key ${bootstrap} ${registry}`);
 });
 
 test("a stream may be cut anywhere", async () => {

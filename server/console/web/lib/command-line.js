@@ -38,12 +38,14 @@ export function quote(word) {
  * The flags that lead a terminal to this cluster.
  * @param {string[]} args
  */
-function addressFlags([command]) {
+function addressFlags([command, ...rest]) {
   const { bootstrap = "", registry = "" } = session.value ?? {};
   if (command === "connect") return [];
-  if (command === "schema")
-    return DEFAULT_REGISTRY.test(registry ?? "") ? [] : flag("registry", registry);
-  return DEFAULT_BOOTSTRAP.test(bootstrap) ? [] : flag("bootstrap", bootstrap);
+  const toRegistry = DEFAULT_REGISTRY.test(registry ?? "") ? [] : flag("registry", registry);
+  if (command === "schema") return toRegistry;
+  const toBrokers = DEFAULT_BOOTSTRAP.test(bootstrap) ? [] : flag("bootstrap", bootstrap);
+  const usesSchemas = rest.some((word) => /^--(de|en)code=/.test(word));
+  return usesSchemas ? [...toBrokers, ...toRegistry] : toBrokers;
 }
 
 /**
@@ -53,7 +55,8 @@ function addressFlags([command]) {
 export function commandLine(args, { input, inputFile } = {}) {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   const names = args.slice(end + 1);
-  const words = [...args.slice(0, end), ...addressFlags(args)];
+  const words = args.slice(0, end);
+  words.push(...addressFlags(words));
   if (names.length > 0) words.push("--", ...names);
   const line = ["corelog", ...words.map(quote)].join(" ");
   if (inputFile) return `${line} < ${quote(inputFile)}`;
