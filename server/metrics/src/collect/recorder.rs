@@ -43,6 +43,10 @@ pub const RANKED_GROUPS: usize = 1_000;
 /// Partitions whose lag in seconds a survey reads, each group's worst first. Each costs a read.
 const AGED_PARTITIONS: usize = 20;
 
+/// The most that the duration of an incomplete survey counts for. Such a survey may have waited
+/// for a node that hangs, and samples repeat its lag until the next survey.
+const PAUSE_AFTER_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// The pause after a survey that took so long: surveys take 2% of the time while somebody
 /// watches, and 0.5% otherwise. Unwatched, it also grows with each incomplete survey in a row,
 /// since a leader that denies this broker's requests logs every denial.
@@ -51,7 +55,8 @@ fn pause(took: Duration, is_watched: bool, incomplete: u32) -> Duration {
         true => (50, PERIOD),
         false => (200, (3 * PERIOD).saturating_mul(incomplete.max(1))),
     };
-    took.saturating_mul(factor).max(least).min(Duration::from_secs(300))
+    let most = if incomplete > 0 { PAUSE_AFTER_TIMEOUT } else { Duration::MAX };
+    took.saturating_mul(factor).min(most).max(least).min(Duration::from_secs(300))
 }
 
 /// The sums of all shards at one moment.
@@ -244,6 +249,8 @@ mod tests {
             (400, true, 0, 20),
             (400, false, 0, 80),
             (9_000, true, 0, 300),
+            (3_000, true, 9, 30),
+            (3_000, false, 1, 30),
         ] {
             let found = pause(Duration::from_millis(took_ms), is_watched, incomplete);
             assert_eq!(found.as_secs(), seconds);
