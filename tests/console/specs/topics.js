@@ -134,6 +134,24 @@ test.long("edit and reset a config, and pin a topic", async () => {
   assert.deepEqual(await overrides(name), {});
 });
 
+test.long("a change whose answer breaks off cannot be submitted again", async () => {
+  const name = await filled("broken");
+  const page = await open(path(name));
+  await page.route("**/api/command", async (route) => {
+    if (route.request().postDataJSON().args[1] !== "grow") return route.fallback();
+    const response = await route.fetch();
+    const job = (await response.text()).split("\n").find((line) => line.startsWith('{"job"'));
+    return route.fulfill({ body: `${job}\n` });
+  });
+  const dialog = await openAction(page, "Add partitions", { Partitions: 3 });
+  await dialog.locator("button[type=submit]:enabled").click();
+  await see(dialog, "The change continues. Follow it under Jobs.");
+  assert.doesNotMatch(await dialog.innerText(), /The command failed/);
+  assert.ok(await dialog.locator("button[type=submit]").isDisabled());
+  assert.ok(await dialog.getByLabel("Partitions", { exact: true }).isDisabled());
+  await eventually(async () => (await describe(name)).partitions.length, 3);
+});
+
 test.long("change the replication factor; fewer replicas ask for the name", async () => {
   const name = await filled("copied", "--replication-factor=2");
   const replicas = async () => (await describe(name)).partitions.map((row) => row.replicas.length);

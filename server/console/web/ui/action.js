@@ -5,7 +5,7 @@ import { visible } from "../lib/format.js";
 import { html, useEffect, useState } from "../lib/html.js";
 import { useSession } from "../lib/session.js";
 import { Button } from "./button.js";
-import { useChange } from "./change.js";
+import { CONTINUES, useChange } from "./change.js";
 import { CommandLine, Json } from "./code.js";
 import { Dialog } from "./dialog.js";
 import { TextField } from "./fields.js";
@@ -87,7 +87,8 @@ function usePreview(args, input) {
 function ActionDialog(props) {
   const { label, title = label, submit = label, args, input, confirm, preview, onClose } = props;
   const change = useChange();
-  const { isRunning, outcome, error } = change;
+  const { isRunning, isDetached, outcome, error } = change;
+  const isIdle = !isRunning && !isDetached && !outcome;
   const [typed, setTyped] = useState("");
   // The page's data, and so the arguments, may change under a command that has started.
   const [started, setStarted] = useState(props);
@@ -95,7 +96,7 @@ function ActionDialog(props) {
   const hasConfirm = typeof confirm === "string";
   const isConfirmed = !hasConfirm || typed === confirm || typed === visible(confirm);
   const isPreviewed = !preview || (previewed.data !== undefined && !previewed.error);
-  const isReady = Boolean(args) && isConfirmed && isPreviewed && !isRunning && !outcome;
+  const isReady = Boolean(args) && isConfirmed && isPreviewed && isIdle;
 
   const onSubmit = () => {
     if (!args || !isReady) return;
@@ -115,22 +116,23 @@ function ActionDialog(props) {
     ${isRunning && html`<${Spinner} label=${change.progress ?? "Running"} />`}
     ${change.job && html`<${Button} onClick=${change.cancel}>Stop<//>`}
     <${Button} key="close" onClick=${onClose}>
-      ${outcome ? "Done" : isRunning ? "Continue in background" : "Cancel"}
+      ${outcome ? "Done" : isIdle ? "Cancel" : "Continue in background"}
     <//>
     ${!outcome &&
     html`<${Button} type="submit" kind=${kind} class="solid" disabled=${!isReady}>${submit}<//>`}
   `;
-  const form = html`<fieldset class="stack" disabled=${isRunning}>
+  const form = html`<fieldset class="stack" disabled=${!isIdle}>
     ${props.children}
     ${preview && html`<${Preview} query=${previewed} view=${props.renderPreview} />`}
     ${hasConfirm && html`<${Confirmation} name=${confirm} value=${typed} onChange=${setTyped} />`}
   </fieldset>`;
-  const pinned = html`<${Command} ...${isRunning || outcome ? started : props} />`;
+  const pinned = html`<${Command} ...${isIdle ? props : started} />`;
   return html`<${Dialog} ...${{ title, onClose, onSubmit, pinned, footer }} wide=${props.wide}>
     <${Boundary} what="this dialog">
       ${outcome ? html`<${Result} outcome=${outcome} view=${started.renderResult} />` : form}
     <//>
     ${error && html`<${Failure} message=${error} />`}
+    ${isDetached && html`<${Detached} />`}
   <//>`;
 }
 
@@ -184,6 +186,12 @@ function Result({ outcome, view }) {
  */
 function reveal(element) {
   element?.focus();
+}
+
+function Detached() {
+  return html`<div tabindex="-1" ref=${reveal}>
+    <${Notice} tone="warn" title="The connection broke">${CONTINUES}<//>
+  </div>`;
 }
 
 /** @param {{message: string}} props */

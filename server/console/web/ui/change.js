@@ -1,6 +1,6 @@
 // A change that a dialog starts: its progress, its end, and its hand-over to the jobs.
 
-import { isAbort, messageOf, refreshAll, run } from "../lib/api.js";
+import { CommandError, isAbort, messageOf, refreshAll, run } from "../lib/api.js";
 import { useLayoutEffect, useRef, useState } from "../lib/html.js";
 import { attended, cancelJob, loadJobs } from "../lib/jobs.js";
 import { toast } from "./toast.js";
@@ -8,12 +8,13 @@ import { toast } from "./toast.js";
 /** @typedef {import("../lib/api.js").Outcome} Outcome */
 /**
  * @typedef {{isRunning?: boolean, job?: string, progress?: string, error?: string,
- *   outcome?: Outcome}} State
+ *   outcome?: Outcome, isDetached?: boolean}} State `isDetached`: only the job knows the end.
  */
 
 // A closed dialog waits this long for its answer. Then it frees its connection, and the list of
 // jobs follows the change.
 const LINGER_MS = 2000;
+export const CONTINUES = "The change continues. Follow it under Jobs.";
 
 export function useChange() {
   const [state, setState] = useState(/** @type {State} */ ({}));
@@ -49,10 +50,14 @@ export function useChange() {
       setState({ outcome });
       onDone(outcome, own.isOpen);
     } catch (error) {
-      if (!isAbort(error)) {
+      const isBroken = error instanceof CommandError && error.status === 0;
+      if (job && (isBroken || isAbort(error))) {
+        setState({ isDetached: true });
+        if (!own.isOpen) toast(CONTINUES, "info");
+      } else if (!isAbort(error)) {
         setState({ error: messageOf(error) });
         if (!own.isOpen) toast(messageOf(error), "bad");
-      } else if (job) toast("The change continues. Follow it under Jobs.", "info");
+      }
     }
     attended.delete(job);
     if (job) loadJobs();
