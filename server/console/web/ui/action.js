@@ -86,7 +86,7 @@ function usePreview(args, input) {
 /** @param {Props & {onClose: () => void}} props */
 function ActionDialog(props) {
   const { label, title = label, submit = label, args, input, confirm, preview, onClose } = props;
-  const change = useChange();
+  const change = useChange(props.reads);
   const { isRunning, isDetached, outcome, error } = change;
   const isIdle = !isRunning && !isDetached && !outcome;
   const [typed, setTyped] = useState("");

@@ -16,13 +16,16 @@ import { toast } from "./toast.js";
 const LINGER_MS = 2000;
 export const CONTINUES = "The change continues. Follow it under Jobs.";
 
-export function useChange() {
+/** @param {boolean} [reads] The command gets no job, and may be dropped at any time. */
+export function useChange(reads) {
   const [state, setState] = useState(/** @type {State} */ ({}));
-  const own = useRef({ isOpen: true, controller: new AbortController() }).current;
+  const own = useRef({ isOpen: true, hasJob: false, controller: new AbortController() }).current;
+  const linger = () => setTimeout(() => own.controller.abort(), LINGER_MS);
   useLayoutEffect(
     () => () => {
       own.isOpen = false;
-      setTimeout(() => own.controller.abort(), LINGER_MS);
+      // An abort before the job exists could drop the change without a word.
+      if (own.hasJob || reads) linger();
     },
     [],
   );
@@ -36,6 +39,7 @@ export function useChange() {
    */
   async function start(args, input, onDone) {
     let job = "";
+    own.hasJob = false;
     setState({ isRunning: true });
     try {
       const outcome = await run(args, {
@@ -44,6 +48,8 @@ export function useChange() {
         onProgress: (progress) => update({ progress }),
         onJob: (id) => {
           attended.add((job = id));
+          own.hasJob = true;
+          if (!own.isOpen) linger();
           update({ job });
         },
       });
