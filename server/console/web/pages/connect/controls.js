@@ -1,7 +1,7 @@
 // Pauses, resumes, restarts and deletes a connector.
 
 import { flag } from "../../lib/format.js";
-import { html } from "../../lib/html.js";
+import { html, useState } from "../../lib/html.js";
 import { navigate, paths } from "../../lib/router.js";
 import { Action, Name, SelectField, useForm } from "../../ui/index.js";
 import { command } from "./model.js";
@@ -15,17 +15,21 @@ const SCOPES = [
 
 /** @param {Target & {state: string}} props */
 export function PauseOrResume({ cluster, name, state, ...look }) {
-  const resumes = state === "PAUSED" || state === "STOPPED";
-  const label = resumes ? "Resume" : "Pause";
+  const isPaused = state === "PAUSED" || state === "STOPPED";
+  // The connector's state changes under the open dialog, which must keep its meaning.
+  const [resumes, setResumes] = useState(isPaused);
+  const verb = resumes ? "Resume" : "Pause";
   const effect = resumes
     ? "continue from their last offsets."
     : "copy no records until the connector is resumed.";
   return html`<${Action}
-    label=${label}
-    title="${label} connector"
-    icon=${resumes ? "play" : "pause"}
-    args=${command(label.toLowerCase(), cluster, name)}
-    done="${label}d ${name}"
+    label=${isPaused ? "Resume" : "Pause"}
+    title="${verb} connector"
+    submit=${verb}
+    icon=${isPaused ? "play" : "pause"}
+    args=${command(verb.toLowerCase(), cluster, name)}
+    done="${verb}d ${name}"
+    onOpen=${() => setResumes(isPaused)}
     ...${look}
   >
     <p>The tasks of <strong><${Name} text=${name} /></strong> ${effect}</p>
