@@ -113,13 +113,14 @@ test("trim by time, by offset and completely, after a preview", async () => {
 test.long("edit and reset a config, and pin a topic", async () => {
   const name = await filled("configured");
   const page = await open(path(name, "configs"));
-  const refused = await act(page, "Edit retention.ms", { fields: { Value: "soon" }, fails: true });
+  const mistake = { fields: { Value: "soon" }, confirm: name, fails: true };
+  const refused = await act(page, "Edit retention.ms", mistake);
   assert.match(refused.error, /retention\.ms/);
-  await act(page, "Edit retention.ms", { fields: { Value: "12h" } });
+  await act(page, "Edit retention.ms", { fields: { Value: "12h" }, confirm: name });
   assert.deepEqual(await overrides(name), { "retention.ms": "43200000" });
   await see(page.locator("tbody tr").filter({ hasText: /^retention\.ms/ }), /12\sh/, /7\sd/);
   await screenshot(page, "topics-configs", { fullPage: false });
-  await act(page, "Reset retention.ms");
+  await act(page, "Reset retention.ms", { confirm: name });
   assert.deepEqual(await overrides(name), {});
 
   await page.getByRole("link", { name: "Partitions", exact: true }).click();
@@ -132,6 +133,23 @@ test.long("edit and reset a config, and pin a topic", async () => {
   await see(page, `Pinned to ${core}`);
   await act(page, "Pin to cores", { fields: { Cores: "" } });
   assert.deepEqual(await overrides(name), {});
+});
+
+test.long("a config that can delete records asks for the topic's name", async () => {
+  const own = { "cleanup.policy": "delete", "retention.bytes": "1GiB", "retention.ms": "2d" };
+  const flags = Object.entries(own).map(([config, value]) => `--config=${config}=${value}`);
+  const name = await filled("guarded", ...flags, "--config=segment.bytes=2MiB");
+  const page = await open(path(name, "configs"));
+  for (const config of [...Object.keys(own), "segment.bytes"]) {
+    for (const button of [`Edit ${config}`, `Reset ${config}`]) {
+      const dialog = await openAction(page, button);
+      assert.equal(await dialog.locator("button[type=submit]").isDisabled(), config in own, button);
+      if (config in own) await fill(dialog, { "Type the name to confirm": name });
+      await dialog.locator("button[type=submit]:enabled").waitFor();
+      await dialog.getByLabel("Close dialog").click();
+      await dialog.waitFor({ state: "detached" });
+    }
+  }
 });
 
 test.long("a change whose answer breaks off cannot be submitted again", async () => {

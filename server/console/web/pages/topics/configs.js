@@ -2,11 +2,14 @@
 
 import { bytes, duration } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
-import { Action, ConfigTable, Facts, Loaded, TextField, useForm } from "../../ui/index.js";
+import { Action, ConfigTable, Facts, Loaded, Notice, TextField, useForm } from "../../ui/index.js";
 
 /** @typedef {import("./types.js").Config} Config */
 
 const UNIT_HINTS = { milliseconds: "Such as 30s, 12h or 7d. ", bytes: "Such as 512KiB or 1GiB. " };
+// A new value of these can delete records.
+const DELETING = ["retention.ms", "retention.bytes", "cleanup.policy"];
+const WARNING = "Records that the new setting does not keep are deleted for good.";
 
 /**
  * @param {import("./types.js").Configs} configs
@@ -49,6 +52,7 @@ function Edit({ topic, config }) {
     small
     iconOnly
     args=${["topic", "alter", `--config=${name}=${values.value}`, "--", topic]}
+    confirm=${DELETING.includes(name) ? topic : undefined}
     done="Changed ${name}"
     onOpen=${reset}
   >
@@ -60,6 +64,7 @@ function Edit({ topic, config }) {
       ...${field("value")}
     />
     <${Facts} items=${[["Default", defaultOf(config)]]} />
+    ${DELETING.includes(name) && html`<${Notice} tone="warn">${WARNING}<//>`}
   <//>`;
 }
 
@@ -73,10 +78,12 @@ function Reset({ topic, config }) {
     small
     iconOnly
     args=${["topic", "alter", `--unset=${config.name}`, "--", topic]}
+    confirm=${DELETING.includes(config.name) ? topic : undefined}
     done="Reset ${config.name}"
   >
     <p>The topic follows the brokers' setting again.</p>
     <${Facts} items=${[["Now", now], ["Afterwards", defaultOf(config)]]} />
+    ${DELETING.includes(config.name) && html`<${Notice} tone="warn">${WARNING}<//>`}
   <//>`;
 }
 
