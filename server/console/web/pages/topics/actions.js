@@ -35,7 +35,8 @@ export function Grow({ topic: { name, partitions } }) {
 
 /** @param {{topic: Topic}} props */
 export function Replicate({ topic: { name, partitions } }) {
-  const current = partitions[0]?.replicas.length ?? 0;
+  const current = partitions.reduce((most, { replicas }) => Math.max(most, replicas.length), 0);
+  const isEven = partitions.every(({ replicas }) => replicas.length === current);
   const { values, field, reset } = useForm({ factor: String(current), throttle: "" });
   const factor = Number(values.factor);
   const flags = [`--replication-factor=${values.factor}`, ...flag("throttle", values.throttle)];
@@ -52,7 +53,7 @@ export function Replicate({ topic: { name, partitions } }) {
       <${NumberField}
         label="Replication factor"
         min=${1}
-        hint="The topic has ${plural(current, "replica")} now."
+        hint="The topic has ${isEven ? "" : "up to "}${plural(current, "replica")} now."
         required
         ...${field("factor")}
       />
