@@ -25,6 +25,7 @@ import { toast } from "./toast.js";
  * @property {boolean} [iconOnly]
  * @property {boolean} [wide]
  * @property {string | boolean} [disabled] Why the action is not possible now.
+ * @property {string | false} [outdated] Why the open dialog no longer fits what the page shows.
  * @property {string[] | null} args Null while the form is incomplete.
  * @property {string} [input] Standard input.
  * @property {string} [inputFile] Shown in place of a secret input.
@@ -96,7 +97,8 @@ function ActionDialog(props) {
   const hasConfirm = typeof confirm === "string";
   const isConfirmed = !hasConfirm || typed === confirm || typed === visible(confirm);
   const isPreviewed = !preview || (previewed.data !== undefined && !previewed.error);
-  const isReady = Boolean(args) && isConfirmed && isPreviewed && isIdle;
+  const obstacle = isIdle && (props.disabled || props.outdated);
+  const isReady = Boolean(args) && isConfirmed && isPreviewed && isIdle && !obstacle;
 
   const onSubmit = () => {
     if (!args || !isReady) return;
@@ -132,6 +134,7 @@ function ActionDialog(props) {
       ${outcome ? html`<${Result} outcome=${outcome} view=${started.renderResult} />` : form}
     <//>
     ${error && html`<${Failure} message=${error} />`}
+    ${typeof obstacle === "string" && obstacle && html`<${Notice} tone="warn">${obstacle}<//>`}
     ${isDetached && html`<${Detached} />`}
   <//>`;
 }

@@ -2,7 +2,7 @@
 
 import { useCommand } from "../../lib/api.js";
 import { duration, integer, plural, sum } from "../../lib/format.js";
-import { html } from "../../lib/html.js";
+import { html, useRef, useState } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
 import {
   Action,
@@ -39,8 +39,31 @@ const COLUMNS = [
   },
 ];
 
+/**
+ * @param {Transaction} before
+ * @param {Transaction} now
+ */
+function continues(before, now) {
+  return (
+    now.state === "Ongoing" &&
+    now.producer_id === before.producer_id &&
+    now.producer_epoch === before.producer_epoch &&
+    (now.open_ms ?? 0) >= (before.open_ms ?? 0)
+  );
+}
+
 /** @param {{transaction: Transaction}} props */
-function Abort({ transaction: { id, state } }) {
+function Abort({ transaction }) {
+  const { id, state } = transaction;
+  // The command names only the id, so it would abort whichever transaction is open by then.
+  const seen = useRef({ transaction, hasEnded: false });
+  const hasEnded = seen.current.hasEnded || !continues(seen.current.transaction, transaction);
+  seen.current = { transaction, hasEnded };
+  const [, redraw] = useState({});
+  const open = () => {
+    seen.current.hasEnded = false;
+    redraw({});
+  };
   return html`<${Action}
     label="Abort"
     title="Abort transaction"
@@ -48,8 +71,10 @@ function Abort({ transaction: { id, state } }) {
     icon="stop"
     kind="danger"
     disabled=${state !== "Ongoing" && "Only an ongoing transaction can be aborted"}
+    outdated=${hasEnded && "The transaction has ended. Close this dialog to see the next one."}
     args=${["transaction", "abort", `--id=${id}`]}
     confirm=${id}
+    onOpen=${open}
     done="Aborted the transaction of ${id}"
   >
     <p>
