@@ -53,12 +53,18 @@ const COLUMNS = [
   },
 ];
 
-/** Shows nothing while none is found. The list of transactions reports what cannot be reached. */
+/** Shows nothing if none is found, or if the user may not search. */
 export function Hanging() {
   /** @type {import("../../lib/api.js").Query<{transactions: Row[]}>} */
-  const { data } = useCommand(["transaction", "find-hanging"], { refreshMs: POLL_MS });
-  if (!data?.transactions.length) return null;
-  return html`<${Card}
+  const { data, error } = useCommand(["transaction", "find-hanging"], { refreshMs: POLL_MS });
+  const failure =
+    error &&
+    !error.isDenied &&
+    html`<${Notice} tone="warn" title="Could not search for hanging transactions">
+      <span class="lines">${error.message}</span>
+    <//>`;
+  if (!data?.transactions.length) return failure || null;
+  return html`${failure}<${Card}
     title="Hanging transactions"
     subtitle="No transactional id that you may describe has these open, so no timeout may end them."
     flush
