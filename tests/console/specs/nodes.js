@@ -132,7 +132,8 @@ test.long("a throttled balance shows its progress, and can be stopped and cancel
   await dialog.getByLabel("Close dialog").click();
   await see(table(page, "Reassignments in progress"), name);
   await screenshot(page, "nodes-reassigning");
-  assert.match((await act(page, "Cancel reassignments")).text, /Cancelled [1-9]/);
+  const { cluster_id: confirm } = await cli(["cluster", "status"]);
+  assert.match((await act(page, "Cancel reassignments", { confirm })).text, /Cancelled [1-9]/);
   const { reassigning, findings } = await cli(["cluster", "status"]);
   assert.deepEqual([reassigning, findings.filter(({ kind }) => /throttle/.test(kind))], [0, []]);
 });

@@ -125,8 +125,10 @@ export function CancelAction({ status }) {
   return html`<${Action}
     label="Cancel reassignments"
     icon="stop"
+    wide
     disabled=${!status.reassigning && !hasThrottle && "No reassignment is in progress"}
     args=${["cluster", "balance", "--cancel"]}
+    confirm=${status.cluster_id ?? "cancel"}
     renderResult=${showCancelled}
     done="Cancelled the reassignments"
   >
@@ -134,16 +136,23 @@ export function CancelAction({ status }) {
       The partitions return to their original replicas, and a throttle that a command has left is
       removed. A balance that still runs would plan again, so stop it first.
     </p>
+    ${status.reassignments.length > 0 &&
+    html`<p class="muted">${progressOf(status)}</p>
+      <${MoveTable} label="Reassignments to cancel" moves=${status.reassignments} />`}
   <//>`;
 }
 
+/** @param {Status} status */
+function progressOf({ reassigning, reassignments: { length } }) {
+  const count = reassigning ?? length;
+  const listed = count > length ? `; the first ${integer(length)}` : "";
+  return `${plural(count, "partition")} in progress${listed}`;
+}
+
 /** @param {{status: Status}} props */
-export function Reassignments({ status: { reassigning, reassignments } }) {
-  if (!reassigning) return null;
-  const { length } = reassignments;
-  const listed = reassigning > length ? `; the first ${integer(length)}` : "";
-  const subtitle = `${plural(reassigning, "partition")} in progress${listed}`;
-  return html`<${Card} title="Reassignments" subtitle=${subtitle} flush>
-    <${MoveTable} label="Reassignments in progress" moves=${reassignments} />
+export function Reassignments({ status }) {
+  if (!status.reassigning) return null;
+  return html`<${Card} title="Reassignments" subtitle=${progressOf(status)} flush>
+    <${MoveTable} label="Reassignments in progress" moves=${status.reassignments} />
   <//>`;
 }
