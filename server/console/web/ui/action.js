@@ -4,7 +4,7 @@ import { useCommand } from "../lib/api.js";
 import { visible } from "../lib/format.js";
 import { html, useEffect, useState } from "../lib/html.js";
 import { useSession } from "../lib/session.js";
-import { Button } from "./button.js";
+import { Button, CopyButton } from "./button.js";
 import { CONTINUES, useChange } from "./change.js";
 import { CommandLine, Json } from "./code.js";
 import { Dialog } from "./dialog.js";
@@ -29,6 +29,7 @@ import { toast } from "./toast.js";
  * @property {string[] | null} args Null while the form is incomplete.
  * @property {string} [input] Standard input.
  * @property {string} [inputFile] Shown in place of a secret input.
+ * @property {boolean} [copiesInput] Offers the content of `inputFile`. Not for a password.
  * @property {string[]} [shownArgs] The words at a terminal, if they differ.
  * @property {string} [confirm] The name that the user must type.
  * @property {string[] | null} [preview] A command that reads, run before the change.
@@ -155,13 +156,22 @@ function Confirmation({ name, value, onChange }) {
 }
 
 /** @param {Props} props */
-function Command({ args, shownArgs, input, inputFile }) {
+function Command({ args, shownArgs, input, inputFile, copiesInput }) {
   const hasLogin = useSession().has_login;
   return html`<div class="action-command">
     <h3>Command</h3>
     ${args
       ? html`<${CommandLine} args=${shownArgs ?? args} input=${input} inputFile=${inputFile} />`
       : html`<p class="command-pending">Complete the form to see the command.</p>`}
+    ${args &&
+    inputFile &&
+    copiesInput &&
+    html`<div class="row">
+      <span class="hint">Copy the input, and save it as ${inputFile}.</span>
+      <${CopyButton} text=${input} label="Copy input" />
+    </div>`}
+    ${args?.[0] === "connect" &&
+    html`<p class="hint">At a terminal, replace --cluster with --workers=URL.</p>`}
     ${args &&
     hasLogin &&
     args[0] !== "connect" &&

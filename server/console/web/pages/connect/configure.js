@@ -33,6 +33,7 @@ export function CreateConnector({ cluster }) {
     args=${words()}
     input=${input}
     inputFile="connector.json"
+    copiesInput
     done="Created ${name}"
     onOpen=${open}
     onDone=${() => navigate(paths.connector(cluster, name))}
@@ -92,6 +93,7 @@ export function EditConnector({ cluster, connector: { name, config } }) {
     args=${words()}
     input=${input}
     inputFile="changes.json"
+    copiesInput
     done="Changed ${name}"
     onOpen=${open}
   >

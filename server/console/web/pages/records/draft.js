@@ -136,7 +136,7 @@ function schemaFlags(draft, parts) {
  * The properties of an Action. Its arguments are null while the form has a mistake.
  * @param {Draft} draft
  * @param {Target} target
- * @returns {{args: string[] | null, input?: string, inputFile?: string}}
+ * @returns {{args: string[] | null, input?: string, inputFile?: string, copiesInput?: boolean}}
  */
 export function produceCommand(draft, { topic, partition, compression, timestamp }) {
   const key = bytesOf(draft.key, "key");
@@ -158,5 +158,6 @@ export function produceCommand(draft, { topic, partition, compression, timestamp
   ];
   const input = `${stringify(record)}\n`;
   const inputFile = input.length > SHOWN_INPUT_CHARACTERS ? "record.json" : undefined;
-  return { args: ["produce", "--json", ...flags, "--", topic], input, inputFile };
+  const args = ["produce", "--json", ...flags, "--", topic];
+  return { args, input, inputFile, copiesInput: true };
 }
