@@ -43,6 +43,7 @@ import { toast } from "./toast.js";
  */
 
 const TYPING_PAUSE_MS = 300;
+const PREVIEW_REFRESH_MS = 5000;
 
 /** @param {Props} props */
 export function Action(props) {
@@ -73,15 +74,17 @@ export function Action(props) {
  * Runs the preview once the user pauses. Until then the query is loading.
  * @param {string[] | null} args
  * @param {string | undefined} input
+ * @param {boolean} isIdle The preview follows the cluster until the change starts.
  */
-function usePreview(args, input) {
+function usePreview(args, input, isIdle) {
   const key = JSON.stringify([args, input]);
   const [settled, setSettled] = useState(key);
   useEffect(() => {
     const timer = setTimeout(() => setSettled(key), TYPING_PAUSE_MS);
     return () => clearTimeout(timer);
   }, [key]);
-  const query = useCommand(settled === key ? args : null, { input });
+  const refreshMs = isIdle ? PREVIEW_REFRESH_MS : undefined;
+  const query = useCommand(settled === key ? args : null, { input, refreshMs });
   return settled === key ? query : { ...query, isLoading: args !== null };
 }
 
@@ -94,10 +97,10 @@ function ActionDialog(props) {
   const [typed, setTyped] = useState("");
   // The page's data, and so the arguments, may change under a command that has started.
   const [started, setStarted] = useState(props);
-  const previewed = usePreview(outcome ? null : (preview ?? null), input);
+  const previewed = usePreview(outcome ? null : (preview ?? null), input, isIdle);
   const hasConfirm = typeof confirm === "string";
   const isConfirmed = !hasConfirm || typed === confirm || typed === visible(confirm);
-  const isPreviewed = !preview || (previewed.data !== undefined && !previewed.error);
+  const isPreviewed = !preview || previewed.data !== undefined;
   const obstacle = isIdle && (props.disabled || props.outdated);
   const isReady = Boolean(args) && isConfirmed && isPreviewed && isIdle && !obstacle;
 
