@@ -2,7 +2,7 @@
 
 import { messageOf } from "../../lib/api.js";
 import { useState } from "../../lib/html.js";
-import { parse } from "../../lib/json.js";
+import { tokens } from "../../lib/json.js";
 
 /** @typedef {import("./model.js").Config} Config */
 /**
@@ -32,8 +32,10 @@ const isObject = (value) => typeof value === "object" && value !== null && !Arra
  * @returns {Config}
  */
 function fromJson(text) {
-  const json = parse(text);
-  if (!isObject(json)) throw new Error("Enter a JSON object.");
+  if (!isObject(JSON.parse(text))) throw new Error("Enter a JSON object.");
+  // A number is sent as it is written: 1.10 is not 1.1.
+  const quoted = [...tokens(text)].map(([kind, it]) => (kind === "number" ? `"${it}"` : it));
+  const json = JSON.parse(quoted.join(""));
   const settings = isObject(json.config) ? { name: json.name, ...json.config } : json;
   const entries = Object.entries(settings).filter(([, value]) => (value ?? null) !== null);
   const nested = entries.find(([, value]) => typeof value === "object");
