@@ -141,8 +141,19 @@ function Setting({ name, definition, stored, ...field }) {
   const isSecret = definition?.type === "PASSWORD" || stored === HIDDEN;
   /** @param {Event & {currentTarget: HTMLInputElement}} event */
   const onFocus = ({ currentTarget }) => field.value === HIDDEN && currentTarget.select();
+  /** @param {ClipboardEvent & {currentTarget: HTMLInputElement}} event */
+  const onPaste = (event) => {
+    const pasted = event.clipboardData?.getData("text/plain") ?? "";
+    // The line break after a copied password is not a part of the password.
+    if (!pasted.trim().includes("\n")) return;
+    event.preventDefault();
+    const { value, selectionStart: start, selectionEnd: end } = event.currentTarget;
+    const kept = value === HIDDEN ? "" : value;
+    field.onChange(kept.slice(0, start ?? 0) + pasted + kept.slice(end ?? kept.length));
+  };
   return html`<${TextField}
     mono
+    onPaste=${onPaste}
     suggestions=${definition?.type === "BOOLEAN" ? ["true", "false"] : undefined}
     ...${isSecret && { type: "password", autocomplete: "new-password", onFocus }}
     ...${shared}
