@@ -43,11 +43,16 @@ pub(crate) const JOB_WORD_BYTES: usize = 512;
 
 /// The error for a command that a limit or a setting refuses. The refusal is logged.
 pub(crate) fn refusal(code: u32, why: String) -> ApiError {
+    log_refusal(&why);
+    ApiError::new(code, why)
+}
+
+/// Logs that a limit has refused a command, at most once a minute.
+pub fn log_refusal(why: &str) {
     static LOG: LogGate = LogGate::new();
     if LOG.opens() {
         tracing::warn!(why, "refused a command of the console");
     }
-    ApiError::new(code, why)
 }
 
 /// `text`, or its first `limit` bytes and an ellipsis.

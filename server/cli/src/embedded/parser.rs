@@ -1,12 +1,13 @@
 //! Parses the words of a request with the command line's own definitions, and refuses what the
 //! allowlist lacks.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
 use corelog_client::blocking::THIS_NODE;
-use corelog_console::Effect;
+use corelog_console::{Effect, log_refusal};
 
 use super::allowed::{ALLOWED, Row, flags};
 
@@ -14,7 +15,9 @@ use super::allowed::{ALLOWED, Row, flags};
 const QUOTED: usize = 40;
 /// The product of the numbers of values of all arguments. `acl add` makes an ACL of each.
 const COMBINATIONS: usize = 100_000;
-/// Filters of `consume`. Parsing compiles their regular expressions, each to 10 MiB at most.
+/// That product, times the sum of each argument's longest value. Each ACL has its own copies.
+const COMBINED_BYTES: usize = 16 << 20;
+/// Filters of `consume`. Parsing compiles their regular expressions, each to 1 MiB at most.
 const FILTERS: usize = 10;
 
 /// For each allowed command, a command line that has no other. A request copies only that one.
@@ -46,14 +49,16 @@ impl Parser {
         };
         let flags = args.iter().take_while(|word| *word != "--");
         if flags.filter(|word| word.starts_with("--filter")).count() > FILTERS {
-            return Err(format!("the console takes at most {FILTERS} filters; use a terminal"));
+            let why = format!("the console takes at most {FILTERS} filters; use a terminal");
+            log_refusal(&why);
+            return Err(why);
         }
         let matches = template.clone().try_get_matches_from(args).map_err(|why| message(&why))?;
         let (mut command, mut own) = (template, &matches);
         while let Some((name, inner)) = own.subcommand() {
             (command, own) = (command.find_subcommand(name).expect("it has matched"), inner);
         }
-        check_combinations(command, own)?;
+        check_combinations(command, own).inspect_err(|why| log_refusal(why))?;
         let effect = row.1.effect(&checked_flags(row, command, own)?);
         Ok(Parsed { name: row.0, effect, matches })
     }
@@ -110,11 +115,19 @@ fn checked_flags<'a>(
 
 fn check_combinations(command: &Command, matches: &ArgMatches) -> Result<(), String> {
     let ids = command.get_arguments().map(|argument| argument.get_id().as_str());
-    let counts = ids.filter_map(|id| Some(matches.try_get_raw(id).ok()??.len().max(1)));
-    if counts.fold(1, usize::saturating_mul) > COMBINATIONS {
+    let (mut combinations, mut bytes) = (1_usize, 0);
+    for values in ids.filter_map(|id| matches.try_get_raw(id).ok().flatten()) {
+        combinations = combinations.saturating_mul(values.len().max(1));
+        bytes += values.map(OsStr::len).max().unwrap_or(0);
+    }
+    if combinations > COMBINATIONS {
         return Err(format!(
             "the repeated flags have more than {COMBINATIONS} combinations; split the command"
         ));
+    }
+    if combinations.saturating_mul(bytes) > COMBINED_BYTES {
+        let most = COMBINED_BYTES >> 20;
+        return Err(format!("the repeated flags combine to over {most} MiB; split the command"));
     }
     Ok(())
 }
@@ -195,9 +208,12 @@ mod tests {
     fn a_refusal_says_why() {
         let parser = Parser::new(&Cli::command());
         let many = format!("acl add {}", "--principal u --topic t --host * ".repeat(50));
+        let (group, pairs) = ("g".repeat(100_000), "--principal u --host * ".repeat(20));
+        let long = format!("acl add --group {group} {pairs}");
         let filters = format!("consume t {}", "--filter=key ".repeat(FILTERS + 1));
         for (line, expected) in [
             (many.as_str(), "combinations"),
+            (long.as_str(), "over 16 MiB"),
             (filters.as_str(), "at most 10 filters"),
             ("", "does not run"),
             ("start --dev", "does not run `corelog start --dev`"),
