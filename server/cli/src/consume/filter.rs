@@ -3,11 +3,13 @@
 use std::cmp::Ordering;
 use std::str::FromStr;
 
+use corelog_console::log_refusal;
 use corelog_core::record::Record;
-use regex::bytes::Regex;
+use regex::bytes::{Regex, RegexBuilder};
 use serde_json::Value;
 
 use super::path;
+use crate::embedded::is_terminal_forbidden;
 use crate::place::Place;
 
 /// For `--help` and the man page.
@@ -24,6 +26,10 @@ const OPERATORS: [&str; 8] = ["!=", "!~", "<=", ">=", "=", "~", "<", ">"];
 
 /// A longer object or array is tested as it is written, not in compact form.
 const COMPACTED_BYTES: usize = 256 << 10;
+
+/// A compiled regular expression in the console, and the cache of its lazy DFA.
+const REGEX_BYTES: usize = 1 << 20;
+const DFA_BYTES: usize = 256 << 10;
 
 /// A condition that records must meet.
 #[derive(Clone, Debug)]
@@ -105,6 +111,24 @@ impl Field {
     }
 }
 
+fn compile(pattern: &str, is_in_console: bool) -> Result<Regex, String> {
+    let mut builder = RegexBuilder::new(pattern);
+    if is_in_console {
+        builder.size_limit(REGEX_BYTES).dfa_size_limit(DFA_BYTES);
+    }
+    builder.build().map_err(|error| match error {
+        regex::Error::CompiledTooBig(limit) if is_in_console => {
+            let why = format!(
+                "the regular expression compiles to more than the console's limit of {limit} \
+                 bytes; begin it with `(?-u)` for ASCII classes, or use a terminal"
+            );
+            log_refusal(&why);
+            why
+        }
+        other => other.to_string(),
+    })
+}
+
 impl Test {
     fn new(operator: &str, operand: &str) -> Result<Test, String> {
         let order: fn(Ordering) -> bool = match operator {
@@ -112,7 +136,7 @@ impl Test {
                 return Err("write `=` or `~` alone; `~^=` finds text that begins so".to_owned());
             }
             "=" | "!=" => return Ok(Test::Equals(operand.to_owned())),
-            "~" | "!~" => return Regex::new(operand).map(Test::Matches).map_err(|e| e.to_string()),
+            "~" | "!~" => return compile(operand, is_terminal_forbidden()).map(Test::Matches),
             "<" => Ordering::is_lt,
             "<=" => Ordering::is_le,
             ">" => Ordering::is_gt,
@@ -194,6 +218,18 @@ mod tests {
             let filter: Filter = text.parse().expect(text);
             let chosen = records.iter().flatten().filter(|record| filter.accepts(record));
             assert_eq!(chosen.map(|record| record.offset.0).collect::<Vec<_>>(), offsets, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_console_compiles_only_small_expressions() {
+        for (pattern, is_in_console, compiles) in [
+            (r"\w{50}", false, true),
+            (r"\w{50}", true, false),
+            (r"(?-u)\w{50}", true, true),
+            (r"\w+@\w+", true, true),
+        ] {
+            assert_eq!(compile(pattern, is_in_console).is_ok(), compiles, "{pattern}");
         }
     }
 

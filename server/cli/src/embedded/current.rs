@@ -20,10 +20,15 @@ pub(crate) fn forbid_terminal() {
     IS_TERMINAL_FORBIDDEN.store(true, Ordering::Relaxed);
 }
 
+/// Whether this is the process of the services. Unlike [`current`], a parser may ask this.
+pub(crate) fn is_terminal_forbidden() -> bool {
+    IS_TERMINAL_FORBIDDEN.load(Ordering::Relaxed)
+}
+
 /// `None` at a terminal.
 pub(crate) fn current() -> Option<Arc<Invocation>> {
     let current = CURRENT.with_borrow(Clone::clone);
-    let is_allowed = current.is_some() || !IS_TERMINAL_FORBIDDEN.load(Ordering::Relaxed);
+    let is_allowed = current.is_some() || !is_terminal_forbidden();
     assert!(is_allowed, "a command starts its threads with `embedded::inherit`");
     current
 }

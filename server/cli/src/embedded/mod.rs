@@ -16,7 +16,8 @@ use corelog_console::{Command, Commands, Effect, Exit, Invocation};
 
 use super::{Cli, execute, explained, failure_code};
 pub(super) use current::{
-    current, forbid_terminal, inherit, is_cancelled, is_stdin_terminal, stdin,
+    current, forbid_terminal, inherit, is_cancelled, is_stdin_terminal, is_terminal_forbidden,
+    stdin,
 };
 use parser::{Parsed, Parser};
 
