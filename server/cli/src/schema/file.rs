@@ -5,10 +5,12 @@ use std::io::Read;
 use std::path::Path;
 
 use clap::{Args, ValueEnum};
+use corelog_console::log_refusal;
 use corelog_schema::Format;
 use corelog_schema::json::Json;
+use corelog_schema::limits::SCHEMA_BYTES;
 
-use crate::embedded::{is_stdin_terminal, stdin};
+use crate::embedded::{current, is_stdin_terminal, stdin};
 use crate::failure::Failure;
 use crate::progress;
 use crate::registry::{Name, Reference, Registry, Version, within};
@@ -52,6 +54,7 @@ impl FileFlags {
         registry: &mut Registry,
     ) -> Result<Version, Failure> {
         let schema = read_text(path, SCHEMA_FILE_BYTES)?;
+        check_size(schema.len(), current().is_some()).map_err(|why| bad_file(path, why))?;
         let format = format_of(self.format, path, &schema).map_err(|why| bad_file(path, why))?;
         let mut references = Vec::new();
         for (name, target) in &self.references {
@@ -62,6 +65,16 @@ impl FileFlags {
         let (subject, schema_type) = (subject.to_owned(), format.name().to_owned());
         Ok(Version { subject, schema_type, references, schema, ..Version::default() })
     }
+}
+
+/// The tree of a JSON text takes many times its size, and the console's commands share memory.
+fn check_size(bytes: usize, is_in_console: bool) -> Result<(), String> {
+    if !is_in_console || bytes <= SCHEMA_BYTES {
+        return Ok(());
+    }
+    let why = format!("is larger than {} MiB, the limit of a schema", SCHEMA_BYTES >> 20);
+    log_refusal(&format!("the input {why}"));
+    Err(why)
 }
 
 pub(super) fn is_standard(path: &Path) -> bool {
@@ -160,6 +173,14 @@ mod tests {
                 (Err(why), Err(start)) => assert!(why.starts_with(start), "{why}"),
                 (text, _) => assert_eq!(text.as_deref().ok(), expected.ok(), "{bytes:?}"),
             }
+        }
+    }
+
+    #[test]
+    fn only_the_console_refuses_a_large_schema_itself() {
+        for (excess, is_in_console, is_ok) in [(0, true, true), (1, true, false), (1, false, true)]
+        {
+            assert_eq!(check_size(SCHEMA_BYTES + excess, is_in_console).is_ok(), is_ok);
         }
     }
 
