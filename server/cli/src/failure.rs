@@ -135,6 +135,8 @@ pub(super) enum Failure {
          `iconv -f {0} -t UTF-8`; --raw sends the bytes unchanged"
     )]
     WideInput(&'static str),
+    #[error("no thread can be started: {0}; try again")]
+    Thread(io::Error),
     #[error("standard input cannot be read: {0}")]
     Input(io::Error),
     #[error("standard output cannot be written: {0}")]

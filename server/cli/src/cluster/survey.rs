@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc;
-use std::thread::{self, ScopedJoinHandle};
+use std::thread::{self, Scope, ScopedJoinHandle};
 
 use corelog_client::ClientError;
 use corelog_core::quorum::settings::DRAINED_NODES;
@@ -67,6 +67,13 @@ pub(super) struct Controller {
     pub(super) view: Result<View, String>,
 }
 
+fn start<'scope, T: Send + 'scope>(
+    scope: &'scope Scope<'scope, '_>,
+    work: impl FnOnce() -> T + Send + 'scope,
+) -> Result<ScopedJoinHandle<'scope, T>, Failure> {
+    thread::Builder::new().spawn_scoped(scope, inherit(work)).map_err(Failure::Thread)
+}
+
 fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
@@ -88,12 +95,15 @@ pub(crate) fn in_parallel<I: Sync, T: Send>(items: &[I], ask: impl Fn(&I) -> T +
 /// Connects to all of these addresses at once, and keeps the first that responds.
 pub(super) fn first_to_respond(addresses: &str) -> Result<Connection, ClientError> {
     let (sender, results) = mpsc::channel();
-    for address in addresses.split(',') {
-        let (sender, address) = (sender.clone(), address.trim().to_owned());
-        thread::spawn(inherit(move || drop(sender.send(nodes::open(&address)))));
+    let mut failure = ClientError::NotAnAddress(addresses.to_owned());
+    for address in addresses.split(',').map(str::trim) {
+        let (sender, owned) = (sender.clone(), address.to_owned());
+        let open = inherit(move || drop(sender.send(nodes::open(&owned))));
+        if let Err(error) = thread::Builder::new().spawn(open) {
+            failure = ClientError::Unreachable { address: address.to_owned(), error };
+        }
     }
     drop(sender);
-    let mut failure = ClientError::NotAnAddress(addresses.to_owned());
     for result in results {
         match result {
             Ok(connection) => return Ok(connection),
@@ -143,21 +153,20 @@ impl Survey {
         let (reports, control, reassignments, topics) = thread::scope(|scope| {
             let (sender, named) = mpsc::channel();
             let (source, cluster_id, listed) = (&source, &cluster_id, &listed);
-            let control = scope.spawn(inherit(move || {
+            let control = start(scope, move || {
                 Control::take(source, Some(cluster_id), || named.recv().unwrap_or_default())
-            }));
-            let reports = scope.spawn(inherit(move || {
+            })?;
+            let reports = start(scope, move || {
                 let reports = in_parallel(listed, |(id, address)| Report::take(*id, address));
                 let named: Vec<_> =
                     reports.iter().flatten().flat_map(Report::controllers).collect();
                 let _ = sender.send(named);
                 reports
-            }));
-            let open =
-                scope.spawn(inherit(move || Open::list(&mut nodes::open(source).ok()?).ok()));
+            })?;
+            let open = start(scope, move || Open::list(&mut nodes::open(source).ok()?).ok())?;
             let topics = topics_with_configs(&mut node);
-            (joined(reports), joined(control), joined(open), topics)
-        });
+            Ok::<_, Failure>((joined(reports), joined(control), joined(open), topics))
+        })?;
         let (topics, topic_configs) = topics?;
         let all = cluster.brokers.into_iter().zip(listed).zip(fail_on_denial(reports)?);
         let brokers = all.map(|((one, (id, address)), report)| {
