@@ -76,6 +76,9 @@ pub trait Terminal: Send + Sync {
 
     /// Whether the command should end, as after Ctrl-C.
     fn is_cancelled(&self) -> bool;
+
+    /// Cancels the command from any thread, also while it waits in `write`. The user reads `why`.
+    fn abort(&self, why: &'static str);
 }
 
 /// The services besides Kafka that a command may use for its caller. The methods block.

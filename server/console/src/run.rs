@@ -121,6 +121,10 @@ impl Terminal for Run {
         }
     }
 
+    fn abort(&self, why: &'static str) {
+        self.cancel(why);
+    }
+
     fn progress(&self, text: &str) {
         if self.output().set_progress(text) {
             self.has_output.notify_one();

@@ -2,11 +2,12 @@
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, TryLockError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use corelog_client::fetch::unread;
+use corelog_console::{Terminal, log_refusal};
 use corelog_core::record::compress::{DecompressError, MAX_DECOMPRESSED};
 use corelog_core::record::{BatchHeader, Records, RecordsError};
 
@@ -25,9 +26,15 @@ const ORDINARY_BYTES: u64 = 4 << 20;
 const LARGE_BYTES: u64 = 60 << 20;
 /// How long a command waits for its turn with a large batch.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// How long a command may keep its turn if another waits. A slow browser could keep it for hours.
+const LONGEST_TURN: Duration = Duration::from_secs(20);
+const TOO_SLOW: &str = "The browser read a large batch too slowly while another command waited; \
+                        try again, or use `corelog consume` at a terminal";
 const POLL: Duration = Duration::from_millis(20);
 
 static LARGE_BATCH: Mutex<()> = Mutex::new(());
+/// The command that has `LARGE_BATCH`.
+static HOLDER: Mutex<Option<Holder>> = Mutex::new(None);
 static READERS: AtomicUsize = AtomicUsize::new(0);
 
 /// Counts a command among those that share the memory, until the command ends.
@@ -46,11 +53,47 @@ impl Drop for Membership {
     }
 }
 
+struct Holder {
+    terminal: Arc<dyn Terminal>,
+    since: Instant,
+}
+
+fn holder() -> MutexGuard<'static, Option<Holder>> {
+    HOLDER.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The right to hold a large batch.
+struct Turn {
+    _lock: MutexGuard<'static, ()>,
+}
+
+impl Turn {
+    fn new(lock: MutexGuard<'static, ()>) -> Turn {
+        let since = Instant::now();
+        *holder() = embedded::current().map(|it| Holder { terminal: it.terminal.clone(), since });
+        Turn { _lock: lock }
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        *holder() = None;
+    }
+}
+
+/// Cancels the holder if its turn is over at `now`.
+fn evict(holder: &mut Option<Holder>, now: Instant) {
+    if let Some(slow) = holder.take_if(|it| now.duration_since(it.since) >= LONGEST_TURN) {
+        log_refusal(TOO_SLOW);
+        slow.terminal.abort(TOO_SLOW);
+    }
+}
+
 /// The records of a batch, and the right to hold so many bytes.
 pub(super) struct Opened<'a> {
     /// `None` if the batch has nothing to print.
     pub(super) records: Option<Records<'a>>,
-    _turn: Option<MutexGuard<'static, ()>>,
+    _turn: Option<Turn>,
 }
 
 /// `None` at a terminal.
@@ -120,14 +163,15 @@ fn logged(why: String) -> String {
     why
 }
 
-fn await_turn() -> Result<MutexGuard<'static, ()>, String> {
+fn await_turn() -> Result<Turn, String> {
     let began = Instant::now();
     while began.elapsed() < PATIENCE && check_cancelled().is_ok() {
         match LARGE_BATCH.try_lock() {
-            Ok(turn) => return Ok(turn),
-            Err(TryLockError::Poisoned(turn)) => return Ok(turn.into_inner()),
-            Err(TryLockError::WouldBlock) => thread::sleep(POLL),
+            Ok(turn) => return Ok(Turn::new(turn)),
+            Err(TryLockError::Poisoned(turn)) => return Ok(Turn::new(turn.into_inner())),
+            Err(TryLockError::WouldBlock) => evict(&mut holder(), Instant::now()),
         }
+        thread::sleep(POLL);
     }
     Err("it is large, and the console is busy with another large batch; try again".to_owned())
 }
@@ -137,6 +181,36 @@ mod tests {
     use corelog_core::record::{BatchBuilder, Codec, NewRecord};
 
     use super::*;
+
+    struct Browser(Mutex<Option<&'static str>>);
+
+    impl Terminal for Browser {
+        fn write(&self, _: &[u8]) -> io::Result<()> {
+            Ok(())
+        }
+
+        fn progress(&self, _: &str) {}
+
+        fn note(&self, _: &str) {}
+
+        fn is_cancelled(&self) -> bool {
+            self.0.lock().expect("no panic").is_some()
+        }
+
+        fn abort(&self, why: &'static str) {
+            *self.0.lock().expect("no panic") = Some(why);
+        }
+    }
+
+    #[test]
+    fn a_waiting_command_ends_a_long_turn() {
+        for (seconds, is_evicted) in [(0, false), (19, false), (20, true)] {
+            let (browser, since) = (Arc::new(Browser(Mutex::new(None))), Instant::now());
+            let mut holder = Some(Holder { terminal: browser.clone(), since });
+            evict(&mut holder, since + Duration::from_secs(seconds));
+            assert_eq!((browser.is_cancelled(), holder.is_none()), (is_evicted, is_evicted));
+        }
+    }
 
     #[test]
     fn a_large_batch_takes_the_turn_and_a_huge_one_is_refused() {
