@@ -1,6 +1,6 @@
 //! Finds the ranges that a merge reads, and says where the pages before and after it begin.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 
 use super::{Merge, Order, Ranges, Source, len};
+use crate::client::Retries;
 use crate::consume::bound::{Bound, Offsets};
 use crate::consume::budget;
 use crate::consume::positions::{Positions, Selection, Span, spans};
@@ -55,7 +56,10 @@ impl Page {
         selection: &Selection,
         printer: &mut Printer<impl Write>,
     ) -> Result<(), Failure> {
-        let mut round = Selection { follow: false, ..selection.clone() };
+        let first = Selection { follow: false, ..selection.clone() };
+        let mut round = first.clone();
+        // A partition that is added later is not among these, and is read from its start.
+        let mut unseen = BTreeSet::from_iter(reader.topic.partitions.iter().map(|it| it.index));
         let mut ends = match &selection.from {
             Bound::Each(Offsets(offsets)) => offsets.clone(),
             _ => BTreeMap::new(),
@@ -63,8 +67,12 @@ impl Page {
         let mut is_first = true;
         loop {
             let began = Instant::now();
-            let spans = spans(reader.cluster, &reader.topic, &round)?;
+            let spans = match is_first {
+                true => spans(reader.cluster, &reader.topic, &first)?,
+                false => later_spans(reader, &round, &first, &unseen)?,
+            };
             let ranges: Ranges = spans.iter().map(|it| (it.partition, self.range(it))).collect();
+            unseen.retain(|partition| !ranges.contains_key(partition));
             let rest = Merge::new(&mut *reader, &mut *printer, &ranges, self.order, self.count);
             let rest = rest.run()?;
             if self.has_cursors && (is_first || len(&ranges) > 0) {
@@ -119,6 +127,41 @@ impl Page {
     }
 }
 
+/// The spans of a round of `--follow`, through changes of leaders.
+fn later_spans(
+    reader: &mut Reader<'_>,
+    round: &Selection,
+    first: &Selection,
+    unseen: &BTreeSet<i32>,
+) -> Result<Vec<Span>, Failure> {
+    let mut retries = Retries::of_records(reader.cluster);
+    loop {
+        let found = spans(reader.cluster, &reader.topic, round).and_then(|found| {
+            with_unseen(found, unseen, || spans(reader.cluster, &reader.topic, first))
+        });
+        match found {
+            Err(failure) if reader.cluster.is_transient(&failure) => {
+                reader.topic = retries.refresh(reader.cluster, &reader.topic, failure)?;
+            }
+            other => return other,
+        }
+    }
+}
+
+/// A partition that has been offline so far gets its span by the `original` flags.
+fn with_unseen(
+    mut found: Vec<Span>,
+    unseen: &BTreeSet<i32>,
+    original: impl FnOnce() -> Result<Vec<Span>, Failure>,
+) -> Result<Vec<Span>, Failure> {
+    let is_unseen = |span: &Span| unseen.contains(&span.partition);
+    if found.iter().any(is_unseen) {
+        found.retain(|span| !is_unseen(span));
+        found.extend(original()?.into_iter().filter(is_unseen));
+    }
+    Ok(found)
+}
+
 fn write_cursors(printer: &mut Printer<impl Write>, cursors: &Cursors) -> io::Result<()> {
     if printer.renderer.is_json() {
         serde_json::to_writer(&mut printer.out, &BTreeMap::from([("cursors", cursors)]))?;
@@ -149,6 +192,19 @@ impl Source for Reader<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_partition_that_comes_online_begins_at_the_original_bound() {
+        let both = |from| {
+            let span = |partition| Span { partition, earliest: 10, latest: 50, from, to: 50 };
+            vec![span(0), span(1)]
+        };
+        for (unseen, expected) in [(1, [10, 45]), (2, [10, 10])] {
+            let found = with_unseen(both(10), &BTreeSet::from([unseen]), || Ok(both(45)));
+            let starts = Vec::from_iter(found.expect("spans").iter().map(|span| span.from));
+            assert_eq!(starts, expected);
+        }
+    }
 
     #[test]
     fn cursors_enclose_what_the_page_has_covered() {
