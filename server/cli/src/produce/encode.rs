@@ -100,6 +100,7 @@ impl Encoder {
     /// A null stays null. The error is the rest of a sentence that begins with the line.
     pub(super) fn encode(&self, record: &mut InputRecord<'_>) -> Result<(), String> {
         let Encoder { part, version, .. } = self;
+        record.decoded.retain(|other| other != part);
         // Such a header of a copied record would override the new id.
         record.headers.retain(|(name, _)| name != part.header());
         let bytes = if *part == Part::Key { &mut record.key } else { &mut record.value };

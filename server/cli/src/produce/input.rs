@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use super::json;
 use crate::format::{Encoding, Field, Format, Piece};
+use crate::registry::Part;
 use crate::{place, separator};
 
 /// What lines look like.
@@ -24,6 +25,8 @@ pub(super) struct InputRecord<'a> {
     pub(super) key: Option<Cow<'a, [u8]>>,
     pub(super) value: Option<Cow<'a, [u8]>>,
     pub(super) headers: Vec<(String, Option<Cow<'a, [u8]>>)>,
+    /// The parts that `consume --decode` has made JSON of, and that no encoder has had yet.
+    pub(super) decoded: Vec<Part>,
 }
 
 impl FromStr for InputFormat {
@@ -121,6 +124,14 @@ fn name(field: Field) -> &'static str {
 }
 
 impl<'a> InputRecord<'a> {
+    /// Decoded JSON would break the readers of a topic with schemas.
+    pub(super) fn check_encoded(&self) -> Result<(), String> {
+        let Some(part) = self.decoded.first() else { return Ok(()) };
+        Err(format!(
+            "has a decoded {part}: add --encode {part}, or consume the record without --decode"
+        ))
+    }
+
     fn set(&mut self, field: Field, bytes: &'a [u8]) -> Result<(), String> {
         let not = |expected: &str| format!("has a {} that is not {expected}", name(field));
         let text = || String::from_utf8_lossy(bytes);
@@ -157,7 +168,10 @@ impl From<json::Record> for InputRecord<'_> {
     fn from(record: json::Record) -> Self {
         let owned = |bytes: Option<json::Blob>| bytes.map(|bytes| Cow::Owned(bytes.0));
         let headers = record.headers.into_iter().map(|header| (header.name.0, owned(header.value)));
+        let schemas = [(Part::Key, record.key_schema), (Part::Value, record.value_schema)];
+        let decoded = schemas.into_iter().filter_map(|(part, schema)| schema.and(Some(part)));
         InputRecord {
+            decoded: decoded.collect(),
             partition: record.partition,
             timestamp: record.timestamp,
             key: owned(record.key),
@@ -194,8 +208,23 @@ mod tests {
     }
 
     #[test]
+    fn a_decoded_part_needs_an_encoder() {
+        for (line, words) in [
+            (r#"{"value":"{}","value_schema":{"id":1}}"#, Some("--encode value")),
+            (r#"{"key":"1","value":null,"key_schema":{"id":1}}"#, Some("--encode key")),
+            (r#"{"value":"v","value_schema":null,"value_error":"why"}"#, None),
+        ] {
+            match (read("json", line).expect(line).check_encoded().err(), words) {
+                (Some(error), Some(words)) => assert!(error.contains(words), "{error}"),
+                (error, _) => assert_eq!(error.as_deref(), words, "{line}"),
+            }
+        }
+    }
+
+    #[test]
     fn lines_have_partitions_timestamps_and_headers() {
         let expected = InputRecord {
+            decoded: Vec::new(),
             partition: Some(2),
             timestamp: Some(1500),
             key: None,

@@ -189,6 +189,7 @@ impl Producer<'_> {
             record.value.take_if(|value| *tombstone && value.is_empty());
         }
         self.encoders.iter().try_for_each(|encoder| encoder.encode(&mut record))?;
+        record.check_encoded()?;
         if self.arguments.partition.is_some() {
             record.partition = None;
         }
