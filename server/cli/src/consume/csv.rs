@@ -24,7 +24,7 @@ pub(super) fn write(out: &mut impl Write, partition: i32, record: &Record<'_>) -
         write_field(out, bytes)?;
     }
     out.write_all(b",\"")?;
-    json::write_headers(Quoted(&mut *out), record)?;
+    json::write_headers(WithoutSemicolons(Quoted(&mut *out)), record)?;
     out.write_all(b"\"\r\n")
 }
 
@@ -32,7 +32,8 @@ pub(super) fn write(out: &mut impl Write, partition: i32, record: &Record<'_>) -
 fn write_field(out: &mut impl Write, bytes: Option<&[u8]>) -> io::Result<()> {
     let Some(bytes) = bytes else { return out.write_all(b",null") };
     let is_binary = |c: char| c.is_ascii_control() && !LINE_CONTROLS.contains(&c);
-    let Some(text) = str::from_utf8(bytes).ok().filter(|text| !text.contains(is_binary)) else {
+    let is_safe = |text: &&str| !text.contains(is_binary) && !has_inner_formula(text);
+    let Some(text) = str::from_utf8(bytes).ok().filter(is_safe) else {
         let encoded = BASE64_STANDARD.encode(bytes);
         // A plus sign is a digit of base64.
         return write_text(out, &encoded, ["base64", "escaped-base64"]);
@@ -40,11 +41,37 @@ fn write_field(out: &mut impl Write, bytes: Option<&[u8]>) -> io::Result<()> {
     write_text(out, text, ["text", "escaped-text"])
 }
 
+/// A spreadsheet that splits at `;` or a tab ignores our quotes, and begins cells within the text.
+fn has_inner_formula(text: &str) -> bool {
+    let is_skipped = |c: char| c.is_whitespace() || c == '"';
+    let mut cells = text.split([';', '\t', '\r', '\n']).skip(1);
+    cells.any(|cell| cell.trim_start_matches(is_skipped).starts_with(FORMULA))
+}
+
 fn write_text(out: &mut impl Write, text: &str, [plain, escaped]: [&str; 2]) -> io::Result<()> {
     let is_formula = text.starts_with(LINE_CONTROLS) || text.trim_start().starts_with(FORMULA);
     out.write_all(if is_formula { "\"'" } else { "\"" }.as_bytes())?;
     Quoted(&mut *out).write_all(text.as_bytes())?;
     write!(out, "\",{}", if is_formula { escaped } else { plain })
+}
+
+/// Escapes each `;` of JSON, which has them only in strings.
+struct WithoutSemicolons<W>(W);
+
+impl<W: Write> Write for WithoutSemicolons<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        for (index, piece) in bytes.split(|byte| *byte == b';').enumerate() {
+            if index > 0 {
+                self.0.write_all(br"\u003b")?;
+            }
+            self.0.write_all(piece)?;
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
 }
 
 /// Doubles each quote.
@@ -79,7 +106,10 @@ mod tests {
         for (bytes, expected) in [
             (None, ",null"),
             (Some(&b""[..]), r#""",text"#),
-            (Some(b"a,\"b\"\n=1"), "\"a,\"\"b\"\"\n=1\",text"),
+            (Some(b"a,\"b\"\n1;c=1"), "\"a,\"\"b\"\"\n1;c=1\",text"),
+            (Some(b"x;=1+1;"), r#""eDs9MSsxOw==",base64"#),
+            (Some(b"x\n=1"), r#""eAo9MQ==",base64"#),
+            (Some(b"x\t\"@"), r#""eAkiQA==",base64"#),
             (Some(b"'a"), r#""'a",text"#),
             (Some(b"=1+1"), r#""'=1+1",escaped-text"#),
             (Some(b"  @SUM(A1)"), r#""'  @SUM(A1)",escaped-text"#),
@@ -98,7 +128,7 @@ mod tests {
 
     #[test]
     fn a_row_has_the_columns_of_the_head() {
-        let headers = [("h", None)];
+        let headers = [(";=", None)];
         let record = NewRecord {
             timestamp: Timestamp(1500),
             key: None,
@@ -107,8 +137,7 @@ mod tests {
         };
         let mut out = Vec::new();
         with_record(7, record, |record| write(&mut out, 3, record)).expect("memory takes all");
-        let expected =
-            r#"3,7,1970-01-01T00:00:01.500Z,,null,"v",text,"[{""name"":""h"",""value"":null}]""#;
+        let expected = r#"3,7,1970-01-01T00:00:01.500Z,,null,"v",text,"[{""name"":""\u003b="",""value"":null}]""#;
         assert_eq!(String::from_utf8_lossy(&out), format!("{expected}\r\n"));
     }
 }
