@@ -17,7 +17,7 @@ const MOST_SECRETS: usize = 2000;
 const SHORTEST_IN_WORD: usize = 4;
 
 const SECRET_WORDS: &str = "pass(?:word|wd|phrase)|pwd|secret|token|key|jaas|credential|\
-                            user[._-]?info|authorization|signature";
+                            user[._-]?info|authorization|signature|cookie";
 
 /// Connect's own settings. A plugin cannot give them another meaning.
 const PUBLIC: [&str; 11] = [
@@ -39,18 +39,18 @@ fn regex(pattern: &str) -> Regex {
 }
 
 static SECRET_NAME: LazyLock<Regex> =
-    LazyLock::new(|| regex(&format!(r"(?i-u){SECRET_WORDS}|(?:^|[._-])(?:pass|sas)$")));
+    LazyLock::new(|| regex(&format!(r"(?i-u){SECRET_WORDS}|(?:^|[._-])(?:pass|sas)$|auth$")));
 
 /// Names that say how a key or a secret is used, such as `ssl.keystore.type`.
 static ABOUT_SECRET: LazyLock<Regex> = LazyLock::new(|| {
     regex(concat!(
         r"(?i-u)[._-](?:class|type|format|mode|strategy|algorithm|fields?|columns|location|ms",
-        r"|(?:de)?serializer|version)$|credentials\.(?:source|provider)$"
+        r"|(?:de)?serializer|version)$|credentials\.(?:source|provider)$|ssl\.client\.auth$"
     ))
 });
 
 /// Secrets inside a text. The only group of each pattern is the secret.
-static INSIDE: LazyLock<[Regex; 5]> = LazyLock::new(|| {
+static INSIDE: LazyLock<[Regex; 6]> = LazyLock::new(|| {
     let name = format!(r"(?i-u:(?:{SECRET_WORDS})[\w.-]*|\bsig|\bpass)");
     let quoted = r#""(?:[^"\\]|\\.)*"|'[^']*'"#;
     [
@@ -60,6 +60,7 @@ static INSIDE: LazyLock<[Regex; 5]> = LazyLock::new(|| {
         regex(&format!(r"{name} *= *({quoted}|\{{[^}}]*\}}|[^&;\s]+)")),
         regex(&format!(r#"{name}(?:["'] *:|: ) *({quoted})"#)),
         regex(r"(?:Bearer|Basic|(?i-u:api-?key|-token): ?) ?([A-Za-z0-9_.~+/=-]{8,})"),
+        regex(r"(?i-u:cookie): *([^\r\n]+)"),
     ]
 });
 
@@ -190,6 +191,11 @@ mod tests {
             ("aws.secretAccessKey", "x", HIDDEN),
             ("gcs.credentials.json", "{}", HIDDEN),
             ("db.pass", "x", HIDDEN),
+            ("http.Cookie", "x", HIDDEN),
+            ("redis.auth", "x", HIDDEN),
+            ("http.basicAuth", "x", HIDDEN),
+            ("ssl.client.auth", "none", "none"),
+            ("headers", "Accept: a\nCookie: id=1; b=2", "Accept: a\nCookie: [hidden]"),
             ("consumer.override.sasl.jaas.config", "M required;", HIDDEN),
             ("key.converter.basic.auth.user.info", "a:b", HIDDEN),
             ("password", "", ""),
