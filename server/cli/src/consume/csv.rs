@@ -137,7 +137,10 @@ mod tests {
         };
         let mut out = Vec::new();
         with_record(7, record, |record| write(&mut out, 3, record)).expect("memory takes all");
-        let expected = r#"3,7,1970-01-01T00:00:01.500Z,,null,"v",text,"[{""name"":""\u003b="",""value"":null}]""#;
+        let expected = concat!(
+            r#"3,7,1970-01-01T00:00:01.500Z,,null,"v",text,"#,
+            r#""[{""name"":""\u003b="",""value"":null}]""#
+        );
         assert_eq!(String::from_utf8_lossy(&out), format!("{expected}\r\n"));
     }
 }
