@@ -35,10 +35,6 @@ pub(super) struct Record {
     /// Present if the key is decoded JSON, and not what was stored.
     pub(super) key_schema: Option<IgnoredAny>,
     pub(super) value_schema: Option<IgnoredAny>,
-    #[serde(default, rename = "key_message")]
-    _key_message: IgnoredAny,
-    #[serde(default, rename = "value_message")]
-    _value_message: IgnoredAny,
     #[serde(default, rename = "key_error")]
     _key_error: IgnoredAny,
     #[serde(default, rename = "value_error")]
@@ -130,7 +126,6 @@ mod tests {
             (r#"{"value":"v","key_bytes":null,"value_bytes":1,"value_error":"why"}"#, None),
             (r#"{"value":"v","headers":[{"name":{"base64":"aA=="}}]}"#, None),
             (r#"{"value":{"prefix":"v","bytes":2}}"#, Some("truncated")),
-            (r#"{"value":"v","key_message":"a.K","value_message":"a.V"}"#, None),
             (r#"{"value":"v","omitted_headers":1}"#, Some("truncated")),
             (r#"{"value":"v","headers":[{"name":{"base64":"/w=="}}]}"#, Some("must be UTF-8")),
             (r#"{"value":{"id":1}}"#, Some("an object with `base64`")),

@@ -18,8 +18,6 @@
  * @property {number} [omitted_headers]
  * @property {Schema} [key_schema]
  * @property {Schema} [value_schema]
- * @property {string} [key_message] The Protobuf message.
- * @property {string} [value_message]
  * @property {string} [key_error]
  * @property {string} [value_error]
  */

@@ -58,9 +58,9 @@ function partOf(stored, shown, part) {
   const [kept, schema] = [editable(bytes), shown[`${part}_schema`]];
   if (schema && !isTruncated(shown[part])) {
     const subject = schema.subject === null ? "" : `${schema.subject}@${schema.version}`;
-    const [text, message] = [String(shown[part]), shown[`${part}_message`] ?? ""];
+    const text = String(shown[part]);
     const protobufSubject = schema.format.toUpperCase() === "PROTOBUF" ? subject : undefined;
-    return { encoding: "schema", text, subject, message, protobufSubject, kept };
+    return { encoding: "schema", text, subject, message: "", protobufSubject, kept };
   }
   if (typeof kept === "string") return { ...BLANK, text: kept, kept };
   return { ...BLANK, encoding: "base64", text: kept.base64, kept };
