@@ -129,12 +129,15 @@ pub(super) struct Lane {
     rank: i64,
     /// In the order of printing.
     found: VecDeque<Found>,
+    /// Whether the last window had a record that meets the filters.
+    pub(super) has_matched: bool,
 }
 
 impl Lane {
     pub(super) fn new(partition: i32, order: Order, unread: Range<i64>, width: u64) -> Lane {
         assert!(unread.start <= unread.end && width > 0, "{unread:?} by {width}");
-        Lane { partition, order, unread, width, rank: i64::MIN, found: VecDeque::new() }
+        let found = VecDeque::new();
+        Lane { partition, order, unread, width, rank: i64::MIN, found, has_matched: false }
     }
 
     /// The rank of the next record, or a bound for that rank. `None` at the end.
@@ -204,7 +207,7 @@ impl Lane {
             self.rank = self.rank.max(one.rank);
             one.rank = self.rank;
         }
-        self.found = found;
+        (self.has_matched, self.found) = (!found.is_empty(), found);
         if has_overflowed {
             self.width = range.end.abs_diff(range.start).max(1);
             return;

@@ -84,10 +84,11 @@ impl<'a, S: Source, W: Write> Merge<'a, S, W> {
         Ok(self.lanes.iter().map(|lane| (lane.partition, lane.rest())).collect())
     }
 
-    /// Reads on in each partition that may have a record before the first one at hand.
+    /// Reads on in each partition that may have a record before the next one of a partition that
+    /// has just matched. Without such a partition, all are read on.
     fn read_windows(&mut self) -> Result<(), Failure> {
-        let ready = self.lanes.iter().filter(|lane| lane.is_ready());
-        let first = ready.filter_map(Lane::rank).min().unwrap_or(i64::MAX);
+        let matching = self.lanes.iter().filter(|lane| lane.has_matched);
+        let first = matching.filter_map(Lane::rank).min().unwrap_or(i64::MAX);
         let is_due = |lane: &&Lane| !lane.is_ready() && lane.rank().is_some_and(|it| it <= first);
         let room = Room { records: self.left, bytes: self.bytes };
         let due = self.lanes.iter().filter(is_due);
