@@ -50,6 +50,8 @@ test("a login returns to the view that was asked for, and a logout ends it", asy
 test("the login form appears when the session ends", async () => {
   allowErrors(/status of 401/);
   const page = await open("/nowhere");
+  // A poll of the jobs would notice the end before the click.
+  await page.route("/api/jobs", (route) => route.fulfill({ json: { jobs: [] } }));
   await page.context().clearCookies();
   await link(page, "Topics").click();
   await see(page, "Your session has ended");
