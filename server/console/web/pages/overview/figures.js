@@ -30,7 +30,7 @@ export function Figures({ status, activity }) {
     {
       label: "Topics",
       value: integer(status?.topics),
-      hint: status && plural(status.partitions, "partition"),
+      hint: status && `with internal ones; ${plural(status.partitions, "partition")}`,
       href: paths.topics(),
     },
     {

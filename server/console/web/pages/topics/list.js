@@ -72,9 +72,12 @@ export function TopicList() {
   /** @type {ReturnType<typeof useDetailedList<Listed>>} */
   const { list, details } = useDetailedList(["topic", "list"], "--details", "topics", "name");
   const [internal, setInternal] = useParam("internal");
+  // Whoever searches for `_schemas` wants to find that topic.
+  const [search] = useParam("q");
+  const showsAll = Boolean(internal) || search.trim().startsWith("_");
   const rows = useMemo(
-    () => (list.data ?? []).filter((topic) => internal || !isInternal(topic)),
-    [list.data, internal],
+    () => (list.data ?? []).filter((topic) => showsAll || !isInternal(topic)),
+    [list.data, showsAll],
   );
   const toolbar = html`
     <${CheckboxField}
