@@ -14,14 +14,17 @@ use crate::report::Space;
 
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Calls at a time, so that no more pile up behind those that hang.
-static CALLS: Semaphore = Semaphore::const_new(4);
+thread_local! {
+    /// Calls at a time, so that no more pile up behind those that hang. The recorder's thread has
+    /// its own, and so cannot starve scrapes.
+    static CALLS: Arc<Semaphore> = Arc::new(Semaphore::new(4));
+}
 
 /// What the call returns, if it does in time.
 pub(super) async fn call<T: Send + 'static>(
     call: impl FnOnce() -> Option<T> + Send + 'static,
 ) -> Option<T> {
-    let permit = CALLS.try_acquire().ok()?;
+    let permit = CALLS.with(Arc::clone).try_acquire_owned().ok()?;
     timeout(PATIENCE, spawn_blocking(move || (call(), permit).0)).await.ok()?.ok()?
 }
 
@@ -47,4 +50,30 @@ fn space_of(directory: &Path) -> Option<Space> {
     let found = statvfs(directory).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
     Some(Space { free_bytes: bytes(found.f_bavail), total_bytes: bytes(found.f_blocks) })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::RwLock;
+    use std::thread;
+
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn calls_that_hang_refuse_only_those_of_their_own_thread() {
+        static DISK: RwLock<()> = RwLock::new(());
+        let runtime = || tokio::runtime::Builder::new_current_thread().enable_time().build();
+        let own = runtime().expect("a runtime");
+        let _hang = DISK.write();
+        own.block_on(async {
+            for _ in 0..4 {
+                assert!(call(|| DISK.read().ok().map(drop)).now_or_never().is_none());
+            }
+            assert_eq!(call(|| Some(1)).await, None);
+        });
+        let other = thread::spawn(move || runtime().expect("a runtime").block_on(call(|| Some(1))));
+        assert_eq!(other.join().expect("no panic"), Some(1));
+    }
 }
