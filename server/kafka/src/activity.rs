@@ -12,17 +12,20 @@ use crate::call::Call;
 const TOPIC: u64 = 768;
 
 /// Bytes of memory for the response to a query.
-pub(crate) fn memory(image: &Image, query: &ActivityQuery) -> u64 {
+fn memory(image: &Image, query: &ActivityQuery) -> u64 {
     RESPONSE_BYTES + listed_topics(query).min(image.topic_count()) as u64 * TOPIC
 }
 
 /// Waits for the rates if the query says so. The work thread is to call the result.
 pub(crate) async fn prepare(
-    call: &Call,
+    call: &mut Call,
     query: ActivityQuery,
 ) -> impl FnOnce() -> BrokerActivity + Send + use<> {
     let (monitor, access) = (call.broker.monitor.clone(), call.access());
     let rates = monitor.activity.rates(&query).await;
+    // Not before the wait, in which other requests need the memory.
+    let bytes = memory(&call.broker.image(), &query);
+    call.grow(bytes).await;
     move || {
         monitor.activity.report(&query, rates.as_deref(), |kind, name| {
             access.allows_quietly(Operation::Describe, kind, name)

@@ -51,8 +51,7 @@ impl Handler for DescribeLogDirsRequest {
         per_element: PARTITION,
         extra: |image, request| {
             let all = if request.topics.is_none() { image.partition_count() } else { 0 };
-            let asked = request.activity.as_ref().map(|query| activity::memory(image, query));
-            ExtraMemory { request: 0, state: all * PARTITION + asked.unwrap_or(0) }
+            ExtraMemory { request: 0, state: all * PARTITION }
         },
     };
 
@@ -62,7 +61,7 @@ impl Handler for DescribeLogDirsRequest {
         let host = broker.is_clustered().then(|| BrokerId(broker.id()));
         let choose = move || (Chosen::by(&image, host, self.topics), charge);
         let (chosen, charge) = broker.shard.offload(choose).await;
-        let call = Call { charge, ..call };
+        let mut call = Call { charge, ..call };
         let logs = broker.describe(&chosen.partitions).await;
         let mut directories = broker.directories().await;
         let dedicated = broker.config.layout().dedicated_metadata_dir.clone();
@@ -78,7 +77,7 @@ impl Handler for DescribeLogDirsRequest {
             found.merge(broker.shard.offload(move || monitor.file_findings()).await);
         }
         let report = match self.activity {
-            Some(query) => Some(activity::prepare(&call, query).await),
+            Some(query) => Some(activity::prepare(&mut call, query).await),
             None => None,
         };
         call.respond_offloaded(move || {
