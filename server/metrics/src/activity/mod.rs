@@ -133,7 +133,10 @@ impl Activity {
     pub(crate) fn record(&self, mut sample: ActivitySample, lifetime: Lifetime) {
         let mut recorded = self.recorded();
         if let Some(backlog) = &recorded.backlog {
-            (sample.lag_records, sample.lag_ms) = (backlog.records, backlog.lag_ms);
+            // A partial sum would show the lag falling during an outage.
+            if backlog.is_complete {
+                (sample.lag_records, sample.lag_ms) = (backlog.records, backlog.lag_ms);
+            }
             sample.log_bytes = backlog.log_bytes;
         }
         recorded.history.push(sample);
@@ -200,10 +203,27 @@ mod tests {
         let activity = Activity::default();
         let group = |name: &str| LaggingGroup { name: name.into(), ..LaggingGroup::default() };
         let groups = vec![group("hidden"), group("shown")];
-        activity.set_backlog(Some(Backlog { records: 7, groups, ..Backlog::default() }));
+        activity.set_backlog(Some(Backlog {
+            records: 7,
+            groups,
+            is_complete: true,
+            ..Backlog::default()
+        }));
         let sample = ActivitySample { time_ms: PERIOD_MS, ..ActivitySample::default() };
         activity.record(sample, Lifetime::default());
         let report = activity.report(&ActivityQuery::default(), None, |_, name| name == "shown");
         assert_eq!((report.groups, report.samples[0].lag_records), (vec![group("shown")], 7));
+    }
+
+    #[test]
+    fn an_incomplete_survey_leaves_a_gap_in_the_lag() {
+        for (is_complete, expected) in [(true, 7), (false, -1)] {
+            let activity = Activity::default();
+            activity.set_backlog(Some(Backlog { records: 7, is_complete, ..Backlog::default() }));
+            let sample = ActivitySample { time_ms: PERIOD_MS, ..ActivitySample::default() };
+            activity.record(sample, Lifetime::default());
+            let report = activity.report(&ActivityQuery::default(), None, |_, _| true);
+            assert_eq!(report.samples[0].lag_records, expected);
+        }
     }
 }
