@@ -30,6 +30,8 @@ pub(super) struct Leaders {
     client: Client,
     /// The brokers that this scrape does not ask again.
     failed: BTreeSet<i32>,
+    /// The partitions whose offsets this scrape has asked for. A leader logs every denial.
+    asked: BTreeSet<TopicPartition>,
 }
 
 impl Leaders {
@@ -38,12 +40,13 @@ impl Leaders {
         // The image has every address, so no broker is asked for metadata.
         let pool = Pool::new(Arc::new(Direct { bootstrap: String::new(), options }));
         let client = pool.client(Identity::Node).with_timeout(TIMEOUT);
-        Leaders { listener, client, failed: BTreeSet::new() }
+        Leaders { listener, client, failed: BTreeSet::new(), asked: BTreeSet::new() }
     }
 
     /// Begins a scrape.
     pub(super) fn forget_failures(&mut self) {
         self.failed.clear();
+        self.asked.clear();
     }
 
     /// Asks all leaders at once. Partitions whose leader does not respond are left out.
@@ -54,7 +57,9 @@ impl Leaders {
     ) -> Ranges {
         let mut by_leader: BTreeMap<i32, (Broker, Vec<TopicPartition>)> = BTreeMap::new();
         for partition in BTreeSet::from_iter(partitions) {
-            if let Some(leader) = self.leader(image, partition) {
+            if let Some(leader) = self.leader(image, partition)
+                && self.asked.insert(partition)
+            {
                 by_leader.entry(leader.id).or_insert((leader, Vec::new())).1.push(partition);
             }
         }
