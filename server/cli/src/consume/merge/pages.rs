@@ -76,7 +76,7 @@ impl Page {
             let rest = Merge::new(&mut *reader, &mut *printer, &ranges, self.order, self.count);
             let rest = rest.run()?;
             if self.has_cursors && (is_first || len(&ranges) > 0) {
-                write_cursors(printer, &self.cursors(&spans, &rest, printer.read))?;
+                write_cursors(printer, &self.cursors(&spans, &rest, &ends, printer.read))?;
             } else if !is_first && len(&rest) > 0 {
                 progress::note(format_args!("skipped {} offsets to keep up", len(&rest)));
             }
@@ -103,8 +103,16 @@ impl Page {
         }
     }
 
-    fn cursors(self, spans: &[Span], rest: &Ranges, read: usize) -> Cursors {
-        let (mut older, mut newer, mut has_newer) = (BTreeMap::new(), BTreeMap::new(), false);
+    /// A partition without a span is offline, and keeps its offset in `ends`.
+    fn cursors(
+        self,
+        spans: &[Span],
+        rest: &Ranges,
+        ends: &BTreeMap<i32, i64>,
+        read: usize,
+    ) -> Cursors {
+        let (mut older, mut newer, mut has_newer) = (BTreeMap::new(), ends.clone(), false);
+        newer.retain(|partition, _| !rest.contains_key(partition));
         for span in spans {
             let (all, rest) = (self.range(span), &rest[&span.partition]);
             let (first, next) = match self.order {
@@ -215,9 +223,16 @@ mod tests {
             (Order::Oldest, [10..50, 20..50], "start", "1:20", true, 70),
         ] {
             let page = Page { order, count: 1, has_cursors: true };
-            let found = page.cursors(&[span(0), span(1)], &(0..).zip(rest).collect(), 0);
+            let found =
+                page.cursors(&[span(0), span(1)], &(0..).zip(rest).collect(), &BTreeMap::new(), 0);
             let (has_older, older, newer) = (older != "start", older.into(), newer.into());
             assert_eq!(found, Cursors { older, has_older, newer, has_newer, remaining, read: 0 });
         }
+    }
+
+    #[test]
+    fn an_offline_partition_keeps_its_cursor() {
+        let page = Page { order: Order::Newest, count: 1, has_cursors: true };
+        assert_eq!(page.cursors(&[], &Ranges::new(), &[(3, 7)].into(), 0).newer, "3:7");
     }
 }
