@@ -100,7 +100,7 @@ function ActionDialog(props) {
   const previewed = usePreview(outcome ? null : (preview ?? null), input, isIdle);
   const hasConfirm = typeof confirm === "string";
   const isConfirmed = !hasConfirm || typed === confirm || typed === visible(confirm);
-  const isPreviewed = !preview || previewed.data !== undefined;
+  const isPreviewed = !preview || (previewed.data !== undefined && !previewed.error);
   const obstacle = isIdle && (props.disabled || props.outdated);
   const isReady = Boolean(args) && isConfirmed && isPreviewed && isIdle && !obstacle;
 
