@@ -205,6 +205,7 @@ def check_tls_with_tokens_and_certificates(site):
 def check_a_user_has_only_its_own_rights_on_every_node(site):
     nodes, topic = site.cluster, "console-rights"
     admin, nobody = Console.of(nodes[0]), Console.of(nodes[0], "nobody")
+    earlier = {job["id"] for job in nobody.jobs()}
     admin.values("topic", "create", topic, "--partitions=3")
     for partition in range(3):
         admin.values("produce", topic, f"--partition={partition}", input="hidden\n")
@@ -222,7 +223,7 @@ def check_a_user_has_only_its_own_rights_on_every_node(site):
     ):
         nobody.failure(*args, input="x\n")
     assert "hidden" not in nobody.web.get(export_path("consume", topic)).error(422)
-    jobs = [job["args"][0] for job in nobody.jobs()]
+    jobs = [job["args"][0] for job in nobody.jobs() if job["id"] not in earlier]
     expect(jobs, ["cluster", "acl", "produce", "topic"], "the user's own jobs")
     nobody.web.delete(f"/api/jobs/{admin.jobs()[0]['id']}").error(404)
 
