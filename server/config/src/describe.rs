@@ -149,6 +149,16 @@ pub fn describe_cluster(config: &Config) -> Vec<ConfigEntry> {
 /// The settings of a topic that sets `overrides`, by name.
 #[must_use]
 pub fn describe_topic(config: &Config, overrides: &BTreeMap<String, String>) -> Vec<ConfigEntry> {
+    describe_topic_keys(config, overrides, |_| true)
+}
+
+/// Like [`describe_topic`], at the cost of only those settings whose names are wanted.
+#[must_use]
+pub fn describe_topic_keys(
+    config: &Config,
+    overrides: &BTreeMap<String, String>,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Vec<ConfigEntry> {
     let settings = config.settings();
     let (values, _) = TopicValues::new(settings, overrides);
     let describe = |setting: &'static Setting| {
@@ -163,7 +173,7 @@ pub fn describe_topic(config: &Config, overrides: &BTreeMap<String, String>) -> 
     // Tools copy described configs to clusters of Apache Kafka, which refuses Confluent's.
     let is_shown =
         |row: &&Setting| !row.name.starts_with("confluent.") || values.own(row.name).is_some();
-    table::topic().filter(is_shown).map(describe).collect()
+    table::topic().filter(|row| is_wanted(row.name)).filter(is_shown).map(describe).collect()
 }
 
 /// The settings of a group that sets `overrides`, by name.

@@ -26,7 +26,7 @@ use crate::translate::ApiError;
 use corelog_config::broker::Config;
 use corelog_config::describe::{
     ConfigEntry, SynonymValue, describe_broker, describe_client_metrics, describe_cluster,
-    describe_group, describe_topic,
+    describe_group, describe_topic_keys,
 };
 use corelog_config::origin::Origin;
 
@@ -110,23 +110,23 @@ pub(crate) fn describe_resource(
     request: &DescribeConfigsRequest,
     resource: &DescribeConfigsResource,
 ) -> DescribeConfigsResult {
-    let found = find(config, image, resource);
+    let keys = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
+    let keys: Option<BTreeSet<&str>> = keys.map(|keys| keys.iter().map(|key| &**key).collect());
+    let is_wanted = |name: &str| keys.as_ref().is_none_or(|keys| keys.contains(name));
+    let found = find(config, image, resource, &is_wanted);
     let (error, entries) = match found {
         Ok(entries) => (None, entries),
         Err(error) => (Some(error), Vec::new()),
     };
     let (error_code, error_message) = ApiError::fields(error);
-    let keys = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
-    let keys: Option<BTreeSet<&str>> = keys.map(|keys| keys.iter().map(|key| &**key).collect());
-    let is_wanted = |entry: &ConfigEntry| keys.as_ref().is_none_or(|k| k.contains(&*entry.name));
-    let wanted = entries.into_iter().filter(is_wanted);
+    let wanted = entries.into_iter().filter(|entry| is_wanted(&entry.name));
     let mut configs: Vec<_> = wanted.map(|entry| shown(request, entry)).collect();
     if config.cluster.is_some()
         && resource.resource_type == BROKER
         && resource.resource_name.is_empty()
     {
         let stored = image.broker_configs(None);
-        let is_wanted = |name: &&str| keys.as_ref().is_none_or(|keys| keys.contains(name));
+        let is_wanted = |name: &&str| is_wanted(name);
         let is_foreign = |name: &&str| configs.iter().all(|one| *one.name != **name);
         let foreign = stored.keys().map(String::as_str).filter(is_wanted).filter(is_foreign);
         configs.append(&mut foreign.map(foreign_default).collect());
@@ -144,9 +144,10 @@ fn find(
     config: &Arc<Config>,
     image: &Image,
     resource: &DescribeConfigsResource,
+    is_wanted: &dyn Fn(&str) -> bool,
 ) -> Result<Vec<ConfigEntry>, ApiError> {
     match resource.resource_type {
-        TOPIC => topic(config, image, &resource.resource_name),
+        TOPIC => topic(config, image, &resource.resource_name, is_wanted),
         BROKER => broker(config, &resource.resource_name),
         BROKER_LOGGER => logger_configs::describe(config.node_id, &resource.resource_name),
         GROUP => group(config, image, &resource.resource_name),
@@ -159,12 +160,17 @@ fn find(
     }
 }
 
-fn topic(config: &Arc<Config>, image: &Image, topic: &str) -> Result<Vec<ConfigEntry>, ApiError> {
+fn topic(
+    config: &Arc<Config>,
+    image: &Image,
+    topic: &str,
+    is_wanted: &dyn Fn(&str) -> bool,
+) -> Result<Vec<ConfigEntry>, ApiError> {
     name::check(topic)
         .map_err(|fault| ApiError::new(ErrorCode::InvalidTopicException, fault.to_string()))?;
     let topic =
         image.topic(topic).ok_or_else(|| ApiError::from(ErrorCode::UnknownTopicOrPartition))?;
-    let mut entries = describe_topic(config, &topic.configs);
+    let mut entries = describe_topic_keys(config, &topic.configs, is_wanted);
     // Internal topics never cache.
     for entry in entries.iter_mut().filter(|it| it.name == "write.caching" && topic.is_internal()) {
         entry.value = Some("false".into());
