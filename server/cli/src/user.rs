@@ -104,7 +104,9 @@ pub(super) fn run(command: UserCommand) -> Result<(), Failure> {
                 variable: "CORELOG_NEW_PASSWORD",
                 prompts: &["New password: ", "Repeat it: "],
             };
-            let is_input = source.file == Some(Path::new("-")) || embedded::current().is_some();
+            // A file of that name takes precedence, as in every release.
+            let is_dash = |file: &Path| file == Path::new("-") && !file.exists();
+            let is_input = embedded::current().is_some() || source.file.is_some_and(is_dash);
             let password = match is_input {
                 true => source.read_from(embedded::stdin(), |warning| progress::note(warning)),
                 false => source.read(),

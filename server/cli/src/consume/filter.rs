@@ -24,7 +24,7 @@ const FIELDS: &str = "key, value, key.PATH, value.PATH, header.NAME, timestamp";
 /// Each before those that it begins with.
 const OPERATORS: [&str; 8] = ["!=", "!~", "<=", ">=", "=", "~", "<", ">"];
 
-/// A longer object or array is tested as it is written, not in compact form.
+/// In the console, a longer object or array is tested as it is written, not in compact form.
 const COMPACTED_BYTES: usize = 256 << 10;
 
 /// A compiled regular expression in the console, and the cache of its lazy DFA.
@@ -152,7 +152,7 @@ impl Test {
             return self.holds(bytes);
         }
         let Some(json) = path::find(bytes, steps) else { return false };
-        if json.len() > COMPACTED_BYTES && !json.starts_with('"') {
+        if json.len() > COMPACTED_BYTES && !json.starts_with('"') && is_terminal_forbidden() {
             return self.holds(json.as_bytes());
         }
         match serde_json::from_str::<Value>(json).unwrap_or_default() {
@@ -218,6 +218,15 @@ mod tests {
             let filter: Filter = text.parse().expect(text);
             let chosen = records.iter().flatten().filter(|record| filter.accepts(record));
             assert_eq!(chosen.map(|record| record.offset.0).collect::<Vec<_>>(), offsets, "{text}");
+        }
+    }
+
+    #[test]
+    fn an_array_of_any_length_is_tested_in_compact_form() {
+        let test = Test::new("~", "1,2").expect("valid");
+        for length in [1, COMPACTED_BYTES] {
+            let json = format!(r#"{{"a": [1, 2, "{}"]}}"#, "x".repeat(length));
+            assert!(test.holds_at(Some(json.as_bytes()), &["a".to_owned()]), "{length}");
         }
     }
 
