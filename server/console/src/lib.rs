@@ -31,5 +31,5 @@ mod slots;
 pub use axum::http;
 pub use commands::{Command, Commands, Dialers, Effect, Exit, Invocation, Services, Terminal};
 pub use console::{Host, Settings};
-pub use limits::log_refusal;
+pub use limits::{log_refusal, shortened};
 pub use routes::router;

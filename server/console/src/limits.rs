@@ -56,7 +56,8 @@ pub fn log_refusal(why: &str) {
 }
 
 /// `text`, or its first `limit` bytes and an ellipsis.
-pub(crate) fn shortened(text: &str, limit: usize) -> String {
+#[must_use]
+pub fn shortened(text: &str, limit: usize) -> String {
     match text.len() > limit {
         true => format!("{}…", &text[..text.floor_char_boundary(limit)]),
         false => text.to_owned(),

@@ -1,5 +1,6 @@
 //! The states of a connector and its tasks.
 
+use corelog_console::shortened;
 use serde::{Deserialize, Serialize};
 
 use super::plugins::Passwords;
@@ -101,11 +102,6 @@ fn cause(trace: &str) -> &str {
     innermost.or_else(|| trace.lines().next()).unwrap_or_default()
 }
 
-fn shortened(text: &str, characters: usize) -> String {
-    let end = text.char_indices().nth(characters);
-    end.map_or_else(|| text.to_owned(), |(end, _)| format!("{}...", &text[..end]))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -116,7 +112,7 @@ mod tests {
             ("", ""),
             ("A: a\n\tat x", "A: a"),
             ("A: a\nCaused by: B: b\n\tat x\nCaused by: C: c\n\t... 1 more", "C: c"),
-            ("\u{e4}\u{e4}\u{e4}\u{e4}\u{e4}", "\u{e4}\u{e4}\u{e4}\u{e4}..."),
+            ("\u{e4}\u{e4}\u{e4}\u{e4}\u{e4}", "\u{e4}\u{e4}\u{2026}"),
         ] {
             assert_eq!(shortened(cause(trace), 4), error);
         }

@@ -13,6 +13,7 @@ use corelog_core::log::ReadError;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
 use corelog_drive::{Answer, Close};
+use corelog_metrics::activity::signed;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsRequest,
@@ -239,10 +240,6 @@ fn retention(described: &Described) -> LogRetention {
         compacted_ms_ago: or_none(described.cleaned_ms_ago),
         uncompactable: described.uncleanable.as_deref().map(|why| Str::from(why.to_owned())),
     }
-}
-
-fn signed(number: u64) -> i64 {
-    i64::try_from(number).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

@@ -74,7 +74,8 @@ pub fn listed_topics(query: &ActivityQuery) -> usize {
 }
 
 /// A count as the protocol has it.
-pub(crate) fn signed(number: u64) -> i64 {
+#[must_use]
+pub fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
