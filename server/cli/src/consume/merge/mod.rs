@@ -26,6 +26,7 @@ use super::budget;
 use super::printer::{Outcome, Print, Printer};
 use super::reader::Extent;
 use crate::failure::Failure;
+use crate::progress;
 pub(super) use lane::Order;
 use lane::{Lane, Output, Room, Window};
 pub(super) use pages::Page;
@@ -80,6 +81,9 @@ impl<'a, S: Source, W: Write> Merge<'a, S, W> {
             self.read_windows()?;
             self.print_ready()?;
             self.printer.flush()?;
+            let percent =
+                progress::percent(self.total.saturating_sub(unread(&self.lanes)), self.total);
+            progress::set(format_args!("{percent} %, {}", self.printer.counts()));
         }
         Ok(self.lanes.iter().map(|lane| (lane.partition, lane.rest())).collect())
     }
