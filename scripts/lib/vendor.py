@@ -16,7 +16,7 @@ COPIES = {
     "preact.js": "preact/dist/preact.mjs",
     "hooks.js": "preact/hooks/dist/hooks.mjs",
     "htm.js": "htm/dist/htm.mjs",
-    "uplot.js": "uplot/dist/uPlot.esm.js",
+    "uplot.js": "uplot/dist/uPlot.iife.min.js",
     "uplot.css": "uplot/dist/uPlot.min.css",
 }
 # These lead tsc from a vendored file to the types of its package.
@@ -35,6 +35,8 @@ def expected() -> dict[str, bytes]:
         # Without an import map, a browser needs a path. The source maps are not vendored.
         content = (PACKAGES / source).read_bytes().replace(b'from"preact"', b'from"./preact.js"')
         files[name] = re.sub(rb"//# sourceMappingURL=.*\n?", b"", content)
+    # The package has no minified module.
+    files["uplot.js"] += b"export default uPlot;\n"
     licences = []
     for package in sorted({source.split("/")[0] for source in COPIES.values()}):
         version = json.loads((PACKAGES / package / "package.json").read_bytes())["version"]
