@@ -74,10 +74,11 @@ async function follow({ path, text, waitMs }) {
   return { rows, complete };
 }
 
-/** `follow` in an open console. If `first` is another area, the time includes loading the code. */
+/** `follow` in a console that has shown `first` until its connections were idle. */
 async function appear({ first, path, text }) {
   const page = await newPage();
   await load(page, first);
+  await page.waitForLoadState("networkidle");
   const times = await page.evaluate(follow, { path, text, waitMs: WAIT_MS });
   await page.close();
   return times;

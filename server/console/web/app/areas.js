@@ -1,6 +1,6 @@
-// The areas of the console. Each is imported when the user first opens it.
+// The areas of the console. Most are imported when the user first opens them.
 
-import { html, useLayoutEffect, useState } from "../lib/html.js";
+import { html, useEffect, useLayoutEffect, useState } from "../lib/html.js";
 import { useRoute } from "../lib/router.js";
 import { Button } from "../ui/button.js";
 import { Boundary, Empty, Notice, Skeleton } from "../ui/loaded.js";
@@ -39,6 +39,13 @@ export function preloadArea() {
   if (area) load(area);
 }
 
+/** Imports the areas with the longest lists, so that a click on one waits only for its data. */
+function preloadLists() {
+  for (const area of AREAS) {
+    if (["topics", "groups"].includes(area.id) && !loaded.has(area)) load(area);
+  }
+}
+
 function NotFound() {
   return html`<${Page} title="Page not found">
     <${Empty} icon="search" title="The console has no page at this address">
@@ -56,6 +63,7 @@ export function CurrentArea() {
   useLayoutEffect(() => {
     if (area && !component) load(area).then(() => redraw({}));
   }, [area]);
+  useEffect(() => void (component && preloadLists()), [component]);
   if (!area) return html`<${NotFound} />`;
   if (!component)
     return html`<div class="page"><${Skeleton} label="Loading ${area.label}" /></div>`;

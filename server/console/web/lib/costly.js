@@ -11,10 +11,15 @@ import { useMemo, useRef } from "./html.js";
 // The second answer comes early: brokers measure rates only once they have been asked.
 const SECOND_POLL_MS = 2000;
 const LEAST_POLL_MS = 5000;
-// A command runs for about a twentieth of the time.
-const REST_FACTOR = 20;
+// A command runs for about 0.5 % of the time, so that ten open consoles cost producers little.
+const REST_FACTOR = 200;
 // Brokers stop measuring rates a minute after the last request.
 const MOST_POLL_MS = 45_000;
+
+/** @param {number} started When a command that has just ended began, by `performance.now`. */
+export function restAfter(started) {
+  return Math.min(MOST_POLL_MS, REST_FACTOR * (performance.now() - started));
+}
 
 /**
  * Like `useCommand`, with polls in proportion to the command's time.
@@ -30,7 +35,7 @@ export function useCostlyCommand(args) {
       // A failure takes long because of its retries, which says nothing about the cost.
       last.refreshMs = LEAST_POLL_MS;
       const { value, notes } = await run(args ?? [], context);
-      const rest = Math.min(MOST_POLL_MS, REST_FACTOR * (performance.now() - started));
+      const rest = restAfter(started);
       last.refreshMs = context.isBackground ? Math.max(LEAST_POLL_MS, rest) : SECOND_POLL_MS;
       last.notes = notes;
       return value;

@@ -47,12 +47,12 @@ const AGED_PARTITIONS: usize = 20;
 /// for a node that hangs, and samples repeat its lag until the next survey.
 const PAUSE_AFTER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The pause after a survey that took so long: surveys take 2% of the time while somebody
+/// The pause after a survey that took so long: surveys take 1% of the time while somebody
 /// watches, and 0.5% otherwise. Unwatched, it also grows with each incomplete survey in a row,
 /// since a leader that denies this broker's requests logs every denial.
 fn pause(took: Duration, is_watched: bool, incomplete: u32) -> Duration {
     let (factor, least) = match is_watched {
-        true => (50, PERIOD),
+        true => (100, PERIOD),
         false => (200, (3 * PERIOD).saturating_mul(incomplete.max(1))),
     };
     let most = if incomplete > 0 { PAUSE_AFTER_TIMEOUT } else { Duration::MAX };
@@ -246,7 +246,7 @@ mod tests {
             (1, false, 0, 15),
             (1, false, 4, 60),
             (1, false, u32::MAX, 300),
-            (400, true, 0, 20),
+            (400, true, 0, 40),
             (400, false, 0, 80),
             (9_000, true, 0, 300),
             (3_000, true, 9, 30),

@@ -1,7 +1,9 @@
 // The output of `corelog cluster status`, and the badges of a node's state.
 
-import { useCommand } from "../../lib/api.js";
-import { html } from "../../lib/html.js";
+import { run } from "../../lib/api.js";
+import { restAfter } from "../../lib/costly.js";
+import { html, useRef } from "../../lib/html.js";
+import { useLoader } from "../../lib/query.js";
 import { paths } from "../../lib/router.js";
 import { Badge, Meter } from "../../ui/display.js";
 import { bytes } from "../../lib/format.js";
@@ -26,14 +28,25 @@ import { bytes } from "../../lib/format.js";
  * @typedef {import("../../lib/api.js").Query<Status>} StatusQuery
  */
 
-// The status costs the cluster a look at every partition.
+// The status costs the cluster a look at every partition, so a large one is asked more rarely.
 const REFRESH_MS = 10_000;
+const SLOWEST_REFRESH_MS = 30_000;
 // Where `corelog status` begins to warn of a disk.
 export const FULL = 0.9;
 
 /** @returns {StatusQuery} */
 export function useStatus() {
-  return useCommand(["cluster", "status"], { refreshMs: REFRESH_MS });
+  const last = useRef({ refreshMs: REFRESH_MS }).current;
+  return useLoader("cluster status", last.refreshMs, async (context) => {
+    const started = performance.now();
+    last.refreshMs = REFRESH_MS;
+    const { value, exit, notes } = await run(["cluster", "status"], context);
+    // A node that is down makes the command slow, just when its result matters most.
+    if (value?.healthy && value.reassignments.length === 0) {
+      last.refreshMs = Math.max(REFRESH_MS, Math.min(SLOWEST_REFRESH_MS, restAfter(started)));
+    }
+    return { data: value ?? null, exit, notes };
+  });
 }
 
 /** @param {string} text */
