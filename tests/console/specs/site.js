@@ -214,8 +214,11 @@ test.long("node-killed", async () => {
     await expectData(page, name, text);
     await screenshot(page, `node-killed/${name}`);
   });
+  // The node's sessions have ended with its process.
+  allowErrors(new RegExp(`401.*${victim.url}`));
   await victim.start();
   await orphan.getByText("does not answer").waitFor({ state: "detached" });
+  await orphan.getByRole("button", { name: "Log in" }).waitFor();
 });
 
 if (options.screenshots) {
