@@ -5,6 +5,8 @@ import { createInterface } from "node:readline";
 import { launch } from "../../tests/console/lib/chromium.js";
 
 const WAIT_MS = 180_000;
+/** A list's second request comes this early once, and says nothing about its period. */
+const EARLY_POLL_MS = 4000;
 const browser = await launch();
 /** The pages that `openPages` has opened, each with its requests by command. */
 let recordings = [];
@@ -93,7 +95,8 @@ async function openPages({ paths }) {
       const { args, is_background: isPoll } = request.postDataJSON();
       const key = JSON.stringify(args.filter((word) => !word.startsWith("--since=")));
       const [at, previous] = [Date.now(), requests.get(key)?.at];
-      requests.set(key, { args, at, period_ms: isPoll && previous ? at - previous : null });
+      const isSteady = isPoll && previous && at - previous > EARLY_POLL_MS;
+      requests.set(key, { args, at, period_ms: isSteady ? at - previous : null });
     });
     recordings.push({ page, requests });
     await load(page, path);
