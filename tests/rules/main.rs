@@ -25,12 +25,19 @@ const EXEMPT_FILES: &[(&str, usize)] = &[];
 const SHORT_FILES: &[(&str, usize)] = &[("engine/core/src/shard/mod.rs", 300)];
 const EXEMPT_FUNCTIONS: &[(&str, &str, usize)] = &[];
 
+/// What the pure crates of the engine must not depend on.
+const IMPURE_CRATES: &[&str] =
+    &["glommio", "tokio", "libc", "rustix", "io-uring", "tracing", "rand", "serde"];
+
 /// Which crates of ours a crate may depend on, and which others it must not.
 const GRAPH: &[(&str, &[&str], &[&str])] = &[
+    ("engine/base", &["corelog-mem"], IMPURE_CRATES),
+    ("engine/metadata", &["corelog-base"], IMPURE_CRATES),
+    ("engine/coordinator", &["corelog-base", "corelog-metadata"], IMPURE_CRATES),
     (
         "engine/core",
-        &["corelog-mem"],
-        &["glommio", "tokio", "libc", "rustix", "io-uring", "tracing", "rand", "serde"],
+        &["corelog-base", "corelog-coordinator", "corelog-mem", "corelog-metadata"],
+        IMPURE_CRATES,
     ),
     ("engine/sys/crc", &[], &["libc", "rustix"]),
     ("engine/sys/gss", &[], &["libc", "rustix"]),
@@ -181,28 +188,31 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("tests/runtime", &[], &["glommio"]),
 ];
 
+/// What the pure crates of the engine must not use.
+const IMPURE_WORDS: &[&str] = &[
+    "async",
+    "await",
+    "HashSet",
+    "Instant::now",
+    "SystemTime",
+    "std::fs",
+    "std::net",
+    "std::thread",
+    "std::env",
+    "std::collections::HashMap",
+    "RandomState",
+    "rand",
+    "println",
+    "corelog_os",
+    "corelog_wire",
+];
+
 /// Words that must not occur in the code (comments and strings aside) below a folder.
 const BANNED: &[(&str, &[&str])] = &[
-    (
-        "engine/core/src",
-        &[
-            "async",
-            "await",
-            "HashSet",
-            "Instant::now",
-            "SystemTime",
-            "std::fs",
-            "std::net",
-            "std::thread",
-            "std::env",
-            "std::collections::HashMap",
-            "RandomState",
-            "rand",
-            "println",
-            "corelog_os",
-            "corelog_wire",
-        ],
-    ),
+    ("engine/base/src", IMPURE_WORDS),
+    ("engine/metadata/src", IMPURE_WORDS),
+    ("engine/coordinator/src", IMPURE_WORDS),
+    ("engine/core/src", IMPURE_WORDS),
     // What must hold must hold in release builds.
     ("engine", &["debug_assert", "debug_assert_eq", "debug_assert_ne"]),
     ("engine/drive/src", &["ErrorCode", "corelog_wire"]),
@@ -249,6 +259,23 @@ const CLOCKS: &[&str] = &[
 
 /// The modules of a crate from top to bottom. Each uses only those below it.
 const LAYERS: &[(&str, &[&str])] = &[
+    (
+        "engine/base/src/",
+        &[
+            "sorted",
+            "producer",
+            "record",
+            "big_endian",
+            "position",
+            "file",
+            "little_endian",
+            "limits",
+            "invariant",
+            "id",
+        ],
+    ),
+    ("engine/metadata/src/", &["balance", "placement", "metadata", "acl"]),
+    ("engine/coordinator/src/", &["transaction", "group", "share"]),
     (
         "engine/core/src/",
         &[
@@ -321,6 +348,9 @@ const LAYERS: &[(&str, &[&str])] = &[
 
 /// Crates in which no module uses itself by way of another.
 const WITHOUT_CIRCLES: &[&str] = &[
+    "engine/base/src/",
+    "engine/metadata/src/",
+    "engine/coordinator/src/",
     "engine/core/src/",
     "engine/sys/mem/src/",
     "engine/sys/os/src/",

@@ -24,7 +24,7 @@ ZERO_ID, UNKNOWN_ID = base64.b64encode(bytes(16)).decode(), base64.b64encode(b"?
 TOPIC = 2
 SET, APPEND, SUBTRACT = 0, 2, 3
 GROUP_OPERATIONS, NOT_ASKED = 3400, -(2 ** 31)
-TABLE = pathlib.Path(__file__).resolve().parents[3] / "engine/core/src/group/pattern/table.tsv"
+TABLE = pathlib.Path(__file__).resolve().parents[3] / "engine/coordinator/src/group/pattern/table.tsv"
 
 TESTS = []
 

@@ -1,0 +1,8 @@
+//! ACLs, metadata records and their image, placement and balance. No I/O, no clock.
+
+pub mod acl;
+pub mod balance;
+pub mod metadata;
+pub mod placement;
+
+use corelog_base::{big_endian, file, id, record, sorted};
