@@ -3,22 +3,23 @@
 mod ask;
 mod commit;
 mod ends;
+mod entry;
 mod foreign;
 mod invariants;
 mod look;
 mod orphans;
 mod outcome;
+mod replay;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use crate::group::history::{Cause, Event, History, Rebalance};
+use crate::group::coordinator::entry::{Group, Groups, end_kind};
+use crate::group::history::{Cause, Event, Rebalance};
 use crate::group::lookup::{Lookup, Matched};
 use crate::group::name::{GroupId, MemberId};
-use crate::group::offsets::Offsets;
 use crate::group::pending::PendingOffsets;
-use crate::group::protocol::classic::ClassicGroup;
-use crate::group::protocol::consumer::{self, ConsumerGroup};
+use crate::group::protocol::consumer;
 use crate::group::protocol::{Before, Kind, Then, Turn};
 use crate::group::record::{Committed, OffsetKey, Record};
 use crate::group::request::{Asker, GroupError, Reply, Within};
@@ -27,7 +28,6 @@ use crate::group::timers::{Timer, Timers};
 use crate::id::{Instant, Now, ProducerId};
 use crate::limits::Limit;
 use crate::metadata::Image;
-use crate::record::TransactionEnd;
 
 /// The number of a batch of records, in the order in which they are to be appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -48,17 +48,6 @@ pub struct Output {
     pub limits: Vec<Limit>,
     /// The transaction that the batch is part of.
     pub within: Option<Within>,
-}
-
-/// Groups by their ids.
-type Groups = BTreeMap<GroupId, Group>;
-
-/// One group. A group that only has offsets is a classic one that nobody ever joined.
-#[derive(Clone, Debug)]
-struct Group {
-    kind: Kind,
-    offsets: Offsets,
-    history: History,
 }
 
 #[derive(Debug)]
@@ -116,102 +105,6 @@ impl GroupCoordinator {
     pub fn learn(&mut self, image: &Arc<Image>) {
         if image.version() >= self.image.version() {
             self.image = image.clone();
-        }
-    }
-
-    /// Takes in a record that is durable, while the partition is read; `within` is the producer of
-    /// the transaction that it is part of.
-    pub fn replay(&mut self, record: Record, within: Option<ProducerId>, now: Now) {
-        let id = record.group().clone();
-        match record {
-            Record::Offset(key, committed) => self.written(within, key, committed, now),
-            Record::ClassicGroup(_, Some(value)) => {
-                self.set_kind(&id, Kind::Classic(ClassicGroup::load(id.clone(), value)));
-            }
-            Record::ClassicGroup(_, None) => {
-                if matches!(self.groups.get(&id), Some(Group { kind: Kind::Classic(_), .. })) {
-                    end_kind(&mut self.groups, &id, now);
-                }
-            }
-            Record::GroupEpoch(_, None) => {
-                if matches!(self.groups.get(&id), Some(Group { kind: Kind::Consumer(_), .. })) {
-                    end_kind(&mut self.groups, &id, now);
-                }
-            }
-            Record::Foreign(_, record) => self.foreign.replay(id, &record),
-            record => self.replay_consumer(&id, &record),
-        }
-    }
-
-    /// A consumer group begins with whichever of its records comes first.
-    fn replay_consumer(&mut self, id: &GroupId, record: &Record) {
-        let is_there = matches!(self.groups.get(id), Some(Group { kind: Kind::Consumer(_), .. }));
-        if !is_there && !record.is_removal() {
-            self.set_kind(id, Kind::Consumer(ConsumerGroup::new(id.clone())));
-        }
-        if let Some(Group { kind: Kind::Consumer(group), .. }) = self.groups.get_mut(id) {
-            group.apply(record);
-        }
-    }
-
-    fn set_kind(&mut self, id: &GroupId, kind: Kind) {
-        match self.groups.get_mut(id) {
-            Some(group) => group.kind = kind,
-            None => {
-                self.groups.insert(id.clone(), Group::of(kind));
-            }
-        }
-    }
-
-    /// An offset is durable: it counts, or will with its transaction.
-    fn written(
-        &mut self,
-        within: Option<ProducerId>,
-        key: OffsetKey,
-        committed: Option<Committed>,
-        now: Now,
-    ) {
-        match (within, committed) {
-            (Some(producer), Some(committed)) => {
-                let id = &key.group;
-                self.groups.entry(id.clone()).or_insert_with(|| Group::new(id.clone(), now));
-                self.pending.add(producer, key, committed);
-            }
-            (_, committed) => {
-                self.pending.replaced(&key, committed.as_ref());
-                self.apply_offset(key, committed, now);
-            }
-        }
-    }
-
-    /// A transaction has ended on the partition.
-    pub fn transaction_ended(&mut self, producer: ProducerId, end: TransactionEnd, now: Now) {
-        if end == TransactionEnd::Committed {
-            self.pending.counts(producer);
-        }
-        for (key, committed) in self.pending.end(producer) {
-            if end == TransactionEnd::Committed {
-                self.apply_offset(key, Some(committed), now);
-            }
-        }
-    }
-
-    fn apply_offset(
-        &mut self,
-        OffsetKey { group: id, topic, partition }: OffsetKey,
-        committed: Option<Committed>,
-        now: Now,
-    ) {
-        match committed {
-            Some(committed) => {
-                let group = self.groups.entry(id.clone()).or_insert_with(|| Group::new(id, now));
-                group.offsets.set(topic, partition, committed);
-            }
-            None => {
-                let Some(group) = self.groups.get_mut(&id) else { return };
-                group.offsets.remove(&topic, partition);
-                outcome::remove_if_unused(&mut self.groups, &self.pending, &id);
-            }
         }
     }
 
@@ -419,78 +312,4 @@ impl GroupCoordinator {
 struct Undo {
     before: Vec<Before>,
     forgotten: Vec<(GroupId, Group)>,
-}
-
-/// A group is no more, but for what it has committed.
-fn end_kind(groups: &mut Groups, id: &GroupId, now: Now) {
-    if let Some(group) = groups.get_mut(id) {
-        group.kind = Kind::Classic(ClassicGroup::new(id.clone(), now.wall));
-        if group.is_unused() {
-            groups.remove(id);
-        }
-    }
-}
-
-impl Group {
-    fn new(id: GroupId, now: Now) -> Group {
-        Group::of(Kind::Classic(ClassicGroup::new(id, now.wall)))
-    }
-
-    fn of(kind: Kind) -> Group {
-        Group { kind, offsets: Offsets::default(), history: History::default() }
-    }
-
-    fn is_unused(&self) -> bool {
-        let Kind::Classic(classic) = &self.kind else { return false };
-        self.offsets.is_empty() && classic.is_unused()
-    }
-
-    /// Whether nobody is in it.
-    fn is_empty(&self) -> bool {
-        match &self.kind {
-            Kind::Classic(classic) => classic.is_empty(),
-            Kind::Consumer(group) => group.is_empty(),
-        }
-    }
-
-    /// Whether a topic's offsets are in use.
-    fn reads(&self, topic: &str) -> bool {
-        match &self.kind {
-            Kind::Classic(classic) => classic.reads(topic),
-            Kind::Consumer(group) => group.reads(topic),
-        }
-    }
-
-    fn resume(&mut self, turn: &mut Turn<'_>) {
-        match &mut self.kind {
-            Kind::Classic(classic) => classic.resume(turn),
-            Kind::Consumer(group) => group.resume(turn),
-        }
-    }
-
-    /// It is what it was before something that could not be written, or was refused. Nobody waits
-    /// in it any more: a rebalance that went on begins anew.
-    fn restored(&mut self, turn: &mut Turn<'_>) {
-        self.resume(turn);
-        if let Kind::Classic(classic) = &mut self.kind
-            && classic.is_rebalancing()
-        {
-            classic.prepare_rebalance(Cause::NotWritten, turn);
-        }
-    }
-
-    fn time_is_over(&mut self, timer: &Timer, member: &MemberId, turn: &mut Turn<'_>) {
-        let kind = &mut self.kind;
-        match (timer, &mut *kind) {
-            (Timer::Session(..), Kind::Classic(classic)) => classic.session_is_over(member, turn),
-            (Timer::Join(_), Kind::Classic(classic)) => classic.join_time_is_over(turn),
-            (Timer::Sync(_), Kind::Classic(classic)) => classic.sync_time_is_over(turn),
-            (Timer::Revocation(..), Kind::Consumer(group)) if !group.is_slow_to_revoke(member) => {}
-            (Timer::Revocation(..) | Timer::Rejoin(..) | Timer::Resync(..), Kind::Consumer(_)) => {
-                consumer::remove(kind, &[member.clone()].into(), Cause::TooSlow, turn);
-            }
-            // Of a group that has changed its protocol since.
-            _ => {}
-        }
-    }
 }

@@ -155,7 +155,7 @@ fn sync(groups: &mut Groups, request: SyncRequest, asker: Asker, turn: &mut Turn
             let result = group.sync(&request, turn);
             return turn.reply_when_durable(asker, Reply::Sync(result));
         }
-        None => GroupError::UnknownMember,
+        _ => GroupError::UnknownMember,
     };
     turn.reply(asker, Reply::Sync(Err(error)));
 }
@@ -169,7 +169,7 @@ fn heartbeat(
         _ if request.group.is_empty() => Err(GroupError::InvalidGroupId),
         Some(Kind::Classic(classic)) => classic.heartbeat(request, turn),
         Some(Kind::Consumer(group)) => group.classic_heartbeat(request, turn),
-        None => Err(GroupError::UnknownMember),
+        _ => Err(GroupError::UnknownMember),
     }
 }
 
@@ -182,7 +182,7 @@ fn leave(
         _ if request.group.is_empty() => Err(GroupError::InvalidGroupId),
         Some(Kind::Classic(classic)) => Ok(classic.leave(&request.members, turn)),
         Some(kind @ Kind::Consumer(_)) => Ok(consumer::leave_all(kind, &request.members, turn)),
-        None => Ok(vec![Err(GroupError::UnknownMember); request.members.len()]),
+        _ => Ok(vec![Err(GroupError::UnknownMember); request.members.len()]),
     }
 }
 
@@ -210,7 +210,7 @@ fn beat(
     if request.epoch < Epoch::JOINING {
         return match &group.kind {
             Kind::Consumer(_) => consumer::leave(&mut group.kind, request, turn),
-            Kind::Classic(_) => Err(not_found("is not a consumer group")),
+            _ => Err(not_found("is not a consumer group")),
         };
     }
     if matches!(group.kind, Kind::Classic(_)) && !joins {
@@ -219,6 +219,6 @@ fn beat(
     consumer::upgrade(&mut group.kind, request, turn)?;
     match &mut group.kind {
         Kind::Consumer(group) => group.heartbeat(request, turn),
-        Kind::Classic(_) => Err(not_found("is not a consumer group")),
+        _ => Err(not_found("is not a consumer group")),
     }
 }

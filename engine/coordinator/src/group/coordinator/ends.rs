@@ -177,7 +177,7 @@ impl Group {
             Kind::Classic(classic) => {
                 !classic.is_empty() && classic.protocol_type() != Some(CONSUMER)
             }
-            Kind::Consumer(_) => false,
+            _ => false,
         }
     }
 

@@ -30,7 +30,7 @@ impl GroupCoordinator {
         let not_found = |what| Refused::new(GroupError::NotFound, format!("Group {id} {what}."));
         Reply::Describe(match self.groups.get(id).map(|group| &group.kind) {
             Some(Kind::Classic(classic)) => Ok(Box::new(classic.describe())),
-            Some(Kind::Consumer(_)) => Err(not_found("is not a classic group")),
+            Some(_) => Err(not_found("is not a classic group")),
             None => Err(not_found("not found")),
         })
     }
@@ -39,7 +39,7 @@ impl GroupCoordinator {
         let not_found = |what| Refused::new(GroupError::NotFound, format!("Group {id} {what}."));
         Reply::DescribeConsumer(match self.groups.get(id).map(|group| &group.kind) {
             Some(Kind::Consumer(group)) => Ok(Box::new(group.describe(&self.settings.consumer))),
-            Some(Kind::Classic(_)) => Err(not_found("is not a consumer group")),
+            Some(_) => Err(not_found("is not a consumer group")),
             None => Err(not_found("not found")),
         })
     }

@@ -62,7 +62,7 @@ pub(super) fn remove_if_unused(groups: &mut Groups, pending: &PendingOffsets, id
 fn classic<'a>(groups: &'a mut Groups, id: &GroupId) -> Option<&'a mut ClassicGroup> {
     match &mut groups.get_mut(id)?.kind {
         Kind::Classic(classic) => Some(classic),
-        Kind::Consumer(_) => None,
+        _ => None,
     }
 }
 

@@ -333,12 +333,12 @@ impl Value for ResolvedRegex {
     }
 }
 
-fn put_names(out: &mut BytesMut, names: &BTreeSet<Arc<str>>) {
+pub(super) fn put_names(out: &mut BytesMut, names: &BTreeSet<Arc<str>>) {
     let names: Vec<_> = names.iter().collect();
     put_list(out, &names, |out, name| put_string(out, name));
 }
 
-fn names(value: &mut Reader<'_>) -> Result<BTreeSet<Arc<str>>, DecodeError> {
+pub(super) fn names(value: &mut Reader<'_>) -> Result<BTreeSet<Arc<str>>, DecodeError> {
     let names = value.list(|value| value.string().map(Arc::from))?;
     Ok(names.into_iter().collect())
 }
@@ -378,7 +378,7 @@ fn held(value: &mut Reader<'_>, epoch: Epoch) -> Result<Held, DecodeError> {
 }
 
 /// Reads the tagged field that is known; others are passed over.
-fn tag<'a>(
+pub(super) fn tag<'a>(
     value: &mut Reader<'a>,
     mut known: impl FnMut(&mut Reader<'a>) -> Result<(), DecodeError>,
 ) -> Result<(), DecodeError> {
