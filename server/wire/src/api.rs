@@ -437,8 +437,10 @@ apis! { $
         };
     76 ShareGroupHeartbeat;
     77 ShareGroupDescribe;
-    78 ShareFetch;
-    79 ShareAcknowledge;
+    78 ShareFetch 1..=2, flexible 0,
+        share_fetch::{ShareFetchRequest, ShareFetchResponse};
+    79 ShareAcknowledge 1..=2, flexible 0,
+        share_acknowledge::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
     80 AddRaftVoter controller 0..=1, flexible 0,
         add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
     81 RemoveRaftVoter controller 0..=0, flexible 0,

@@ -20,6 +20,7 @@ use crate::io::request::{
     Append, AppendError, Appended, Deletion, Described, FetchPart, Fetched, FoundOffset, GroupCall,
     Lookup, MetadataError, Move, Reader, TransactionCall,
 };
+use crate::io::share::{ShareCall, ShareReply};
 use crate::io::verify::{Verified, Verify};
 use crate::log::{Isolation, ReadError};
 use crate::metadata;
@@ -113,6 +114,8 @@ pub enum Message {
     Group(CallId, Box<GroupCall>),
     /// The same of transactions.
     Transaction(CallId, Box<TransactionCall>),
+    /// Asks the leader of share-partitions; needs no credit, as it may be answered late.
+    Share(CallId, Box<ShareCall>),
 }
 
 /// What is asked of an owner.
@@ -168,6 +171,8 @@ pub enum Answer {
     Verify(Result<Verified, ReadError>),
     /// To a `Command`.
     Metadata(Result<metadata::Outcome, MetadataError>),
+    /// To a `Share`.
+    Share(ShareReply),
     /// To a `Forward`.
     Forward(Result<Bytes, PeerFailure>),
     /// To a request of a group.

@@ -25,6 +25,7 @@ pub mod precondition;
 pub mod request;
 pub mod role;
 pub mod setup;
+pub mod share;
 pub(crate) mod throttle;
 pub mod traffic;
 pub mod verify;

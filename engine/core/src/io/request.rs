@@ -16,6 +16,7 @@ use crate::io::followers::ClusterFacts;
 use crate::io::peer::{Envelope, PeerFailure};
 use crate::io::precondition::Precondition;
 use crate::io::role::{ReplicaCounts, Role};
+use crate::io::share::{ShareCall, ShareReply};
 use crate::io::traffic::LogTraffic;
 use crate::io::verify::{Verified, Verify};
 use crate::log::{EpochEnd, Isolation, LogDescription, Offsets, Piece, ReadError};
@@ -61,6 +62,8 @@ pub enum Request {
     Metadata(metadata::Command),
     /// In a cluster, forward a request to the active controller; answered [`Reply::Forward`].
     Forward(Box<Envelope>),
+    /// Ask the leaders of share-partitions; answered [`Reply::Share`].
+    Share(Box<ShareCall>),
     /// Ask a coordinator of groups; answered [`Reply::Group`].
     Group(Box<GroupCall>),
     /// Ask a coordinator of transactions; answered [`Reply::Transaction`].
@@ -119,6 +122,8 @@ pub enum Reply {
     Metadata(Result<metadata::Outcome, MetadataError>),
     /// To [`Request::Forward`]: the controller's response, with its header.
     Forward(Result<Bytes, PeerFailure>),
+    /// To [`Request::Share`].
+    Share(ShareReply),
     /// To [`Request::Group`].
     Group(Result<group::Reply, GroupError>),
     /// To [`Request::Transaction`].

@@ -2,6 +2,7 @@
 
 use crate::error_code::ErrorCode;
 use crate::messages::activity::{ActivityQuery, BrokerActivity};
+use crate::messages::queues::{QueueQuery, QueueReport};
 use crate::messages::shared::NodeFinding;
 use crate::text::Str;
 
@@ -15,6 +16,7 @@ messages! {
         10_002 => include_findings: bool [2..],
         10_003 => verify: Option<VerifyRange> [2..],
         10_004 => activity: Option<ActivityQuery> [2..],
+        10_005 => queues: Option<QueueQuery> [2..],
     }
 
     /// Corelog's own: offsets of a replica that the broker is to read from the device.
@@ -54,6 +56,7 @@ messages! {
         10_002 => findings: Vec<NodeFinding> [2..],
         10_003 => verified: Option<VerifiedRange> [2..],
         10_004 => activity: Option<BrokerActivity> [2..],
+        10_005 => queues: Option<QueueReport> [2..],
     }
 
     /// A directory, and the logs in it.
