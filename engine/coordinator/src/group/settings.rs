@@ -1,10 +1,15 @@
 //! Bounds and times of groups, as the operator sets them (`group.*`, `offsets.*`).
 
+mod streams;
+
 use std::ops::RangeInclusive;
 
 use crate::group::assignor::Assignor;
 use crate::metadata::image::{Configs, Image};
 use crate::metadata::record::BrokerId;
+use crate::share::settings::ShareSettings;
+
+pub use streams::{STICKY_ASSIGNOR, StreamsGroupConfig, StreamsSettings};
 
 /// A group's own config for how long its members may be silent.
 pub const SESSION_CONFIG: &str = "consumer.session.timeout.ms";
@@ -34,6 +39,10 @@ pub struct GroupSettings {
     pub max_groups: usize,
     /// Those of consumer groups (`group.consumer.*`).
     pub consumer: ConsumerSettings,
+    /// Those of share groups, of their partitions and of the share coordinator.
+    pub share: ShareSettings,
+    /// Those of streams groups (`group.streams.*`).
+    pub streams: StreamsSettings,
     /// Whose dynamic configs count over these.
     pub broker: BrokerId,
 }
@@ -197,6 +206,8 @@ impl Default for GroupSettings {
             expiry_interval_ms: 600_000,
             max_groups: 1_000_000,
             consumer: ConsumerSettings::default(),
+            share: ShareSettings::default(),
+            streams: StreamsSettings::default(),
             broker: BrokerId(1),
         }
     }

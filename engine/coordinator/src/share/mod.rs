@@ -6,3 +6,4 @@ pub mod state;
 
 pub use key::ShareKey;
 pub use state::request::{DeliveryState, StateBatch};
+pub mod settings;

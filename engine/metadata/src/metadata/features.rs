@@ -10,8 +10,7 @@ use crate::metadata::refusal::{FeatureFault, FeatureRefusal};
 use crate::metadata::registration::SUPPORTED;
 
 /// Kafka's features that can only be off here.
-const ALWAYS_OFF: [&str; 4] =
-    [KRAFT_VERSION, "eligible.leader.replicas.version", "share.version", "streams.version"];
+const ALWAYS_OFF: [&str; 2] = [KRAFT_VERSION, "eligible.leader.replicas.version"];
 
 /// A record for each level that changes, if all of them can.
 pub(super) fn decide(

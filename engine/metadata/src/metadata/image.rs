@@ -45,6 +45,14 @@ pub const METADATA_VERSION: &str = "metadata.version";
 pub const GROUP_VERSION: &str = "group.version";
 /// Levels of `group.version` that are known.
 pub const GROUP_VERSIONS: RangeInclusive<i16> = 0..=1;
+/// The feature that turns on share groups: level 1, and level 2 with dead-letter topics.
+pub const SHARE_VERSION: &str = "share.version";
+/// The levels of `share.version`.
+pub const SHARE_VERSIONS: RangeInclusive<i16> = 0..=2;
+/// The feature that turns on streams groups.
+pub const STREAMS_VERSION: &str = "streams.version";
+/// The levels of `streams.version`.
+pub const STREAMS_VERSIONS: RangeInclusive<i16> = 0..=1;
 /// The feature by which clients know how to talk of transactions (`TransactionVersion`).
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 /// Its levels: from 2 on a producer's epoch rises with each transaction (KIP-890).
@@ -114,6 +122,18 @@ impl Image {
     #[must_use]
     pub fn metadata_version(&self) -> Option<i16> {
         self.features.get(METADATA_VERSION).copied()
+    }
+
+    /// The level of `share.version`; 0 if share groups are off.
+    #[must_use]
+    pub fn share_version(&self) -> i16 {
+        self.features.get(SHARE_VERSION).copied().unwrap_or(0)
+    }
+
+    /// The level of `streams.version`; 0 if streams groups are off.
+    #[must_use]
+    pub fn streams_version(&self) -> i16 {
+        self.features.get(STREAMS_VERSION).copied().unwrap_or(0)
     }
 
     /// The topic of this name.

@@ -37,6 +37,7 @@ pub mod delta;
 mod directories;
 mod elect;
 pub(crate) mod features;
+pub mod group_config;
 pub(crate) mod grow;
 pub mod image;
 pub mod job;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use crate::metadata::image::{
     GROUP_VERSION, GROUP_VERSIONS, Image, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS,
-    TRANSACTION_VERSION, TRANSACTION_VERSIONS,
+    SHARE_VERSION, SHARE_VERSIONS, STREAMS_VERSION, STREAMS_VERSIONS, TRANSACTION_VERSION,
+    TRANSACTION_VERSIONS,
 };
 use crate::metadata::record::table::REGISTER_BROKER;
 use crate::metadata::record::{AnyRecord, BrokerId, DirectoryId, Record, Value};
@@ -15,19 +16,17 @@ use crate::metadata::record::{AnyRecord, BrokerId, DirectoryId, Record, Value};
 pub use stored::{RunState, StoredRegistration};
 
 /// The features that can be on, with their levels.
-pub(super) const SUPPORTED: [(&str, RangeInclusive<i16>); 3] = [
+pub(super) const SUPPORTED: [(&str, RangeInclusive<i16>); 5] = [
     (GROUP_VERSION, GROUP_VERSIONS),
     (METADATA_VERSION, METADATA_VERSIONS),
+    (SHARE_VERSION, SHARE_VERSIONS),
+    (STREAMS_VERSION, STREAMS_VERSIONS),
     (TRANSACTION_VERSION, TRANSACTION_VERSIONS),
 ];
 
 /// The features that a broker in a cluster names besides [`SUPPORTED`].
-const SUPPORTED_IN_CLUSTER: [(&str, RangeInclusive<i16>); 4] = [
-    ("eligible.leader.replicas.version", 0..=1),
-    (KRAFT_VERSION, 0..=1),
-    ("share.version", 0..=0),
-    ("streams.version", 0..=0),
-];
+const SUPPORTED_IN_CLUSTER: [(&str, RangeInclusive<i16>); 2] =
+    [("eligible.leader.replicas.version", 0..=1), (KRAFT_VERSION, 0..=1)];
 
 /// The features that a broker in a cluster registers with, and their levels.
 pub fn cluster_features() -> impl Iterator<Item = (&'static str, RangeInclusive<i16>)> {
