@@ -117,6 +117,15 @@ impl Home {
                 let to = call.partition;
                 self.ask_coordinator(ticket, to, |id| Message::Transaction(id, call), cx);
             }
+            Request::ShareCoordinator(call) => {
+                let to = call.partition;
+                self.ask_coordinator(ticket, to, |id| Message::ShareCoordinator(id, call), cx);
+            }
+            Request::ShareState(request) => {
+                let id = self.calls.open(ticket, Vec::new(), cx);
+                self.joins.insert(ticket, Join::Coordinator(cx.shard, id));
+                cx.send(cx.shard, Message::Persist(id, request));
+            }
         }
     }
 
@@ -276,6 +285,7 @@ impl Home {
                 | Answer::Forward(_)
                 | Answer::Group(_)
                 | Answer::Transaction(_)
+                | Answer::ShareState(_)
                 | Answer::Delete(_)
                 | Answer::Verify(_)
         ) || (self.is_in_cluster && matches!(answer, Answer::Append(_)));
@@ -297,6 +307,7 @@ impl Home {
             Answer::Forward(result) => self.join_one(id, Reply::Forward(result), cx),
             Answer::Group(result) => self.join_one(id, Reply::Group(result), cx),
             Answer::Transaction(result) => self.join_one(id, Reply::Transaction(result), cx),
+            Answer::ShareState(result) => self.join_one(id, Reply::ShareState(result), cx),
         }
     }
 

@@ -21,6 +21,7 @@ use crate::io::request::{
     Lookup, MetadataError, Move, Reader, TransactionCall,
 };
 use crate::io::share::{ShareCall, ShareReply};
+use crate::io::share_state::{StateCall, StateResult};
 use crate::io::verify::{Verified, Verify};
 use crate::log::{Isolation, ReadError};
 use crate::metadata;
@@ -116,6 +117,10 @@ pub enum Message {
     Transaction(CallId, Box<TransactionCall>),
     /// Asks the leader of share-partitions; needs no credit, as it may be answered late.
     Share(CallId, Box<ShareCall>),
+    /// The same of share state.
+    ShareCoordinator(CallId, Box<StateCall>),
+    /// To the sender's own persister, which finds the share coordinator on any broker.
+    Persist(CallId, Box<crate::share::state::Request>),
 }
 
 /// What is asked of an owner.
@@ -179,6 +184,8 @@ pub enum Answer {
     Group(Result<group::Reply, GroupError>),
     /// To a request of a transaction.
     Transaction(Result<transaction::Reply, TransactionError>),
+    /// To a `Persist` or a `ShareCoordinator`.
+    ShareState(StateResult),
 }
 
 /// Whether the driver should go on reading requests that bring bytes.

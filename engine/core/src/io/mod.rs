@@ -26,6 +26,7 @@ pub mod request;
 pub mod role;
 pub mod setup;
 pub mod share;
+pub mod share_state;
 pub(crate) mod throttle;
 pub mod traffic;
 pub mod verify;

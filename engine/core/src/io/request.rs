@@ -17,6 +17,7 @@ use crate::io::peer::{Envelope, PeerFailure};
 use crate::io::precondition::Precondition;
 use crate::io::role::{ReplicaCounts, Role};
 use crate::io::share::{ShareCall, ShareReply};
+use crate::io::share_state::{StateCall, StateResult};
 use crate::io::traffic::LogTraffic;
 use crate::io::verify::{Verified, Verify};
 use crate::log::{EpochEnd, Isolation, LogDescription, Offsets, Piece, ReadError};
@@ -68,6 +69,10 @@ pub enum Request {
     Group(Box<GroupCall>),
     /// Ask a coordinator of transactions; answered [`Reply::Transaction`].
     Transaction(Box<TransactionCall>),
+    /// Ask a share coordinator on any broker, with retries; answered [`Reply::ShareState`].
+    ShareState(Box<crate::share::state::Request>),
+    /// Ask a share coordinator of this broker, once; answered [`Reply::ShareState`].
+    ShareCoordinator(Box<StateCall>),
 }
 
 /// A request to a coordinator of transactions.
@@ -128,6 +133,8 @@ pub enum Reply {
     Group(Result<group::Reply, GroupError>),
     /// To [`Request::Transaction`].
     Transaction(Result<transaction::Reply, TransactionError>),
+    /// To [`Request::ShareState`] and [`Request::ShareCoordinator`].
+    ShareState(StateResult),
     /// To [`Event::Stop`](crate::io::event::Event::Stop): nothing is in flight any more.
     Stopped,
 }

@@ -109,6 +109,8 @@ impl Request {
             Request::Forward(_) => Label::of("a forwarded request"),
             Request::Group(call) => Label::at(call.request.kind(), Some(call.partition)),
             Request::Transaction(call) => Label::at(call.request.kind(), Some(call.partition)),
+            Request::ShareCoordinator(call) => Label::at(call.request.kind(), Some(call.partition)),
+            Request::ShareState(request) => Label::of(request.kind()),
         }
     }
 }
@@ -163,6 +165,8 @@ impl Message {
             Message::Lifecycle(_) => Label::of("the broker's membership"),
             Message::Group(_, call) => Label::at(call.request.kind(), Some(call.partition)),
             Message::Transaction(_, call) => Label::at(call.request.kind(), Some(call.partition)),
+            Message::ShareCoordinator(_, call) => Label::of(call.request.kind()),
+            Message::Persist(_, request) => Label::of(request.kind()),
         }
     }
 }
@@ -179,6 +183,7 @@ impl Answer {
             Answer::Producers(_) => "the producers of a partition",
             Answer::Metadata(_) | Answer::Forward(_) => "a command's answer",
             Answer::Group(_) | Answer::Transaction(_) => "a coordinator's answer",
+            Answer::ShareState(_) => "a share coordinator's answer",
             Answer::Verify(_) => "a verification's answer",
         }
     }

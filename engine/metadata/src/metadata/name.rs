@@ -12,8 +12,11 @@ pub const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 /// The topic that keeps transactional ids.
 pub const TRANSACTION_STATE: &str = "__transaction_state";
 
+/// Where the share coordinators write.
+pub const SHARE_GROUP_STATE: &str = "__share_group_state";
+
 /// Topics that coordinators write. Clients may list and delete them, and produce to none.
-const INTERNAL: [&str; 3] = [CONSUMER_OFFSETS, TRANSACTION_STATE, "__share_group_state"];
+const INTERNAL: [&str; 3] = [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE];
 
 /// The longest topic name, in characters; with a partition's number it still names a file.
 pub const MAX_LENGTH: usize = 249;
