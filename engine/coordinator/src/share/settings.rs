@@ -146,7 +146,7 @@ impl ShareSettings {
         Some(DeadLetterConfig {
             topic: topic.into(),
             copies_record: own.switch("errors.deadletterqueue.copy.record.enable") == Some(true),
-            has_prefix: topic.starts_with(prefix.unwrap_or(&self.dead_letter_prefix)),
+            has_prefix: topic.starts_with(prefix.as_deref().unwrap_or(&self.dead_letter_prefix)),
             creates_topic: creates.unwrap_or(self.creates_dead_letter_topics),
         })
     }

@@ -73,7 +73,7 @@ impl<'a> GroupConfigs<'a> {
 
 /// A broker's dynamic config, else the cluster's default for it, trimmed.
 #[must_use]
-pub fn dynamic_config<'a>(image: &'a Image, broker: BrokerId, name: &str) -> Option<&'a str> {
-    let of = |broker| image.broker_configs(broker).get(name);
-    Some(of(Some(broker)).or_else(|| of(None))?.trim())
+pub fn dynamic_config(image: &Image, broker: BrokerId, name: &str) -> Option<String> {
+    let of = |broker| image.broker_configs(broker).get(name).map(|text| text.trim().to_owned());
+    of(Some(broker)).or_else(|| of(None))
 }

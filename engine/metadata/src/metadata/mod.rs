@@ -13,7 +13,7 @@
 //!
 //! - [`record`]: the metadata records
 //! - [`name`]: which topic names are allowed
-//! - [`image`]: what the records so far add up to
+//! - [`image`]: what the records so far add up to; [`group_config`]: a group's configs in it
 //! - [`batch`]: records as the batch that the log stores; [`snapshot`]: an image as a file
 //! - [`security`]: changes of ACLs, SCRAM credentials and delegation tokens
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
