@@ -10,7 +10,7 @@ use bytes::{BufMut, BytesMut};
 use crate::little_endian::length_of;
 
 /// The longest string, in bytes, that Kafka's readers accept.
-pub(crate) const MAX_STRING: usize = i16::MAX as usize;
+pub const MAX_STRING: usize = i16::MAX as usize;
 
 /// Bytes that are no metadata record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,30 +81,30 @@ impl std::error::Error for DecodeError {}
 
 /// Reads fields in order.
 #[derive(Debug)]
-pub(crate) struct Reader<'a> {
+pub struct Reader<'a> {
     bytes: &'a [u8],
     at: usize,
 }
 
 impl<'a> Reader<'a> {
-    pub(crate) fn new(bytes: &'a [u8]) -> Reader<'a> {
+    pub fn new(bytes: &'a [u8]) -> Reader<'a> {
         Reader { bytes, at: 0 }
     }
 
     /// An error at the current position.
-    pub(crate) fn fault<T>(&self, fault: Fault) -> Result<T, DecodeError> {
+    pub fn fault<T>(&self, fault: Fault) -> Result<T, DecodeError> {
         Err(DecodeError { position: self.at, fault })
     }
 
     /// Everything that is left.
-    pub(crate) fn rest(&mut self) -> &'a [u8] {
+    pub fn rest(&mut self) -> &'a [u8] {
         let rest = &self.bytes[self.at..];
         self.at = self.bytes.len();
         rest
     }
 
     /// Fails unless everything has been read.
-    pub(crate) fn end(&self) -> Result<(), DecodeError> {
+    pub fn end(&self) -> Result<(), DecodeError> {
         match self.bytes.len() - self.at {
             0 => Ok(()),
             left => self.fault(Fault::Trailing(left)),
@@ -121,29 +121,29 @@ impl<'a> Reader<'a> {
     }
 
     /// A field of exactly `N` bytes; also a UUID.
-    pub(crate) fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
+    pub fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         let mut array = [0; N];
         array.copy_from_slice(self.take(N)?);
         Ok(array)
     }
 
-    pub(crate) fn i8(&mut self) -> Result<i8, DecodeError> {
+    pub fn i8(&mut self) -> Result<i8, DecodeError> {
         self.array().map(i8::from_be_bytes)
     }
 
-    pub(crate) fn i16(&mut self) -> Result<i16, DecodeError> {
+    pub fn i16(&mut self) -> Result<i16, DecodeError> {
         self.array().map(i16::from_be_bytes)
     }
 
-    pub(crate) fn i32(&mut self) -> Result<i32, DecodeError> {
+    pub fn i32(&mut self) -> Result<i32, DecodeError> {
         self.array().map(i32::from_be_bytes)
     }
 
-    pub(crate) fn i64(&mut self) -> Result<i64, DecodeError> {
+    pub fn i64(&mut self) -> Result<i64, DecodeError> {
         self.array().map(i64::from_be_bytes)
     }
 
-    pub(crate) fn varint(&mut self) -> Result<u32, DecodeError> {
+    pub fn varint(&mut self) -> Result<u32, DecodeError> {
         let mut value = 0u64;
         for place in 0..5 {
             let [byte] = self.array()?;
@@ -160,7 +160,7 @@ impl<'a> Reader<'a> {
         Ok(self.varint()?.checked_sub(1).map(|length| length as usize))
     }
 
-    pub(crate) fn nullable_string(&mut self) -> Result<Option<&'a str>, DecodeError> {
+    pub fn nullable_string(&mut self) -> Result<Option<&'a str>, DecodeError> {
         let Some(length) = self.length()? else { return Ok(None) };
         if length > MAX_STRING {
             return self.fault(Fault::StringLength(length));
@@ -171,19 +171,19 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(crate) fn string(&mut self) -> Result<&'a str, DecodeError> {
+    pub fn string(&mut self) -> Result<&'a str, DecodeError> {
         self.nullable_string()?.map_or_else(|| self.fault(Fault::Null), Ok)
     }
 
     /// A byte string behind its length as a variable-length number.
-    pub(crate) fn bytes(&mut self) -> Result<&'a [u8], DecodeError> {
+    pub fn bytes(&mut self) -> Result<&'a [u8], DecodeError> {
         match self.length()? {
             Some(length) => self.take(length),
             None => self.fault(Fault::Null),
         }
     }
 
-    pub(crate) fn nullable_list<T>(
+    pub fn nullable_list<T>(
         &mut self,
         mut item: impl FnMut(&mut Reader<'a>) -> Result<T, DecodeError>,
     ) -> Result<Option<Vec<T>>, DecodeError> {
@@ -195,7 +195,7 @@ impl<'a> Reader<'a> {
         Ok(Some(items))
     }
 
-    pub(crate) fn list<T>(
+    pub fn list<T>(
         &mut self,
         item: impl FnMut(&mut Reader<'a>) -> Result<T, DecodeError>,
     ) -> Result<Vec<T>, DecodeError> {
@@ -204,7 +204,7 @@ impl<'a> Reader<'a> {
 
     /// The tagged fields: `field` reads one whole, given its tag and a reader that ends where the
     /// field does.
-    pub(crate) fn tagged(
+    pub fn tagged(
         &mut self,
         mut field: impl FnMut(u32, &mut Reader<'a>) -> Result<(), DecodeError>,
     ) -> Result<(), DecodeError> {
@@ -221,7 +221,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Tagged fields of a record that has none; later ones of other writers are passed over.
-    pub(crate) fn no_tagged(&mut self) -> Result<(), DecodeError> {
+    pub fn no_tagged(&mut self) -> Result<(), DecodeError> {
         self.tagged(|_, field| {
             field.rest();
             Ok(())
@@ -231,7 +231,7 @@ impl<'a> Reader<'a> {
 
 /// The older formats: lengths are whole numbers of fixed size, -1 is null.
 impl<'a> Reader<'a> {
-    pub(crate) fn nullable_fixed_string(&mut self) -> Result<Option<&'a str>, DecodeError> {
+    pub fn nullable_fixed_string(&mut self) -> Result<Option<&'a str>, DecodeError> {
         match self.i16()? {
             -1 => Ok(None),
             length => match usize::try_from(length) {
@@ -244,11 +244,11 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(crate) fn fixed_string(&mut self) -> Result<&'a str, DecodeError> {
+    pub fn fixed_string(&mut self) -> Result<&'a str, DecodeError> {
         self.nullable_fixed_string()?.map_or_else(|| self.fault(Fault::Null), Ok)
     }
 
-    pub(crate) fn nullable_fixed_bytes(&mut self) -> Result<Option<&'a [u8]>, DecodeError> {
+    pub fn nullable_fixed_bytes(&mut self) -> Result<Option<&'a [u8]>, DecodeError> {
         match self.i32()? {
             -1 => Ok(None),
             length => match usize::try_from(length) {
@@ -258,11 +258,11 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(crate) fn fixed_bytes(&mut self) -> Result<&'a [u8], DecodeError> {
+    pub fn fixed_bytes(&mut self) -> Result<&'a [u8], DecodeError> {
         self.nullable_fixed_bytes()?.map_or_else(|| self.fault(Fault::Null), Ok)
     }
 
-    pub(crate) fn nullable_fixed_list<T>(
+    pub fn nullable_fixed_list<T>(
         &mut self,
         mut item: impl FnMut(&mut Reader<'a>) -> Result<T, DecodeError>,
     ) -> Result<Option<Vec<T>>, DecodeError> {
@@ -277,7 +277,7 @@ impl<'a> Reader<'a> {
         Ok(Some(items))
     }
 
-    pub(crate) fn fixed_list<T>(
+    pub fn fixed_list<T>(
         &mut self,
         item: impl FnMut(&mut Reader<'a>) -> Result<T, DecodeError>,
     ) -> Result<Vec<T>, DecodeError> {
@@ -285,24 +285,24 @@ impl<'a> Reader<'a> {
     }
 }
 
-pub(crate) fn put_fixed_string(out: &mut BytesMut, text: &str) {
+pub fn put_fixed_string(out: &mut BytesMut, text: &str) {
     out.put_i16(length_of(text.len()));
     out.put_slice(text.as_bytes());
 }
 
-pub(crate) fn put_nullable_fixed_string(out: &mut BytesMut, text: Option<&str>) {
+pub fn put_nullable_fixed_string(out: &mut BytesMut, text: Option<&str>) {
     match text {
         Some(text) => put_fixed_string(out, text),
         None => out.put_i16(-1),
     }
 }
 
-pub(crate) fn put_fixed_bytes(out: &mut BytesMut, bytes: &[u8]) {
+pub fn put_fixed_bytes(out: &mut BytesMut, bytes: &[u8]) {
     out.put_i32(length_of(bytes.len()));
     out.put_slice(bytes);
 }
 
-pub(crate) fn put_varint(out: &mut BytesMut, mut value: u32) {
+pub fn put_varint(out: &mut BytesMut, mut value: u32) {
     while value >= 0x80 {
         out.put_u8(value as u8 | 0x80);
         value >>= 7;
@@ -314,24 +314,24 @@ fn put_length(out: &mut BytesMut, length: usize) {
     put_varint(out, length_of(length + 1));
 }
 
-pub(crate) fn put_string(out: &mut BytesMut, text: &str) {
+pub fn put_string(out: &mut BytesMut, text: &str) {
     put_length(out, text.len());
     out.put_slice(text.as_bytes());
 }
 
-pub(crate) fn put_bytes(out: &mut BytesMut, bytes: &[u8]) {
+pub fn put_bytes(out: &mut BytesMut, bytes: &[u8]) {
     put_length(out, bytes.len());
     out.put_slice(bytes);
 }
 
-pub(crate) fn put_nullable_string(out: &mut BytesMut, text: Option<&str>) {
+pub fn put_nullable_string(out: &mut BytesMut, text: Option<&str>) {
     match text {
         Some(text) => put_string(out, text),
         None => put_varint(out, 0),
     }
 }
 
-pub(crate) fn put_list<T>(out: &mut BytesMut, items: &[T], mut put: impl FnMut(&mut BytesMut, &T)) {
+pub fn put_list<T>(out: &mut BytesMut, items: &[T], mut put: impl FnMut(&mut BytesMut, &T)) {
     put_length(out, items.len());
     for item in items {
         put(out, item);
@@ -339,7 +339,7 @@ pub(crate) fn put_list<T>(out: &mut BytesMut, items: &[T], mut put: impl FnMut(&
 }
 
 /// The tagged fields of a record, by ascending tag, each with its bytes.
-pub(crate) fn put_tagged(out: &mut BytesMut, fields: &[(u32, BytesMut)]) {
+pub fn put_tagged(out: &mut BytesMut, fields: &[(u32, BytesMut)]) {
     put_varint(out, length_of(fields.len()));
     for (tag, bytes) in fields {
         put_varint(out, *tag);

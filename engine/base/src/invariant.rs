@@ -9,7 +9,7 @@ use crate::id::TopicPartition;
 /// That is how it ends: whoever runs the core aborts on a panic.
 #[inline]
 #[track_caller]
-pub(crate) fn check(partition: TopicPartition, holds: bool, broken: impl FnOnce() -> String) {
+pub fn check(partition: TopicPartition, holds: bool, broken: impl FnOnce() -> String) {
     if !holds {
         fail(partition, broken)
     }
@@ -19,6 +19,6 @@ pub(crate) fn check(partition: TopicPartition, holds: bool, broken: impl FnOnce(
 #[cold]
 #[inline(never)]
 #[track_caller]
-pub(crate) fn fail(partition: TopicPartition, broken: impl FnOnce() -> String) -> ! {
+pub fn fail(partition: TopicPartition, broken: impl FnOnce() -> String) -> ! {
     panic!("an invariant of partition {partition:?} is broken: {}", broken())
 }

@@ -115,18 +115,19 @@ impl OffsetChecksum {
     pub const NONE: OffsetChecksum = OffsetChecksum { last: 0, sum: 0 };
 
     /// Adds the batch at `distance` bytes from the point; `None` if that is too far.
-    pub(crate) fn with(self, distance: u64, base: Offset) -> Option<OffsetChecksum> {
+    pub fn with(self, distance: u64, base: Offset) -> Option<OffsetChecksum> {
         let sum = self.sum ^ OffsetChecksum::hash(distance, base);
         Some(OffsetChecksum { last: u16::try_from(distance).ok()?, sum })
     }
 
-    pub(crate) fn hash(distance: u64, base: Offset) -> u32 {
+    /// The contribution of one batch to the sum.
+    pub fn hash(distance: u64, base: Offset) -> u32 {
         mix(mix(distance) ^ base.0.cast_unsigned()) as u32
     }
 }
 
 /// The finalizer of SplitMix64. Index files and other brokers depend on its values.
-pub(crate) fn mix(x: u64) -> u64 {
+pub fn mix(x: u64) -> u64 {
     let x = (x ^ (x >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let x = (x ^ (x >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     x ^ (x >> 31)
@@ -136,28 +137,29 @@ pub(crate) fn mix(x: u64) -> u64 {
 const LONGEST: u64 = 1 << 40;
 
 /// An offset, unless it is none.
-pub(crate) fn get_offset(fields: &mut Fields<'_>) -> Option<Offset> {
+pub fn get_offset(fields: &mut Fields<'_>) -> Option<Offset> {
     fields.i64().map(Offset).filter(|offset| *offset >= Offset::ZERO)
 }
 
 /// Bytes from the start of a segment, unless none has them.
-pub(crate) fn get_length(fields: &mut Fields<'_>) -> Option<u64> {
+pub fn get_length(fields: &mut Fields<'_>) -> Option<u64> {
     fields.u64().filter(|at| *at <= LONGEST)
 }
 
-pub(crate) fn get_position(fields: &mut Fields<'_>) -> Option<Position> {
+/// Reads a position.
+pub fn get_position(fields: &mut Fields<'_>) -> Option<Position> {
     Some(Position { segment: get_offset(fields)?, at: get_length(fields)? })
 }
 
 /// One point without its checksum: 24 bytes.
-pub(crate) fn put_point(out: &mut BytesMut, point: &Point) {
+pub fn put_point(out: &mut BytesMut, point: &Point) {
     out.put_i64_le(point.offset.0);
     out.put_u64_le(point.at);
     out.put_i64_le(point.max_before.0);
 }
 
 /// The inverse of [`put_point`].
-pub(crate) fn get_point(fields: &mut Fields<'_>) -> Option<Point> {
+pub fn get_point(fields: &mut Fields<'_>) -> Option<Point> {
     let (offset, at) = (get_offset(fields)?, get_length(fields)?);
     Some(Point::new(offset, at, Timestamp(fields.i64()?)))
 }

@@ -474,13 +474,13 @@ impl Producers {
 
 /// The snapshot with these entries, of when snapshots did not say their version.
 #[must_use]
-pub(crate) fn first_version(entries: &[u8]) -> Vec<u8> {
+pub fn first_version(entries: &[u8]) -> Vec<u8> {
     if entries.is_empty() { Vec::new() } else { [&[1], entries].concat() }
 }
 
 /// What only a newer Corelog reads of a snapshot.
 #[must_use]
-pub(crate) fn newer(snapshot: &[u8]) -> Option<Newer> {
+pub fn newer(snapshot: &[u8]) -> Option<Newer> {
     let version = *snapshot.first().filter(|version| **version > VERSION)?;
     Some(Newer { what: "producers' entries", version: version.into() })
 }

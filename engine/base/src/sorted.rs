@@ -14,7 +14,7 @@ const FANOUT: usize = if cfg!(test) { 4 } else { 32 };
 
 /// Distinct values in ascending order.
 #[derive(Clone)]
-pub(crate) struct Sorted<T> {
+pub struct Sorted<T> {
     node: Node<T>,
     len: usize,
     /// A copy of the first value, so that a search reads no node off its path. Only its place in
@@ -41,15 +41,15 @@ fn child_of<T>(children: &[Sorted<T>], order: &impl Fn(&T) -> Ordering) -> usize
 }
 
 impl<T> Sorted<T> {
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.len
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
         self.iter_from(0)
     }
 
-    pub(crate) fn get(&self, order: impl Fn(&T) -> Ordering) -> Option<&T> {
+    pub fn get(&self, order: impl Fn(&T) -> Ordering) -> Option<&T> {
         match &self.node {
             Node::Leaf(values) => values.binary_search_by(order).ok().map(|at| &values[at]),
             Node::Branch(children) => children[child_of(children, &order)].get(order),
@@ -57,12 +57,12 @@ impl<T> Sorted<T> {
     }
 
     /// The first value behind the wanted one, which need not be there.
-    pub(crate) fn after(&self, order: impl Fn(&T) -> Ordering) -> Option<&T> {
+    pub fn after(&self, order: impl Fn(&T) -> Ordering) -> Option<&T> {
         self.leaf_from(self.rank(order)).first()
     }
 
     /// All values that a coarser order finds equal to the wanted one.
-    pub(crate) fn range(&self, order: impl Fn(&T) -> Ordering) -> impl Iterator<Item = &T> {
+    pub fn range(&self, order: impl Fn(&T) -> Ordering) -> impl Iterator<Item = &T> {
         let first = self.rank(|value| order(value).then(Ordering::Greater));
         self.iter_from(first).take_while(move |value| order(value).is_eq())
     }
@@ -129,7 +129,7 @@ impl<T: Clone> Sorted<T> {
         };
     }
 
-    pub(crate) fn get_mut(&mut self, order: impl Fn(&T) -> Ordering) -> Option<&mut T> {
+    pub fn get_mut(&mut self, order: impl Fn(&T) -> Ordering) -> Option<&mut T> {
         match &mut self.node {
             Node::Leaf(values) => {
                 let at = values.binary_search_by(order).ok()?;
@@ -143,7 +143,7 @@ impl<T: Clone> Sorted<T> {
     }
 
     /// Adds `value`, which `order` compares with. Whether it was not there before.
-    pub(crate) fn insert(&mut self, value: T, order: impl Fn(&T) -> Ordering) -> bool {
+    pub fn insert(&mut self, value: T, order: impl Fn(&T) -> Ordering) -> bool {
         let is_new = self.insert_below(value, order);
         if let Some(upper) = self.split() {
             *self = Sorted::branch(vec![self.clone(), upper]);
@@ -183,7 +183,7 @@ impl<T: Clone> Sorted<T> {
         Some(upper)
     }
 
-    pub(crate) fn remove(&mut self, order: impl Fn(&T) -> Ordering) -> Option<T> {
+    pub fn remove(&mut self, order: impl Fn(&T) -> Ordering) -> Option<T> {
         let removed = self.remove_below(order)?;
         while let Node::Branch(children) = &self.node
             && let [only] = &children[..]
@@ -227,7 +227,7 @@ fn upper_half<T: Clone>(items: &mut Arc<Vec<T>>) -> Option<Vec<T>> {
 /// The values of two lists outside the nodes that both share, ascending and paired by their order.
 /// A list without other references is freed along the way.
 #[derive(Debug)]
-pub(crate) struct Unshared<T> {
+pub struct Unshared<T> {
     sides: [Rest<T>; 2],
     order: fn(&T, &T) -> Ordering,
 }
@@ -253,7 +253,7 @@ impl<T: Clone> Rest<T> {
 }
 
 impl<T> Unshared<T> {
-    pub(crate) fn new(lists: [Sorted<T>; 2], order: fn(&T, &T) -> Ordering) -> Unshared<T> {
+    pub fn new(lists: [Sorted<T>; 2], order: fn(&T, &T) -> Ordering) -> Unshared<T> {
         Unshared { sides: lists.map(|list| Rest { values: Vec::new(), trees: vec![list] }), order }
     }
 }

@@ -27,7 +27,7 @@ pub mod scrub;
 pub mod shard;
 mod storage;
 
-use corelog_base::{big_endian, invariant, little_endian, sorted};
+use corelog_base::{big_endian, invariant, little_endian};
 pub use corelog_base::{file, id, limits, position, producer, record};
 pub use corelog_coordinator::{group, share, transaction};
 pub use corelog_metadata::{acl, balance, metadata, placement};

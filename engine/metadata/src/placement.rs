@@ -18,10 +18,10 @@ pub use assignment::{Slot, assign};
 pub use shard_map::ShardMap;
 
 /// Kafka's reserved id for a replica that is older than directory assignments.
-pub(crate) const MIGRATING: DirectoryId = DirectoryId(0u128.to_be_bytes());
+pub const MIGRATING: DirectoryId = DirectoryId(0u128.to_be_bytes());
 
 /// Kafka's reserved id for a new replica whose broker has yet to choose a directory.
-pub(crate) const UNASSIGNED: DirectoryId = DirectoryId(1u128.to_be_bytes());
+pub const UNASSIGNED: DirectoryId = DirectoryId(1u128.to_be_bytes());
 
 /// The ids of a replica that has no directory yet.
 const NO_DIRECTORY: [DirectoryId; 2] = [MIGRATING, UNASSIGNED];
@@ -137,7 +137,7 @@ impl Placement {
     }
 
     /// The directory in use that is only for the metadata.
-    pub(crate) fn dedicated_directory(&self) -> Option<DirectoryId> {
+    pub fn dedicated_directory(&self) -> Option<DirectoryId> {
         self.map.dedicated().map(|index| self.directories[usize::from(index.0)])
     }
 
@@ -170,7 +170,7 @@ impl Placement {
     }
 
     /// The same for a partition that exists in a topic of any image.
-    pub(crate) fn location_in(&self, topic: &Topic, index: PartitionIndex) -> Location {
+    pub fn location_in(&self, topic: &Topic, index: PartitionIndex) -> Location {
         let replicas = || topic.replicas(index);
         let Some((_, id)) = replicas().find(|(broker, _)| *broker == self.broker) else {
             // A directory belongs to one broker, so a replica in one of ours is ours, also after an
@@ -193,7 +193,7 @@ impl Placement {
     }
 
     /// Whether the controller has recorded this broker's replica as offline.
-    pub(crate) fn is_recorded_offline(&self, partition: TopicPartition) -> bool {
+    pub fn is_recorded_offline(&self, partition: TopicPartition) -> bool {
         let topic = self.image().topic_by_id(partition.topic);
         let mut replicas = topic.into_iter().flat_map(|topic| topic.replicas(partition.index));
         let recorded = replicas.find(|(broker, _)| *broker == self.broker()).and_then(|(_, id)| id);

@@ -14,7 +14,7 @@ impl Producers {
 
     /// Panics unless the indexes agree with the entries, and no entry points at or beyond the log
     /// end offset `end`. For tests: it visits every producer.
-    pub(crate) fn check_all(&self, partition: TopicPartition, end: Offset) {
+    pub fn check_all(&self, partition: TopicPartition, end: Offset) {
         self.check_counts();
         for (id, entry) in &self.entries {
             let latest = entry.latest().offset;

@@ -41,7 +41,7 @@ const LEADER_EPOCH_AT: usize = 12;
 const MAGIC_AT: usize = 16;
 const CRC_AT: usize = 17;
 /// Where the bytes covered by the CRC begin.
-pub(crate) const ATTRIBUTES_AT: usize = 21;
+pub const ATTRIBUTES_AT: usize = 21;
 const MAX_TIMESTAMP_AT: usize = 35;
 
 /// Where a record's timestamp comes from.

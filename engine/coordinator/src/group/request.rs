@@ -73,7 +73,7 @@ impl Request {
     }
 
     /// What it is, for whoever watches how long it takes.
-    pub(crate) fn kind(&self) -> &'static str {
+    pub fn kind(&self) -> &'static str {
         match self {
             Request::Join(_) => "a JoinGroup",
             Request::Sync(_) => "a SyncGroup",

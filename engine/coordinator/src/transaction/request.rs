@@ -113,7 +113,7 @@ pub struct Listing {
 
 impl Request {
     /// Bytes that it holds while it waits.
-    pub(crate) fn weight(&self) -> usize {
+    pub fn weight(&self) -> usize {
         let names = match self {
             Request::Add(add) => add.partitions.iter().map(|(topic, _)| topic.len() + 48).sum(),
             _ => 0,
@@ -122,7 +122,7 @@ impl Request {
     }
 
     /// What it is, for whoever watches how long it takes.
-    pub(crate) fn kind(&self) -> &'static str {
+    pub fn kind(&self) -> &'static str {
         match self {
             Request::Init(_) => "an InitProducerId",
             Request::Add(_) => "partitions of a transaction",

@@ -13,7 +13,7 @@ const MAX_SUBSCRIPTIONS: usize = 256;
 
 /// Records that change the configs which can be, and what became of each resource. `check` has
 /// the caller's own rules.
-pub(crate) fn decide(
+pub fn decide(
     image: &Image,
     command: &AlterConfigs,
     check: impl Fn(&Alteration) -> Result<(), AlterRefusal>,

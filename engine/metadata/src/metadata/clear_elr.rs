@@ -9,7 +9,7 @@ use crate::metadata::record::Record;
 const HEADER: [u8; 3] = [1, 28, 0];
 
 /// The record that clears the eligible leader replicas of one topic, or of all.
-pub(crate) fn record(topic: Option<&str>) -> Record {
+pub fn record(topic: Option<&str>) -> Record {
     let mut value = BytesMut::from(&HEADER[..]);
     put_string(&mut value, topic.unwrap_or_default());
     put_tagged(&mut value, &[]);

@@ -17,7 +17,7 @@ use crate::metadata::security::{SecurityCommand, SecurityOutcome, SecurityRefusa
 
 /// The most records of one command. Kafka (`MAX_RECORDS_PER_USER_OP`) takes 10,000, with which it
 /// can make a topic of 9,998 partitions.
-pub(crate) const MAX_RECORDS: usize = if cfg!(test) { 24 } else { 20_000 };
+pub const MAX_RECORDS: usize = if cfg!(test) { 24 } else { 20_000 };
 
 /// The number of producer ids that Kafka hands to a broker at once.
 pub const PRODUCER_ID_BLOCK: NonZeroU32 = NonZeroU32::new(1000).unwrap();
@@ -106,7 +106,7 @@ impl Command {
 }
 
 /// About how many bytes a record has that says nothing long.
-pub(crate) const RECORD_BYTES: usize = 100;
+pub const RECORD_BYTES: usize = 100;
 
 /// The sum of weights, as far as it matters.
 fn weigh<T>(items: &[T], weight: impl Fn(&T) -> usize, most: usize) -> usize {

@@ -19,7 +19,7 @@ use crate::metadata::refusal::{AssignmentFault, CreateRefusal, Refusal};
 pub(super) const MAX_PARTITIONS: u64 = if cfg!(test) { 20 } else { 10_000 };
 
 /// Records that create the topics which can be, and what became of each.
-pub(crate) fn decide(
+pub fn decide(
     placer: &mut dyn Placer,
     image: &Image,
     command: &CreateTopics,

@@ -12,7 +12,7 @@ use crate::metadata::refusal::DeleteRefusal;
 type Given<'a> = BTreeMap<&'a TopicRef, u32>;
 
 /// Records that delete the topics which can be, and what became of each.
-pub(crate) fn decide(image: &Image, topics: &[TopicRef]) -> (Vec<Record>, Vec<DeleteResult>) {
+pub fn decide(image: &Image, topics: &[TopicRef]) -> (Vec<Record>, Vec<DeleteResult>) {
     let mut given = Given::new();
     for topic in topics {
         *given.entry(topic).or_insert(0) += 1;

@@ -57,12 +57,12 @@ impl Change {
 
 impl Delta {
     /// Whether topics are gone.
-    pub(crate) fn removes_topics(&self) -> bool {
+    pub fn removes_topics(&self) -> bool {
         self.changes.iter().any(|change| change.fate == Fate::Removed)
     }
 
     /// Whether a broker was registered, fenced, unfenced or otherwise changed since `old`.
-    pub(crate) fn changes_brokers(&self, old: &Image) -> bool {
+    pub fn changes_brokers(&self, old: &Image) -> bool {
         !self.image.brokers().eq(old.brokers())
     }
 

@@ -22,7 +22,7 @@ pub(super) fn decide(
 }
 
 /// The same with the caller's current levels, and its check of an update from such a level.
-pub(crate) fn decide_with(
+pub fn decide_with(
     updates: &[FeatureUpdate],
     current: impl Fn(&str) -> i16,
     check: impl Fn(&FeatureUpdate, i16) -> Result<(), FeatureFault>,
@@ -42,7 +42,7 @@ pub(crate) fn decide_with(
 }
 
 /// Checks an update against the current level and the supported ones.
-pub(crate) fn check(
+pub fn check(
     update: &FeatureUpdate,
     now: i16,
     supported: Option<RangeInclusive<i16>>,

@@ -11,7 +11,7 @@ use crate::metadata::record::{BrokerId, Record};
 use crate::metadata::refusal::{AssignmentFault, GrowRefusal};
 
 /// Records of the new partitions, and what became of each topic.
-pub(crate) fn decide(
+pub fn decide(
     placer: &mut dyn Placer,
     image: &Image,
     command: &CreatePartitions,

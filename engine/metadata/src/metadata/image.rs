@@ -37,7 +37,7 @@ use replica_loads::ReplicaLoads;
 pub use scram::StoredCredential;
 pub use tokens::{DelegationToken, HmacCache};
 pub use topic::{Configs, PartitionEpochs, PartitionState, Topic};
-pub(crate) use topics::{TopicPairs, Topics};
+pub use topics::{TopicPairs, Topics};
 
 /// The feature that says which records the log may hold.
 pub const METADATA_VERSION: &str = "metadata.version";
@@ -166,7 +166,7 @@ impl Image {
     }
 
     /// The same, for a comparison with another image's.
-    pub(crate) fn topic_set(&self) -> &Topics {
+    pub fn topic_set(&self) -> &Topics {
         &self.by_id
     }
 

@@ -26,24 +26,24 @@
 //! - [`delta`]: what a replay has changed; [`replay`]: the replay of fetched records, as a job
 //! - [`controller`]: decides and replays; [`job`]: the same apart from it, for a helper thread
 
-pub(crate) mod alter;
+pub mod alter;
 pub mod batch;
-pub(crate) mod clear_elr;
+pub mod clear_elr;
 pub mod command;
 pub mod controller;
-pub(crate) mod create;
-pub(crate) mod delete;
+pub mod create;
+pub mod delete;
 pub mod delta;
 mod directories;
 mod elect;
-pub(crate) mod features;
+pub mod features;
 pub mod group_config;
-pub(crate) mod grow;
+pub mod grow;
 pub mod image;
 pub mod job;
 pub mod name;
-pub(crate) mod placer;
-pub(crate) mod quotas;
+pub mod placer;
+pub mod quotas;
 pub mod record;
 pub mod refusal;
 pub mod registration;
@@ -58,7 +58,6 @@ pub use command::{Command, Outcome};
 pub use controller::{Controller, Decision};
 pub use delta::Delta;
 pub use image::{Image, Topic};
-#[cfg(test)]
-pub(crate) use placer::first_state;
+pub use placer::first_state;
 pub use record::Record;
 pub use refusal::Refusal;

@@ -6,10 +6,10 @@ use crate::metadata::record::{Broker, BrokerId, LeaderRecovery, PartitionRecord}
 use crate::metadata::refusal::{CreateRefusal, PlacementFault};
 
 /// The replicas of consecutive partitions, each with its preferred leader first.
-pub(crate) type Replicas = Vec<Vec<BrokerId>>;
+pub type Replicas = Vec<Vec<BrokerId>>;
 
 /// The brokers, as the creation of topics and partitions sees them during one command.
-pub(crate) trait Placer {
+pub trait Placer {
     /// How many brokers can take new replicas.
     fn brokers(&self) -> u16;
 
@@ -44,7 +44,7 @@ pub(crate) trait Placer {
 
 /// Whether a registered broker can have a new replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum BrokerState {
+pub enum BrokerState {
     /// It can, and starts in the ISR.
     Active,
     /// It can, but is fenced or shuts down.
@@ -85,11 +85,7 @@ impl Placer for Broker {
 }
 
 /// A new partition: led by its only replica.
-pub(crate) fn first_state(
-    broker: Broker,
-    topic: TopicId,
-    index: PartitionIndex,
-) -> PartitionRecord {
+pub fn first_state(broker: Broker, topic: TopicId, index: PartitionIndex) -> PartitionRecord {
     PartitionRecord {
         topic,
         index,

@@ -7,7 +7,7 @@ use crate::metadata::record::{ClientQuotaRecord, Record};
 use crate::metadata::refusal::AlterRefusal;
 
 /// A record for each quota that changes, and what became of each entity.
-pub(crate) fn decide(
+pub fn decide(
     image: &Image,
     command: &AlterQuotas,
 ) -> (Vec<Record>, Vec<Result<Altered, AlterRefusal>>) {

@@ -223,7 +223,7 @@ impl ConfigResource {
 
 impl Record {
     /// A record of a type without a variant of its own. `fields` are in the order of the table.
-    pub(crate) fn of_type(name: &str, fields: Fields) -> Record {
+    pub fn of_type(name: &str, fields: Fields) -> Record {
         Record::Other(AnyRecord::new(name, fields))
     }
 

@@ -47,7 +47,7 @@ impl Snapshot {
     }
 
     /// The same, with these keys and values of control records in the header's batch.
-    pub(crate) fn encode_with(&self, controls: &[([u8; 4], Bytes)]) -> Result<Bytes, String> {
+    pub fn encode_with(&self, controls: &[([u8; 4], Bytes)]) -> Result<Bytes, String> {
         let (mut file, mut next) = (BytesMut::new(), Offset::ZERO);
         let mut write = |batch: BatchBuilder| {
             let count = batch.count() as i64;

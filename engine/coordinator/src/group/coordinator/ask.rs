@@ -51,7 +51,7 @@ impl GroupCoordinator {
 
     /// Drops the requests up to this asker's that only wait for the batches of others. A request
     /// with a batch of its own stays with it.
-    pub(crate) fn drop_requests(&mut self, last: Asker) {
+    pub fn drop_requests(&mut self, last: Asker) {
         let is_dropped = |then: &mut Then| match then {
             Then::Answer(asker, _) | Then::Fetch(asker, _) => *asker <= last,
             Then::Assigned(..) | Then::Replaced(..) | Then::Created(_) => false,
@@ -61,8 +61,8 @@ impl GroupCoordinator {
         }
     }
 
-    #[cfg(test)]
-    pub(crate) fn requests_behind_batches(&self) -> usize {
+    /// The number of requests that wait behind batches. For tests.
+    pub fn requests_behind_batches(&self) -> usize {
         self.in_flight.iter().map(|batch| batch.then.len() - batch.own).sum()
     }
 

@@ -6,7 +6,7 @@ use crate::group::protocol::Kind;
 impl GroupCoordinator {
     /// Panics unless every group is consistent. For tests: it visits every member and every
     /// transactional offset of a loaded coordinator.
-    pub(crate) fn check_all(&self) {
+    pub fn check_all(&self) {
         assert!(self.in_flight.iter().is_sorted_by_key(|batch| batch.number));
         self.pending.check_all();
         for group in self.groups.values() {

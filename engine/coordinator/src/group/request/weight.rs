@@ -14,7 +14,7 @@ const ALLOCATION: usize = 32;
 
 impl Request {
     /// About how many bytes of memory it takes.
-    pub(crate) fn weight(&self) -> usize {
+    pub fn weight(&self) -> usize {
         let (group, more) = match self {
             Request::Join(join) => (&join.group, size_of::<JoinRequest>() + of_join(join)),
             Request::Sync(sync) => (&sync.group, of_sync(sync)),

@@ -24,7 +24,7 @@ impl TransactionCoordinator {
 
     /// Panics unless every unfinished transaction has an event ahead that advances it. For tests:
     /// it visits every id of a loaded coordinator.
-    pub(crate) fn check_all(&self) {
+    pub fn check_all(&self) {
         assert!(self.in_flight.iter().is_sorted_by_key(|batch| batch.number));
         let weights = self.held.iter().map(|(id, held)| weight(id, &held.transaction));
         assert_eq!(self.charged, weights.sum::<u64>(), "memory charged for transactional ids");

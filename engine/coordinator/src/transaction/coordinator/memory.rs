@@ -49,7 +49,7 @@ impl TransactionCoordinator {
     }
 
     /// Drops the requests up to this asker's that wait for a batch, or for a prepared end.
-    pub(crate) fn drop_requests(&mut self, last: Asker) {
+    pub fn drop_requests(&mut self, last: Asker) {
         for batch in &mut self.in_flight {
             batch.then.retain(|then| match then {
                 Then::Answer(asker, ..) => *asker > last,
@@ -62,8 +62,8 @@ impl TransactionCoordinator {
         }
     }
 
-    #[cfg(test)]
-    pub(crate) fn requests_behind_batches(&self) -> usize {
+    /// The number of requests that wait behind batches. For tests.
+    pub fn requests_behind_batches(&self) -> usize {
         let requests = |then: &Then| match then {
             Then::Answer(..) => 1,
             Then::Mark(id) => self.held[id].ending.waiting.len(),

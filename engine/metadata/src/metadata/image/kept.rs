@@ -220,7 +220,7 @@ impl Image {
     }
 
     /// This image without those registrations.
-    pub(crate) fn without_controllers(mut self) -> Image {
+    pub fn without_controllers(mut self) -> Image {
         for record in Vec::from_iter(self.kept.of_type(REGISTER_CONTROLLER).cloned()) {
             self.kept.forget(REGISTER_CONTROLLER, &record);
         }

@@ -58,7 +58,7 @@ impl Image {
     }
 
     /// The same metadata at a later offset, at which all topics count as changed.
-    pub(crate) fn moved_to(self, version: u64) -> Image {
+    pub fn moved_to(self, version: u64) -> Image {
         assert!(version >= self.version, "version {version} is below {}", self.version);
         Image { version, topics_version: version, ..self }
     }

@@ -11,15 +11,16 @@ type Entry = (TopicId, Arc<Topic>);
 
 /// Topics by ascending id. Cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Topics(Sorted<Entry>);
+pub struct Topics(Sorted<Entry>);
 
 impl Topics {
-    pub(crate) fn get(&self, id: TopicId) -> Option<&Arc<Topic>> {
+    /// The topic with this id.
+    pub fn get(&self, id: TopicId) -> Option<&Arc<Topic>> {
         self.0.get(place(id)).map(|(_, topic)| topic)
     }
 
     /// Takes time in proportion to the changes if `later` derives from these topics.
-    pub(crate) fn compare(self, later: &Topics) -> TopicPairs {
+    pub fn compare(self, later: &Topics) -> TopicPairs {
         TopicPairs(Unshared::new([self.0, later.0.clone()], |a, b| place(b.0)(a)))
     }
 
@@ -57,7 +58,7 @@ fn place(id: TopicId) -> impl Fn(&Entry) -> std::cmp::Ordering {
 /// The earlier and the later state of each topic that may have changed. Some neighbours of those
 /// topics come as two `None`, so that each item is a bounded amount of work.
 #[derive(Debug)]
-pub(crate) struct TopicPairs(Unshared<Entry>);
+pub struct TopicPairs(Unshared<Entry>);
 
 impl Iterator for TopicPairs {
     type Item = [Option<Arc<Topic>>; 2];

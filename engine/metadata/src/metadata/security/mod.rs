@@ -55,7 +55,7 @@ pub enum SecurityOutcome {
 type Decided = Result<(Vec<Record>, SecurityOutcome), SecurityRefusal>;
 
 /// The records of a command, and its result.
-pub(crate) fn decide(
+pub fn decide(
     image: &Image,
     command: &SecurityCommand,
 ) -> (Vec<Record>, Result<SecurityOutcome, SecurityRefusal>) {
