@@ -20,6 +20,7 @@ use super::conflict;
 use super::controller::{self, ControllerConfig};
 use super::cordon;
 use super::form;
+use super::group_types;
 use super::listener::{self, Listener};
 use super::memory::{Journal, Memory};
 use super::metadata_log;
@@ -424,6 +425,8 @@ fn groups(s: &Settings) -> Groups {
         retention_ms: s.count("offsets.retention.minutes").saturating_mul(60_000),
         expiry_interval_ms: s.count("offsets.retention.check.interval.ms"),
         consumer: consumer_groups(s),
+        share: group_types::share(s, LEAST_SEGMENT_BYTES),
+        streams: group_types::streams(s),
         broker: BrokerId(whole("node.id")),
         ..GroupSettings::default()
     };

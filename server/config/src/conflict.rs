@@ -4,6 +4,7 @@ use super::cluster::{self, ClusterFault};
 use super::controller;
 use super::cordon;
 use super::form;
+use super::group_types;
 use super::memory::{MEMORY_RESERVE_PERCENT, Memory};
 use super::origin::Origin;
 use super::roles;
@@ -77,6 +78,16 @@ pub enum Conflict {
         /// The upper bound.
         max: i64,
     },
+    /// A setting of share or streams groups is above another that bounds it.
+    #[error("{} is {}, {relation} {} ({})", .names[0], .values[0], .names[1], .values[1])]
+    Exceeds {
+        /// The setting and its bound.
+        names: [&'static str; 2],
+        /// Their values.
+        values: [i64; 2],
+        /// How the first compares with the second.
+        relation: &'static str,
+    },
     /// Nothing divides the work.
     #[error("group.consumer.assignors is empty")]
     NoAssignor,
@@ -98,9 +109,9 @@ impl Conflict {
                 let limit = 100 - MEMORY_RESERVE_PERCENT;
                 format!("lower some until they add up to at most {limit}")
             }
-            Conflict::LagsCross { .. } | Conflict::BeatsTooSlow { .. } => {
-                "lower the first or raise the second".to_owned()
-            }
+            Conflict::LagsCross { .. }
+            | Conflict::BeatsTooSlow { .. }
+            | Conflict::Exceeds { .. } => "lower the first or raise the second".to_owned(),
             Conflict::OutOfBounds { .. } => "change it, or its bounds".to_owned(),
             Conflict::NoConnection => {
                 "raise it, or name addresses in max.connections.per.ip.overrides".to_owned()
@@ -136,7 +147,18 @@ pub(super) fn check(settings: &Settings) -> Vec<(Origin, Conflict)> {
     }
     let of_cluster =
         of_cluster.into_iter().map(|(origin, fault)| (origin, Conflict::Cluster(fault)));
-    found.into_iter().chain(bounded).filter_map(placed).chain(of_cluster).collect()
+    let found = found.into_iter().chain(bounded).filter_map(placed);
+    found.chain(exceeding(settings)).chain(of_cluster).collect()
+}
+
+fn exceeding(settings: &Settings) -> impl Iterator<Item = (Origin, Conflict)> {
+    let ordered = group_types::ordered().map(|names| (names, 0, "more than"));
+    let heartbeats = group_types::HEARTBEATS.map(|names| (names, 1, "not less than"));
+    ordered.chain(heartbeats).filter_map(move |(names, margin, relation)| {
+        let values = names.map(|name| settings.number(name));
+        let conflict = || (blame(settings, &names), Conflict::Exceeds { names, values, relation });
+        (values[0] + margin > values[1]).then(conflict)
+    })
 }
 
 fn no_connection(settings: &Settings) -> Option<Conflict> {

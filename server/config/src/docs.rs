@@ -97,7 +97,8 @@ const GROUPS: &str = "
 
 A group may have these of its own, whether it exists yet or not:
 `kafka-configs.sh --alter --entity-type groups`. What counts else is the broker setting in the last
-column. Bounds are the broker's `group.consumer.min.*` and `group.consumer.max.*`.
+column. Bounds are the broker's `group.TYPE.min.*` and `group.TYPE.max.*`, where TYPE is `consumer`,
+`share` or `streams`.
 ";
 
 const KAFKA_ONLY: &str = "

@@ -6,6 +6,7 @@ use std::path::{self, PathBuf};
 
 use corelog_core::id::TopicId;
 use corelog_core::metadata::image::{Address, CoreSet};
+use corelog_core::share::settings::OffsetReset;
 
 use super::listener::ListenerSpec;
 use super::setting::Form;
@@ -50,6 +51,7 @@ impl Form {
             Form::Directories => directories(text).is_some(),
             Form::DirectoryId => id(text).is_some(),
             Form::NodeId => text.parse::<i32>().is_ok_and(|id| id >= 0 && id.to_string() == text),
+            Form::OffsetReset => OffsetReset::parse(text).is_some(),
             Form::ClusterId => {
                 text.len() <= 64
                     && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b))
@@ -91,6 +93,7 @@ impl Form {
             Form::DirectoryId => "the 22 characters of a directory.id",
             Form::NodeId => "a node.id",
             Form::ClusterId => "at most 64 letters, digits, - and _",
+            Form::OffsetReset => "earliest, latest, or a duration such as by_duration:PT1H",
         }
     }
 }

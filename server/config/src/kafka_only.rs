@@ -89,26 +89,22 @@ pub(super) const IGNORED: &[Ignored] = &[
         why: "a coordinator writes its records at once and uncompressed, with acks=all",
         names: "offsets.topic.compression.codec offsets.commit.required.acks \
                 offsets.load.buffer.size group.coordinator.append.linger.ms \
-                group.coordinator.cached.buffer.max.bytes",
+                group.coordinator.cached.buffer.max.bytes \
+                share.coordinator.state.topic.compression.codec \
+                share.coordinator.load.buffer.size share.coordinator.append.linger.ms \
+                share.coordinator.cached.buffer.max.bytes",
     },
     Ignored {
         why: "patterns are looked up as soon as there are other topics",
         names: "group.consumer.regex.refresh.interval.ms",
     },
-    Ignored { why: "streams groups are not served", names: "group.streams." },
     Ignored {
-        why: "there are no share groups yet",
-        names: "group.share. errors.deadletterqueue. \
-                share.coordinator.state.topic.num.partitions \
-                share.coordinator.state.topic.replication.factor \
-                share.coordinator.state.topic.min.isr \
-                share.coordinator.state.topic.segment.bytes \
-                share.coordinator.state.topic.compression.codec \
-                share.coordinator.state.topic.prune.interval.ms \
-                share.coordinator.snapshot.update.records.per.snapshot \
-                share.coordinator.load.buffer.size share.coordinator.append.linger.ms \
-                share.coordinator.write.timeout.ms share.coordinator.cached.buffer.max.bytes \
-                share.coordinator.cold.partition.snapshot.interval.ms",
+        why: "beyond those above, they choose Java classes or threads, or Kafka lacks them too",
+        names: "group.share. group.streams. errors.deadletterqueue.",
+    },
+    Ignored {
+        why: "`offsets.commit.timeout.ms` bounds the writes of every coordinator",
+        names: "share.coordinator.write.timeout.ms",
     },
     Ignored {
         why: "a transaction's partitions are always checked with the coordinator",

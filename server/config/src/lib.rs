@@ -58,6 +58,7 @@ pub(crate) mod conflict;
 pub mod controller;
 mod cordon;
 pub mod core_fault;
+mod group_types;
 pub mod listener;
 pub mod memory;
 mod metadata_directory;

@@ -24,14 +24,18 @@ use super::value::Value;
 
 pub(super) const ZOOKEEPER: &str = "zookeeper.connect";
 const CLAMP: &str = "clamp.replication.factor";
+const SHARE_REPLICAS: &str = "share.coordinator.state.topic.replication.factor";
+const SHARE_MIN_ISR: &str = "share.coordinator.state.topic.min.isr";
 
 /// A value above 1 in one of these needs several brokers.
-const REPLICAS: [&str; 5] = [
+const REPLICAS: [&str; 7] = [
     "default.replication.factor",
     "min.insync.replicas",
     "offsets.topic.replication.factor",
     "transaction.state.log.replication.factor",
     "transaction.state.log.min.isr",
+    SHARE_REPLICAS,
+    SHARE_MIN_ISR,
 ];
 
 /// Whether the operator has asked for a voter, with `corelog format` or `corelog cluster grow`.
@@ -107,6 +111,15 @@ pub enum Alone {
     Unresolved(Address),
 }
 
+/// Kafka's defaults, but no more replicas than `__consumer_offsets` has: a cluster of one or two
+/// brokers that predates share groups needs no new setting.
+fn default_share_replicas(settings: &mut Settings) {
+    let replicas = settings.count("offsets.topic.replication.factor").min(3);
+    settings.assign_default(SHARE_REPLICAS, replicas);
+    let min_isr = if settings.count(SHARE_REPLICAS) >= 3 { 2 } else { 1 };
+    settings.assign_default(SHARE_MIN_ISR, min_isr);
+}
+
 /// Removes the settings that this kind of node ignores, and gives a cluster's node Kafka's
 /// defaults.
 pub(super) fn choose(
@@ -126,6 +139,7 @@ pub(super) fn choose(
         Choice::Cluster if bitnami::has_defaults(settings) => {}
         Choice::Cluster => {
             CLUSTER_DEFAULTS.iter().for_each(|(name, value)| settings.assign_default(name, *value));
+            default_share_replicas(settings);
         }
         _ => unused.extend(CLUSTER.iter().map(|row| row.name)),
     }

@@ -154,6 +154,8 @@ pub enum Form {
     NodeId,
     /// Letters, digits, `-` and `_`.
     ClusterId,
+    /// `earliest`, `latest`, or `by_duration:` and an ISO 8601 duration.
+    OffsetReset,
 }
 
 /// What a setting belongs to.

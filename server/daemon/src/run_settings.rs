@@ -15,7 +15,8 @@ use corelog_core::io::setup::{CleanerLimits, ShardLimits};
 use corelog_core::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits, RouteLimits};
 use corelog_core::log::{Compaction, LogConfig, ProducerMemory, Retention};
 use corelog_core::metadata::image::{
-    Address, GROUP_VERSION, GROUP_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
+    Address, GROUP_VERSION, GROUP_VERSIONS, SHARE_VERSION, SHARE_VERSIONS, STREAMS_VERSION,
+    STREAMS_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
 };
 use corelog_core::metadata::registration::{Endpoint, Registration};
 use corelog_drive::{Backend, DirectIo, LoginLimits, Roles, Settings};
@@ -129,6 +130,8 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
             .any(|name| config.settings().at(name, Source::Static).is_some()),
         features: vec![
             (GROUP_VERSION, *GROUP_VERSIONS.end()),
+            (SHARE_VERSION, *SHARE_VERSIONS.end()),
+            (STREAMS_VERSION, *STREAMS_VERSIONS.end()),
             (TRANSACTION_VERSION, *TRANSACTION_VERSIONS.end()),
         ],
         bootstrap: Vec::new(),

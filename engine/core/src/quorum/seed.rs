@@ -7,7 +7,8 @@ use bytes::Bytes;
 use crate::file::SnapshotId;
 use crate::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId, Timestamp};
 use crate::metadata::image::{
-    GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS, TRANSACTION_VERSION,
+    GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS, SHARE_VERSION,
+    STREAMS_VERSION, TRANSACTION_VERSION,
 };
 use crate::metadata::record::BrokerId;
 use crate::metadata::snapshot::Snapshot;
@@ -20,12 +21,17 @@ use crate::quorum::voters::VoterSet;
 use crate::quorum::{admin, control, records};
 
 /// The features that are on in a new cluster. `metadata.version` must be its first record.
-const DEFAULT_LEVELS: [(&str, i16); 4] = [
+const DEFAULT_LEVELS: [(&str, i16); 6] = [
     (METADATA_VERSION, *METADATA_VERSIONS.end()),
     (ELR_VERSION, 1),
     (GROUP_VERSION, 1),
+    (SHARE_VERSION, 2),
+    (STREAMS_VERSION, 1),
     (TRANSACTION_VERSION, 2),
 ];
+
+/// The `metadata.version` of Kafka 4.3, whose brokers know only level 1 of `share.version`.
+const KAFKA_4_3: i16 = 30;
 
 /// Offsets and producer ids that a survivor may have missed.
 const OFFSET_LEAP: i64 = 1_000_000_000;
@@ -90,6 +96,9 @@ impl Seed {
         now: Timestamp,
     ) -> Result<Seed, String> {
         let mut levels = Vec::from(DEFAULT_LEVELS);
+        if features.iter().any(|(name, level)| name == METADATA_VERSION && *level <= KAFKA_4_3) {
+            levels.iter_mut().filter(|(name, _)| *name == SHARE_VERSION).for_each(|it| it.1 = 1);
+        }
         for (name, level) in features {
             check_feature(name, *level)?;
             match levels.iter_mut().find(|(other, _)| *other == name.as_str()) {

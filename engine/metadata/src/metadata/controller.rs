@@ -9,12 +9,17 @@ use crate::metadata::command::{Command, MAX_RECORDS, Mode, Outcome, ProducerIdBl
 use crate::metadata::delta::Delta;
 use crate::metadata::directories::Directories;
 use crate::metadata::image::{
-    Image, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS, ReplayError,
+    Image, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS, ReplayError, SHARE_VERSION,
+    STREAMS_VERSION,
 };
 use crate::metadata::record::{Broker, DirectoryId, Record};
 use crate::metadata::refusal::Refusal;
 use crate::metadata::registration::RegisterBroker;
 use crate::metadata::{alter, create, delete, elect, features, grow, quotas, security};
+
+/// Features that only new metadata get by themselves. On an existing node the operator raises
+/// them, as in a cluster, once a return to the previous release is ruled out.
+const ONLY_WHEN_NEW: [&str; 2] = [SHARE_VERSION, STREAMS_VERSION];
 
 /// What shall become of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -195,7 +200,11 @@ fn register(broker: Broker, image: &Image, command: &RegisterBroker) -> Vec<Reco
     let mut records = match image.version() {
         0 => [Controller::bootstrap(features), bootstrap.clone()].concat(),
         // Those that an earlier Corelog did not have.
-        _ => Controller::missing_features(features, image),
+        _ => {
+            let mut features = features.clone();
+            features.retain(|(name, _)| !ONLY_WHEN_NEW.contains(name));
+            Controller::missing_features(&features, image)
+        }
     };
     let offset = image.version() + records.len() as u64;
     records.extend(registration.record(image, offset, broker.id, *incarnation, directories));

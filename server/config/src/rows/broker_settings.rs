@@ -8,6 +8,8 @@ use super::network_settings::NETWORK;
 use super::operation_settings::OPERATION;
 use super::security_settings::{ACCESS, SASL, TLS};
 use super::service_settings::SERVICES;
+use super::share_settings::SHARE;
+use super::streams_settings::STREAMS;
 use super::thread_settings::THREADS;
 use super::topic_settings::TOPIC;
 use crate::setting::{
@@ -29,6 +31,8 @@ pub(crate) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "Defaults of topic settings", rows: TOPIC_DEFAULTS },
     SettingGroup { title: "Producers and consumers", rows: CLIENTS },
     SettingGroup { title: "Consumer groups", rows: GROUPS },
+    SettingGroup { title: "Share groups", rows: SHARE },
+    SettingGroup { title: "Streams groups", rows: STREAMS },
     SettingGroup { title: "The metadata log", rows: METADATA },
     SettingGroup { title: "Schema registry, REST proxy and console", rows: SERVICES },
     SettingGroup { title: "Running it", rows: OPERATION },
@@ -300,8 +304,7 @@ const ASSIGNORS: Form = Form::OneOf(&["uniform", "range"]);
 const PROTOCOLS: Form = Form::OneOf(&["classic", "consumer", "share", "streams"]);
 /// Kafka 5.0 will have them so (KIP-1237).
 const ALWAYS_ON: Effect = Effect::Never(
-    "the classic protocol and that of KIP-848 are always on, share and streams groups are not \
-     served",
+    "only the levels of `group.version`, `share.version` and `streams.version` turn a protocol off",
 );
 
 const GROUPS: &[Setting] = &[

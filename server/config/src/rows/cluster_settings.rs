@@ -105,6 +105,16 @@ pub(crate) const CLUSTER: &[Setting] = &[
         "The `min.insync.replicas` of `__transaction_state` when it is created. The default in a \
          cluster is 2.",
     ),
+    row("share.coordinator.state.topic.replication.factor", short(1).of(Unit::Count))
+        .default("1")
+        .doc(
+            "Replicas of `__share_group_state` when the topic is created. The default in a cluster \
+             is 3, or `offsets.topic.replication.factor` if that is less.",
+        ),
+    row("share.coordinator.state.topic.min.isr", short(1).of(Unit::Count)).default("1").doc(
+        "The `min.insync.replicas` of `__share_group_state` when the topic is created. The default \
+         is 2 with three replicas or more.",
+    ),
 ];
 
 /// The rows that only a node with the controller role has.

@@ -4,14 +4,10 @@ use crate::setting::{Effect, Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, int, 
 
 /// Without `config.providers`: a client would expect its variables to be filled in.
 pub(crate) const ALTERABLE: &[Setting] = &[
-    ignored("errors.deadletterqueue.auto.create.topics.enable", Kind::Bool),
-    ignored("errors.deadletterqueue.topic.name.prefix", Kind::Text(Form::Free)),
     ignored("follower.fetch.last.tiered.offset.enable", Kind::Bool),
     ignored("group.consumer.assignor.offload.enable", Kind::Bool),
     int_from("group.coordinator.cached.buffer.max.bytes", 512 << 10),
-    int_from("group.share.assignment.interval.ms", 0),
     ignored("group.share.assignor.offload.enable", Kind::Bool),
-    int_from("group.streams.assignment.interval.ms", 0),
     ignored("group.streams.assignor.offload.enable", Kind::Bool),
     ignored("log.cleaner.io.buffer.load.factor", Kind::Double(f64::MIN, f64::MAX)),
     ignored("metric.reporters", Kind::List(Form::Any)),

@@ -10,5 +10,7 @@ pub(crate) mod network_settings;
 pub(crate) mod operation_settings;
 pub(crate) mod security_settings;
 pub(crate) mod service_settings;
+pub(crate) mod share_settings;
+pub(crate) mod streams_settings;
 pub(crate) mod thread_settings;
 pub(crate) mod topic_settings;

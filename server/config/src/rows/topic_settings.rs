@@ -81,7 +81,6 @@ pub(crate) const TOPIC: &[Setting] = &[
     .doc("How long a compacted topic keeps the marker of a deleted key."),
     topic_row("errors.deadletterqueue.group.enable", Kind::Bool, &[])
         .default("false")
-        .effect(Effect::Later("there are no share groups"))
         .doc("Share groups may use the topic as their dead-letter queue."),
     topic_row(
         "file.delete.delay.ms",

@@ -1,9 +1,11 @@
 //! A group's own settings: what is refused, and how they are shown.
 
+use corelog_core::group::GroupSettings;
+
 use super::super::describe::describe_group;
 use super::super::group::{accepts, validate};
 use super::super::table;
-use super::{map, properties, toml};
+use super::{loaded, map, properties, refused, toml};
 
 #[test]
 fn what_a_group_may_not_set() {
@@ -106,9 +108,48 @@ fn one_value_alone_is_judged_by_its_own_bounds() {
         ("consumer.session.timeout.ms", "44999", false),
         ("consumer.heartbeat.interval.ms", "15000", true),
         ("consumer.heartbeat.interval.ms", "x", false),
-        ("share.session.timeout.ms", "45000", false),
+        ("share.session.timeout.ms", "45000", true),
+        ("share.record.lock.duration.ms", "1000", true),
+        ("share.record.lock.duration.ms", "60001", false),
+        ("share.delivery.count.limit", "11", false),
+        ("share.partition.max.record.locks", "4001", false),
+        ("share.auto.offset.reset", "by_duration:PT1H", true),
+        ("share.auto.offset.reset", "none", false),
+        ("share.isolation.level", "READ_COMMITTED", false),
+        ("errors.deadletterqueue.topic.name", "", true),
+        ("errors.deadletterqueue.topic.name", "__consumer_offsets", false),
+        ("streams.num.standby.replicas", "3", false),
+        ("streams.task.offset.interval.ms", "14999", false),
+        ("streams.assignor.name", "range", false),
+        ("streams.rack.aware.assignment.tags", "zone, rack", true),
+        ("streams.rack.aware.assignment.tags", "zone, zone", false),
     ];
     for (name, text, fine) in table {
         assert_eq!(accepts(&toml(""), name, text), fine, "{name}={text}");
+    }
+}
+
+#[test]
+fn the_table_and_the_engine_have_the_same_defaults_for_share_and_streams_groups() {
+    let (mut read, engine) = (toml("").groups.coordinator, GroupSettings::default());
+    assert_eq!((read.share.state.replication_factor, read.share.state.min_isr), (1, 1));
+    (read.share.state.replication_factor, read.share.state.min_isr) = (3, 2);
+    assert_eq!((read.share, read.streams), (engine.share, engine.streams));
+}
+
+#[test]
+fn settings_of_share_and_streams_groups_must_keep_their_bounds() {
+    let table = [
+        ("group.share.max.share.sessions=199", "group.share.max.size is 200, more than"),
+        ("group.share.record.lock.duration.ms=2m", "is 120000, more than group.share.max.record"),
+        ("group.streams.num.standby.replicas=3", "more than group.streams.max.standby.replicas"),
+        (
+            "group.share.min.session.timeout.ms=1s\ngroup.share.session.timeout.ms=5s",
+            "is 5000, not less than group.share.session.timeout.ms (5000)",
+        ),
+    ];
+    for (text, expected) in table {
+        let said = refused(loaded((Some(("s.properties", text)), &[], &[])));
+        assert!(said.contains(expected), "{said}");
     }
 }

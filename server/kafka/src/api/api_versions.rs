@@ -5,7 +5,8 @@ use std::rc::Rc;
 
 use corelog_core::metadata::image::{
     GROUP_VERSION, GROUP_VERSIONS, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS,
-    TRANSACTION_VERSION, TRANSACTION_VERSIONS,
+    SHARE_VERSION, SHARE_VERSIONS, STREAMS_VERSION, STREAMS_VERSIONS, TRANSACTION_VERSION,
+    TRANSACTION_VERSIONS,
 };
 use corelog_core::metadata::registration::cluster_features;
 use corelog_drive::{Answer, Close, Response};
@@ -125,6 +126,8 @@ fn answer(broker: &Broker) -> ApiVersionsResponse {
         false => vec![
             supported(GROUP_VERSION, &GROUP_VERSIONS),
             supported(METADATA_VERSION, &METADATA_VERSIONS),
+            supported(SHARE_VERSION, &SHARE_VERSIONS),
+            supported(STREAMS_VERSION, &STREAMS_VERSIONS),
             supported(TRANSACTION_VERSION, &TRANSACTION_VERSIONS),
         ],
     };

@@ -144,8 +144,9 @@ fn a_first_start_registers_honest_features_and_heartbeats_at_its_interval() {
     assert_eq!((&run.announced[..], run.file.as_ref().unwrap().epoch), (&[epoch][..], Some(epoch)));
     let [register] = &run.controller.registrations[..] else { panic!("one registration") };
     assert_eq!((register.previous_epoch, &register.directories[..]), (None, &[DIRECTORY][..]));
-    let off = register.features.iter().filter(|(_, levels)| *levels.end() == 0);
-    assert_eq!(Vec::from_iter(off.map(|(name, _)| *name)), ["share.version", "streams.version"]);
+    for feature in [("share.version", 0..=2), ("streams.version", 0..=1)] {
+        assert!(register.features.contains(&feature), "{feature:?}");
+    }
     run.controller.heartbeats.clear();
     run.pass(20_000);
     assert_eq!((run.controller.heartbeats.len(), &run.notices[..]), (10, &[][..]));
@@ -210,7 +211,7 @@ fn a_start_that_cannot_succeed_ends_with_its_reason() {
     let (at, timeout) = (|| address("controller"), settings().registration_timeout_ms);
     let silent =
         |last| ClusterFailure::NoController { controllers: vec![at()], waited_ms: timeout, last };
-    let share = UnsupportedFeature { name: "share.version".to_owned(), level: 1, supported: 0..=0 };
+    let share = UnsupportedFeature { name: "share.version".to_owned(), level: 3, supported: 0..=2 };
     fn refuse(run: &mut Run, error: PeerError) {
         run.controller.error = Some(PeerFailure::Refused(error));
     }
@@ -223,7 +224,7 @@ fn a_start_that_cannot_succeed_ends_with_its_reason() {
             timeout,
         ),
         (
-            |it| it.controller.set_feature("share.version", 1),
+            |it| it.controller.set_feature("share.version", 3),
             ClusterFailure::Features(at(), vec![share]),
             0,
         ),

@@ -25,9 +25,6 @@ pub fn controller_features() -> impl Iterator<Item = (&'static str, RangeInclusi
     cluster_features().map(|(name, levels)| match name {
         METADATA_VERSION => (name, OLDEST_WRITTEN..=*levels.end()),
         KRAFT_VERSION => (name, KRAFT_LEVEL..=KRAFT_LEVEL),
-        // Only brokers implement these groups, and a Corelog broker refuses to join then.
-        "share.version" => (name, 0..=2),
-        "streams.version" => (name, 0..=1),
         _ => (name, levels),
     })
 }

@@ -118,19 +118,15 @@ fn feature(facts: &Facts, name: &str, level: i16) -> Option<Finding> {
 }
 
 fn group(group: &Group) -> Option<Finding> {
-    let (kind, remedy) = match group.kind.as_str() {
-        "" | "classic" | "consumer" => return None,
-        "share" => ("share_group", "move its application to a consumer group"),
-        "streams" => {
-            ("streams_group", "stop its application, and start it with group.protocol=classic")
-        }
-        _ => ("group", "move its application to a consumer group"),
-    };
+    if ["", "classic", "consumer", "share", "streams"].contains(&group.kind.as_str()) {
+        return None;
+    }
+    let remedy = "move its application to a consumer group";
     let (impact, state) = if group.has_members {
         (StopsBrokers, "is in use")
     } else {
         (Differs, "exists, but is empty")
     };
     let message = format!("a {} group {state}; Corelog does not serve such groups", group.kind);
-    Some(impact.finding(kind, message, remedy).of(format!("group {}", group.name)))
+    Some(impact.finding("group", message, remedy).of(format!("group {}", group.name)))
 }

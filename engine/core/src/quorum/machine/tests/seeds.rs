@@ -18,13 +18,13 @@ fn min_isr(image: &Image, of: Option<BrokerId>) -> Option<String> {
 fn a_new_cluster_has_the_default_features_or_those_asked_for() {
     // The level that is asked for; then those of ELR, groups, metadata, share groups, transactions.
     let rows = [
-        (("group.version", 1), Some([1, 1, 33, 0, 2])),
-        ((ELR_VERSION, 0), Some([0, 1, 33, 0, 2])),
+        (("group.version", 1), Some([1, 1, 33, 2, 2])),
+        ((ELR_VERSION, 0), Some([0, 1, 33, 2, 2])),
         (("share.version", 1), Some([1, 1, 33, 1, 2])),
-        (("transaction.version", 0), Some([1, 1, 33, 0, 0])),
-        (("kraft.version", 1), Some([1, 1, 33, 0, 2])),
+        (("transaction.version", 0), Some([1, 1, 33, 2, 0])),
+        (("kraft.version", 1), Some([1, 1, 33, 2, 2])),
         (("kraft.version", 0), None),
-        (("metadata.version", 30), Some([1, 1, 30, 0, 2])),
+        (("metadata.version", 30), Some([1, 1, 30, 1, 2])),
         (("metadata.version", 34), None),
         (("metadata.version", 29), None),
         (("transaction.version", 3), None),
