@@ -78,7 +78,7 @@ pub struct Endpoint {
 impl Registration {
     /// The record to append at `offset`, which is the broker's epoch; `None` if this incarnation
     /// has registered.
-    pub(crate) fn record(
+    pub fn record(
         &self,
         image: &Image,
         offset: u64,
