@@ -32,8 +32,6 @@ SETTINGS = {
 # Without idle records, the metadata log grows only with a change.
 QUIET = {"metadata.max.idle.interval.ms": 0, "broker.session.timeout.ms": 30_000}
 PLANTED = [
-    ("stops_brokers", "feature", "share.version"),
-    ("stops_brokers", "share_group", "group queue"),
     ("stops_controllers", "metadata_version", "is 29"),
     ("differs", "static_quorum", "kraft.version"),
     ("differs", "plugin", "JmxReporter"),
@@ -83,7 +81,7 @@ def compact(text: str) -> bytes:
 
 def share(stage: Stage, epoch: int) -> None:
     """Joins a share group with epoch 0, and leaves it with -1."""
-    group = "queue\x1b[2J"
+    group = "queue"
     # The Python client lacks this API. The request has no rack, and one topic.
     request = (struct.pack(">hhihx", SHARE_GROUP_HEARTBEAT, 1, 1, 0) + compact(group)
                + compact("member") + struct.pack(">ixb", epoch, 2) + compact("absent") + b"\0")
@@ -123,7 +121,8 @@ def planted(stage: Stage) -> None:
     plant(stage)
     findings = until(lambda: expect(stage, *PLANTED), 20)
     before = stage.admin.quorum().high_watermark
-    assert "queue\\u{1b}[2J" in check(stage, UNHEALTHY, "--write-config", str(file))
+    report = check(stage, UNHEALTHY, "--write-config", str(file))
+    assert "group queue" not in report and "share.version" not in report, report
     text = file.read_text()
     file.write_text("kept")
     check(stage, 1, "--write-config", str(file))

@@ -1,7 +1,6 @@
 """Brokers that join a cluster: by its voters, formatted, from a snapshot, or not at all."""
 
 import re
-import shlex
 
 from report import Report
 
@@ -38,19 +37,19 @@ def refusal(stage: Stage, node: Node, *parts: str) -> str:
     return output
 
 
-def unsupported_features(stage: Stage) -> None:
-    """With Kafka's default features the broker refuses, and the command that it prints helps."""
+def default_features(stage: Stage) -> None:
+    """The broker joins a cluster with Kafka's default features, and reports them."""
     broker = stage.cluster.add_broker("corelog")
-    broker.launch()
-    command = re.search("`kafka-features (.*?)`", refusal(stage, broker, "share.version=1"))
-    assert command, f"{broker} prints no command: {broker.output()[-400:]}"
-    stage.cluster.tool(FEATURES, *shlex.split(command[1]))
     broker.start()
+    versions = ask(
+        broker, "ApiVersions", 4, client_software_name="test", client_software_version="1")
+    names = {one.name for one in versions.finalized_features}
+    assert {"share.version", "streams.version"} <= names, names
 
 
 def first_broker(stage: Stage) -> Node:
     if not stage.cluster.brokers:
-        unsupported_features(stage)
+        default_features(stage)
     return stage.cluster.broker(1)
 
 
@@ -179,9 +178,9 @@ def run_static(report: Report, options: Options) -> None:
 
 
 def run_refusals(report: Report, options: Options) -> None:
-    with Stage(report, options, "refusals", is_loaded=False, kinds=(), controllers=1, features=(),
+    with Stage(report, options, "refusals", is_loaded=False, kinds=(), controllers=1,
                controller_settings=AUTHORIZER) as stage:
-        stage.test("unsupported-features", unsupported_features)
+        stage.test("default-features", default_features)
         stage.test("acls", acls)
         stage.test("node-id-in-use", node_id_in_use)
 

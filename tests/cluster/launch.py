@@ -71,6 +71,7 @@ BROKERS: Settings = {
     "replica.socket.timeout.ms": LAG_S * 1000,
     "offsets.topic.num.partitions": 3,
     "transaction.state.log.num.partitions": 3,
+    "share.coordinator.state.topic.num.partitions": 3,
     "group.initial.rebalance.delay.ms": 0,
 }
 JAVA: Settings = {"num.network.threads": 1, "num.io.threads": 2, "background.threads": 2}
@@ -85,8 +86,6 @@ CORELOG: Settings = {
     "journal.files": 2,
     "disk.reserve.bytes": "16MiB",
 }
-# Corelog implements neither share groups nor streams groups.
-FEATURES = ("share.version=0", "streams.version=0")
 
 
 class Cluster:
@@ -112,7 +111,7 @@ class Cluster:
             self, binary: Path | str, directory: Path | str, kinds: Sequence[str] = CORELOGS, *,
             controllers: int = 1, controller_kind: str = APACHE,
             settings: Settings | None = None, corelog_settings: Settings | None = None,
-            controller_settings: Settings | None = None, features: Sequence[str] = FEATURES,
+            controller_settings: Settings | None = None, features: Sequence[str] = (),
             is_isolated: bool = False, is_static: bool = False, is_standalone: bool = False,
             has_broker_listener: bool = False, security: str | None = None,
             kafka: str = USUAL_KAFKA) -> None:

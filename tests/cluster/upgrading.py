@@ -22,6 +22,7 @@ from .stage import Options, Stage
 RELEASE, SINGLE = "ce72bf86", "fc2dec7"
 RELEASE_LEVEL, NEWEST_LEVEL = 30, 33
 RAISE = f"feature upgrade metadata.version={NEWEST_LEVEL}"
+RAISE_GROUPS = "feature upgrade share.version=2 streams.version=1"
 DENY_RANGE = "acl add --principal * --deny --host 192.0.2.0/24 --topic * --operation all"
 
 
@@ -86,6 +87,7 @@ def roll(current: Path, stage: Stage) -> None:
     expect_level(stage, RELEASE_LEVEL, RELEASE_LEVEL)
     first.stop()
     expect_refusal(stage, RAISE, f"{first.id} supports levels")
+    expect_refusal(stage, RAISE_GROUPS, f"{first.id} supports levels")
     restart(stage, first, current)
     raise_level(stage)
     await_health(stage)
@@ -97,6 +99,7 @@ def raise_level(stage: Stage) -> None:
     expect_level(stage, RELEASE_LEVEL, NEWEST_LEVEL)
     expect_refusal(stage, DENY_RANGE, "UNSUPPORTED_VERSION")
     corelog(stage, RAISE)
+    corelog(stage, RAISE_GROUPS)
     corelog(stage, DENY_RANGE)
     expect_refusal(stage, f"feature downgrade metadata.version={RELEASE_LEVEL}", "could be lost")
     stage.check()

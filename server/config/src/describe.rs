@@ -15,6 +15,7 @@ use super::fixed::FIXED;
 use super::origin::Source;
 use super::roles;
 use super::rows::core_settings::CoreEntry;
+use super::rows::group_settings::INTERNAL;
 use super::setting::{Scope, Setting, UpdateMode};
 use super::settings::Settings;
 use super::table;
@@ -191,7 +192,9 @@ pub fn describe_group(config: &Config, overrides: &BTreeMap<String, String>) -> 
         let synonyms = shown.into_iter().chain(inherited_synonyms(settings, setting)).collect();
         entry(setting, setting.name, value.as_ref(), synonyms)
     };
-    table::group().map(describe).collect()
+    let is_shown =
+        |row: &&'static Setting| !INTERNAL.contains(&row.name) || overrides.contains_key(row.name);
+    table::group().filter(is_shown).map(describe).collect()
 }
 
 /// The settings of a subscription to metrics of clients that sets `own`, by name.

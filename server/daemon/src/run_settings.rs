@@ -404,7 +404,8 @@ mod tests {
                 ("cordoned.log.dirs", _) => ("", "*"),
                 ("log.write.delay.ms", _) => ("", "10"),
                 // Coordinators look it up when they need it; their tests show that.
-                ("group.consumer.assignment.interval.ms", _) => continue,
+                (name, _) if name.ends_with(".assignment.interval.ms") => continue,
+                (name, _) if name.starts_with("errors.deadletterqueue.") => continue,
                 // Only controllers and the command line read them.
                 ("drained.nodes" | "replication.throttle.temporary", _) => continue,
                 // Leaders and lanes do the same.

@@ -52,7 +52,7 @@ class Site(Cluster):
 
     def __init__(self, binary: Path, directory: str, is_old: bool = False, kind: str = "java",
                  **more: Any) -> None:
-        super().__init__(binary, directory, (kind,) * 3, features=(), has_broker_listener=True,
+        super().__init__(binary, directory, (kind,) * 3, has_broker_listener=True,
                          **more)
         self.security = ScramSecurity(self.directory / "security", "SASL_SSL")
         self.is_old, self.admits_java = is_old, True

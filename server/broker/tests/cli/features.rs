@@ -24,7 +24,7 @@ pub(crate) fn update(features: &[(&str, i16, i8)]) -> UpdateFeaturesRequest {
     }
 }
 
-/// Of those that are on: groups, metadata, transactions.
+/// Of those that are on: groups, metadata, share groups, streams groups, transactions.
 fn levels(connection: &mut RawConnection) -> Vec<i16> {
     let request = ApiVersionsRequest {
         client_software_name: "a".into(),
@@ -45,7 +45,8 @@ fn features_change_together_and_stay_so() {
         (("transaction", 3, UP), "0 to 2"),
         (("transaction", 2, 9), "1 upgrades"),
         (("metadata", 30, DOWN), "leave it"),
-        (("share", 1, UP), "0 to 0"),
+        (("share", 3, UP), "0 to 2"),
+        (("kraft", 1, UP), "0 to 0"),
         (("other", 0, UP), "unknown"),
     ] {
         let response = connection.call(1, &update(&[("group", 0, DOWN), other]));
@@ -53,7 +54,7 @@ fn features_change_together_and_stay_so() {
         assert!(response.error_message.expect("why").contains(remedy), "{other:?}");
     }
     let lower = update(&[("group", 0, DOWN), ("transaction", 1, DOWN), ("metadata", 33, UP)]);
-    for (validate_only, expected) in [(true, &[1, 33, 2][..]), (false, &[33, 1])] {
+    for (validate_only, expected) in [(true, &[1, 33, 2, 1, 2][..]), (false, &[33, 2, 1, 1])] {
         let request = UpdateFeaturesRequest { validate_only, ..lower.clone() };
         assert_eq!(connection.call(1, &request).results.len(), 3);
         assert_eq!(levels(&mut connection), expected);
@@ -62,7 +63,7 @@ fn features_change_together_and_stay_so() {
 
     let broker = BrokerProcess::start(&directory);
     let mut connection = RawConnection::open(broker.address());
-    for (way, expected) in [(DOWN, &[33, 1][..]), (UP, &[1, 33, 1])] {
+    for (way, expected) in [(DOWN, &[33, 2, 1, 1][..]), (UP, &[1, 33, 2, 1, 1])] {
         connection.call(2, &update(&[("group", 1, way)]));
         assert_eq!(levels(&mut connection), expected);
     }

@@ -8,6 +8,15 @@ use crate::setting::{
     Effect, Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, group_row, int, long, same,
 };
 
+/// Settings that Kafka 4.4 calls internal, and describes only while a group sets them.
+pub(crate) const INTERNAL: [&str; 5] = [
+    "share.assignor.offload.enable",
+    "streams.acceptable.recovery.lag",
+    "streams.assignor.offload.enable",
+    "streams.num.warmup.replicas",
+    "streams.task.offset.interval.ms",
+];
+
 /// Everything that a group may set.
 pub(crate) const GROUP: &[Setting] = &[
     group_row(

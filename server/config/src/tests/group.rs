@@ -4,6 +4,7 @@ use corelog_core::group::GroupSettings;
 
 use super::super::describe::describe_group;
 use super::super::group::{accepts, validate};
+use super::super::rows::group_settings::INTERNAL;
 use super::super::table;
 use super::{loaded, map, properties, refused, toml};
 
@@ -81,7 +82,7 @@ fn members_are_heard_of_before_they_count_as_gone() {
 fn a_groups_settings_are_shown_with_where_they_come_from() {
     let shown = |file: &str, overrides: &[(&str, &str)]| -> Vec<String> {
         let entries = describe_group(&properties(file).config, &map(overrides));
-        assert_eq!(entries.len(), table::group().count());
+        assert_eq!(entries.len(), table::group().count() - INTERNAL.len());
         assert!(entries.is_sorted_by_key(|entry| entry.name.clone()));
         let text = |entry: &super::super::describe::ConfigEntry| {
             let synonyms = entry.synonyms.iter();

@@ -36,6 +36,22 @@ fn a_registration_follows_the_missing_features_and_its_offset_is_the_broker_epoc
 }
 
 #[test]
+fn only_a_new_node_gets_share_and_streams_groups_by_itself() {
+    let command = Command::RegisterBroker(Box::new(RegisterBroker {
+        registration: Registration::default(),
+        incarnation: [1; 16],
+        directories: [BROKER.directory].into(),
+        features: vec![("share.version", 2), ("streams.version", 1)],
+        bootstrap: Vec::new(),
+    }));
+    for (before, levels) in [(vec![], (2, 1)), (vec![feature(METADATA_VERSION, 30)], (0, 0))] {
+        let mut controller = Controller::new(BROKER, image(&before));
+        let after = controller.replay(&controller.decide(&command).records).unwrap().image;
+        assert_eq!((after.share_version(), after.streams_version()), levels);
+    }
+}
+
+#[test]
 fn an_election_raises_the_epoch_and_chooses_no_directory() {
     // The broker's id, the least epoch, and the epoch that the partition gets.
     for (broker, least, epoch) in [(1, 0, 1), (1, 1, 1), (1, 7, 7), (5, 0, 1)] {

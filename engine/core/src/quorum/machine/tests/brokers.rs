@@ -16,7 +16,7 @@ fn a_registration_is_checked() {
     let rows: &[(&str, Change, Option<PeerError>)] = &[
         ("as it is", |_| {}, None),
         ("no listener", |it| it.endpoints.clear(), None),
-        ("a feature that is off is left out", |it| without(it, "share.version"), None),
+        ("no share.version", |it| without(it, "share.version"), Some(UnsupportedVersion)),
         ("an unknown feature at 0", |it| it.features.push(("x".into(), 0..=4)), None),
         (
             "an unknown feature above 0",

@@ -57,30 +57,30 @@ impl Rig {
 
 #[test]
 fn a_fetch_is_checked_against_the_log() {
-    // The seed ends at 5 in epoch 1. Epoch 2 has batches up to 8 and 9, epoch 4 one up to 12.
+    // The seed ends at 7 in epoch 1. Epoch 2 has batches up to 10 and 11, epoch 4 one up to 14.
     let mut rig = Rig::active(settings());
     rig.fail_over();
-    let seed = SnapshotId { end: Offset(5), epoch: LeaderEpoch(1) };
+    let seed = SnapshotId { end: Offset(7), epoch: LeaderEpoch(1) };
     let diverging =
         |epoch, end| Found::Diverging(EpochEnd { epoch: LeaderEpoch(epoch), end: Offset(end) });
     // The request's epoch, offset, last epoch and bytes.
     let rows = [
         ((4, 0, 0, 1 << 20), Found::Snapshot(seed)),
-        ((4, 4, 1, 1 << 20), Found::Snapshot(seed)),
-        ((4, 5, 2, 1 << 20), Found::Snapshot(seed)),
-        ((4, 7, 0, 1 << 20), Found::Snapshot(seed)),
-        ((4, 5, 1, 1 << 20), Found::Batches(3)),
-        ((4, 5, 1, 1), Found::Batches(1)),
-        ((4, 9, 2, 1 << 20), Found::Batches(1)),
-        ((4, 12, 4, 1 << 20), Found::Batches(0)),
-        ((4, 6, 1, 1 << 20), diverging(1, 5)),
-        ((4, 10, 2, 1 << 20), diverging(2, 9)),
-        ((4, 9, 3, 1 << 20), diverging(2, 9)),
-        ((4, 13, 4, 1 << 20), diverging(4, 12)),
+        ((4, 6, 1, 1 << 20), Found::Snapshot(seed)),
+        ((4, 7, 2, 1 << 20), Found::Snapshot(seed)),
+        ((4, 9, 0, 1 << 20), Found::Snapshot(seed)),
+        ((4, 7, 1, 1 << 20), Found::Batches(3)),
+        ((4, 7, 1, 1), Found::Batches(1)),
+        ((4, 11, 2, 1 << 20), Found::Batches(1)),
+        ((4, 14, 4, 1 << 20), Found::Batches(0)),
+        ((4, 8, 1, 1 << 20), diverging(1, 7)),
+        ((4, 12, 2, 1 << 20), diverging(2, 11)),
+        ((4, 11, 3, 1 << 20), diverging(2, 11)),
+        ((4, 15, 4, 1 << 20), diverging(4, 14)),
         ((0, 0, 0, 1 << 20), Found::Error(PeerError::FencedLeaderEpoch)),
-        ((5, 12, 4, 1 << 20), Found::Error(PeerError::UnknownLeaderEpoch)),
-        ((4, 12, 5, 1 << 20), Found::Error(PeerError::InvalidRequest)),
-        ((4, 12, -1, 1 << 20), Found::Error(PeerError::InvalidRequest)),
+        ((5, 14, 4, 1 << 20), Found::Error(PeerError::UnknownLeaderEpoch)),
+        ((4, 14, 5, 1 << 20), Found::Error(PeerError::InvalidRequest)),
+        ((4, 14, -1, 1 << 20), Found::Error(PeerError::InvalidRequest)),
         ((4, -1, 0, 1 << 20), Found::Error(PeerError::InvalidRequest)),
     ];
     for (row @ (epoch, offset, last_epoch, max_bytes), expected) in rows {

@@ -114,13 +114,13 @@ fn the_description_lists_each_node_once_and_forgets_silent_observers() {
     let (end, now) = (rig.end(), Timestamp(rig.ms as i64));
     let progress = |node| ReplicaProgress {
         id: voter(node).id,
-        end: Offset(5),
+        end: Offset(7),
         last_contact: now,
         last_caught_up: now,
     };
     rig.step(Event::Progress(vec![progress(2), progress(4)]));
     for (node, offset, epoch) in
-        [(-1, end, 2), (2, end, 2), (4, end, 2), (7, end, 2), (8, Offset(5), 1)]
+        [(-1, end, 2), (2, end, 2), (4, end, 2), (7, end, 2), (8, Offset(7), 1)]
     {
         rig.send(Request::Fetch(BrokerId(node), rig.fetch_at(offset, LeaderEpoch(epoch))));
     }
@@ -133,10 +133,10 @@ fn the_description_lists_each_node_once_and_forgets_silent_observers() {
         other => panic!("{other:?}"),
     };
     let (voters, observers) = describe(&mut rig);
-    assert_eq!(voters, [(1, end.0, true), (2, 5, true), (3, -1, false)]);
-    assert_eq!(observers, [(4, 5, true), (7, end.0, true), (8, 5, false)]);
+    assert_eq!(voters, [(1, end.0, true), (2, 7, true), (3, -1, false)]);
+    assert_eq!(observers, [(4, 7, true), (7, end.0, true), (8, 7, false)]);
     rig.wait(300_000);
-    assert_eq!(describe(&mut rig).1, [(4, 5, true)]);
+    assert_eq!(describe(&mut rig).1, [(4, 7, true)]);
 }
 
 #[test]
@@ -151,7 +151,10 @@ fn a_higher_feature_level_needs_a_report_from_every_voter() {
         ("group.version", 1, [None, None], None),
         ("group.version", 0, [None, None], None),
     ] {
-        let mut rig = Rig::active(settings());
+        let seed = Seed::new_cluster(&settings(), &[("share.version".to_owned(), 0)], Timestamp(1));
+        let mut rig = Rig::seeded(seed.expect("a seed"), settings());
+        rig.lead();
+        rig.commit();
         let own = rig.status().id.node.0;
         rig.step(Event::Voters(voter_set(&[own, 8, 9])));
         let report =
