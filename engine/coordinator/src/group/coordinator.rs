@@ -4,12 +4,13 @@ mod ask;
 mod commit;
 mod ends;
 mod entry;
-mod foreign;
 mod invariants;
+mod legacy;
 mod look;
 mod orphans;
 mod outcome;
 mod replay;
+mod share;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use crate::group::timers::{Timer, Timers};
 use crate::id::{Instant, Now, ProducerId};
 use crate::limits::Limit;
 use crate::metadata::Image;
+use crate::share::state;
 
 /// The number of a batch of records, in the order in which they are to be appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -48,6 +50,8 @@ pub struct Output {
     pub limits: Vec<Limit>,
     /// The transaction that the batch is part of.
     pub within: Option<Within>,
+    /// Requests to share coordinators, for [`GroupCoordinator::persisted`].
+    pub persists: Vec<state::Request>,
 }
 
 #[derive(Debug)]
@@ -72,7 +76,8 @@ pub struct GroupCoordinator {
     settings: GroupSettings,
     image: Arc<Image>,
     groups: Groups,
-    foreign: foreign::ForeignState,
+    legacy: legacy::PartitionMetadata,
+    operations: share::Operations,
     orphans: orphans::Orphans,
     pending: PendingOffsets,
     timers: Timers,
@@ -90,7 +95,8 @@ impl GroupCoordinator {
             settings,
             image: Arc::default(),
             groups: BTreeMap::new(),
-            foreign: foreign::ForeignState::default(),
+            legacy: legacy::PartitionMetadata::default(),
+            operations: share::Operations::default(),
             orphans: orphans::Orphans::default(),
             pending: PendingOffsets::default(),
             timers: Timers::default(),
@@ -145,6 +151,7 @@ impl GroupCoordinator {
         let (id, member) = match timer.clone() {
             Timer::Expiry => return self.expire(now),
             Timer::Orphans => return self.remove_orphans(now),
+            Timer::ShareState(id) => return self.advance_share_group(now, &id),
             Timer::Join(id) | Timer::Sync(id) => (id, MemberId::default()),
             Timer::Session(id, member)
             | Timer::Revocation(id, member)
@@ -179,9 +186,11 @@ impl GroupCoordinator {
             }
             then.extend(batch.then);
         }
-        self.turn(now, |groups, turn| {
+        let mut output = self.turn(now, |groups, turn| {
             then.into_iter().for_each(|then| outcome::go_on(groups, then, turn));
-        })
+        });
+        self.start_operations(now, number, &mut output);
+        output
     }
 
     /// A batch, and all behind it, will not be appended. With those nothing is wrong, unless it is
@@ -193,7 +202,7 @@ impl GroupCoordinator {
             GroupError::NotCoordinator => error,
             _ => GroupError::CoordinatorNotAvailable,
         };
-        self.turn(now, |groups, turn| {
+        let mut output = self.turn(now, |groups, turn| {
             let (mut then, mut restored) = (Vec::new(), BTreeSet::new());
             for batch in failed.into_iter().rev() {
                 let error = if batch.number == number { error } else { behind };
@@ -215,7 +224,9 @@ impl GroupCoordinator {
             for (then, error) in then {
                 outcome::give_up(groups, then, error, turn);
             }
-        })
+        });
+        self.abort_operations(now, (number, behind), &mut output);
+        output
     }
 
     /// Runs a step, and puts what it leaves behind on its way.
@@ -278,7 +289,7 @@ impl GroupCoordinator {
         Undo { before, forgotten }: Undo,
     ) -> Output {
         if !records.is_empty() {
-            let records = self.foreign.with_tombstones(records);
+            let records = self.legacy.with_tombstones(records);
             self.next += 1;
             let number = BatchNumber(self.next);
             let offsets = records.iter().filter_map(|record| match record {

@@ -4,6 +4,7 @@
 mod classic;
 mod consumer;
 mod offsets;
+mod share;
 mod weight;
 
 use std::sync::Arc;
@@ -20,6 +21,7 @@ pub use consumer::{
 pub use offsets::{
     CommitOffset, CommitRequest, DeleteOffsetsRequest, FetchRequest, TopicOffsets, Within,
 };
+pub use share::{ShareHeartbeat, ShareReply, ShareRequest};
 
 use crate::group::history::Rebalance;
 use crate::group::name::{GroupId, InstanceId, MemberId};
@@ -44,6 +46,8 @@ pub enum Request {
     /// A member of a consumer group joins, is there, or goes; [checked](ConsumerHeartbeat::check)
     /// before.
     ConsumerHeartbeat(Box<ConsumerHeartbeat>),
+    /// A request to a share group.
+    Share(GroupId, ShareRequest),
     /// Remember where we are.
     Commit(CommitRequest),
     /// Where were we?
@@ -80,6 +84,7 @@ impl Request {
             Request::Heartbeat(_) => "a Heartbeat",
             Request::Leave(_) => "a LeaveGroup",
             Request::ConsumerHeartbeat(_) => "a ConsumerGroupHeartbeat",
+            Request::Share(..) => "a request to a share group",
             Request::Commit(_) => "an OffsetCommit",
             Request::Fetch(_) => "an OffsetFetch",
             Request::DeleteOffsets(_) => "an OffsetDelete",
@@ -105,6 +110,8 @@ pub enum Reply {
     Leave(Result<Vec<Result<(), GroupError>>, GroupError>),
     /// To [`Request::ConsumerHeartbeat`].
     ConsumerHeartbeat(Result<ConsumerStanding, Refused>),
+    /// To [`Request::Share`].
+    Share(Result<ShareReply, Refused>),
     /// To [`Request::Commit`], partition by partition.
     Commit(Result<Vec<Result<(), GroupError>>, GroupError>),
     /// To [`Request::Fetch`].
@@ -189,6 +196,8 @@ pub enum GroupType {
     Classic,
     /// The broker decides.
     Consumer,
+    /// Its members share partitions.
+    Share,
 }
 
 /// Where a group stands (`ClassicGroupState`, `ConsumerGroupState`).

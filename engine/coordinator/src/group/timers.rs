@@ -23,6 +23,8 @@ pub(crate) enum Timer {
     Rejoin(GroupId, MemberId),
     /// A classic member of a consumer group has had its time to fetch its assignment.
     Resync(GroupId, MemberId),
+    /// A share group's operation at the share coordinators needs attention.
+    ShareState(GroupId),
     /// Offsets that nobody uses are looked for.
     Expiry,
     /// Offsets of topics that are no more are looked for.

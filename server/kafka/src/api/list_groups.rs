@@ -86,6 +86,7 @@ fn listed_group(listing: Listing) -> ListedGroup {
         group_type: Str::from_static(match listing.kind {
             GroupType::Classic => "classic",
             GroupType::Consumer => "consumer",
+            GroupType::Share => "share",
         }),
     }
 }

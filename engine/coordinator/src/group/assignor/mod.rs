@@ -8,6 +8,7 @@
 mod even;
 mod leveled;
 mod range;
+pub(crate) mod simple;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

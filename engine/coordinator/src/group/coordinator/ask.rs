@@ -15,9 +15,6 @@ use crate::id::Now;
 impl GroupCoordinator {
     /// Decides about a request.
     pub fn request(&mut self, now: Now, asker: Asker, request: Request) -> Output {
-        if let Some(refusal) = self.foreign.refusal(&request) {
-            return Output::reply(asker, refusal);
-        }
         match request {
             Request::Join(request) => self.join(now, asker, &request),
             Request::Sync(request) => {
@@ -32,6 +29,7 @@ impl GroupCoordinator {
                 turn.reply_when_durable(asker, Reply::Leave(result));
             }),
             Request::ConsumerHeartbeat(request) => self.consumer_heartbeat(now, asker, &request),
+            Request::Share(group, request) => self.share_request(now, asker, &group, request),
             Request::Commit(request) => self.commit(now, asker, request),
             Request::DeleteOffsets(request) => self.delete_offsets(now, asker, &request),
             Request::Delete(group) => self.delete(now, asker, &group),
@@ -122,6 +120,10 @@ fn join(groups: &mut Groups, request: &JoinRequest, asker: Asker, turn: &mut Tur
         }
         Some(kind @ Kind::Consumer(_)) => begin_classic(kind, request, turn),
         Some(Kind::Classic(_)) | None => {}
+        Some(_) => {
+            let (error, member) = (GroupError::InconsistentProtocol, id_of(request));
+            return turn.reply_when_durable(asker, Reply::Join(Err(JoinRefused { error, member })));
+        }
     }
     let group = groups.entry(id.clone()).or_insert_with(|| Group::new(id.clone(), turn.now));
     let Kind::Classic(classic) = &mut group.kind else { return };
@@ -213,7 +215,7 @@ fn beat(
             _ => Err(not_found("is not a consumer group")),
         };
     }
-    if matches!(group.kind, Kind::Classic(_)) && !joins {
+    if !matches!((&group.kind, joins), (Kind::Consumer(_), _) | (Kind::Classic(_), true)) {
         return Err(not_found("is not a consumer group"));
     }
     consumer::upgrade(&mut group.kind, request, turn)?;

@@ -68,6 +68,7 @@ fn may_commit(
                 error => error,
             })
         }
+        Some(Kind::Share(_)) => Err(GroupError::NotFound),
         None if request.generation.0 < 0 && full => Err(turn.too_many_groups()),
         None if request.generation.0 < 0 => Ok(()),
         None if request.knows_not_found => Err(GroupError::NotFound),

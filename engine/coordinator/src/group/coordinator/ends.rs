@@ -29,6 +29,7 @@ impl GroupCoordinator {
             let group = match groups.get(&request.group) {
                 _ if request.group.is_empty() => Err(GroupError::InvalidGroupId),
                 None => Err(GroupError::NotFound),
+                Some(Group { kind: Kind::Share(_), .. }) => Err(GroupError::NotFound),
                 Some(group) if group.keeps_offsets() => Err(GroupError::NonEmpty),
                 Some(group) => Ok(group),
             };
@@ -55,6 +56,9 @@ impl GroupCoordinator {
         let refusal = match self.groups.get(id) {
             None => Some(GroupError::NotFound),
             Some(group) if !group.is_empty() => Some(GroupError::NonEmpty),
+            Some(Group { kind: Kind::Share(_), .. }) => {
+                return self.delete_share_group(now, asker, id);
+            }
             Some(_) => None,
         };
         if let Some(error) = refusal {
@@ -62,6 +66,11 @@ impl GroupCoordinator {
                 turn.reply_when_durable(asker, Reply::Delete(Err(error)));
             });
         }
+        self.end_group(asker, id)
+    }
+
+    /// Deletes an empty group.
+    pub(super) fn end_group(&mut self, asker: Asker, id: &GroupId) -> Output {
         let mut undo = Undo::default();
         let records = self.forget(id, &mut undo);
         let then = vec![Then::Answer(asker, Reply::Delete(Ok(())))];
@@ -79,6 +88,7 @@ impl GroupCoordinator {
         match &group.kind {
             Kind::Classic(_) => records.push(Record::ClassicGroup(id.clone(), None)),
             Kind::Consumer(consumer) => records.extend(consumer.endings()),
+            Kind::Share(share) => records.extend(share.endings()),
         }
         undo.forgotten.push((id.clone(), group));
         records
@@ -118,7 +128,8 @@ impl GroupCoordinator {
         coming: &BTreeSet<OffsetKey>,
         undo: &mut Undo,
     ) -> Vec<Record> {
-        let group = self.groups.get(id).filter(|_| !self.foreign.has(id));
+        // As in Kafka, a share group lasts until it is deleted.
+        let group = self.groups.get(id).filter(|group| !matches!(group.kind, Kind::Share(_)));
         let Some(group) = group else { return Vec::new() };
         let since = group.since();
         let retention = self.settings.retention_ms;

@@ -50,6 +50,7 @@ impl Group {
         match &self.kind {
             Kind::Classic(classic) => classic.is_empty(),
             Kind::Consumer(group) => group.is_empty(),
+            Kind::Share(group) => group.is_empty(),
         }
     }
 
@@ -58,6 +59,7 @@ impl Group {
         match &self.kind {
             Kind::Classic(classic) => classic.reads(topic),
             Kind::Consumer(group) => group.reads(topic),
+            Kind::Share(_) => false,
         }
     }
 
@@ -65,6 +67,7 @@ impl Group {
         match &mut self.kind {
             Kind::Classic(classic) => classic.resume(turn),
             Kind::Consumer(group) => group.resume(turn),
+            Kind::Share(group) => group.resume(turn),
         }
     }
 
@@ -88,6 +91,9 @@ impl Group {
             (Timer::Revocation(..), Kind::Consumer(group)) if !group.is_slow_to_revoke(member) => {}
             (Timer::Revocation(..) | Timer::Rejoin(..) | Timer::Resync(..), Kind::Consumer(_)) => {
                 consumer::remove(kind, &[member.clone()].into(), Cause::TooSlow, turn);
+            }
+            (Timer::Session(..), Kind::Share(group)) => {
+                group.remove(member, Cause::SessionTimedOut, turn);
             }
             // Of a group that has changed its protocol since.
             _ => {}

@@ -12,6 +12,7 @@ impl GroupCoordinator {
         for group in self.groups.values() {
             match &group.kind {
                 Kind::Classic(group) => assert!(group.is_consistent(), "{group:?}"),
+                Kind::Share(group) => group.check_all(&self.timers),
                 Kind::Consumer(group) => {
                     assert!(group.is_consistent(), "{group:?}");
                     assert!(group.has_sessions(&self.timers), "a member never expires: {group:?}");

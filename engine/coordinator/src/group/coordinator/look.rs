@@ -53,9 +53,9 @@ impl GroupCoordinator {
         let listing = |kind: &Kind| match kind {
             Kind::Classic(classic) => classic.listing(),
             Kind::Consumer(group) => group.listing(),
+            Kind::Share(group) => group.listing(),
         };
         let rest = self.groups.range((after.map_or(Unbounded, Excluded), Unbounded));
-        let rest = rest.filter(|(id, _)| !self.foreign.has(id));
         Reply::List(rest.take(LISTED).map(|(_, group)| listing(&group.kind)).collect())
     }
 }

@@ -7,6 +7,7 @@ use crate::group::name::{GroupId, MemberId};
 use crate::group::pending::PendingOffsets;
 use crate::group::protocol::classic::ClassicGroup;
 use crate::group::protocol::{Before, Kind, Then, Turn};
+use crate::group::record::Record;
 use crate::group::request::{Asker, GroupError, JoinRefused, Refused, Reply};
 
 /// What a durable batch brings about.
@@ -78,8 +79,10 @@ pub(super) fn take_back(
             Before::Kind(id, kind) => (id, kind),
             Before::Record(record) => {
                 let group = groups.get_mut(record.group()).map(|group| &mut group.kind);
-                if let Some(Kind::Consumer(group)) = group {
-                    group.take_back(&record);
+                match (group, &record) {
+                    (Some(Kind::Consumer(group)), _) => group.take_back(&record),
+                    (Some(Kind::Share(group)), Record::Share(_, record)) => group.take_back(record),
+                    _ => {}
                 }
                 continue;
             }
@@ -130,6 +133,7 @@ impl Reply {
             Reply::Heartbeat(_) => Reply::Heartbeat(Err(error)),
             Reply::Leave(_) => Reply::Leave(Err(error)),
             Reply::ConsumerHeartbeat(_) => Reply::ConsumerHeartbeat(Err(Refused::from(error))),
+            Reply::Share(_) => Reply::Share(Err(Refused::from(error))),
             Reply::Commit(_) => Reply::Commit(Err(error)),
             Reply::Fetch(_) => Reply::Fetch(Err(error)),
             Reply::DeleteOffsets(_) => Reply::DeleteOffsets(Err(error)),

@@ -5,6 +5,8 @@ use crate::group::name::GroupId;
 use crate::group::protocol::Kind;
 use crate::group::protocol::classic::ClassicGroup;
 use crate::group::protocol::consumer::ConsumerGroup;
+use crate::group::protocol::share::ShareGroup;
+use crate::group::record::share::ShareRecord;
 use crate::group::record::{Committed, OffsetKey, Record};
 use crate::id::{Now, ProducerId};
 use crate::record::TransactionEnd;
@@ -29,7 +31,8 @@ impl GroupCoordinator {
                     end_kind(&mut self.groups, &id, now);
                 }
             }
-            Record::Foreign(_, record) => self.foreign.replay(id, &record),
+            Record::PartitionMetadata(_, value) => self.legacy.replay(id, value.is_some()),
+            Record::Share(_, record) => self.replay_share(&id, &record, now),
             record => self.replay_consumer(&id, &record),
         }
     }
@@ -42,6 +45,22 @@ impl GroupCoordinator {
         }
         if let Some(Group { kind: Kind::Consumer(group), .. }) = self.groups.get_mut(id) {
             group.apply(record);
+        }
+    }
+
+    /// A share group, too, begins with whichever of its records comes first.
+    fn replay_share(&mut self, id: &GroupId, record: &ShareRecord, now: Now) {
+        match self.groups.get_mut(id).map(|group| &mut group.kind) {
+            Some(Kind::Share(_)) if *record == ShareRecord::Epoch(None) => {
+                end_kind(&mut self.groups, id, now);
+            }
+            Some(Kind::Share(group)) => drop(group.apply(record)),
+            _ if record.is_tombstone() => {}
+            _ => {
+                let mut group = ShareGroup::new(id.clone());
+                group.apply(record);
+                self.set_kind(id, Kind::Share(group));
+            }
         }
     }
 

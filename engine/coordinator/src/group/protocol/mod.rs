@@ -1,11 +1,13 @@
-//! A group follows one of two protocols, and may change from one to the other. A [`Turn`] is one
-//! step of either: what it has at hand, and what it leaves behind.
+//! A group follows one protocol, and may change between the first two. A [`Turn`] is one
+//! step of any: what it has at hand, and what it leaves behind.
 //!
 //! - `classic`: the members decide who reads what (JoinGroup, SyncGroup)
 //! - `consumer`: the broker decides (KIP-848)
+//! - `share`: the broker decides, and members share partitions (KIP-932)
 
 pub(super) mod classic;
 pub(super) mod consumer;
+pub(super) mod share;
 
 use std::sync::Arc;
 
@@ -15,6 +17,7 @@ use crate::group::name::{Generation, GroupId, MemberId};
 use crate::group::pending::PendingOffsets;
 use crate::group::protocol::classic::{Assignments, ClassicGroup, Replacement};
 use crate::group::protocol::consumer::ConsumerGroup;
+use crate::group::protocol::share::ShareGroup;
 use crate::group::record::Record;
 use crate::group::request::{Asker, FetchRequest, GroupError, Reply, Within};
 use crate::group::settings::{ASSIGNMENT_INTERVAL_CONFIG, ConsumerTimes, GroupSettings};
@@ -30,6 +33,8 @@ pub(crate) enum Kind {
     Classic(ClassicGroup),
     /// The broker decides (KIP-848).
     Consumer(ConsumerGroup),
+    /// Its members share partitions (KIP-932).
+    Share(ShareGroup),
 }
 
 /// What makes a group what it was; to be done in reverse order.

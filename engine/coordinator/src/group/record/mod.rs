@@ -6,8 +6,8 @@
 
 pub mod classic;
 pub mod consumer;
-pub mod foreign;
 pub mod offset;
+pub mod share;
 
 use std::sync::Arc;
 
@@ -23,14 +23,15 @@ pub use consumer::{
     ClassicMetadata, Current, GroupEpoch, MemberMetadata, MemberState, Protocol, ResolvedRegex,
     TargetEpoch,
 };
-pub use foreign::Foreign;
 pub use offset::Committed;
+use share::ShareRecord;
 
 /// Before Kafka 0.9; the fields are those of [`OFFSET`].
 const OLD_OFFSET: i16 = 0;
 const OFFSET: i16 = 1;
 const CLASSIC_GROUP: i16 = 2;
 const GROUP_EPOCH: i16 = 3;
+const PARTITION_METADATA: i16 = 4;
 const MEMBER: i16 = 5;
 const TARGET_EPOCH: i16 = 6;
 const TARGET: i16 = 7;
@@ -68,8 +69,10 @@ pub enum Record {
     Current(GroupId, MemberId, Option<Current>),
     /// What a pattern matches.
     Regex(GroupId, Arc<str>, Option<ResolvedRegex>),
-    /// A record that only Kafka writes.
-    Foreign(GroupId, Foreign),
+    /// A consumer group's partition metadata, which only Kafka 4.0 writes; not decoded.
+    PartitionMetadata(GroupId, Option<Bytes>),
+    /// A record of a share group.
+    Share(GroupId, ShareRecord),
 }
 
 /// A record as it is stored.
@@ -93,7 +96,8 @@ impl Record {
             | Record::TargetEpoch(group, _)
             | Record::Target(group, ..)
             | Record::Current(group, ..)
-            | Record::Foreign(group, _)
+            | Record::PartitionMetadata(group, _)
+            | Record::Share(group, _)
             | Record::Regex(group, ..) => group,
         }
     }
@@ -109,7 +113,8 @@ impl Record {
             Record::Target(.., value) => value.is_none(),
             Record::Current(.., value) => value.is_none(),
             Record::Regex(.., value) => value.is_none(),
-            Record::Foreign(_, record) => record.is_tombstone(),
+            Record::PartitionMetadata(_, value) => value.is_none(),
+            Record::Share(_, record) => record.is_tombstone(),
         }
     }
 
@@ -123,11 +128,8 @@ impl Record {
                 let value = committed.as_ref().map(Committed::encode);
                 return Stored { key: key.freeze(), value };
             }
-            Record::Foreign(group, Foreign { kind, key_rest, value }) => {
-                let mut key = keyed(*kind, group, None);
-                key.put_slice(key_rest);
-                return Stored { key: key.freeze(), value: value.clone() };
-            }
+            Record::PartitionMetadata(_, value) => (PARTITION_METADATA, None, value.clone()),
+            Record::Share(_, record) => record.encode(),
             Record::ClassicGroup(_, value) => {
                 (CLASSIC_GROUP, None, value.as_ref().map(ClassicGroupValue::encode))
             }
@@ -178,20 +180,16 @@ impl Record {
             TARGET => Record::Target(group, key.fixed_string()?.into(), read(value, kind)?),
             CURRENT => Record::Current(group, key.fixed_string()?.into(), read(value, kind)?),
             REGEX => Record::Regex(group, key.fixed_string()?.into(), read(value, kind)?),
-            _ => {
-                let key_rest = Bytes::copy_from_slice(key.rest());
-                let value = value.map(Bytes::copy_from_slice);
-                Record::Foreign(group, Foreign { kind, key_rest, value })
+            PARTITION_METADATA => {
+                Record::PartitionMetadata(group, value.map(Bytes::copy_from_slice))
             }
+            _ => Record::Share(group, ShareRecord::decode(kind, &mut key, value)?),
         }))
     }
 }
 
 fn is_known(kind: i16) -> bool {
-    (OLD_OFFSET..=GROUP_EPOCH).contains(&kind)
-        || (MEMBER..=CURRENT).contains(&kind)
-        || kind == REGEX
-        || foreign::owner(kind).is_some()
+    (OLD_OFFSET..=CURRENT).contains(&kind) || kind == REGEX || share::TYPES.contains(&kind)
 }
 
 fn keyed(kind: i16, group: &GroupId, second: Option<&str>) -> BytesMut {

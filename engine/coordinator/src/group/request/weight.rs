@@ -6,7 +6,8 @@ use std::sync::Arc;
 use crate::group::name::{InstanceId, MemberId};
 use crate::group::pattern::Pattern;
 use crate::group::request::{
-    CommitOffset, CommitRequest, ConsumerHeartbeat, JoinRequest, LeaveRequest, Request, SyncRequest,
+    CommitOffset, CommitRequest, ConsumerHeartbeat, JoinRequest, LeaveRequest, Request,
+    ShareRequest, SyncRequest,
 };
 
 /// Bytes of an allocation beside what is in it: counts, and room that is not used.
@@ -23,6 +24,7 @@ impl Request {
             Request::ConsumerHeartbeat(beat) => {
                 (&beat.group, size_of::<ConsumerHeartbeat>() + of_heartbeat(beat))
             }
+            Request::Share(group, request) => (group, of_share(request)),
             Request::Commit(commit) => (&commit.group, of_commit(commit)),
             Request::Fetch(fetch) => {
                 (&fetch.group, of_topics(fetch.topics.as_deref().unwrap_or_default()))
@@ -80,6 +82,19 @@ fn of_heartbeat(heartbeat: &ConsumerHeartbeat) -> usize {
         + of_member(&heartbeat.member, &heartbeat.instance)
         + topics.map(|name| of_name(name)).sum::<usize>()
         + owned
+}
+
+fn of_share(request: &ShareRequest) -> usize {
+    match request {
+        ShareRequest::Heartbeat(beat) => {
+            let own = [&beat.member.0, &beat.client_id, &beat.client_host];
+            let names = own.into_iter().chain(&beat.rack).chain(beat.topics.iter().flatten());
+            size_of_val(&**beat) + names.map(|name| of_name(name)).sum::<usize>()
+        }
+        ShareRequest::Describe | ShareRequest::Partitions => 0,
+        ShareRequest::AlterOffsets(starts) => starts.len() * 2 * ALLOCATION,
+        ShareRequest::DeleteOffsets(topics) => topics.len() * ALLOCATION,
+    }
 }
 
 /// The names of topics are the metadata's.

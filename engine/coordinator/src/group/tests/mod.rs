@@ -4,7 +4,7 @@ mod classic;
 mod consumer;
 mod consumer_chaos;
 mod consumer_rules;
-mod foreign;
+mod from_kafka;
 mod limits;
 mod migration;
 mod offsets;

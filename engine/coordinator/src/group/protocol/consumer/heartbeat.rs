@@ -266,7 +266,7 @@ pub(super) fn full(most: usize) -> Refused {
     Refused::new(GroupError::MaxSizeReached, why)
 }
 
-pub(super) fn unknown(id: &MemberId) -> Refused {
+pub(crate) fn unknown(id: &MemberId) -> Refused {
     let why = format!("Member {id} is not a member of the group.");
     Refused::new(GroupError::UnknownMember, why)
 }

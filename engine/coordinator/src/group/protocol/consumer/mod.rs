@@ -13,7 +13,7 @@ mod checks;
 mod classic;
 mod convert;
 mod describe;
-mod heartbeat;
+pub(super) mod heartbeat;
 mod leave;
 mod reconcile;
 pub(super) mod subscription;
@@ -55,7 +55,11 @@ impl Member {
 }
 
 /// Sets or removes an entry; what was there.
-fn replace<K: Ord + Clone, V>(map: &mut BTreeMap<K, V>, key: &K, value: Option<V>) -> Option<V> {
+pub(super) fn replace<K: Ord + Clone, V>(
+    map: &mut BTreeMap<K, V>,
+    key: &K,
+    value: Option<V>,
+) -> Option<V> {
     match value {
         Some(value) => map.insert(key.clone(), value),
         None => map.remove(key),
@@ -148,12 +152,7 @@ impl ConsumerGroup {
                 let before = replace(&mut self.regexes, regex, resolved);
                 Record::Regex(group, regex.clone(), before.map(Arc::unwrap_or_clone))
             }
-            Record::GroupEpoch(_, None)
-            | Record::ClassicGroup(..)
-            | Record::Offset(..)
-            | Record::Foreign(..) => {
-                return None;
-            }
+            _ => return None,
         })
     }
 

@@ -15,7 +15,7 @@ use crate::group::record::{GroupEpoch, MemberMetadata, Record, ResolvedRegex};
 use crate::group::request::{GroupError, Refused};
 use crate::id::TopicId;
 use crate::limits::Limit;
-use crate::metadata::Image;
+use crate::metadata::{Image, Topic};
 
 /// Patterns that one group may use.
 const MAX_REGEXES: usize = 100;
@@ -24,6 +24,16 @@ const LOST_MS: i64 = 10_000;
 
 /// Milliseconds between two looks at all topics because one of them is new. (Kafka: 10,000.)
 const RESOLVE_MS: i64 = 1_000;
+
+/// The hash of topics' ids and partition counts; 0 without topics.
+pub(crate) fn hash_of<'a>(topics: impl Iterator<Item = &'a Arc<Topic>>) -> u64 {
+    let mut bytes = Vec::new();
+    for topic in topics {
+        bytes.extend(topic.id.0);
+        bytes.extend(topic.partitions.to_be_bytes());
+    }
+    if bytes.is_empty() { 0 } else { XxHash3_64::oneshot(&bytes) }
+}
 
 impl ConsumerGroup {
     /// Topics that exist and that somebody reads who says this of itself.
@@ -95,12 +105,7 @@ impl ConsumerGroup {
         let named = self.members.values().flat_map(|member| &member.metadata.topics);
         let matched = self.regexes.values().flat_map(|resolved| &resolved.topics);
         let names: BTreeSet<&Arc<str>> = named.chain(matched).collect();
-        let mut bytes = Vec::new();
-        for topic in names.into_iter().filter_map(|name| image.topic(name)) {
-            bytes.extend(topic.id.0);
-            bytes.extend(topic.partitions.to_be_bytes());
-        }
-        if bytes.is_empty() { 0 } else { XxHash3_64::oneshot(&bytes) }
+        hash_of(names.into_iter().filter_map(|name| image.topic(name)))
     }
 
     fn is_used(&self, regex: &str) -> bool {
