@@ -2,6 +2,8 @@
 //! dead-letter topics (`errors.deadletterqueue.*`), and what one group's configs make of them.
 
 mod reset;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 

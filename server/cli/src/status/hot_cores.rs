@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use corelog_core::metadata::name::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use corelog_core::metadata::name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use corelog_host::core_list;
 use corelog_metrics::traffic::{ShardTraffic, Traffic, work};
 
@@ -155,6 +155,7 @@ impl Core<'_> {
         // More partitions of an internal topic would change the coordinators of existing ids.
         let remedy = match partition.topic {
             CONSUMER_OFFSETS => "let its groups commit offsets less often",
+            SHARE_GROUP_STATE => "let its share groups acknowledge more records at a time",
             TRANSACTION_STATE => "let its producers use fewer, larger transactions",
             topic if self.has_pin_of(topic) => {
                 "spread the topic's keys, or add partitions with `corelog topic grow`, and add \
