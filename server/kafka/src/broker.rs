@@ -23,6 +23,7 @@ use crate::limits::LimitLog;
 use crate::live_config::LiveConfig;
 use crate::peer_versions::ControllerVersions;
 use crate::schema_index::SchemaIndex;
+use crate::share_sessions::SessionTable;
 use crate::topics::{KnownTopic, TopicCache};
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
@@ -55,6 +56,8 @@ pub(crate) struct Broker {
     /// Producer ids that this shard can give to clients.
     pub(crate) producer_ids: RefCell<ProducerIdBlock>,
     pub(crate) fetch_sessions: RefCell<SessionCache>,
+    /// The share sessions of all shards.
+    pub(crate) share_sessions: Arc<SessionTable>,
     /// What clients have pushed of their metrics, on all shards.
     pub(crate) telemetry: Arc<Telemetry>,
     pub(crate) monitor: Arc<Monitor>,

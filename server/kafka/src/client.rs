@@ -17,6 +17,7 @@ use crate::grants::Grants;
 use crate::late_requests::CoordinatorEpoch;
 use crate::pipelined_refusals::PipelinedRefusals;
 use crate::quotas::throttle::Throttle;
+use crate::share_sessions::OwnedSessions;
 use corelog_config::broker::Config;
 use corelog_config::listener::Listener;
 use corelog_metrics::shard::ConnectionMeter;
@@ -51,6 +52,8 @@ pub(crate) struct Client {
     software: RefCell<Arc<str>>,
     /// The fetch session of its latest fetch.
     pub(crate) fetch_session: Cell<Option<FetchSessionKey>>,
+    /// The share sessions that it has opened, which end with the connection.
+    pub(crate) share_sessions: OwnedSessions,
     /// `None` if connections stay on their shard.
     affinity: RefCell<Option<Affinity>>,
     pub(crate) listener_index: usize,
@@ -107,6 +110,7 @@ impl Client {
             id: RefCell::default(),
             software: RefCell::default(),
             fetch_session: Cell::new(None),
+            share_sessions: OwnedSessions::default(),
             affinity: affinity.into(),
             listener_index: context.listener.index,
         }
@@ -162,6 +166,7 @@ impl Client {
             // These move by themselves.
             throttle: _,
             fetch_session: _,
+            share_sessions: _,
             // The new shard derives these.
             grants: _,
             advertised: _,

@@ -54,6 +54,8 @@ mod schema_index;
 mod security_changes;
 mod security_upkeep;
 mod session;
+mod share;
+mod share_sessions;
 mod telemetry;
 mod topic_creation;
 mod topics;

@@ -37,6 +37,7 @@ pub(crate) enum Limit {
     RequestElements,
     ResponseMemory,
     SecurityMetadata,
+    ShareSessions,
     TelemetrySize,
 }
 
@@ -65,6 +66,7 @@ impl Limit {
             Limit::RequestElements => "request-elements",
             Limit::ResponseMemory => "response-memory",
             Limit::SecurityMetadata => "security-metadata",
+            Limit::ShareSessions => "share-sessions",
             Limit::TelemetrySize => "telemetry-size",
         }
     }

@@ -50,6 +50,7 @@ use crate::quotas::kind::QuotaKind;
 use crate::quotas::stopwatch::Stopwatch;
 use crate::quotas::throttle::{MovedThrottle, Throttle};
 use crate::schema_index::SchemaIndex;
+use crate::share_sessions::{Registration, SessionTable};
 use crate::topics::TopicCache;
 use corelog_config::broker::Config;
 use corelog_metrics::monitor::{LoginEvent, Monitor};
@@ -69,6 +70,7 @@ pub(crate) struct Shared {
     /// The sessions of clients.
     fetch_sessions: SessionCount,
     follower_sessions: SessionMemory,
+    share_sessions: Arc<SessionTable>,
 }
 
 impl Shared {
@@ -125,6 +127,7 @@ impl BrokerService {
                 topics: TopicCache::new(config.clone()),
                 producer_ids: ProducerIdBlock::new(ProducerId(0), ProducerId(0)).into(),
                 fetch_sessions: sessions.into(),
+                share_sessions: shared.share_sessions.clone(),
                 telemetry: monitor.telemetry.clone(),
                 monitor: monitor.clone(),
                 limits: LimitLog::default(),
@@ -207,11 +210,12 @@ impl Service for BrokerService {
     }
 
     fn adopt(&self, context: &ConnectionContext, moved: MovedSession) -> ClientConnection {
-        let MovedSession { payer, client, authentication, throttle, fetch_session } = moved;
+        let MovedSession { payer, client, authentication, throttle, fetch_session, shares } = moved;
         let peer = client.actor.as_ref().map_or(context.peer, |actor| actor.peer(context.peer));
         let context = &ConnectionContext { peer, ..context.clone() };
         let throttle = Throttle::adopt(&self.broker, self.buckets.clone(), throttle);
         let client = self.client(context, throttle, ConnectionMeter::adopted).with_moved(client);
+        client.share_sessions.adopt(&self.broker.shard, shares);
         let connection = self.connection(context, client, authentication, payer);
         if let Some((key, session)) = fetch_session {
             connection.adopt_fetch_session(key, session);
@@ -254,6 +258,7 @@ pub struct MovedSession {
     authentication: Authentication,
     throttle: MovedThrottle,
     fetch_session: Option<(FetchSessionKey, MovedFetchSession)>,
+    shares: Option<Registration>,
 }
 
 impl ClientConnection {
@@ -364,7 +369,8 @@ impl Session for ClientConnection {
         });
         let (client, throttle) = (self.client.take_moved(), self.client.throttle.take_moved());
         let (payer, authentication) = (self.payer, self.authentication);
-        MovedSession { payer, client, authentication, throttle, fetch_session }
+        let shares = self.client.share_sessions.take_moved();
+        MovedSession { payer, client, authentication, throttle, fetch_session, shares }
     }
 
     fn oversized(&mut self, head: Bytes, size: usize) -> Result<Response, Close> {

@@ -18,6 +18,7 @@ pub mod prometheus;
 pub mod report;
 pub mod services;
 pub mod shard;
+pub mod shares;
 pub mod telemetry;
 pub mod traffic;
 pub mod version;

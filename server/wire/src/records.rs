@@ -38,6 +38,12 @@ impl Records {
     }
 }
 
+impl Default for Records {
+    fn default() -> Self {
+        Records::Bytes(Bytes::new())
+    }
+}
+
 impl From<Bytes> for Records {
     fn from(bytes: Bytes) -> Self {
         Records::Bytes(bytes)

@@ -55,6 +55,7 @@ impl World {
             | Reply::Survey(..)
             | Reply::ClusterFacts(_)
             | Reply::Producers(_)
+            | Reply::Share(_)
             | Reply::Verify(_)
             | Reply::Forward(_)
             | Reply::Directories(_) => {

@@ -5,6 +5,7 @@ mod calls;
 mod delete;
 mod fetch;
 mod retries;
+mod share;
 mod timeout;
 
 use std::collections::BTreeSet;
@@ -24,6 +25,7 @@ use calls::{Calls, OpenCall};
 use delete::DeleteJoin;
 use fetch::FetchJoin;
 use retries::Retries;
+use share::Shares;
 
 /// What the answers to some calls are put together to.
 #[derive(Debug)]
@@ -59,6 +61,7 @@ pub(crate) struct Home {
     joins: Map<Ticket, Join>,
     calls: Calls,
     retries: Retries,
+    shares: Shares,
     /// Long polls, deletions and produces that have timed out, by when they must be answered.
     deadlines: BTreeSet<(Instant, Ticket)>,
     /// Then an append takes no credit: it may wait for followers, whose reads need one.
@@ -72,6 +75,7 @@ impl Home {
             joins,
             calls: Calls::new(shards),
             retries: Retries::default(),
+            shares: Shares::default(),
             deadlines,
             is_in_cluster,
         }
@@ -109,6 +113,7 @@ impl Home {
                 self.joins.insert(ticket, Join::Metadata(id));
                 cx.send(METADATA_SHARD, Message::Forward(id, envelope));
             }
+            Request::Share(call) => self.shares.on_request(ticket, *call, cx),
             Request::Group(call) => {
                 let to = call.partition;
                 self.ask_coordinator(ticket, to, |id| Message::Group(id, call), cx);
@@ -283,6 +288,7 @@ impl Home {
             answer,
             Answer::Metadata(_)
                 | Answer::Forward(_)
+                | Answer::Share(_)
                 | Answer::Group(_)
                 | Answer::Transaction(_)
                 | Answer::ShareState(_)
@@ -301,6 +307,7 @@ impl Home {
             }
             Answer::Producers(result) => self.join_one(id, Reply::Producers(result), cx),
             Answer::Verify(result) => self.join_one(id, Reply::Verify(result), cx),
+            Answer::Share(reply) => self.shares.on_answer(id, reply, cx),
             Answer::Read(results) => self.join_fetch(id, results, cx),
             Answer::Delete(results) => self.join_delete(id, results, cx),
             Answer::Metadata(result) => self.join_one(id, Reply::Metadata(result), cx),
@@ -361,7 +368,10 @@ impl Home {
             Some(Join::Delete(delete)) => self.end_delete(ticket, &delete, cx),
             Some(Join::WholeProduce(..) | Join::Describe(_) | Join::Move(_) | Join::Producers)
             | Some(Join::Verify) => {}
-            None => self.retries.cancel(ticket),
+            None => {
+                self.retries.cancel(ticket);
+                self.shares.cancel(ticket, cx);
+            }
         }
     }
 
@@ -384,6 +394,7 @@ impl Home {
     pub(crate) fn on_tick(&mut self, cx: &mut Context<'_>) {
         self.expire(cx);
         self.calls.on_tick(cx);
+        self.shares.on_tick(cx);
         for (to, (id, parts)) in self.retries.on_tick(cx) {
             self.send_append(to, id, parts, cx);
         }
@@ -391,15 +402,21 @@ impl Home {
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let polls = self.deadlines.first().map(|(deadline, _)| *deadline);
-        [polls, self.calls.next_deadline(), self.retries.next_deadline()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            polls,
+            self.calls.next_deadline(),
+            self.retries.next_deadline(),
+            self.shares.next_deadline(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Requests that are not answered with the deadlines of long polls, and what calls hold.
     pub(crate) fn held(&self) -> (usize, usize) {
-        (self.joins.len() + self.deadlines.len() + self.retries.held(), self.calls.held())
+        let others = self.retries.held() + self.shares.held();
+        (self.joins.len() + self.deadlines.len() + others, self.calls.held())
     }
 }
 

@@ -21,6 +21,14 @@ pub struct ShareCall {
     pub request: ShareRequest,
 }
 
+impl ShareCall {
+    /// Another call of the same member.
+    pub(crate) fn with(&self, partitions: Vec<TopicPartition>, request: ShareRequest) -> ShareCall {
+        let (group, member) = (self.group.clone(), self.member.clone());
+        ShareCall { group, member, session: self.session, partitions, request }
+    }
+}
+
 /// What a [`ShareCall`] asks for.
 #[derive(Clone, Debug)]
 pub enum ShareRequest {

@@ -107,6 +107,7 @@ impl Request {
             Request::Directories => Label::of("a list of directories"),
             Request::Metadata(_) => Label::of("a command to the metadata"),
             Request::Forward(_) => Label::of("a forwarded request"),
+            Request::Share(call) => Label::at("a share request", call.partitions.first().copied()),
             Request::Group(call) => Label::at(call.request.kind(), Some(call.partition)),
             Request::Transaction(call) => Label::at(call.request.kind(), Some(call.partition)),
             Request::ShareCoordinator(call) => Label::at(call.request.kind(), Some(call.partition)),
@@ -163,6 +164,7 @@ impl Message {
             Message::AlterIsr(_) | Message::IsrAltered(_) => Label::of("ISR changes"),
             Message::DeclineLeadership(..) | Message::LeaderOverdue(..) => Label::of("fitness"),
             Message::Lifecycle(_) => Label::of("the broker's membership"),
+            Message::Share(_, call) => Label::at("a share call", call.partitions.first().copied()),
             Message::Group(_, call) => Label::at(call.request.kind(), Some(call.partition)),
             Message::Transaction(_, call) => Label::at(call.request.kind(), Some(call.partition)),
             Message::ShareCoordinator(_, call) => Label::of(call.request.kind()),
@@ -184,6 +186,7 @@ impl Answer {
             Answer::Metadata(_) | Answer::Forward(_) => "a command's answer",
             Answer::Group(_) | Answer::Transaction(_) => "a coordinator's answer",
             Answer::ShareState(_) => "a share coordinator's answer",
+            Answer::Share(_) => "a share call's answer",
             Answer::Verify(_) => "a verification's answer",
         }
     }

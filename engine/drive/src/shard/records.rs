@@ -26,13 +26,26 @@ type Results = Vec<Result<Fetched, ReadError>>;
 impl ShardHandle {
     /// Gets the results of a fetch from `plan`, repeatedly until there is memory for them,
     /// and verifies their file ranges. Damage fails only its own partition.
-    pub async fn read_records(&self, plan: impl AsyncFn() -> Results) -> (Results, Charge) {
+    pub fn read_records(
+        &self,
+        plan: impl AsyncFn() -> Results,
+    ) -> impl Future<Output = (Results, Charge)> {
+        self.read_revocable_records(plan, || ())
+    }
+
+    /// The same for a `plan` that locks its records: `revoke` is called whenever results are dropped.
+    pub async fn read_revocable_records(
+        &self,
+        plan: impl AsyncFn() -> Results,
+        revoke: impl Fn(),
+    ) -> (Results, Charge) {
         let mut is_retry = false;
         loop {
             let mut results = plan().await;
             let pieces = || results.iter().flatten().flat_map(|fetched| &fetched.pieces);
             let Some(mut charge) = self.charge_answer(pieces()) else {
                 let released = self.records_released();
+                revoke();
                 self.free(results).await;
                 released.await;
                 continue;
@@ -47,6 +60,7 @@ impl ShardHandle {
                 return (results, charge);
             }
             // Once the damage is recorded, the plan ends before it or has the right error.
+            revoke();
             self.free(results).await;
             drop(charge);
             let deadline = self.instant().plus_ms(LOCATE_MS);

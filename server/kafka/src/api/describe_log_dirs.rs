@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
+use corelog_core::acl::Operation;
 use corelog_core::finding::Findings;
 use corelog_core::id::{DirectoryIndex, TopicPartition};
 use corelog_core::io::request::{Described, FutureLog};
@@ -24,10 +25,10 @@ use corelog_wire::text::Str;
 use rustix::fs::statvfs;
 
 use crate::api::Handler;
-use crate::authorization::Denial;
 use crate::broker::Directory;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
+use crate::share::queues;
 use crate::{activity, findings, topics, verification};
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
@@ -43,10 +44,6 @@ struct Chosen {
 }
 
 impl Handler for DescribeLogDirsRequest {
-    const DENIAL: Option<Denial<Self>> = Denial::of_cluster(|_, _, error| {
-        DescribeLogDirsResponse { error_code: error.code, ..Default::default() }
-    });
-
     /// Without a list of topics, all partitions are described.
     const COST: Cost<Self> = Cost {
         per_element: PARTITION,
@@ -56,57 +53,76 @@ impl Handler for DescribeLogDirsRequest {
         },
     };
 
-    async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let (broker, charge) = (call.broker.clone(), call.charge);
-        let image = broker.image();
-        let host = broker.is_clustered().then(|| BrokerId(broker.id()));
-        let choose = move || (Chosen::by(&image, host, self.topics), charge);
-        let (chosen, charge) = broker.shard.offload(choose).await;
-        let mut call = Call { charge, ..call };
-        let logs = broker.describe(&chosen.partitions).await;
-        let mut directories = broker.directories().await;
-        let dedicated = broker.config.layout().dedicated_metadata_dir.clone();
-        let mut verified = None;
-        if let Some(range) = &self.verify {
-            let failed = |error_code| VerifiedRange { error_code, ..VerifiedRange::default() };
-            verified = Some(verification::verify(&call, range).await.unwrap_or_else(failed));
+    /// A request for queues alone needs no right on the cluster.
+    async fn handle(mut self, mut call: Call) -> Result<Answer, Close> {
+        let wants_logs = self.topics.as_ref().is_none_or(|topics| !topics.is_empty());
+        if let Some(query) = self.queues.take_if(|_| !wants_logs) {
+            let queues = Some(queues::report(&mut call, query).await);
+            return call.respond(DescribeLogDirsResponse { queues, ..Default::default() }).await;
         }
-        let mut found = Findings::default();
-        if self.include_findings {
-            let monitor = broker.monitor.clone();
-            found = monitor.shard_findings().await;
-            found.merge(broker.shard.offload(move || monitor.file_findings()).await);
-        }
-        let report = match self.activity {
-            Some(query) => Some(activity::prepare(&mut call, query).await),
-            None => None,
-        };
-        call.respond_offloaded(move || {
-            let mut topics = by_directory(chosen, logs, self.include_retention, self.include_cores);
-            // Kafka lists only `log.dirs`, but partitions may have moved along with the metadata.
-            directories.retain(|one| {
-                Some(&one.path) != dedicated.as_ref()
-                    || one.online.is_none_or(|index| topics.contains_key(&index))
-            });
-            let result = |Directory { path, online, is_cordoned }| match online {
-                Some(index) => DescribeLogDirsResult {
-                    is_cordoned,
-                    ..described(&path, topics.remove(&index).unwrap_or_default())
-                },
-                None => offline(&path),
+        if !call.access().allows_cluster(Operation::Describe) {
+            let refuse = move || {
+                drop(self);
+                let error_code = ErrorCode::ClusterAuthorizationFailed;
+                DescribeLogDirsResponse { error_code, ..Default::default() }
             };
-            let results = directories.into_iter().map(result).collect();
-            let findings = findings::rows(&found);
-            DescribeLogDirsResponse {
-                results,
-                findings,
-                verified,
-                activity: report.map(|report| report()),
-                ..DescribeLogDirsResponse::default()
-            }
-        })
-        .await
+            return call.respond_offloaded(refuse).await;
+        }
+        describe(self, call).await
     }
+}
+
+async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer, Close> {
+    let (broker, charge) = (call.broker.clone(), call.charge);
+    let image = broker.image();
+    let host = broker.is_clustered().then(|| BrokerId(broker.id()));
+    let choose = move || (Chosen::by(&image, host, request.topics), charge);
+    let (chosen, charge) = broker.shard.offload(choose).await;
+    let mut call = Call { charge, ..call };
+    let logs = broker.describe(&chosen.partitions).await;
+    let mut directories = broker.directories().await;
+    let dedicated = broker.config.layout().dedicated_metadata_dir.clone();
+    let mut verified = None;
+    if let Some(range) = &request.verify {
+        let failed = |error_code| VerifiedRange { error_code, ..VerifiedRange::default() };
+        verified = Some(verification::verify(&call, range).await.unwrap_or_else(failed));
+    }
+    let mut found = Findings::default();
+    if request.include_findings {
+        let monitor = broker.monitor.clone();
+        found = monitor.shard_findings().await;
+        found.merge(broker.shard.offload(move || monitor.file_findings()).await);
+    }
+    let report = match request.activity {
+        Some(query) => Some(activity::prepare(&mut call, query).await),
+        None => None,
+    };
+    call.respond_offloaded(move || {
+        let mut topics =
+            by_directory(chosen, logs, request.include_retention, request.include_cores);
+        // Kafka lists only `log.dirs`, but partitions may have moved along with the metadata.
+        directories.retain(|one| {
+            Some(&one.path) != dedicated.as_ref()
+                || one.online.is_none_or(|index| topics.contains_key(&index))
+        });
+        let result = |Directory { path, online, is_cordoned }| match online {
+            Some(index) => DescribeLogDirsResult {
+                is_cordoned,
+                ..described(&path, topics.remove(&index).unwrap_or_default())
+            },
+            None => offline(&path),
+        };
+        let results = directories.into_iter().map(result).collect();
+        let findings = findings::rows(&found);
+        DescribeLogDirsResponse {
+            results,
+            findings,
+            verified,
+            activity: report.map(|report| report()),
+            ..DescribeLogDirsResponse::default()
+        }
+    })
+    .await
 }
 
 impl Chosen {

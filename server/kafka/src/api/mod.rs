@@ -51,6 +51,8 @@ mod produce;
 mod push_telemetry;
 pub(crate) mod sasl_authenticate;
 mod sasl_handshake;
+mod share_acknowledge;
+mod share_fetch;
 mod sync_group;
 mod txn_offset_commit;
 mod unregister_broker;

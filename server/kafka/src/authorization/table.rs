@@ -37,8 +37,10 @@ impl Row {
 
 const OPEN: Row = Row { request: &[], alternative: None, elements: &[], controller: None };
 
-/// For Corelog's own fields: to verify a replica, and to be told the names in a broker's activity.
-const OF_LOG_DIRS: &[Right] = &[(Read, Topic), (Describe, Topic), (Describe, Group)];
+/// The first is Kafka's. The others are for Corelog's own fields: to verify a replica, to be told
+/// the names in a broker's activity, and to see a share group's queues.
+const OF_LOG_DIRS: &[Right] =
+    &[(Describe, Cluster), (Read, Topic), (Describe, Topic), (Describe, Group)];
 
 const fn request(request: &'static [Right]) -> Row {
     Row { request, ..OPEN }
@@ -64,7 +66,8 @@ pub(super) const fn row(api: ApiKey) -> Row {
         A::FindCoordinator => FIND_COORDINATOR,
         A::JoinGroup | A::SyncGroup | A::Heartbeat | A::LeaveGroup => request(&[(Read, Group)]),
         A::ConsumerGroupHeartbeat => both(&[(Read, Group)], &[(Describe, Topic)]),
-        A::OffsetCommit => both(&[(Read, Group)], &[(Read, Topic)]),
+        A::OffsetCommit | A::ShareFetch
+        | A::ShareAcknowledge => both(&[(Read, Group)], &[(Read, Topic)]),
         A::OffsetDelete => both(&[(Delete, Group)], &[(Read, Topic)]),
         A::OffsetFetch | A::ConsumerGroupDescribe => DESCRIBE_GROUP_TOPICS,
         A::DescribeGroups => elements(&[(Describe, Group)]),
@@ -90,7 +93,7 @@ pub(super) const fn row(api: ApiKey) -> Row {
         A::DescribeCluster => Row { controller: Some(Alter), ..elements(&[(Describe, Cluster)]) },
         A::CreateDelegationToken => elements(&[(CreateTokens, User)]),
         A::DescribeDelegationToken => DESCRIBE_TOKENS,
-        A::DescribeLogDirs => both(&[(Describe, Cluster)], OF_LOG_DIRS),
+        A::DescribeLogDirs => elements(OF_LOG_DIRS),
         A::DescribeAcls | A::DescribeQuorum | A::DescribeUserScramCredentials
         | A::ListPartitionReassignments => request(&[(Describe, Cluster)]),
         A::CreateAcls | A::DeleteAcls | A::AlterUserScramCredentials | A::AlterReplicaLogDirs
@@ -101,8 +104,8 @@ pub(super) const fn row(api: ApiKey) -> Row {
         | A::BrokerHeartbeat | A::AllocateProducerIds | A::AssignReplicasToDirs => BETWEEN_NODES,
         A::LeaderAndIsr | A::StopReplica | A::UpdateMetadata | A::ControlledShutdown | A::Vote
         | A::BeginQuorumEpoch | A::EndQuorumEpoch | A::ControllerRegistration | A::UpdateRaftVoter
-        | A::ShareGroupHeartbeat | A::ShareGroupDescribe | A::ShareFetch
-        | A::ShareAcknowledge | A::InitializeShareGroupState | A::ReadShareGroupState
+        | A::ShareGroupHeartbeat | A::ShareGroupDescribe
+        | A::InitializeShareGroupState | A::ReadShareGroupState
         | A::WriteShareGroupState | A::DeleteShareGroupState | A::ReadShareGroupStateSummary
         | A::DescribeShareGroupOffsets | A::AlterShareGroupOffsets | A::DeleteShareGroupOffsets
         | A::StreamsGroupHeartbeat | A::StreamsGroupDescribe

@@ -96,7 +96,8 @@ fn a_whole_request_needs_each_right_in_order_or_the_alternative() {
         (ApiKey::WriteTxnMarkers, vec![cluster(Operation::Describe)], denied),
         (ApiKey::WriteTxnMarkers, vec![cluster(Operation::Alter)], None),
         (ApiKey::WriteTxnMarkers, vec![cluster(Operation::ClusterAction)], None),
-        (ApiKey::ShareFetch, vec![read], denied),
+        (ApiKey::ShareFetch, vec![read], None),
+        (ApiKey::LeaderAndIsr, vec![read], denied),
         (ApiKey::ApiVersions, vec![], None),
     ] {
         let found = access(api, &rights).check_request(|_| CLUSTER).err().map(|error| error.code);

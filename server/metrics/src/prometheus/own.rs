@@ -11,6 +11,7 @@ use crate::collect::{NodeScrape, Scrape};
 use crate::monitor::DAMAGE_AT_START;
 use crate::report::{Check, Summary};
 use crate::services;
+use crate::shares::{ACKNOWLEDGE_TYPES, SESSION_PARTITIONS, SESSIONS};
 use crate::version::VERSION;
 
 const COMMIT: Labels = &["group", "topic", "partition"];
@@ -34,7 +35,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Time from taking up a request until its response is made, waiting included.")
         .of(durations),
     counter("corelog_errors_total", &["api", "error"])
-        .help("Partitions of Produce and Fetch requests that were answered with an error.")
+        .help("Partitions of produces, fetches and acknowledgements answered with an error.")
         .of(errors),
     counter("corelog_produced_bytes_total", &["shard"])
         .help("Bytes of acknowledged batches, as they are stored.")
@@ -48,6 +49,21 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_fetched_bytes_total", &["shard"])
         .help("Bytes of batches in responses to consumers.")
         .of(|s, out| out.shards(s, |shard| shard.totals.counts.bytes_out)),
+    gauge("corelog_share_sessions", &[])
+        .help("Open share sessions: one for each member of a share group that fetches here.")
+        .of(|_, out| out.add(&[], SESSIONS.load(Ordering::Relaxed))),
+    gauge("corelog_share_session_partitions", &[])
+        .help("Partitions in those sessions.")
+        .of(|_, out| out.add(&[], SESSION_PARTITIONS.load(Ordering::Relaxed))),
+    counter("corelog_share_delivered_records_total", &[])
+        .help("Records that members of share groups have acquired.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.shares.delivered)),
+    counter("corelog_share_redelivered_records_total", &[])
+        .help("Those with a delivery count above 1.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.shares.redelivered)),
+    counter("corelog_share_acknowledged_records_total", &["type"])
+        .help("Confirmed acknowledgements: `accept`, `release`, `reject`, `renew` or `gap`.")
+        .of(acknowledged),
     gauge("corelog_connections", &["shard"])
         .help("Open connections.")
         .of(|s, out| out.shards(s, |shard| shard.totals.all_connections())),
@@ -286,6 +302,13 @@ fn durations(scrape: &Scrape, out: &mut Samples<'_>) {
         for (api, histogram) in &shard.durations {
             out.add_histogram(&[&number, api], histogram);
         }
+    }
+}
+
+fn acknowledged(scrape: &Scrape, out: &mut Samples<'_>) {
+    for (index, kind) in ACKNOWLEDGE_TYPES.iter().enumerate() {
+        let counts = scrape.shards.iter().map(|shard| shard.totals.shares.acknowledged[index]);
+        out.add(&[kind], counts.sum::<u64>());
     }
 }
 

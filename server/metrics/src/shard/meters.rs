@@ -12,6 +12,7 @@ use corelog_wire::error_code::ErrorCode;
 use super::clients::SharedCounts;
 use super::counters::ShardCounters;
 use crate::monitor::LoginEvent;
+use crate::shares::Acknowledged;
 use crate::traffic::Counts;
 
 /// An open connection.
@@ -113,6 +114,25 @@ impl RequestMeter {
     /// So many bytes were read of a partition.
     pub fn fetched(&self, topic: TopicId, bytes_out: u64) {
         self.add(Some(topic), Counts { bytes_out, reads: 1, ..Counts::default() });
+    }
+
+    /// A member of a share group is sent so many records, each for the `delivery_count`th time.
+    pub fn delivered(&self, records: u64, delivery_count: i16) {
+        let shares = &mut self.counters.totals.borrow_mut().shares;
+        shares.delivered += records;
+        shares.redelivered += if delivery_count > 1 { records } else { 0 };
+    }
+
+    /// The acknowledgements of a partition are durable.
+    pub fn acknowledged(&self, records: Acknowledged) {
+        let shares = &mut self.counters.totals.borrow_mut().shares;
+        shares.acknowledged.iter_mut().zip(records).for_each(|(sum, more)| *sum += more);
+    }
+
+    /// The acknowledgements of a partition are refused.
+    pub fn unacknowledged(&self, error: ErrorCode) {
+        let errors = &mut self.counters.totals.borrow_mut().errors;
+        *errors.entry((ApiKey::ShareAcknowledge, error)).or_default() += 1;
     }
 
     /// A follower has read so many bytes of a partition.
