@@ -30,6 +30,8 @@ pub(crate) fn name(limit: &Limit) -> &'static str {
         Limit::Groups(_) => "groups",
         Limit::Patterns(_) => "group-patterns",
         Limit::Subscription(..) => "group-subscription",
+        Limit::ShareStates(_) => "share-states",
+        Limit::StateBatches(..) => "share-state-batches",
         Limit::Backlog => "coordinator-backlog",
         Limit::Verification(_) => "transaction-verification",
         Limit::Producers(_) => "producers",
@@ -64,6 +66,14 @@ pub(crate) fn words(limit: &Limit, partition: &str) -> Refusal {
                 quoted(group)
             ),
             "subscribe to fewer topics, or set group.protocol=consumer in that client",
+        ),
+        Limit::ShareStates(bytes) => (
+            format!("a new share-partition is refused: {partition} has {bytes} bytes of states"),
+            "delete unused share groups",
+        ),
+        Limit::StateBatches(group, most) => (
+            format!("a share-partition of group {} exceeds {most} state batches", quoted(group)),
+            "lower share.partition.max.record.locks",
         ),
         Limit::Backlog => (
             format!("too many requests wait for {partition} to load"),
@@ -108,6 +118,8 @@ mod tests {
             (Limit::Groups(5), "t-3"),
             (Limit::Patterns(group()), r#""a\nb""#),
             (Limit::Subscription(group(), 5), r#""a\nb""#),
+            (Limit::ShareStates(5), "t-3"),
+            (Limit::StateBatches(group(), 5), r#""a\nb""#),
             (Limit::Backlog, "t-3"),
             (Limit::Verification(5), "t-3"),
             (Limit::Producers(5), "t-3"),

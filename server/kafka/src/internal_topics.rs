@@ -2,7 +2,7 @@
 
 use corelog_core::io::request::Request;
 use corelog_core::metadata::command::{Mode, NewTopic};
-use corelog_core::metadata::name::TRANSACTION_STATE;
+use corelog_core::metadata::name::{SHARE_GROUP_STATE, TRANSACTION_STATE};
 use corelog_wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
 
 use crate::auto_creation;
@@ -11,16 +11,23 @@ use crate::forwarding::Origin;
 use crate::topic_creation;
 use corelog_config::broker::CoordinatorTopic;
 
-/// Creates a compacted topic, unless it exists.
+/// Creates a coordinator's topic, unless it exists.
 pub(crate) async fn create(broker: &Broker, name: &str, settings: CoordinatorTopic) {
     let segment_bytes = settings.segment_bytes.to_string();
-    let common = [("cleanup.policy", "compact"), ("segment.bytes", &segment_bytes)];
+    // The share coordinators prune their topic.
+    let policy = if name == SHARE_GROUP_STATE { "delete" } else { "compact" };
+    let common = [("cleanup.policy", policy), ("segment.bytes", &segment_bytes)];
     let min_isr = settings.min_isr.filter(|_| broker.is_clustered()).unwrap_or(1).to_string();
     let own: &[_] = match name {
         TRANSACTION_STATE => &[
             ("compression.type", "uncompressed"),
             ("min.insync.replicas", &*min_isr),
             ("unclean.leader.election.enable", "false"),
+        ],
+        SHARE_GROUP_STATE => &[
+            ("compression.type", "producer"),
+            ("min.insync.replicas", &*min_isr),
+            ("retention.ms", "-1"),
         ],
         _ => &[("compression.type", "producer")],
     };
@@ -39,6 +46,7 @@ pub(crate) async fn create(broker: &Broker, name: &str, settings: CoordinatorTop
         };
         let factor = match name {
             TRANSACTION_STATE => "transaction.state.log.replication.factor",
+            SHARE_GROUP_STATE => "share.coordinator.state.topic.replication.factor",
             _ => "offsets.topic.replication.factor",
         };
         let client = (&*broker.id().to_string(), Origin::own(broker));

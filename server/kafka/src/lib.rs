@@ -56,6 +56,7 @@ mod security_upkeep;
 mod session;
 mod share;
 mod share_sessions;
+mod share_state;
 mod telemetry;
 mod topic_creation;
 mod topics;

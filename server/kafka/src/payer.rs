@@ -9,7 +9,7 @@ use corelog_wire::header::RequestHeader;
 use corelog_wire::reader::Reader;
 
 use crate::api::add_partitions_to_txn;
-use crate::peers::{LINK_PROBE, MARKER_SENDER, VERIFIER};
+use crate::peers::{LINK_PROBE, MARKER_SENDER, PERSISTER, VERIFIER};
 use crate::replica_id::peek_follower;
 
 /// Bytes that hold the header of any broker's request.
@@ -60,6 +60,13 @@ fn of_header(header: &RequestHeader, is_registered: impl Fn(BrokerId) -> bool) -
             Payer::Transactions
         }
         ApiKey::WriteTxnMarkers => Payer::Transactions,
+        // Clients' requests wait for these, and may hold all memory of clients meanwhile.
+        ApiKey::ApiVersions if role() == Some(PERSISTER) => Payer::Transactions,
+        ApiKey::InitializeShareGroupState
+        | ApiKey::ReadShareGroupState
+        | ApiKey::WriteShareGroupState
+        | ApiKey::DeleteShareGroupState
+        | ApiKey::ReadShareGroupStateSummary => Payer::Transactions,
         _ => Payer::Clients,
     }
 }
@@ -86,6 +93,7 @@ mod tests {
             (ApiKey::AddPartitionsToTxn, 3, "", 2, [Clients; 2]),
             (ApiKey::AddPartitionsToTxn, 4, "", 0, [Transactions; 2]),
             (ApiKey::WriteTxnMarkers, 1, "", 0, [Transactions; 2]),
+            (ApiKey::WriteShareGroupState, 1, "", 0, [Transactions; 2]),
             (ApiKey::Produce, 12, "broker-2-fetcher-0", 2, [Clients; 2]),
         ] {
             let fields = [api as i16, version, 0, 0, client_id.len() as i16].map(i16::to_be_bytes);

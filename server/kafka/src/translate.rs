@@ -2,6 +2,7 @@
 
 pub(crate) mod controller;
 pub(crate) mod security;
+pub(crate) mod share_state;
 
 use corelog_core::group::request::{GroupError, GroupState, Refused};
 use corelog_core::id::LeaderEpoch;
@@ -17,6 +18,8 @@ use corelog_core::record::Invalid;
 use corelog_core::transaction::request::TransactionError;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
+
+pub(crate) use share_state::share_state;
 
 use crate::remedy;
 

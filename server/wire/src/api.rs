@@ -446,11 +446,18 @@ apis! { $
     81 RemoveRaftVoter controller 0..=0, flexible 0,
         remove_raft_voter::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
     82 UpdateRaftVoter;
-    83 InitializeShareGroupState;
-    84 ReadShareGroupState;
-    85 WriteShareGroupState;
-    86 DeleteShareGroupState;
-    87 ReadShareGroupStateSummary;
+    83 InitializeShareGroupState 0..=0, flexible 0,
+        share_group_state::{InitializeShareGroupStateRequest, InitializeShareGroupStateResponse};
+    84 ReadShareGroupState 0..=0, flexible 0,
+        share_group_state::{ReadShareGroupStateRequest, ReadShareGroupStateResponse};
+    85 WriteShareGroupState 0..=1, flexible 0,
+        share_group_state::{WriteShareGroupStateRequest, WriteShareGroupStateResponse};
+    86 DeleteShareGroupState 0..=0, flexible 0,
+        share_group_state::{DeleteShareGroupStateRequest, DeleteShareGroupStateResponse};
+    87 ReadShareGroupStateSummary 0..=1, flexible 0,
+        share_group_state::{
+            ReadShareGroupStateSummaryRequest, ReadShareGroupStateSummaryResponse
+        };
     88 StreamsGroupHeartbeat;
     89 StreamsGroupDescribe;
     90 DescribeShareGroupOffsets;

@@ -15,6 +15,7 @@ use corelog_core::io::request::{
     Append, AppendError, Fetch, FetchPart, Fetched, Lookup, LookupReader, Reader, Reply, Request,
     Target, TransactionCall,
 };
+use corelog_core::io::share_state::{StateCall, StateResult, coordinator_of};
 use corelog_core::io::verify::Verify;
 use corelog_core::log::{BatchCheck, Isolation, ReadError};
 use corelog_core::metadata::Image;
@@ -22,6 +23,7 @@ use corelog_core::metadata::name::TRANSACTION_STATE;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::producer::Decision;
 use corelog_core::record::Marker;
+use corelog_core::share::state;
 use corelog_core::transaction::request::{
     AddRequest, Missing, PartitionName, Reply as Answer, Request as Question, TransactionError,
 };
@@ -138,6 +140,9 @@ impl Cluster {
             }
             Ask::Peer(PeerRequest::AddPartitions(all)) => {
                 all.iter().map(|one| add_partitions(one, image)).collect()
+            }
+            Ask::Peer(PeerRequest::ShareState(all)) => {
+                all.iter().map(|one| share_state(one, image)).collect()
             }
             Ask::Peer(other) => panic!("{from:?} sends {other:?} to a broker"),
         };
@@ -266,6 +271,9 @@ impl Cluster {
             Ask::Peer(PeerRequest::AddPartitions(all)) => {
                 Ok(PeerResponse::AddPartitions(all.iter().zip(replies).map(add_results).collect()))
             }
+            Ask::Peer(PeerRequest::ShareState(_)) => {
+                Ok(PeerResponse::ShareState(replies.map(state_result).collect()))
+            }
             ask => match (ask, replies.next()?, serving.session) {
                 (_, Reply::Fetch(results), Some((session, parts))) => {
                     let reads = Vec::from_iter(results.into_iter().map(read));
@@ -307,6 +315,7 @@ fn localize(mut request: Request, image: &Arc<Image>, now: Now) -> Request {
         Request::Delete(delete) => delete.deadline = Instant(now.instant.0 + delete.deadline.0),
         Request::Group(call) => call.image = image.clone(),
         Request::Transaction(call) => call.image = image.clone(),
+        Request::ShareCoordinator(call) => call.image = image.clone(),
         _ => {}
     }
     request
@@ -407,6 +416,17 @@ fn add_results((add, reply): (&RemoteAdd, Reply)) -> Vec<Result<(), PeerError>> 
         Err(error) => Err(transaction_error(*error)),
     });
     each.collect()
+}
+
+fn share_state(request: &state::Request, image: &Arc<Image>) -> Request {
+    let partition = coordinator_of(request.key(), image).unwrap_or_default();
+    let call = StateCall { partition, image: image.clone(), request: request.clone() };
+    Request::ShareCoordinator(Box::new(call))
+}
+
+fn state_result(reply: Reply) -> StateResult {
+    let Reply::ShareState(result) = reply else { panic!("a share coordinator replies {reply:?}") };
+    result
 }
 
 fn read_error(error: ReadError) -> PeerError {

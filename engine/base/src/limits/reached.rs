@@ -13,6 +13,10 @@ pub enum Limit {
     Patterns(Arc<str>),
     /// A classic member of this consumer group has a subscription of more than so many bytes.
     Subscription(Arc<str>, usize),
+    /// A share coordinator's states take its share of memory, so many bytes.
+    ShareStates(u64),
+    /// A share-partition of this group would have more than so many state batches.
+    StateBatches(Arc<str>, usize),
     /// Too many requests wait for a coordinator to load.
     Backlog,
     /// Writes of so many bytes wait for the coordinators of their transactions.

@@ -126,6 +126,8 @@ pub(crate) struct Output {
     pub(crate) limits: Vec<Limit>,
     /// Markers of transactions, for [`Coordinator::marked`].
     pub(crate) markers: Vec<Markers>,
+    /// The partition's records below this offset are to be deleted.
+    pub(crate) prune: Option<Offset>,
     /// Whether producer ids are wanted, for [`Coordinator::take_ids`].
     pub(crate) wants_ids: bool,
 }

@@ -2,10 +2,10 @@
 //! controller.
 
 use crate::coordinate::{Coordinator, Coordinators, Output, Pending};
-use crate::id::{CallId, TopicPartition};
+use crate::id::{CallId, Offset, TopicPartition};
 use crate::io::context::Context;
-use crate::io::message::Answer;
-use crate::io::request::MetadataError;
+use crate::io::message::{Answer, Call, Message};
+use crate::io::request::{DeletedRange, Deletion, MetadataError};
 use crate::metadata::command::PRODUCER_ID_BLOCK;
 use crate::metadata::{Command, Outcome};
 use crate::partition::Partitions;
@@ -19,6 +19,8 @@ pub(super) enum Asked {
     /// Markers of a transaction on these partitions.
     Markers(LogSlot, TransactionalId, EndingNumber, Vec<TopicPartition>),
     Ids(LogSlot),
+    /// The deletion of records. If it fails, the next one makes up for it.
+    Pruning,
     /// By a coordinator that has been unloaded since: the answer is dropped.
     Abandoned,
 }
@@ -32,6 +34,15 @@ impl<C: Coordinator> Coordinators<C> {
         self.asked.insert(call, Asked::Ids(slot));
         let command = Command::AllocateProducerIds { count: PRODUCER_ID_BLOCK };
         cx.send_command(call, command);
+    }
+
+    /// Deletes the records of a coordinator's partition below an offset.
+    pub(super) fn prune(&mut self, slot: LogSlot, before: Offset, cx: &mut Context<'_>) {
+        let Some(host) = self.hosts.get(&slot).filter(|_| !self.is_over) else { return };
+        let (partition, range) = (host.partition, DeletedRange::Before(Some(before)));
+        let call = cx.next_call();
+        self.asked.insert(call, Asked::Pruning);
+        cx.send(cx.shard, Message::Call(call, Call::Delete(vec![Deletion { partition, range }])));
     }
 
     /// Somebody has answered what was asked for a coordinator.

@@ -35,6 +35,7 @@ pub(super) struct Outgoing {
 
 impl Item for Outgoing {
     type Key = ProducerId;
+    type Value = ();
 
     const TASK: PeerTask = PeerTask::Markers;
 
@@ -46,7 +47,7 @@ impl Item for Outgoing {
         self.marker.partitions.len()
     }
 
-    fn channel(broker: BrokerId) -> Channel {
+    fn channel(&self, broker: BrokerId) -> Channel {
         Channel::Markers(broker)
     }
 

@@ -3,7 +3,8 @@
 //! broker becomes its partition's leader. On a single node one of groups begins with the first
 //! request to its partition, and one of transactions with its shard.
 //!
-//! - `coordinator`: what one is to its shard; `groups` and `transactions` are the kinds
+//! - `coordinator`: what one is to its shard; `groups`, `transactions` and `share_states` are
+//!   the kinds
 //! - `leadership`: when one is loaded and unloaded
 //! - `load`: how one comes to know its records
 //! - `backlog`: requests that wait for that
@@ -11,7 +12,8 @@
 //! - `elsewhere`: what they want of others
 //! - `markers`: for the leaders of a transaction's partitions
 //! - `verify`: a leader's `question` to a coordinator about a client's `write`
-//! - `outbox`: requests to other brokers, for both
+//! - `persister`: a shard's requests to share coordinators
+//! - `outbox`: requests to other brokers, for the last three
 
 mod backlog;
 mod coordinator;
@@ -21,8 +23,10 @@ mod leadership;
 mod load;
 mod markers;
 mod outbox;
+mod persister;
 mod question;
 mod replication;
+mod share_states;
 mod transactions;
 mod verify;
 mod write;
@@ -52,6 +56,7 @@ use leadership::leading;
 use load::Loading;
 use markers::Outgoing;
 use outbox::Outbox;
+pub(crate) use persister::Persister;
 pub(crate) use verify::Verifier;
 pub(crate) use write::{Write, Writers};
 
@@ -297,6 +302,9 @@ impl<C: Coordinator> Coordinators<C> {
         }
         for markers in &output.markers {
             self.write_markers(slot, markers, cx);
+        }
+        if let Some(before) = output.prune {
+            self.prune(slot, before, cx);
         }
         if output.wants_ids {
             self.ask_for_ids(slot, cx);

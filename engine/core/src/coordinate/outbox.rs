@@ -1,4 +1,4 @@
-//! Requests of a shard to other brokers about transactions. Each broker has a queue and at most one
+//! Requests of a shard to other brokers for coordinators. Each channel has a queue and at most one
 //! request in flight, which carries many items; so a broker that does not respond delays no other.
 //!
 //! Nothing is retried here: every item gets one result, and its sender finds the leader again.
@@ -22,30 +22,39 @@ const PARTITIONS: usize = if cfg!(test) { 4 } else { 1_000 };
 const CHECK_MS: u64 = 250;
 
 /// The results of an item's partitions.
-pub(super) type Results = Vec<Result<(), PeerError>>;
+pub(super) type Results<V = ()> = Vec<Result<V, PeerError>>;
 
-/// One transaction's part of a request.
+/// An item's results, or the error of all its partitions.
+type Outcome<T> = Result<Results<<T as Item>::Value>, PeerError>;
+
+/// One sender's part of a request.
 pub(super) trait Item: fmt::Debug + Sized {
     /// A request has at most one item of each key, since the response is keyed by it.
     type Key: Ord;
+    /// What the response has for each partition.
+    type Value: fmt::Debug;
 
     /// The purpose, for the log.
     const TASK: PeerTask;
 
     fn key(&self) -> Self::Key;
     fn partitions(&self) -> usize;
-    fn channel(broker: BrokerId) -> Channel;
+    /// Whether the item can go in a request that begins with `first`. If not, it waits.
+    fn joins(&self, _first: &Self) -> bool {
+        true
+    }
+    fn channel(&self, broker: BrokerId) -> Channel;
     fn request(items: &[Self]) -> PeerRequest;
     /// `None` for the response of another API.
-    fn results(response: PeerResponse) -> Option<Vec<Results>>;
+    fn results(response: PeerResponse) -> Option<Vec<Results<Self::Value>>>;
 }
 
 /// The queues of all brokers.
 #[derive(Debug)]
-pub(super) struct Outbox<T> {
-    lines: BTreeMap<BrokerId, Line<T>>,
-    /// Items whose senders have not taken the result; an error is that of all their partitions.
-    done: VecDeque<(T, Result<Results, PeerError>)>,
+pub(super) struct Outbox<T: Item> {
+    lines: BTreeMap<(BrokerId, Channel), Line<T>>,
+    /// Items whose senders have not taken the result.
+    done: VecDeque<(T, Outcome<T>)>,
     /// When `done` was last added to.
     done_at: Instant,
     check: Option<Instant>,
@@ -67,7 +76,28 @@ impl<T> Default for Line<T> {
     }
 }
 
-impl<T> Default for Outbox<T> {
+impl<T: Item> Line<T> {
+    /// Takes the items of the next request from the queue.
+    fn fill(&mut self) {
+        let (mut keys, mut partitions, mut passed) = (BTreeSet::new(), 0, Vec::new());
+        while partitions + passed.len() < PARTITIONS
+            && let Some(item) = self.queued.pop_front()
+        {
+            if self.sent.first().is_some_and(|first| !item.joins(first)) {
+                passed.push(item);
+            } else if keys.insert(item.key()) {
+                partitions += item.partitions();
+                self.sent.push(item);
+            } else {
+                passed.push(item);
+                break;
+            }
+        }
+        passed.into_iter().rev().for_each(|item| self.queued.push_front(item));
+    }
+}
+
+impl<T: Item> Default for Outbox<T> {
     fn default() -> Outbox<T> {
         Outbox { lines: BTreeMap::new(), done: VecDeque::new(), done_at: Instant(0), check: None }
     }
@@ -82,30 +112,25 @@ impl<T: Item> Outbox<T> {
         cluster: &ClusterSettings,
         cx: &mut Context<'_>,
     ) {
-        self.lines.entry(broker).or_default().queued.push_back(item);
-        self.send(broker, cluster, cx);
+        let to = (broker, item.channel(broker));
+        self.lines.entry(to).or_default().queued.push_back(item);
+        self.send(to, cluster, cx);
     }
 
-    fn send(&mut self, broker: BrokerId, cluster: &ClusterSettings, cx: &mut Context<'_>) {
-        let line = self.lines.get_mut(&broker).expect("a broker keeps its queue");
+    fn send(&mut self, to: (BrokerId, Channel), cluster: &ClusterSettings, cx: &mut Context<'_>) {
+        let line = self.lines.get_mut(&to).expect("a channel keeps its queue");
         if line.request.is_some() || line.queued.is_empty() {
             return;
         }
         let listener = &cluster.inter_broker_listener;
-        let address = cx.placement.image().broker(broker).and_then(|one| one.address(listener));
+        let address = cx.placement.image().broker(to.0).and_then(|one| one.address(listener));
         let Some(address) = address.cloned() else {
             let why = format!("it has registered no listener {listener}");
-            return self.fail(broker, &PeerFailure::Unreachable(why.into()), cx);
+            return self.fail(to, &PeerFailure::Unreachable(why.into()), cx);
         };
-        let (mut keys, mut partitions) = (BTreeSet::new(), 0);
-        while partitions < PARTITIONS
-            && let Some(item) = line.queued.pop_front_if(|item| keys.insert(item.key()))
-        {
-            partitions += item.partitions();
-            line.sent.push(item);
-        }
+        line.fill();
         let (request, timeout_ms) = (T::request(&line.sent), cluster.request_timeout_ms);
-        line.request = Some(cx.send_to_peer(T::channel(broker), address, timeout_ms, request));
+        line.request = Some(cx.send_to_peer(to.1, address, timeout_ms, request));
         self.check.get_or_insert(cx.now.instant.plus_ms(CHECK_MS));
     }
 
@@ -122,7 +147,7 @@ impl<T: Item> Outbox<T> {
         cx: &mut Context<'_>,
     ) {
         let line = self.lines.iter_mut().find(|(_, line)| line.request == Some(id));
-        let (&broker, line) = line.expect("the request is in flight");
+        let (&to, line) = line.expect("the request is in flight");
         line.request = None;
         let other = || PeerFailure::Incompatible("its response is of another API".into());
         match result.and_then(|response| T::results(response).ok_or_else(other)) {
@@ -130,17 +155,17 @@ impl<T: Item> Outbox<T> {
                 let results = results.into_iter().chain(std::iter::repeat_with(Vec::new));
                 self.done.extend(line.sent.drain(..).zip(results.map(Ok)));
                 (self.done_at, line.is_failing) = (cx.now.instant, false);
-                self.send(broker, cluster, cx);
+                self.send(to, cluster, cx);
             }
-            Err(failure) => self.fail(broker, &failure, cx),
+            Err(failure) => self.fail(to, &failure, cx),
         }
     }
 
     /// Fails the queued items too: their partitions may have other leaders by now.
-    fn fail(&mut self, broker: BrokerId, failure: &PeerFailure, cx: &mut Context<'_>) {
-        let line = self.lines.get_mut(&broker).expect("a broker keeps its queue");
+    fn fail(&mut self, to: (BrokerId, Channel), failure: &PeerFailure, cx: &mut Context<'_>) {
+        let line = self.lines.get_mut(&to).expect("a channel keeps its queue");
         if !std::mem::replace(&mut line.is_failing, true) {
-            let notice = CoordinatorNotice::PeerFailed(broker, T::TASK, failure.clone());
+            let notice = CoordinatorNotice::PeerFailed(to.0, T::TASK, failure.clone());
             cx.notice(Notice::Cluster(ClusterNotice::Coordinator(notice)));
         }
         let error = match failure {
@@ -158,20 +183,20 @@ impl<T: Item> Outbox<T> {
             return;
         }
         let busy = self.lines.iter().filter(|(_, line)| line.request.is_some());
-        for broker in busy.map(|(broker, _)| *broker).collect::<Vec<_>>() {
+        for to in busy.map(|(to, _)| *to).collect::<Vec<_>>() {
             self.check = Some(cx.now.instant.plus_ms(CHECK_MS));
-            if cx.placement.image().broker(broker).is_none_or(|one| one.is_fenced) {
-                self.fail(broker, &PeerFailure::Disconnected("the broker is fenced".into()), cx);
+            if cx.placement.image().broker(to.0).is_none_or(|one| one.is_fenced) {
+                self.fail(to, &PeerFailure::Disconnected("the broker is fenced".into()), cx);
             }
         }
     }
 
     /// The next item that has a result, with one for each of its partitions.
-    pub(super) fn next_done(&mut self) -> Option<(T, Results)> {
+    pub(super) fn next_done(&mut self) -> Option<(T, Results<T::Value>)> {
         let (item, result) = self.done.pop_front()?;
         let rest = result.as_ref().err().copied().unwrap_or(PeerError::UnknownServerError);
         let mut results = result.unwrap_or_default();
-        results.resize(item.partitions(), Err(rest));
+        results.resize_with(item.partitions(), || Err(rest));
         Some((item, results))
     }
 

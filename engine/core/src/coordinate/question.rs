@@ -23,6 +23,7 @@ pub(super) struct Question {
 
 impl Item for Question {
     type Key = TransactionalId;
+    type Value = ();
 
     const TASK: PeerTask = PeerTask::Verification;
 
@@ -34,7 +35,7 @@ impl Item for Question {
         self.add.partitions.len()
     }
 
-    fn channel(broker: BrokerId) -> Channel {
+    fn channel(&self, broker: BrokerId) -> Channel {
         Channel::Verification(broker)
     }
 

@@ -117,7 +117,7 @@ pub enum Message {
     Transaction(CallId, Box<TransactionCall>),
     /// Asks the leader of share-partitions; needs no credit, as it may be answered late.
     Share(CallId, Box<ShareCall>),
-    /// The same of share state.
+    /// Asks a share coordinator; needs no credit either.
     ShareCoordinator(CallId, Box<StateCall>),
     /// To the sender's own persister, which finds the share coordinator on any broker.
     Persist(CallId, Box<crate::share::state::Request>),

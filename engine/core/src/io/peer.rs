@@ -1,6 +1,8 @@
 //! Requests that a shard sends to other brokers and to controllers, and their responses: Kafka's
 //! APIs without their versions. Retries and backoffs are the sender's, so the simulator runs them.
 
+mod transactions;
+
 use core::net::IpAddr;
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -9,17 +11,18 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::file::SnapshotId;
-use crate::id::{
-    BrokerEpoch, EffectId, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition,
-};
+use crate::id::{BrokerEpoch, EffectId, LeaderEpoch, Offset, ProducerId, TopicPartition};
 use crate::io::fitness::Fitness;
 use crate::io::log_end::LogEnd;
+use crate::io::share_state::StateResult;
 use crate::log::EpochEnd;
 use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
 use crate::metadata::registration::Registration;
-use crate::record::TransactionEnd;
-use crate::transaction::state::{PartitionName, TransactionalId};
+use crate::share::state;
+use crate::transaction::state::PartitionName;
+
+pub use transactions::{RemoteAdd, RemoteMarker};
 
 /// Sends one request. Answered with exactly one [`Event::Peer`](crate::io::event::Event::Peer).
 #[derive(Debug)]
@@ -59,6 +62,8 @@ pub enum Channel {
     Repair(BrokerId),
     /// Questions to a transaction coordinator.
     Verification(BrokerId),
+    /// Requests to a broker's share coordinators, on one of several connections.
+    ShareState(BrokerId, u8),
 }
 
 impl Channel {
@@ -72,6 +77,7 @@ impl Channel {
             | Channel::Probe(id)
             | Channel::Markers(id)
             | Channel::Repair(id)
+            | Channel::ShareState(id, _)
             | Channel::Verification(id) => Some(id),
         }
     }
@@ -119,6 +125,8 @@ pub enum PeerRequest {
     WriteMarkers(Vec<RemoteMarker>),
     /// AddPartitionsToTxn as a partition leader.
     AddPartitions(Vec<RemoteAdd>),
+    /// One of the APIs 83 to 87: requests of one kind and one group, each for another partition.
+    ShareState(Vec<Arc<state::Request>>),
 }
 
 /// A response without a top-level error.
@@ -148,6 +156,8 @@ pub enum PeerResponse {
     WriteMarkers(Vec<Vec<Result<(), PeerError>>>),
     /// By transaction and partition, in the order of the request.
     AddPartitions(Vec<Vec<Result<(), PeerError>>>),
+    /// In the order of the request.
+    ShareState(Vec<StateResult>),
 }
 
 /// Why a request has no [`PeerResponse`].
@@ -446,39 +456,6 @@ pub enum LogBound {
     Start,
     /// The log end offset.
     End,
-}
-
-/// The marker of a transaction, for the partitions that one broker leads.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RemoteMarker {
-    /// The producer.
-    pub producer: ProducerId,
-    /// The epoch in the marker.
-    pub epoch: ProducerEpoch,
-    /// Commit or abort.
-    pub end: TransactionEnd,
-    /// The leader epoch of the coordinator's partition.
-    pub coordinator_epoch: i32,
-    /// The transaction's `transaction.version`.
-    pub transaction_version: i8,
-    /// The partitions.
-    pub partitions: Vec<PartitionName>,
-}
-
-/// Partitions that a leader verifies in a transaction, or adds to it. A request names a
-/// transactional id at most once.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RemoteAdd {
-    /// The transactional id.
-    pub id: TransactionalId,
-    /// The producer.
-    pub producer: ProducerId,
-    /// Its epoch.
-    pub epoch: ProducerEpoch,
-    /// Whether the coordinator only verifies.
-    pub verifies_only: bool,
-    /// The partitions.
-    pub partitions: Vec<PartitionName>,
 }
 
 impl fmt::Display for PeerFailure {

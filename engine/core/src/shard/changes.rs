@@ -29,6 +29,7 @@ impl Shard {
         }
         if delta.removes_topics() {
             self.groups.topics_deleted(&delta.image, cx.now);
+            self.share_states.topics_deleted(&delta.image, cx.now);
         }
         cx.fx.published = Some(delta.image.clone());
         cx.send(METADATA_SHARD, Message::Applied(delta.version));

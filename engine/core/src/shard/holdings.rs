@@ -39,19 +39,26 @@ impl Shard {
         let (partitions, storage) = (self.partitions.held(), self.partitions.storage().held());
         let (requests, calls) = self.home.held();
         let (groups, transactions) = (self.groups.held(), self.transactions.held());
+        let states = self.share_states.held();
         let (commands, decisions) = self.controller.as_ref().map_or((0, 0), |c| c.held());
         Holdings {
             requests,
             calls,
-            owed: partitions.calls + groups.reads + transactions.reads,
+            owed: partitions.calls + groups.reads + transactions.reads + states.reads,
             watchers: partitions.watchers,
             searches: partitions.searches + self.partitions.storage().waiting_for_indexes(),
-            postponed: commands + groups.waiting + transactions.waiting + self.verifier.held(),
+            postponed: commands
+                + groups.waiting
+                + transactions.waiting
+                + states.waiting
+                + self.persister.held()
+                + self.verifier.held(),
             waiters: partitions.waiters,
             effects: storage.effects
                 + partitions.effects
                 + groups.effects
                 + transactions.effects
+                + states.effects
                 + decisions,
             unflushed: storage.unflushed,
             lost_slabs: storage.lost_slabs,
@@ -64,6 +71,7 @@ impl Shard {
         self.partitions.check_all();
         self.groups.check_all();
         self.transactions.check_all();
+        self.share_states.check_all();
     }
 
     /// The offset behind what consumers may read; for tests and metrics.

@@ -68,6 +68,7 @@ impl Shard {
             return Label::of("stored bytes to verify");
         }
         let coordinators = || self.groups.label(id).or_else(|| self.transactions.label(id));
+        let coordinators = || coordinators().or_else(|| self.share_states.label(id));
         let coordinators = || coordinators().map(|(kind, slot)| (kind, Some(slot)));
         let (kind, slot) =
             self.partitions.label(id).or_else(coordinators).unwrap_or(("nothing", None));

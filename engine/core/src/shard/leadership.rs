@@ -7,7 +7,7 @@ use crate::io::context::Context;
 use crate::io::message::{Answer, Call, OwnerCall};
 use crate::io::peer::{PeerFailure, PeerResponse};
 use crate::io::request::{DeletedRange, Deletion, GroupCall};
-use crate::metadata::name::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use crate::metadata::name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use crate::shard::Shard;
 
 impl Shard {
@@ -16,6 +16,9 @@ impl Shard {
         let topic = cx.placement.image().topic_by_id(partition.topic);
         match topic.map(|topic| &*topic.name) {
             Some(CONSUMER_OFFSETS) => self.groups.follow_role(partition, &self.partitions, cx),
+            Some(SHARE_GROUP_STATE) => {
+                self.share_states.follow_role(partition, &self.partitions, cx);
+            }
             Some(TRANSACTION_STATE) => {
                 self.transactions.follow_role(partition, &self.partitions, cx);
             }
@@ -72,6 +75,7 @@ impl Shard {
         let mut to = Writers { partitions: &mut self.partitions, groups: &mut self.groups };
         match self.verifier.awaits_peer(id) {
             true => self.verifier.on_peer(id, result, &mut to, cx),
+            false if self.persister.awaits_peer(id) => self.persister.on_peer(id, result, cx),
             false => self.transactions.on_peer(id, result, to.partitions, cx),
         }
     }

@@ -60,6 +60,11 @@ impl Shard {
             Message::LeaderOverdue(leader, is_on) => self.on_overdue(leader, from, is_on),
             Message::Lifecycle(message) => self.on_lifecycle_message(from, message, cx),
             Message::Group(id, call) => self.on_group_call(OwnerCall { from, id }, call, cx),
+            Message::Persist(id, request) => self.persister.on_request(id, request, cx),
+            Message::ShareCoordinator(id, call) => {
+                let (to, asker) = ((call.partition, call.image), OwnerCall { from, id });
+                self.share_states.on_request(asker, to, call.request, &mut self.partitions, cx);
+            }
             Message::Transaction(id, call) => {
                 let (to, request) = ((call.partition, call.image), call.request);
                 let call = OwnerCall { from, id };
@@ -74,6 +79,10 @@ impl Shard {
             self.groups.on_answer(id, answer, partitions, cx);
         } else if self.transactions.awaits(id) {
             self.transactions.on_answer(id, answer, partitions, cx);
+        } else if self.share_states.awaits(id) {
+            self.share_states.on_answer(id, answer, partitions, cx);
+        } else if self.persister.awaits(id) {
+            self.persister.on_answer(id, answer, cx);
         } else if self.verifier.awaits(id) {
             self.on_verified(id, answer, cx);
         } else if self.lanes.awaits(id) {
@@ -106,5 +115,6 @@ impl Shard {
         }
         self.groups.on_cancel(call, cx);
         self.transactions.on_cancel(call, cx);
+        self.share_states.on_cancel(call, cx);
     }
 }

@@ -31,7 +31,7 @@ use std::mem;
 
 use crate::channel::ControllerChannel;
 use crate::controller::ActiveController;
-use crate::coordinate::{Coordinators, Verifier};
+use crate::coordinate::{Coordinators, Persister, Verifier};
 use crate::group::GroupCoordinator;
 use crate::home::Home;
 use crate::id::{Instant, Now, ShardId};
@@ -55,6 +55,7 @@ use crate::shard::handover::Handovers;
 use crate::shard::pressure::FullShards;
 use crate::shard::registration::Registering;
 use crate::shard::takeover::Takeovers;
+use crate::share::state::StateCoordinator;
 use crate::transaction::TransactionCoordinator;
 
 /// One core's share of the broker.
@@ -66,6 +67,8 @@ pub struct Shard {
     partitions: Partitions,
     groups: Coordinators<GroupCoordinator>,
     transactions: Coordinators<TransactionCoordinator>,
+    share_states: Coordinators<StateCoordinator>,
+    persister: Persister,
     verifier: Verifier,
     scrubber: Scrubber,
     /// On shard 0.
@@ -105,11 +108,14 @@ impl Shard {
         let (watch, is_clustered) = (Watch::new(&setup), setup.limits.cluster.is_some());
         setup.partitions.into_iter().for_each(|adopted| partitions.adopt(adopted));
         let (shards, cluster) = (setup.shards, setup.limits.cluster);
+        let state = setup.limits.groups.share.state;
         Shard {
             id: setup.id,
             start: setup.start,
             home: Home::new(shards, cluster.is_some()),
             partitions,
+            share_states: Coordinators::new(state, cluster.clone(), &setup.image),
+            persister: Persister::new(cluster.clone()),
             groups: Coordinators::new(setup.limits.groups, cluster.clone(), &setup.image),
             transactions: Coordinators::new(
                 setup.limits.transactions,
@@ -254,6 +260,8 @@ impl Shard {
             self.home.next_deadline(),
             self.groups.next_deadline(),
             self.transactions.next_deadline(),
+            self.share_states.next_deadline(),
+            self.persister.next_deadline(),
             self.verifier.next_deadline(),
             self.scrubber.next_deadline(),
             self.partitions.next_deadline(),
@@ -278,6 +286,8 @@ impl Shard {
         self.partitions.on_tick(cx);
         self.groups.on_tick(&mut self.partitions, cx);
         self.transactions.on_tick(&mut self.partitions, cx);
+        self.share_states.on_tick(&mut self.partitions, cx);
+        self.persister.on_tick(cx);
         self.tick_verifier(cx);
         self.lanes.on_tick(&mut self.partitions, cx);
         self.apply_piece(cx);

@@ -27,6 +27,9 @@ impl Shard {
             PartitionNews::Decided(Waiter::Coordinator { slot, number }, result) => {
                 match self.groups.has(slot) {
                     true => self.groups.on_batch(slot, number, result, &mut self.partitions, cx),
+                    false if self.share_states.has(slot) => {
+                        self.share_states.on_batch(slot, number, result, &mut self.partitions, cx);
+                    }
                     false => {
                         self.transactions.on_batch(slot, number, result, &mut self.partitions, cx);
                     }
@@ -51,6 +54,7 @@ impl Shard {
                 // by nobody.
                 self.groups.end_timers();
                 self.transactions.end_timers();
+                self.share_states.end_timers();
                 cx.reply(ticket, Reply::Stopped);
             }
         }
@@ -80,6 +84,9 @@ impl Shard {
             }
             match self.groups.label(id) {
                 Some(_) => self.groups.on_done(id, outcome, &mut self.partitions, cx),
+                None if self.share_states.label(id).is_some() => {
+                    self.share_states.on_done(id, outcome, &mut self.partitions, cx);
+                }
                 None => self.transactions.on_done(id, outcome, &mut self.partitions, cx),
             }
         }
@@ -89,6 +96,7 @@ impl Shard {
     pub(super) fn unload(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         self.groups.unload(slot, cx);
         self.transactions.unload(slot, cx);
+        self.share_states.unload(slot, cx);
     }
 
     pub(super) fn on_finished(&mut self, id: EffectId, finished: Finished, cx: &mut Context<'_>) {

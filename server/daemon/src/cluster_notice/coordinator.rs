@@ -12,6 +12,7 @@ pub(super) fn words(image: &Image, notice: &CoordinatorNotice) -> (Severity, Ref
         CoordinatorNotice::PeerFailed(broker, task, failure) => {
             let task = match task {
                 PeerTask::Markers => "send transaction markers to",
+                PeerTask::ShareState => "reach the share coordinators on",
                 PeerTask::Verification => "verify transactions with their coordinator on",
             };
             let remedy = "this is retried; if it lasts, check that the broker runs and that its \

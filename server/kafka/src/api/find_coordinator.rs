@@ -7,6 +7,7 @@ use corelog_core::acl::{CLUSTER, Operation, ResourceType};
 use corelog_core::group::name::partition_of;
 use corelog_core::id::{PartitionIndex, TopicPartition};
 use corelog_core::metadata::Topic;
+use corelog_core::metadata::name::SHARE_GROUP_STATE;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::find_coordinator::{
@@ -20,7 +21,7 @@ use crate::authorization::Access;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::cluster_view::ClusterView;
-use crate::{groups, transactions};
+use crate::{groups, share_state, transactions};
 
 /// Kafka's `CoordinatorType`.
 const GROUP: i8 = 0;
@@ -31,7 +32,7 @@ const SHARE_FROM_VERSION: i16 = 6;
 /// From this version on a request can name several keys.
 const SEVERAL_FROM: i16 = 4;
 
-const NO_SHARES: &str = "This broker does not serve share groups; use a consumer group.";
+const NO_SHARE_KEY: &str = "The key of a share coordinator is group:topicId:partition.";
 const NOT_NOW: &str = "The topic that the coordinators write cannot be made now; try again.";
 const NO_LEADER: &str = "The coordinator's partition has no leader on this listener; try again.";
 
@@ -47,7 +48,9 @@ impl Handler for FindCoordinatorRequest {
         let check = |key: Str| (authorize(&access, version, key_type, &key), key);
         let keys = call.broker.shard.map(keys, check).await;
         // A client without a right does not cause the creation of the topic.
-        let found = match !access.is_enforced() || keys.iter().any(|(allowed, _)| allowed.is_ok()) {
+        let found = match keys.iter().any(|(allowed, _)| allowed.is_ok())
+            || (keys.is_empty() && !access.is_enforced() && key_type != SHARE)
+        {
             true => find(version, &call.broker, key_type).await,
             false => Err((ErrorCode::CoordinatorNotAvailable, NOT_NOW)),
         };
@@ -65,7 +68,11 @@ fn authorize(access: &Access, version: i16, key_type: i8, key: &str) -> Result<(
         }
         _ => Ok(()),
     };
-    checked.map_err(|error| (error.code, error.code.message()))
+    checked.map_err(|error| (error.code, error.code.message()))?;
+    match key_type == SHARE && version >= SHARE_FROM_VERSION && !share_state::is_key(key) {
+        true => Err((ErrorCode::InvalidRequest, NO_SHARE_KEY)),
+        false => Ok(()),
+    }
 }
 
 async fn find(version: i16, broker: &Broker, key_type: i8) -> Found {
@@ -83,7 +90,10 @@ async fn find(version: i16, broker: &Broker, key_type: i8) -> Found {
             }
             transactions::topic(&broker.image()).cloned().ok_or((unavailable, NOT_NOW))
         }
-        SHARE if version >= SHARE_FROM_VERSION => Err((unavailable, NO_SHARES)),
+        SHARE if version >= SHARE_FROM_VERSION => {
+            share_state::ensure_topic(broker).await;
+            broker.image().topic(SHARE_GROUP_STATE).cloned().ok_or((unavailable, NOT_NOW))
+        }
         _ => Err((ErrorCode::InvalidRequest, "There are key types 0, 1 and 2.")),
     }
 }

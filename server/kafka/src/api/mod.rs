@@ -53,6 +53,7 @@ pub(crate) mod sasl_authenticate;
 mod sasl_handshake;
 mod share_acknowledge;
 mod share_fetch;
+mod share_group_state;
 mod sync_group;
 mod txn_offset_commit;
 mod unregister_broker;

@@ -78,6 +78,8 @@ pub(super) const fn row(api: ApiKey) -> Row {
         A::AddOffsetsToTxn => request(TRANSACTION_AND_GROUP),
         A::TxnOffsetCommit => both(TRANSACTION_AND_GROUP, &[(Read, Topic)]),
         A::EndTxn => request(&[(Write, TransactionalId)]),
+        A::InitializeShareGroupState | A::ReadShareGroupState | A::WriteShareGroupState
+        | A::DeleteShareGroupState | A::ReadShareGroupStateSummary => BETWEEN_NODES,
         A::WriteTxnMarkers => Row { alternative: Some(Alter), ..BETWEEN_NODES },
         A::DescribeTransactions => elements(&[(Describe, TransactionalId), (Describe, Topic)]),
         A::ListTransactions => elements(&[(Describe, TransactionalId)]),
@@ -105,8 +107,6 @@ pub(super) const fn row(api: ApiKey) -> Row {
         A::LeaderAndIsr | A::StopReplica | A::UpdateMetadata | A::ControlledShutdown | A::Vote
         | A::BeginQuorumEpoch | A::EndQuorumEpoch | A::ControllerRegistration | A::UpdateRaftVoter
         | A::ShareGroupHeartbeat | A::ShareGroupDescribe
-        | A::InitializeShareGroupState | A::ReadShareGroupState
-        | A::WriteShareGroupState | A::DeleteShareGroupState | A::ReadShareGroupStateSummary
         | A::DescribeShareGroupOffsets | A::AlterShareGroupOffsets | A::DeleteShareGroupOffsets
         | A::StreamsGroupHeartbeat | A::StreamsGroupDescribe
         | A::StreamsGroupTopologyDescriptionUpdate => NOT_SERVED,

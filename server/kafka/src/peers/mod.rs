@@ -11,6 +11,7 @@ mod quorum;
 mod replicas;
 mod security;
 mod session;
+mod share_state;
 #[cfg(test)]
 mod tests;
 mod transactions;
@@ -153,6 +154,8 @@ pub(crate) const LINK_PROBE: &str = "-link-probe";
 
 /// The client id under which a leader verifies transactional writes.
 pub(crate) const VERIFIER: &str = "AddPartitionsManager";
+/// Ends the client id of requests to share coordinators.
+pub(crate) const PERSISTER: &str = "-share-persister";
 
 /// The client id that a Java broker uses for the same purpose. Each lane is a fetcher.
 fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
@@ -168,6 +171,7 @@ fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
         Channel::Probe(_) => format!("broker-{broker}{LINK_PROBE}"),
         Channel::Markers(_) => format!("broker-{broker}{MARKER_SENDER}"),
         Channel::Repair(_) => format!("broker-{broker}-repair"),
+        Channel::ShareState(..) => format!("broker-{broker}{PERSISTER}"),
         Channel::Verification(_) => VERIFIER.to_owned(),
     }
 }

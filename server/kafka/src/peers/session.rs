@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::io::peer::{PeerFailure, PeerRequest, PeerResponse};
+use corelog_core::share::state;
 use corelog_wire::api::{ApiKey, Message, Request, Response};
 use corelog_wire::error::{DecodeError, Malformed};
 use corelog_wire::error_code::ErrorCode;
@@ -21,6 +22,7 @@ use crate::peers::errors::malformed;
 use crate::peers::identity::Identity;
 use crate::peers::own_topics::OwnTopics;
 use crate::peers::replicas::{ListOffsets, RepairFetch};
+use crate::peers::share_state::{DeleteState, InitializeState, ReadState, ReadSummary, WriteState};
 use crate::peers::transactions::{AddPartitions, WriteMarkers};
 
 /// Elements of a request that the shard translates itself, in about a millisecond.
@@ -182,6 +184,21 @@ impl Session {
             PeerRequest::ListOffsets(questions) => self.call(ListOffsets(questions), link).await,
             PeerRequest::WriteMarkers(markers) => self.call(WriteMarkers(markers), link).await,
             PeerRequest::AddPartitions(adds) => self.call(AddPartitions(adds), link).await,
+            PeerRequest::ShareState(all) => Box::pin(self.call_share_state(all, link)).await,
+        }
+    }
+
+    async fn call_share_state(
+        &mut self,
+        all: Vec<Arc<state::Request>>,
+        link: &mut impl Link,
+    ) -> Result<PeerResponse, PeerFailure> {
+        match *all[0] {
+            state::Request::Initialize { .. } => self.call(InitializeState(all), link).await,
+            state::Request::Read { .. } => self.call(ReadState(all), link).await,
+            state::Request::Write { .. } => self.call(WriteState(all), link).await,
+            state::Request::Delete { .. } => self.call(DeleteState(all), link).await,
+            state::Request::Summary { .. } => self.call(ReadSummary(all), link).await,
         }
     }
 

@@ -72,6 +72,7 @@ pub mod share_acknowledge;
 pub mod share_fetch;
 pub mod share_group_describe;
 pub mod share_group_heartbeat;
+pub mod share_group_state;
 pub mod shared;
 pub mod streams_group_describe;
 pub mod streams_group_heartbeat;

@@ -1,6 +1,20 @@
 //! The share coordinator: the start offsets and delivery states that one partition of
 //! `__share_group_state` stores. Facts: Kafka's `ShareCoordinatorShard`.
+//!
+//! - [`request`]: requests and replies
+//! - [`record`]: the records of the topic, in Kafka's format
+//! - `batches`: how ranges of delivery states are merged
+//! - `table`: the states, as the records leave them
+//! - `decide`: the reply to a request, and its record
+//! - [`coordinator`]: batches in flight, cold snapshots and pruning
 
+mod batches;
+pub mod coordinator;
+mod decide;
+pub mod record;
 pub mod request;
+mod table;
 
+pub use coordinator::StateCoordinator;
+pub use decide::MAX_BATCHES;
 pub use request::{DeliveryState, NO_START, Reply, Request, StateBatch, StateError};

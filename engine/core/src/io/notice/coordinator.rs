@@ -20,4 +20,6 @@ pub enum PeerTask {
     Markers,
     /// Verification with a transaction coordinator.
     Verification,
+    /// Requests to a share coordinator.
+    ShareState,
 }
