@@ -28,16 +28,12 @@ const WAIT_MS: u64 = 2_000;
 /// been given its own.
 pub(crate) async fn create_topics(call: &Call, names: Vec<Arc<str>>) {
     let config = &call.broker.config;
-    let own = |name, value: u32| match config.settings().origin(name) {
-        Origin::Default => -1,
-        _ => i32::try_from(value).unwrap_or(i32::MAX),
-    };
-    let num_partitions = own("num.partitions", config.topics.num_partitions);
-    let factor = own("default.replication.factor", config.topics.replication_factor);
+    let num_partitions = own(&call.broker, "num.partitions", config.topics.num_partitions);
+    let replication_factor = replication_factor(&call.broker);
     let topic = |name: &Arc<str>| CreatableTopic {
         name: Str::from(&**name),
         num_partitions,
-        replication_factor: i16::try_from(factor).unwrap_or(i16::MAX),
+        replication_factor,
         ..CreatableTopic::default()
     };
     let topics = names.iter().take(AT_ONCE).map(topic).collect();
@@ -46,22 +42,46 @@ pub(crate) async fn create_topics(call: &Call, names: Vec<Arc<str>>) {
     create(&call.broker, topics, client, "default.replication.factor").await;
 }
 
+/// The value of a setting if this broker has been given one, else -1.
+fn own(broker: &Broker, name: &'static str, value: u32) -> i32 {
+    match broker.config.settings().origin(name) {
+        Origin::Default => -1,
+        _ => i32::try_from(value).unwrap_or(i32::MAX),
+    }
+}
+
+/// The replication factor to ask for where a client names none.
+pub(crate) fn replication_factor(broker: &Broker) -> i16 {
+    let factor = own(broker, "default.replication.factor", broker.config.topics.replication_factor);
+    i16::try_from(factor).unwrap_or(i16::MAX)
+}
+
 /// Creates topics on behalf of a client id and principal. `factor` names the setting that their
 /// replication factor comes from.
 pub(crate) async fn create(
     broker: &Broker,
+    topics: Vec<CreatableTopic>,
+    client: (&str, forwarding::Origin),
+    factor: &str,
+) {
+    try_create(broker, topics, client, factor).await;
+}
+
+/// As [`create`]. Returns the first topic that the controller has refused, with the reason.
+pub(crate) async fn try_create(
+    broker: &Broker,
     mut topics: Vec<CreatableTopic>,
     (client_id, client): (&str, forwarding::Origin),
     factor: &str,
-) {
+) -> Option<(Str, String)> {
     let shard = &broker.shard;
     broker.creations.begin(shard.instant(), &mut topics);
-    let Some(first) = topics.first().map(|topic| topic.name.clone()) else { return };
+    let first = topics.first()?.name.clone();
     let request = CreateTopicsRequest { topics, ..CreateTopicsRequest::default() };
     let header = ResponseHeader { version: VERSION, correlation_id: 0 };
     let frame = forwarding::encode(header, client_id, &request).expect("the names are valid");
     // The refusal is logged.
-    let Ok(envelope) = forwarding::envelope(broker, frame, client) else { return };
+    let envelope = forwarding::envelope(broker, frame, client).ok()?;
     let sent = forwarding::send(broker, envelope);
     let reply = shard.until(shard.instant().plus_ms(WAIT_MS), sent).await;
     let decode = move || {
@@ -72,12 +92,15 @@ pub(crate) async fn create(
     };
     let results = match shard.offload(decode).await {
         Ok(results) => results,
-        Err(failure) => return warn(broker, &first, &failure.to_string(), "check the controllers"),
+        Err(failure) => {
+            warn(broker, &first, &failure.to_string(), "check the controllers");
+            return None;
+        }
     };
     let exists = |result: &&CreatableTopicResult| {
         matches!(result.error_code, ErrorCode::None | ErrorCode::TopicAlreadyExists)
     };
-    if let Some(refused) = results.iter().find(|result| !exists(result)) {
+    let refusal = results.iter().find(|result| !exists(result)).map(|refused| {
         let remedy = match refused.error_code {
             ErrorCode::InvalidReplicationFactor => {
                 &format!("start more brokers, or lower {factor}")
@@ -86,8 +109,10 @@ pub(crate) async fn create(
         };
         let why = refused.error_message.as_deref().unwrap_or(refused.error_code.name());
         warn(broker, &refused.name, why, remedy);
-    }
+        (refused.name.clone(), why.to_owned())
+    });
     broker.creations.end(shard.instant(), &results);
+    refusal
 }
 
 fn warn(broker: &Broker, topic: &str, why: &str, remedy: &str) {

@@ -57,6 +57,7 @@ mod session;
 mod share;
 mod share_sessions;
 mod share_state;
+mod streams;
 mod telemetry;
 mod topic_creation;
 mod topics;

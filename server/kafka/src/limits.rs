@@ -37,6 +37,8 @@ pub(crate) enum Limit {
     RequestElements,
     ResponseMemory,
     SecurityMetadata,
+    StreamsGraph,
+    StreamsTasks,
     ShareSessions,
     TelemetrySize,
 }
@@ -67,6 +69,8 @@ impl Limit {
             Limit::ResponseMemory => "response-memory",
             Limit::SecurityMetadata => "security-metadata",
             Limit::ShareSessions => "share-sessions",
+            Limit::StreamsGraph => "streams-graph",
+            Limit::StreamsTasks => "streams-tasks",
             Limit::TelemetrySize => "telemetry-size",
         }
     }

@@ -112,6 +112,7 @@ pub(crate) fn group(error: GroupError) -> ErrorCode {
         GroupError::StaleMemberEpoch => ErrorCode::StaleMemberEpoch,
         GroupError::UnreleasedInstance => ErrorCode::UnreleasedInstanceId,
         GroupError::UnsupportedAssignor => ErrorCode::UnsupportedAssignor,
+        GroupError::InvalidTopology => ErrorCode::StreamsInvalidTopology,
         GroupError::InvalidRegex => ErrorCode::InvalidRegularExpression,
         GroupError::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         GroupError::NotInTransaction => ErrorCode::InvalidTxnState,
@@ -171,6 +172,7 @@ pub(crate) fn group_state(state: GroupState) -> &'static str {
         GroupState::CompletingRebalance => "CompletingRebalance",
         GroupState::Assigning => "Assigning",
         GroupState::Reconciling => "Reconciling",
+        GroupState::NotReady => "NotReady",
         GroupState::Stable => "Stable",
     }
 }

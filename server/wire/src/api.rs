@@ -458,12 +458,18 @@ apis! { $
         share_group_state::{
             ReadShareGroupStateSummaryRequest, ReadShareGroupStateSummaryResponse
         };
-    88 StreamsGroupHeartbeat;
-    89 StreamsGroupDescribe;
+    88 StreamsGroupHeartbeat 0..=1, flexible 0,
+        streams_group_heartbeat::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+    89 StreamsGroupDescribe 0..=1, flexible 0,
+        streams_group_describe::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
     90 DescribeShareGroupOffsets;
     91 AlterShareGroupOffsets;
     92 DeleteShareGroupOffsets;
-    93 StreamsGroupTopologyDescriptionUpdate;
+    93 StreamsGroupTopologyDescriptionUpdate 0..=0, flexible 0,
+        streams_group_topology_description_update::{
+            StreamsGroupTopologyDescriptionUpdateRequest,
+            StreamsGroupTopologyDescriptionUpdateResponse
+        };
     94 UnregisterController 0..=0, flexible 0,
         unregister_controller::{UnregisterControllerRequest, UnregisterControllerResponse}, both;
 }

@@ -11,6 +11,7 @@ mod orphans;
 mod outcome;
 mod replay;
 mod share;
+mod streams;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -271,9 +272,10 @@ impl GroupCoordinator {
         let changed: BTreeSet<&GroupId> = changed.iter().map(Before::group).collect();
         for id in changed {
             let Some(group) = self.groups.get_mut(id) else { continue };
-            let Kind::Consumer(consumer) = &group.kind else { continue };
-            if group.history.is_open() && consumer.is_at_rest() {
-                let event = Event::Ended(consumer.epoch().0);
+            if group.history.is_open()
+                && let Some(epoch) = group.epoch_at_rest()
+            {
+                let event = Event::Ended(epoch.0);
                 let rebalance = group.history.note(event, now);
                 ended.extend(rebalance.map(|rebalance| (id.clone(), rebalance)));
             }

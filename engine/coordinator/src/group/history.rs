@@ -69,6 +69,8 @@ pub enum Cause {
     TooSlow(Who),
     /// Topics that the group reads have come, gone or grown.
     TopicsChanged,
+    /// A config of a streams group's assignment has changed.
+    ConfigsChanged,
     /// More members than are allowed were found at the start.
     TooMany,
     /// What the group had decided could not be written.
@@ -98,6 +100,7 @@ impl fmt::Display for Cause {
             Cause::SessionTimedOut(who) => write!(f, "{who} was silent for its session timeout"),
             Cause::TooSlow(who) => write!(f, "{who} was slower than its rebalance timeout"),
             Cause::TopicsChanged => write!(f, "topics have come, gone or grown"),
+            Cause::ConfigsChanged => write!(f, "the configs of the assignment have changed"),
             Cause::TooMany => write!(f, "the group has more members than are allowed"),
             Cause::NotWritten => write!(f, "what the group had decided could not be written"),
         }

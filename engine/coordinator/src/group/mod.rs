@@ -11,6 +11,7 @@
 //!
 //! - [`name`]: groups, members, topics, as they are named
 //! - [`partitions`]: sets of partitions
+//! - [`tasks`]: the tasks and topologies of streams groups
 //! - [`assignor`]: who reads what, where the broker decides
 //! - [`settings`]: bounds and times
 //! - [`record`]: the records of `__consumer_offsets`, in Kafka's formats
@@ -37,6 +38,7 @@ mod protocol;
 pub mod record;
 pub mod request;
 pub mod settings;
+pub mod tasks;
 mod timers;
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ mod classic;
 mod consumer;
 mod offsets;
 mod share;
+pub mod streams;
 mod weight;
 
 use std::sync::Arc;
@@ -60,6 +61,8 @@ pub enum Request {
     Describe(GroupId),
     /// What is there to be known of a consumer group?
     DescribeConsumer(GroupId),
+    /// A request to a streams group.
+    Streams(GroupId, streams::StreamsRequest),
     /// Why has a group rebalanced lately?
     History(GroupId),
     /// Which groups are there, behind this one? See [`Request::list_on`].
@@ -91,6 +94,7 @@ impl Request {
             Request::Delete(_) => "a DeleteGroups",
             Request::Describe(_) => "a DescribeGroups",
             Request::DescribeConsumer(_) => "a ConsumerGroupDescribe",
+            Request::Streams(..) => "a request to a streams group",
             Request::History(_) => "a group's history",
             Request::List(_) => "a ListGroups",
         }
@@ -124,6 +128,8 @@ pub enum Reply {
     Describe(Result<Box<Description>, Refused>),
     /// To [`Request::DescribeConsumer`].
     DescribeConsumer(Result<Box<ConsumerDescription>, Refused>),
+    /// To [`Request::Streams`].
+    Streams(Result<streams::StreamsReply, Refused>),
     /// To [`Request::History`], the newest last.
     History(Vec<Rebalance>),
     /// To [`Request::List`].
@@ -179,6 +185,8 @@ pub enum GroupError {
     UnsupportedAssignor,
     /// A pattern that is none.
     InvalidRegex,
+    /// A topology that cannot run.
+    InvalidTopology,
     /// The commit is part of a transaction whose producer was replaced.
     ProducerFenced,
     /// It is part of a transaction that has ended.
@@ -196,6 +204,8 @@ pub enum GroupType {
     Classic,
     /// The broker decides.
     Consumer,
+    /// The broker assigns tasks.
+    Streams,
     /// Its members share partitions.
     Share,
 }
@@ -213,6 +223,8 @@ pub enum GroupState {
     Assigning,
     /// Of a consumer group: members are on the way to what they are to have.
     Reconciling,
+    /// Of a streams group: topics are missing or have the wrong partition counts.
+    NotReady,
     /// Everyone has its part.
     Stable,
 }

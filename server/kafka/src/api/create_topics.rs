@@ -69,7 +69,7 @@ pub(crate) type Decision = Result<CreateResult, (Arc<str>, ApiError)>;
 
 /// Creates the topics whose settings are valid. Returns the controller's results, and the responses
 /// for the other topics.
-async fn create(
+pub(crate) async fn create(
     call: &Call,
     request: CreateTopicsRequest,
     mutations: &mut Mutations<'_>,

@@ -59,8 +59,12 @@ fn list(request: &ListGroupsRequest, listed: impl Iterator<Item = Listing>) -> L
     // As in Kafka, blanks around a state are ignored, and those around a type are not.
     let states = Filter::new(request.states_filter.iter().map(|state| state.trim()));
     let types = Filter::new(request.types_filter.iter().map(|kind| &**kind));
-    let wanted =
-        |group: &ListedGroup| states.lets(&group.group_state) && types.lets(&group.group_type);
+    let wanted = |group: &ListedGroup| {
+        // Kafka's filter spells this one state differently from its response.
+        let state =
+            if &*group.group_state == "NotReady" { "not_ready" } else { &group.group_state };
+        states.lets(state) && types.lets(&group.group_type)
+    };
     let groups = listed.map(listed_group).filter(wanted).collect();
     ListGroupsResponse { groups, ..ListGroupsResponse::default() }
 }
@@ -86,6 +90,7 @@ fn listed_group(listing: Listing) -> ListedGroup {
         group_type: Str::from_static(match listing.kind {
             GroupType::Classic => "classic",
             GroupType::Consumer => "consumer",
+            GroupType::Streams => "streams",
             GroupType::Share => "share",
         }),
     }

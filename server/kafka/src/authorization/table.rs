@@ -68,6 +68,9 @@ pub(super) const fn row(api: ApiKey) -> Row {
         A::ConsumerGroupHeartbeat => both(&[(Read, Group)], &[(Describe, Topic)]),
         A::OffsetCommit | A::ShareFetch
         | A::ShareAcknowledge => both(&[(Read, Group)], &[(Read, Topic)]),
+        A::StreamsGroupHeartbeat => STREAMS_HEARTBEAT,
+        A::StreamsGroupDescribe => DESCRIBE_GROUP_TOPICS,
+        A::StreamsGroupTopologyDescriptionUpdate => request(&[(Read, Group)]),
         A::OffsetDelete => both(&[(Delete, Group)], &[(Read, Topic)]),
         A::OffsetFetch | A::ConsumerGroupDescribe => DESCRIBE_GROUP_TOPICS,
         A::DescribeGroups => elements(&[(Describe, Group)]),
@@ -107,9 +110,8 @@ pub(super) const fn row(api: ApiKey) -> Row {
         A::LeaderAndIsr | A::StopReplica | A::UpdateMetadata | A::ControlledShutdown | A::Vote
         | A::BeginQuorumEpoch | A::EndQuorumEpoch | A::ControllerRegistration | A::UpdateRaftVoter
         | A::ShareGroupHeartbeat | A::ShareGroupDescribe
-        | A::DescribeShareGroupOffsets | A::AlterShareGroupOffsets | A::DeleteShareGroupOffsets
-        | A::StreamsGroupHeartbeat | A::StreamsGroupDescribe
-        | A::StreamsGroupTopologyDescriptionUpdate => NOT_SERVED,
+        | A::DescribeShareGroupOffsets | A::AlterShareGroupOffsets
+        | A::DeleteShareGroupOffsets => NOT_SERVED,
     }
 }
 
@@ -131,6 +133,8 @@ const METADATA: Row =
 const FIND_COORDINATOR: Row =
     elements(&[(Describe, Group), (Describe, TransactionalId), (ClusterAction, Cluster)]);
 const DESCRIBE_GROUP_TOPICS: Row = elements(&[(Describe, Group), (Describe, Topic)]);
+const STREAMS_HEARTBEAT: Row =
+    both(&[(Read, Group)], &[(Describe, Topic), (Create, Cluster), (Create, Topic)]);
 const INIT_PRODUCER_ID: Row =
     elements(&[(Write, TransactionalId), (IdempotentWrite, Cluster), (Write, Topic)]);
 const ADD_PARTITIONS_TO_TXN: Row =

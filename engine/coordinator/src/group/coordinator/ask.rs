@@ -39,6 +39,7 @@ impl GroupCoordinator {
                 let described = self.describe_consumer(&group);
                 self.turn(now, |_, turn| turn.reply_when_durable(asker, described))
             }
+            Request::Streams(group, request) => self.streams(now, asker, &group, request),
             Request::History(group) => Output::reply(asker, self.history(&group)),
             Request::List(after) => {
                 let listed = self.list(after);
@@ -69,6 +70,7 @@ impl GroupCoordinator {
         let exists = match self.groups.get(&request.group) {
             None => false,
             Some(Group { kind: Kind::Consumer(group), .. }) => !group.is_empty(),
+            Some(Group { kind: Kind::Streams(group), .. }) => !group.is_empty(),
             Some(_) => true,
         };
         let known = self.groups.contains_key(&request.group);
@@ -110,6 +112,7 @@ impl GroupCoordinator {
 fn join(groups: &mut Groups, request: &JoinRequest, asker: Asker, turn: &mut Turn<'_>) {
     let id = &request.group;
     let exists = groups.contains_key(id);
+    let is_empty = groups.get(id).is_some_and(Group::is_empty);
     match groups.get_mut(id).map(|group| &mut group.kind) {
         Some(Kind::Consumer(group)) if !group.is_empty() => {
             let result = attempt(groups, turn, |groups, turn| match groups.get_mut(id) {
@@ -118,7 +121,9 @@ fn join(groups: &mut Groups, request: &JoinRequest, asker: Asker, turn: &mut Tur
             });
             return turn.reply_when_durable(asker, Reply::Join(result));
         }
-        Some(kind @ Kind::Consumer(_)) => begin_classic(kind, request, turn),
+        Some(kind @ (Kind::Consumer(_) | Kind::Streams(_))) if is_empty => {
+            begin_classic(kind, request, turn)
+        }
         Some(Kind::Classic(_)) | None => {}
         Some(_) => {
             let (error, member) = (GroupError::InconsistentProtocol, id_of(request));
@@ -138,10 +143,13 @@ fn id_of(request: &JoinRequest) -> MemberId {
     request.member.clone()
 }
 
-/// Makes a consumer group that nobody is in a classic one.
+/// Makes an empty consumer or streams group a classic one.
 fn begin_classic(kind: &mut Kind, request: &JoinRequest, turn: &mut Turn<'_>) {
-    let Kind::Consumer(group) = &*kind else { return };
-    let endings = group.endings();
+    let endings = match &*kind {
+        Kind::Consumer(group) => group.endings(),
+        Kind::Streams(group) => group.endings(),
+        _ => return,
+    };
     turn.remember(&request.group, Some(kind.clone()));
     let classic = ClassicGroup::new(request.group.clone(), turn.now.wall);
     turn.records.extend(endings);

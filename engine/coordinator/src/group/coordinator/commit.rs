@@ -50,6 +50,7 @@ fn may_commit(
     let most = turn.settings.max_metadata;
     match group.map(|group| &group.kind) {
         Some(Kind::Classic(classic)) => classic.may_commit(request, turn),
+        Some(Kind::Streams(group)) => group.may_commit(request),
         Some(Kind::Consumer(group)) => {
             let stored = request.offsets.iter().filter(|one| !is_too_long(&one.metadata, most));
             let partitions = stored.map(|one| (one.topic_id, one.partition));

@@ -88,6 +88,7 @@ impl GroupCoordinator {
         match &group.kind {
             Kind::Classic(_) => records.push(Record::ClassicGroup(id.clone(), None)),
             Kind::Consumer(consumer) => records.extend(consumer.endings()),
+            Kind::Streams(streams) => records.extend(streams.endings()),
             Kind::Share(share) => records.extend(share.endings()),
         }
         undo.forgotten.push((id.clone(), group));

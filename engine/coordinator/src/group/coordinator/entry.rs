@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::group::history::{Cause, History};
-use crate::group::name::{GroupId, MemberId};
+use crate::group::name::{Epoch, GroupId, MemberId};
 use crate::group::offsets::Offsets;
 use crate::group::protocol::classic::ClassicGroup;
 use crate::group::protocol::{Kind, Turn, consumer};
@@ -50,7 +50,17 @@ impl Group {
         match &self.kind {
             Kind::Classic(classic) => classic.is_empty(),
             Kind::Consumer(group) => group.is_empty(),
+            Kind::Streams(group) => group.is_empty(),
             Kind::Share(group) => group.is_empty(),
+        }
+    }
+
+    /// The epoch of a group whose broker assigns, unless a rebalance is under way.
+    pub(super) fn epoch_at_rest(&self) -> Option<Epoch> {
+        match &self.kind {
+            Kind::Classic(_) | Kind::Share(_) => None,
+            Kind::Consumer(group) => group.is_at_rest().then(|| group.epoch()),
+            Kind::Streams(group) => group.is_at_rest().then(|| group.epoch()),
         }
     }
 
@@ -59,6 +69,7 @@ impl Group {
         match &self.kind {
             Kind::Classic(classic) => classic.reads(topic),
             Kind::Consumer(group) => group.reads(topic),
+            Kind::Streams(group) => group.reads(topic),
             Kind::Share(_) => false,
         }
     }
@@ -67,6 +78,7 @@ impl Group {
         match &mut self.kind {
             Kind::Classic(classic) => classic.resume(turn),
             Kind::Consumer(group) => group.resume(turn),
+            Kind::Streams(group) => group.resume(turn),
             Kind::Share(group) => group.resume(turn),
         }
     }
@@ -95,6 +107,7 @@ impl Group {
             (Timer::Session(..), Kind::Share(group)) => {
                 group.remove(member, Cause::SessionTimedOut, turn);
             }
+            (_, Kind::Streams(group)) => group.time_is_over(timer, turn),
             // Of a group that has changed its protocol since.
             _ => {}
         }

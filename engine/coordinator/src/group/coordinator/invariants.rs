@@ -13,6 +13,7 @@ impl GroupCoordinator {
             match &group.kind {
                 Kind::Classic(group) => assert!(group.is_consistent(), "{group:?}"),
                 Kind::Share(group) => group.check_all(&self.timers),
+                Kind::Streams(group) => group.check(&self.timers),
                 Kind::Consumer(group) => {
                     assert!(group.is_consistent(), "{group:?}");
                     assert!(group.has_sessions(&self.timers), "a member never expires: {group:?}");

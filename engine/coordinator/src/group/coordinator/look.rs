@@ -53,6 +53,7 @@ impl GroupCoordinator {
         let listing = |kind: &Kind| match kind {
             Kind::Classic(classic) => classic.listing(),
             Kind::Consumer(group) => group.listing(),
+            Kind::Streams(group) => group.listing(),
             Kind::Share(group) => group.listing(),
         };
         let rest = self.groups.range((after.map_or(Unbounded, Excluded), Unbounded));
@@ -65,6 +66,11 @@ pub(super) fn fetch(groups: &Groups, pending: &PendingOffsets, request: &FetchRe
     let group = groups.get(&request.group);
     if let Some(Kind::Consumer(consumer)) = group.map(|group| &group.kind)
         && let Err(error) = consumer.may_fetch(request.member.as_ref())
+    {
+        return Reply::Fetch(Err(error));
+    }
+    if let Some(Kind::Streams(streams)) = group.map(|group| &group.kind)
+        && let Err(error) = streams.may_fetch(request.member.as_ref())
     {
         return Reply::Fetch(Err(error));
     }

@@ -81,6 +81,7 @@ pub(super) fn take_back(
                 let group = groups.get_mut(record.group()).map(|group| &mut group.kind);
                 match (group, &record) {
                     (Some(Kind::Consumer(group)), _) => group.take_back(&record),
+                    (Some(Kind::Streams(group)), Record::Streams(_, undo)) => _ = group.apply(undo),
                     (Some(Kind::Share(group)), Record::Share(_, record)) => group.take_back(record),
                     _ => {}
                 }
@@ -139,6 +140,7 @@ impl Reply {
             Reply::DeleteOffsets(_) => Reply::DeleteOffsets(Err(error)),
             Reply::Delete(_) => Reply::Delete(Err(error)),
             Reply::Describe(_) => Reply::Describe(Err(Refused::from(error))),
+            Reply::Streams(_) => Reply::Streams(Err(Refused::from(error))),
             Reply::History(_) => self.clone(),
             Reply::DescribeConsumer(_) => Reply::DescribeConsumer(Err(Refused::from(error))),
             // It waits for no batch.

@@ -33,6 +33,7 @@ impl GroupCoordinator {
             }
             Record::PartitionMetadata(_, value) => self.legacy.replay(id, value.is_some()),
             Record::Share(_, record) => self.replay_share(&id, &record, now),
+            Record::Streams(_, record) => self.replay_streams(&id, &record, now),
             record => self.replay_consumer(&id, &record),
         }
     }
@@ -64,7 +65,7 @@ impl GroupCoordinator {
         }
     }
 
-    fn set_kind(&mut self, id: &GroupId, kind: Kind) {
+    pub(super) fn set_kind(&mut self, id: &GroupId, kind: Kind) {
         match self.groups.get_mut(id) {
             Some(group) => group.kind = kind,
             None => {

@@ -3,11 +3,13 @@
 //!
 //! - `classic`: the members decide who reads what (JoinGroup, SyncGroup)
 //! - `consumer`: the broker decides (KIP-848)
+//! - `streams`: the broker assigns the tasks of Kafka Streams (KIP-1071)
 //! - `share`: the broker decides, and members share partitions (KIP-932)
 
 pub(super) mod classic;
 pub(super) mod consumer;
 pub(super) mod share;
+pub(super) mod streams;
 
 use std::sync::Arc;
 
@@ -33,6 +35,8 @@ pub(crate) enum Kind {
     Classic(ClassicGroup),
     /// The broker decides (KIP-848).
     Consumer(ConsumerGroup),
+    /// The broker assigns tasks (KIP-1071).
+    Streams(Box<streams::StreamsGroup>),
     /// Its members share partitions (KIP-932).
     Share(ShareGroup),
 }

@@ -8,6 +8,7 @@ pub mod classic;
 pub mod consumer;
 pub mod offset;
 pub mod share;
+pub mod streams;
 
 use std::sync::Arc;
 
@@ -25,6 +26,7 @@ pub use consumer::{
 };
 pub use offset::Committed;
 use share::ShareRecord;
+use streams::StreamsRecord;
 
 /// Before Kafka 0.9; the fields are those of [`OFFSET`].
 const OLD_OFFSET: i16 = 0;
@@ -69,6 +71,8 @@ pub enum Record {
     Current(GroupId, MemberId, Option<Current>),
     /// What a pattern matches.
     Regex(GroupId, Arc<str>, Option<ResolvedRegex>),
+    /// A record of a streams group.
+    Streams(GroupId, StreamsRecord),
     /// A consumer group's partition metadata, which only Kafka 4.0 writes; not decoded.
     PartitionMetadata(GroupId, Option<Bytes>),
     /// A record of a share group.
@@ -96,6 +100,7 @@ impl Record {
             | Record::TargetEpoch(group, _)
             | Record::Target(group, ..)
             | Record::Current(group, ..)
+            | Record::Streams(group, _)
             | Record::PartitionMetadata(group, _)
             | Record::Share(group, _)
             | Record::Regex(group, ..) => group,
@@ -113,6 +118,7 @@ impl Record {
             Record::Target(.., value) => value.is_none(),
             Record::Current(.., value) => value.is_none(),
             Record::Regex(.., value) => value.is_none(),
+            Record::Streams(_, record) => record.is_tombstone(),
             Record::PartitionMetadata(_, value) => value.is_none(),
             Record::Share(_, record) => record.is_tombstone(),
         }
@@ -130,6 +136,7 @@ impl Record {
             }
             Record::PartitionMetadata(_, value) => (PARTITION_METADATA, None, value.clone()),
             Record::Share(_, record) => record.encode(),
+            Record::Streams(_, record) => record.encode(),
             Record::ClassicGroup(_, value) => {
                 (CLASSIC_GROUP, None, value.as_ref().map(ClassicGroupValue::encode))
             }
@@ -171,6 +178,9 @@ impl Record {
                 let key = OffsetKey { group, topic, partition: key.i32()? };
                 Record::Offset(key, value.map(Committed::decode).transpose()?)
             }
+            _ if StreamsRecord::has_type(kind) => {
+                Record::Streams(group, StreamsRecord::decode(kind, &mut key, value)?)
+            }
             CLASSIC_GROUP => {
                 Record::ClassicGroup(group, value.map(ClassicGroupValue::decode).transpose()?)
             }
@@ -189,7 +199,10 @@ impl Record {
 }
 
 fn is_known(kind: i16) -> bool {
-    (OLD_OFFSET..=CURRENT).contains(&kind) || kind == REGEX || share::TYPES.contains(&kind)
+    (OLD_OFFSET..=CURRENT).contains(&kind)
+        || kind == REGEX
+        || share::TYPES.contains(&kind)
+        || StreamsRecord::has_type(kind)
 }
 
 fn keyed(kind: i16, group: &GroupId, second: Option<&str>) -> BytesMut {

@@ -25,6 +25,7 @@ impl Request {
                 (&beat.group, size_of::<ConsumerHeartbeat>() + of_heartbeat(beat))
             }
             Request::Share(group, request) => (group, of_share(request)),
+            Request::Streams(group, request) => (group, request.weight()),
             Request::Commit(commit) => (&commit.group, of_commit(commit)),
             Request::Fetch(fetch) => {
                 (&fetch.group, of_topics(fetch.topics.as_deref().unwrap_or_default()))
