@@ -435,8 +435,10 @@ apis! { $
         describe_topic_partitions::{
             DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse
         };
-    76 ShareGroupHeartbeat;
-    77 ShareGroupDescribe;
+    76 ShareGroupHeartbeat 1..=1, flexible 0,
+        share_group_heartbeat::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
+    77 ShareGroupDescribe 1..=1, flexible 0,
+        share_group_describe::{ShareGroupDescribeRequest, ShareGroupDescribeResponse};
     78 ShareFetch 1..=2, flexible 0,
         share_fetch::{ShareFetchRequest, ShareFetchResponse};
     79 ShareAcknowledge 1..=2, flexible 0,
@@ -462,9 +464,16 @@ apis! { $
         streams_group_heartbeat::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
     89 StreamsGroupDescribe 0..=1, flexible 0,
         streams_group_describe::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
-    90 DescribeShareGroupOffsets;
-    91 AlterShareGroupOffsets;
-    92 DeleteShareGroupOffsets;
+    90 DescribeShareGroupOffsets 0..=1, flexible 0,
+        describe_share_group_offsets::{
+            DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse
+        };
+    91 AlterShareGroupOffsets 0..=0, flexible 0,
+        alter_share_group_offsets::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
+    92 DeleteShareGroupOffsets 0..=0, flexible 0,
+        delete_share_group_offsets::{
+            DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse
+        };
     93 StreamsGroupTopologyDescriptionUpdate 0..=0, flexible 0,
         streams_group_topology_description_update::{
             StreamsGroupTopologyDescriptionUpdateRequest,

@@ -18,6 +18,8 @@ use crate::metadata::Image;
 use crate::metadata::command::ProducerIdBlock;
 use crate::producer::{Decision, Verification};
 use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence, TransactionEnd};
+use crate::share::ShareKey;
+use crate::share::state::{self, StateError};
 use crate::transaction::coordinator::{EndingNumber, Marked, Markers};
 use crate::transaction::state::TransactionalId;
 
@@ -85,6 +87,10 @@ pub(crate) trait Coordinator: fmt::Debug {
     fn take_ids(&mut self, _: Now, _: Option<ProducerIdBlock>) -> Output {
         Output::default()
     }
+    /// A share coordinator has answered one of [`Output::persists`].
+    fn persisted(&mut self, _: Now, _: ShareKey, _: Result<(), StateError>) -> Output {
+        Output::default()
+    }
     /// Time has passed. One thing happens; there may be more.
     fn tick(&mut self, now: Now) -> Output;
     /// When [`tick`](Self::tick) has something to do, if nothing else happens before.
@@ -130,6 +136,8 @@ pub(crate) struct Output {
     pub(crate) prune: Option<Offset>,
     /// Whether producer ids are wanted, for [`Coordinator::take_ids`].
     pub(crate) wants_ids: bool,
+    /// Requests to share coordinators, for [`Coordinator::persisted`].
+    pub(crate) persists: Vec<state::Request>,
 }
 
 /// Why a request does not reach a coordinator.

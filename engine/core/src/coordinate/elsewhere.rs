@@ -1,5 +1,5 @@
-//! What coordinators want of others: markers on partitions of any leader, and producer ids of the
-//! controller.
+//! What coordinators want of others: markers on partitions of any leader, producer ids of the
+//! controller, and changes of share state.
 
 use crate::coordinate::{Coordinator, Coordinators, Output, Pending};
 use crate::id::{CallId, Offset, TopicPartition};
@@ -9,6 +9,7 @@ use crate::io::request::{DeletedRange, Deletion, MetadataError};
 use crate::metadata::command::PRODUCER_ID_BLOCK;
 use crate::metadata::{Command, Outcome};
 use crate::partition::Partitions;
+use crate::share::{ShareKey, state};
 use crate::storage::LogSlot;
 use crate::transaction::coordinator::EndingNumber;
 use crate::transaction::state::TransactionalId;
@@ -19,6 +20,8 @@ pub(super) enum Asked {
     /// Markers of a transaction on these partitions.
     Markers(LogSlot, TransactionalId, EndingNumber, Vec<TopicPartition>),
     Ids(LogSlot),
+    /// A change of this share-partition's state.
+    Persist(LogSlot, ShareKey),
     /// The deletion of records. If it fails, the next one makes up for it.
     Pruning,
     /// By a coordinator that has been unloaded since: the answer is dropped.
@@ -45,6 +48,12 @@ impl<C: Coordinator> Coordinators<C> {
         cx.send(cx.shard, Message::Call(call, Call::Delete(vec![Deletion { partition, range }])));
     }
 
+    pub(super) fn persist(&mut self, slot: LogSlot, request: state::Request, cx: &mut Context<'_>) {
+        let call = cx.next_call();
+        self.asked.insert(call, Asked::Persist(slot, request.key().clone()));
+        cx.send(cx.shard, Message::Persist(call, Box::new(request)));
+    }
+
     /// Somebody has answered what was asked for a coordinator.
     pub(super) fn on_asked(
         &mut self,
@@ -58,6 +67,11 @@ impl<C: Coordinator> Coordinators<C> {
             return self.on_marked(id, results.collect(), partitions, cx);
         }
         let asked = self.asked.remove(&id).filter(|_| !self.is_over);
+        if let (Some(Asked::Persist(slot, key)), Answer::ShareState(result)) = (&asked, &answer) {
+            let result = result.as_ref().map(drop).map_err(|error| *error);
+            let output = self.with(*slot, |one| one.persisted(cx.now, key.clone(), result));
+            return self.follow(*slot, output, partitions, cx);
+        }
         let (Some(Asked::Ids(slot)), Answer::Metadata(result)) = (asked, answer) else { return };
         let ids = match result {
             Ok(Outcome::ProducerIds(ids)) => Some(ids),
@@ -78,7 +92,9 @@ impl<C: Coordinator> Coordinators<C> {
     /// numbers start over.
     pub(super) fn abandon_calls(&mut self, slot: LogSlot) {
         for asked in self.asked.values_mut() {
-            if matches!(asked, Asked::Markers(of, ..) | Asked::Ids(of) if *of == slot) {
+            if let Asked::Markers(of, ..) | Asked::Ids(of) | Asked::Persist(of, _) = asked
+                && *of == slot
+            {
                 *asked = Asked::Abandoned;
             }
         }

@@ -15,6 +15,8 @@ use crate::io::message::Answer;
 use crate::io::request::AppendError;
 use crate::metadata::Image;
 use crate::record::{BatchHeader, TransactionEnd};
+use crate::share::ShareKey;
+use crate::share::state::StateError;
 
 impl Coordinator for GroupCoordinator {
     type Settings = GroupSettings;
@@ -96,6 +98,10 @@ impl Coordinator for GroupCoordinator {
         }
     }
 
+    fn persisted(&mut self, now: Now, key: ShareKey, result: Result<(), StateError>) -> Output {
+        self.persisted(now, key, result).into()
+    }
+
     fn tick(&mut self, now: Now) -> Output {
         self.tick(now).into()
     }
@@ -111,7 +117,8 @@ impl Coordinator for GroupCoordinator {
 
 impl From<group::Output> for Output {
     fn from(output: group::Output) -> Output {
-        let group::Output { batch, replies, rebalances, lookups, within, limits } = output;
+        let group::Output { batch, replies, rebalances, lookups, within, limits, persists } =
+            output;
         let answer = |(asker, reply)| (asker, Answer::Group(Ok(reply)));
         let rebalanced = |(group, rebalance)| Notice::Rebalanced(group, Box::new(rebalance));
         let stored = |records: Vec<Record>| records.iter().map(Record::encode).collect();
@@ -124,6 +131,7 @@ impl From<group::Output> for Output {
             }),
             jobs: lookups.into_iter().map(Job::Match).collect(),
             limits,
+            persists,
             notices: rebalances.into_iter().map(rebalanced).collect(),
             ..Output::default()
         }

@@ -13,12 +13,14 @@
 //! - `markers`: for the leaders of a transaction's partitions
 //! - `verify`: a leader's `question` to a coordinator about a client's `write`
 //! - `persister`: a shard's requests to share coordinators
+//! - `high_watermarks`: those of other brokers' partitions, for the lag of share groups
 //! - `outbox`: requests to other brokers, for the last three
 
 mod backlog;
 mod coordinator;
 mod elsewhere;
 mod groups;
+mod high_watermarks;
 mod leadership;
 mod load;
 mod markers;
@@ -52,6 +54,7 @@ use backlog::Backlog;
 use coordinator::append_of;
 pub(crate) use coordinator::{Coordinator, NewBatch, Output, Place, Refusal};
 use elsewhere::Asked;
+pub(crate) use high_watermarks::HighWatermarks;
 use leadership::leading;
 use load::Loading;
 use markers::Outgoing;
@@ -305,6 +308,9 @@ impl<C: Coordinator> Coordinators<C> {
         }
         if let Some(before) = output.prune {
             self.prune(slot, before, cx);
+        }
+        for request in output.persists {
+            self.persist(slot, request, cx);
         }
         if output.wants_ids {
             self.ask_for_ids(slot, cx);

@@ -99,7 +99,7 @@ impl Home {
                 cx.reply(ticket, Reply::Directories(partitions.storage().directories().to_vec()))
             }
             Request::Survey(from) => cx.reply(ticket, partitions.survey(from, cx)),
-            Request::ClusterFacts => unreachable!("the shard reports its facts"),
+            Request::ClusterFacts | Request::HighWatermarks(..) => unreachable!("the shard's own"),
             Request::Producers(partition) => self.list_producers(ticket, partition, cx),
             Request::Verify(verify) => {
                 let id = self.calls.open(ticket, Vec::new(), cx);

@@ -58,6 +58,8 @@ pub enum Channel {
     Probe(BrokerId),
     /// Transaction markers for a leader.
     Markers(BrokerId),
+    /// Questions for high watermarks, for the lag of share groups.
+    Lag(BrokerId),
     /// Fetches for the repair of a damaged log.
     Repair(BrokerId),
     /// Questions to a transaction coordinator.
@@ -76,6 +78,7 @@ impl Channel {
             Channel::Lane(id, _)
             | Channel::Probe(id)
             | Channel::Markers(id)
+            | Channel::Lag(id)
             | Channel::Repair(id)
             | Channel::ShareState(id, _)
             | Channel::Verification(id) => Some(id),
@@ -119,7 +122,7 @@ pub enum PeerRequest {
     Fetch(ReplicaFetch),
     /// Fetch from any replica, up to its log end; answered [`PeerResponse::Fetch`].
     FetchForRepair(ReplicaFetch),
-    /// ListOffsets as a follower.
+    /// ListOffsets as a follower, or for high watermarks.
     ListOffsets(Vec<OffsetQuestion>),
     /// WriteTxnMarkers.
     WriteMarkers(Vec<RemoteMarker>),
@@ -456,6 +459,8 @@ pub enum LogBound {
     Start,
     /// The log end offset.
     End,
+    /// The high watermark. A request that asks for one is sent as a consumer's.
+    HighWatermark,
 }
 
 impl fmt::Display for PeerFailure {

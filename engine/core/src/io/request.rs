@@ -13,7 +13,7 @@ use crate::id::{
 };
 use crate::io::disk::Health;
 use crate::io::followers::ClusterFacts;
-use crate::io::peer::{Envelope, PeerFailure};
+use crate::io::peer::{Envelope, OffsetQuestion, PeerError, PeerFailure};
 use crate::io::precondition::Precondition;
 use crate::io::role::{ReplicaCounts, Role};
 use crate::io::share::{ShareCall, ShareReply};
@@ -63,6 +63,8 @@ pub enum Request {
     Metadata(metadata::Command),
     /// In a cluster, forward a request to the active controller; answered [`Reply::Forward`].
     Forward(Box<Envelope>),
+    /// In a cluster, ask another broker for high watermarks; answered [`Reply::HighWatermarks`].
+    HighWatermarks(BrokerId, Vec<OffsetQuestion>),
     /// Ask the leaders of share-partitions; answered [`Reply::Share`].
     Share(Box<ShareCall>),
     /// Ask a coordinator of groups; answered [`Reply::Group`].
@@ -127,6 +129,8 @@ pub enum Reply {
     Metadata(Result<metadata::Outcome, MetadataError>),
     /// To [`Request::Forward`]: the controller's response, with its header.
     Forward(Result<Bytes, PeerFailure>),
+    /// To [`Request::HighWatermarks`]; `None` if the broker has not responded.
+    HighWatermarks(Option<Vec<Result<Offset, PeerError>>>),
     /// To [`Request::Share`].
     Share(ShareReply),
     /// To [`Request::Group`].

@@ -283,6 +283,7 @@ impl Follower {
             (Some(Ok(start)), LogBound::Start) if start > log.end && start < HIGHEST_END => {
                 self.truncate(DeletedRange::All(start), None, log)
             }
+            (Some(Ok(_)), LogBound::HighWatermark) => unreachable!("a follower does not ask"),
             (Some(Ok(_)), LogBound::Start) => Step::BackOff(Some(FollowerFault::Rejected(log.end))),
         }
     }

@@ -105,6 +105,7 @@ impl Request {
             Request::Verify(verify) => Label::at("a verification", Some(verify.partition)),
             Request::Move(_) => Label::of("a request to move partitions"),
             Request::Survey(_) | Request::ClusterFacts => Label::of("a survey of logs"),
+            Request::HighWatermarks(..) => Label::of("a request for high watermarks"),
             Request::Directories => Label::of("a list of directories"),
             Request::Metadata(_) => Label::of("a command to the metadata"),
             Request::Forward(_) => Label::of("a forwarded request"),

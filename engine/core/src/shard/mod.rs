@@ -31,7 +31,7 @@ use std::mem;
 
 use crate::channel::ControllerChannel;
 use crate::controller::ActiveController;
-use crate::coordinate::{Coordinators, Persister, Verifier};
+use crate::coordinate::{Coordinators, HighWatermarks, Persister, Verifier};
 use crate::group::GroupCoordinator;
 use crate::home::Home;
 use crate::id::{Instant, Now, ShardId};
@@ -70,6 +70,7 @@ pub struct Shard {
     share_states: Coordinators<StateCoordinator>,
     persister: Persister,
     verifier: Verifier,
+    high_watermarks: HighWatermarks,
     scrubber: Scrubber,
     /// On shard 0.
     controller: Option<ActiveController>,
@@ -122,6 +123,7 @@ impl Shard {
                 cluster.clone(),
                 &setup.image,
             ),
+            high_watermarks: HighWatermarks::new(cluster.clone()),
             repairs: Repairs::new(cluster.clone()),
             verifier: Verifier::new(cluster),
             scrubber: Scrubber::default(),
@@ -170,12 +172,18 @@ impl Shard {
                 shard.repairs.on_event(event, &mut shard.partitions, cx)
             }
             Event::Request(ticket, Request::ClusterFacts) => shard.report_facts(ticket, cx),
+            Event::Request(ticket, Request::HighWatermarks(leader, questions)) => {
+                shard.high_watermarks.on_request(ticket, leader, questions, cx);
+            }
             Event::Request(ticket, request) => {
                 assert!(!cx.is_fenced, "a request has come before the broker is registered");
                 presence::on_request(&mut shard.partitions, &request, cx);
                 shard.home.on_request(ticket, request, &shard.partitions, cx);
             }
-            Event::Cancel(ticket) => shard.home.cancel(ticket, cx),
+            Event::Cancel(ticket) => {
+                shard.high_watermarks.cancel(ticket);
+                shard.home.cancel(ticket, cx);
+            }
             Event::Expire(ticket) => shard.home.collect_produce(ticket, cx),
             Event::Message(from, message) => shard.on_message(from, message, cx),
             Event::Done(id, outcome) => shard.on_done(id, outcome, cx),

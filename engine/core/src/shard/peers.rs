@@ -21,6 +21,8 @@ impl Shard {
     ) {
         if self.lanes.awaits_peer(id) {
             self.lanes.on_peer(id, result, &mut self.partitions, cx);
+        } else if self.high_watermarks.awaits_peer(id) {
+            self.high_watermarks.on_peer(id, result, cx);
         } else if self.awaits_controller(id) {
             self.on_controller_peer(id, result, cx);
         } else if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.awaits_peer(id)) {

@@ -93,7 +93,7 @@ impl Handler for ConsumerGroupDescribeRequest {
 }
 
 /// Checks that the client may describe every topic that is assigned in a group.
-async fn check_topics(
+pub(super) async fn check_topics(
     call: &Call,
     access: &Access,
     image: &Image,
@@ -122,7 +122,7 @@ fn denied(error: ApiError) -> DescribedConsumerGroup {
 }
 
 /// Memory for a group, before and after it is encoded.
-fn size(group: &DescribedConsumerGroup) -> u64 {
+pub(super) fn size(group: &DescribedConsumerGroup) -> u64 {
     let text = |text: &Str| 2 * text.len();
     let maybe = |maybe: &Option<Str>| maybe.as_ref().map_or(0, text);
     let topics = |assigned: &DescribedAssignment| {
@@ -149,7 +149,7 @@ fn size(group: &DescribedConsumerGroup) -> u64 {
     (members + maybe(&group.error_message)) as u64
 }
 
-fn described(
+pub(super) fn described(
     image: &Image,
     group: ConsumerDescription,
     authorized_operations: i32,

@@ -166,21 +166,20 @@ fn owned(topics: Vec<TopicPartitions>) -> Partitions {
     partitions.collect()
 }
 
-fn accepted(standing: ConsumerStanding) -> ConsumerGroupHeartbeatResponse {
-    let assignment = standing.assignment.map(|partitions| Assignment {
-        topic_partitions: partitions
-            .topics()
-            .map(|(topic, indexes)| TopicPartitions {
-                topic_id: Uuid(topic.0),
-                partitions: indexes.iter().copied().collect(),
-            })
-            .collect(),
+pub(super) fn assignment(partitions: &Partitions) -> Assignment {
+    let topics = partitions.topics().map(|(topic, indexes)| TopicPartitions {
+        topic_id: Uuid(topic.0),
+        partitions: indexes.iter().copied().collect(),
     });
+    Assignment { topic_partitions: topics.collect() }
+}
+
+fn accepted(standing: ConsumerStanding) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse {
         member_id: Some(Str::from(standing.member.as_str())),
         member_epoch: standing.epoch.0,
         heartbeat_interval_ms: standing.interval_ms,
-        assignment,
+        assignment: standing.assignment.as_ref().map(assignment),
         ..ConsumerGroupHeartbeatResponse::default()
     }
 }

@@ -73,6 +73,10 @@ pub(super) const fn row(api: ApiKey) -> Row {
         A::StreamsGroupTopologyDescriptionUpdate => request(&[(Read, Group)]),
         A::OffsetDelete => both(&[(Delete, Group)], &[(Read, Topic)]),
         A::OffsetFetch | A::ConsumerGroupDescribe => DESCRIBE_GROUP_TOPICS,
+        A::ShareGroupHeartbeat => both(&[(Read, Group)], &[(Describe, Topic)]),
+        A::AlterShareGroupOffsets => both(&[(Read, Group)], &[(Read, Topic)]),
+        A::DeleteShareGroupOffsets => both(&[(Delete, Group)], &[(Read, Topic)]),
+        A::ShareGroupDescribe | A::DescribeShareGroupOffsets => DESCRIBE_GROUP_TOPICS,
         A::DescribeGroups => elements(&[(Describe, Group)]),
         A::ListGroups => elements(&[(Describe, Cluster), (Describe, Group)]),
         A::DeleteGroups => elements(&[(Delete, Group)]),
@@ -109,7 +113,6 @@ pub(super) const fn row(api: ApiKey) -> Row {
         | A::BrokerHeartbeat | A::AllocateProducerIds | A::AssignReplicasToDirs => BETWEEN_NODES,
         A::LeaderAndIsr | A::StopReplica | A::UpdateMetadata | A::ControlledShutdown | A::Vote
         | A::BeginQuorumEpoch | A::EndQuorumEpoch | A::ControllerRegistration | A::UpdateRaftVoter
-        | A::ShareGroupHeartbeat | A::ShareGroupDescribe
         | A::DescribeShareGroupOffsets | A::AlterShareGroupOffsets
         | A::DeleteShareGroupOffsets => NOT_SERVED,
     }

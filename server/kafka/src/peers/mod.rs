@@ -170,6 +170,7 @@ fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
         }
         Channel::Probe(_) => format!("broker-{broker}{LINK_PROBE}"),
         Channel::Markers(_) => format!("broker-{broker}{MARKER_SENDER}"),
+        Channel::Lag(_) => format!("broker-{broker}-share-lag"),
         Channel::Repair(_) => format!("broker-{broker}-repair"),
         Channel::ShareState(..) => format!("broker-{broker}{PERSISTER}"),
         Channel::Verification(_) => VERIFIER.to_owned(),

@@ -181,7 +181,9 @@ impl PeerCall for ListOffsets {
             });
         let topics = grouped(parts)
             .map(|(name, partitions)| ListOffsetsTopic { name: name.into(), partitions });
-        ListOffsetsRequest { replica_id: sender.id, topics: topics.collect(), ..Default::default() }
+        let is_consumer = self.0.iter().any(|one| one.bound == LogBound::HighWatermark);
+        let replica_id = if is_consumer { -1 } else { sender.id };
+        ListOffsetsRequest { replica_id, topics: topics.collect(), ..Default::default() }
     }
 
     fn response(self, response: ResponseOf<Self>) -> Result<PeerResponse, PeerFailure> {

@@ -4,11 +4,14 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use corelog_core::group::request::{self as group, FetchRequest, GroupState, Listing};
+use corelog_core::group::request::{
+    self as group, FetchRequest, GroupState, GroupType, Listing, ShareReply, ShareRequest,
+};
 use corelog_core::id::{Offset, PartitionIndex, TopicPartition};
 use corelog_core::io::request::{GroupCall, Reply, Request};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::share::{ShareKey, state};
 use tokio::time::timeout;
 
 use super::largest::Largest;
@@ -24,6 +27,9 @@ const PATIENCE: Duration = Duration::from_secs(3);
 /// Coordinators that are asked for a page of their groups at a time, and groups for their offsets.
 const LISTS_AT_ONCE: usize = 25;
 const GROUPS_AT_ONCE: usize = 8;
+
+/// Share-partitions whose start offsets are asked for at a time.
+const SUMMARIES_AT_ONCE: usize = 250;
 
 /// How far a group is behind in a partition.
 pub struct PartitionLag {
@@ -61,6 +67,16 @@ pub struct Lag {
     pub(crate) is_complete: bool,
 }
 
+/// A group's position in a partition.
+struct Commit {
+    topic: Arc<str>,
+    partition: TopicPartition,
+    /// The committed offset, or a share group's start offset.
+    offset: Offset,
+    /// The records at or above the offset that a share group has finished.
+    finished: u32,
+}
+
 struct Survey<'a> {
     shards: &'a Shards,
     image: &'a Arc<Image>,
@@ -69,6 +85,8 @@ struct Survey<'a> {
     leaders: Option<&'a mut Leaders>,
     /// The offsets that they have reported.
     remote: Ranges,
+    /// Share groups come last, since their coordinators may be slow, with their shards.
+    share_groups: Vec<(usize, TopicPartition, Listing)>,
     groups: Largest<u64, GroupLag>,
     topics: Largest<u64, TopicLag>,
     /// The worst partition of each group comes before all others, so that each group has an age.
@@ -94,6 +112,7 @@ pub(super) async fn survey(
         logs,
         leaders,
         remote,
+        share_groups: Vec::new(),
         groups,
         topics,
         partitions,
@@ -131,6 +150,10 @@ impl Survey<'_> {
         for (shard, lists) in lists.into_iter().enumerate() {
             self.add_listed(shard, lists).await?;
         }
+        for (shard, coordinator, listing) in std::mem::take(&mut self.share_groups) {
+            let commits = self.start_offsets(shard, coordinator, &listing).await?;
+            self.add_found(vec![(&listing, commits)]).await;
+        }
         Ok(())
     }
 
@@ -149,6 +172,8 @@ impl Survey<'_> {
                 lists.extend(group::Request::list_on(&listed).map(|more| (coordinator, more)));
                 groups.extend(listed.into_iter().map(|listing| (coordinator, listing)));
             }
+            let shared = groups.extract_if(.., |(_, listing)| listing.kind == GroupType::Share);
+            self.share_groups.extend(shared.map(|(at, listing)| (shard, at, listing)));
             for some in groups.chunks(GROUPS_AT_ONCE) {
                 self.add_some(shard, some).await?;
             }
@@ -173,7 +198,54 @@ impl Survey<'_> {
                 found.push((listing, commits(self.image, &topics)));
             }
         }
-        let all = found.iter().flat_map(|(_, commits)| commits).map(|(_, partition, _)| *partition);
+        self.add_found(found).await;
+        Ok(())
+    }
+
+    /// The start offsets of a share group, in the partitions that have one.
+    async fn start_offsets(
+        &mut self,
+        shard: usize,
+        coordinator: TopicPartition,
+        of: &Listing,
+    ) -> Result<Vec<Commit>, Problem> {
+        let request = group::Request::Share(of.group.clone(), ShareRequest::Partitions);
+        let reply = self.ask(shard, vec![(coordinator, request)]).await?.pop().flatten();
+        let Some(group::Reply::Share(Ok(ShareReply::Partitions(all)))) = reply else {
+            return Ok(Vec::new());
+        };
+        let named = all.iter().filter_map(|(topic, index)| {
+            let partition = TopicPartition { topic, index: PartitionIndex(index.try_into().ok()?) };
+            Some((self.image.topic_by_id(topic)?.name.clone(), partition))
+        });
+        let (named, mut commits): (Vec<_>, _) = (named.collect(), Vec::new());
+        for some in named.chunks(SUMMARIES_AT_ONCE) {
+            let requests = some.iter().map(|&(_, partition)| {
+                let key = ShareKey { group: of.group.0.clone(), partition };
+                Request::ShareState(Box::new(state::Request::Summary { key }))
+            });
+            let requests = requests.collect();
+            let replies = self.shards.submit_to(shard, requests).await?;
+            for ((topic, partition), reply) in some.iter().cloned().zip(replies) {
+                match reply {
+                    Reply::ShareState(Ok(state::Reply::Summary {
+                        start: offset,
+                        delivery_complete_count,
+                        ..
+                    })) => {
+                        let finished = u32::try_from(delivery_complete_count).unwrap_or(0);
+                        let commit = Commit { topic, partition, offset, finished };
+                        commits.extend((offset.0 >= 0).then_some(commit));
+                    }
+                    _ => self.is_complete = false,
+                }
+            }
+        }
+        Ok(commits)
+    }
+
+    async fn add_found(&mut self, found: Vec<(&Listing, Vec<Commit>)>) {
+        let all = found.iter().flat_map(|(_, commits)| commits).map(|commit| commit.partition);
         let unknown: Vec<_> = all.filter(|partition| self.range(partition).is_none()).collect();
         if let Some(leaders) = &mut self.leaders {
             self.remote.extend(leaders.ranges(self.image, unknown).await);
@@ -181,7 +253,6 @@ impl Survey<'_> {
         for (listing, commits) in found {
             self.add(listing, commits);
         }
-        Ok(())
     }
 
     fn range(&self, partition: &TopicPartition) -> Option<(Offset, Offset)> {
@@ -204,17 +275,18 @@ impl Survey<'_> {
         Ok(answers)
     }
 
-    fn add(&mut self, of: &Listing, commits: Vec<(Arc<str>, TopicPartition, Offset)>) {
+    fn add(&mut self, of: &Listing, commits: Vec<Commit>) {
         let group: Arc<str> = shortened(of.group.as_str()).into();
         // Of a partition that is offline nobody knows how much is unread.
-        let is_known = commits.iter().all(|(_, at, _)| self.range(at).is_some());
+        let is_known = commits.iter().all(|commit| self.range(&commit.partition).is_some());
         self.is_complete &= is_known;
         let mut lags = Vec::new();
-        for (topic, partition, committed) in commits {
+        for Commit { topic, partition, offset: committed, finished } in commits {
             let Some((start, end)) = self.range(&partition) else { continue };
             let next = committed.max(start);
             let is_remote = self.remote.contains_key(&partition);
             let records = u64::try_from(end.0 - committed.0).unwrap_or(0);
+            let records = records.saturating_sub(u64::from(finished));
             let (group, seconds) = (group.clone(), (records == 0).then_some(0.0));
             lags.push(PartitionLag {
                 group,
@@ -250,10 +322,7 @@ impl Survey<'_> {
 }
 
 /// The committed offsets that mean something: in topics that exist, and not negative.
-fn commits(
-    image: &Image,
-    topics: &[group::TopicOffsets],
-) -> Vec<(Arc<str>, TopicPartition, Offset)> {
+fn commits(image: &Image, topics: &[group::TopicOffsets]) -> Vec<Commit> {
     let mut commits = Vec::new();
     for offsets in topics {
         let Some(topic) = image.topic(&offsets.topic) else { continue };
@@ -262,7 +331,8 @@ fn commits(
             // Offsets of an earlier topic with the same name do not count.
             let own = committed.as_ref().filter(|one| one.topic.is_none_or(|id| id == topic.id));
             let offset = own.map(|one| one.offset).filter(|at| at.0 >= 0)?;
-            Some((topic.name.clone(), TopicPartition { topic: topic.id, index }, offset))
+            let partition = TopicPartition { topic: topic.id, index };
+            Some(Commit { topic: topic.name.clone(), partition, offset, finished: 0 })
         }));
     }
     commits
