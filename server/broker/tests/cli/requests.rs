@@ -55,7 +55,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::answers::Asker;
-use crate::{cluster_requests, transaction_requests};
+use crate::{cluster_requests, share_state_requests, transaction_requests};
 
 const UNKNOWN: Uuid = Uuid([0xc0; 16]);
 /// Kafka's codes of what has configs.
@@ -92,6 +92,7 @@ pub(crate) fn ask_everything(asker: &mut Asker) {
     members(asker);
     transaction_requests::ask_everything(asker, &names());
     cluster_requests::ask_everything(asker, &names());
+    share_state_requests::ask_everything(asker, &names(), ids(topic));
     changes(asker);
 }
 

@@ -14,6 +14,8 @@ mod decide;
 pub mod record;
 pub mod request;
 mod table;
+#[cfg(test)]
+mod tests;
 
 pub use coordinator::StateCoordinator;
 pub use decide::MAX_BATCHES;
