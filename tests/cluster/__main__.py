@@ -28,6 +28,7 @@ from . import (
     operating,
     parking,
     power,
+    queue_faults,
     quorum,
     registry,
     scale,
@@ -173,6 +174,7 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
         parking.run(report, options, name)
         listeners.run(report, options, name)
         secured.run(report, options, name)
+        queue_faults.run(report, options, name)
     if "combined" in chosen.arrangement:
         growing.run(report, options)
         half_broken.run(report, options)
@@ -203,6 +205,7 @@ def run_quick(report: Report, options: Options, chosen: argparse.Namespace) -> N
     if "combined" in chosen.arrangement:
         power.run(report, options, QUICK_POWER_CUTS)
         registry.run(report, options, is_quick=True)
+        queue_faults.run(report, options, "combined", is_quick=True)
     joining.run_refusals(report, options)
 
 

@@ -36,6 +36,9 @@ UNCLEAN_ELECTIONS = "unclean elections"
 # Two of the schema registry.
 REUSED_IDS = "reused schema ids"
 LOST_SCHEMAS = "lost schemas"
+# Two of share groups.
+REDELIVERED = "finished records delivered again"
+SKIPPED = "skipped records"
 
 
 class Fate(enum.Enum):
@@ -51,6 +54,16 @@ class Version(NamedTuple):
     version: int
     id: int
     schema: str
+
+
+class Delivery(NamedTuple):
+    """A record that a worker of a share group has got."""
+
+    worker: str
+    partition: int
+    offset: int
+    number: int
+    since: float  # it was acquired after this time
 
 
 class Anomaly(AssertionError):
@@ -266,6 +279,25 @@ def check_schemas(acknowledged: Mapping[Version, Fate],
 def check_exit(name: str, status: int | None, log: str) -> None:
     """For a node that must be running."""
     expect(status is None, CRASHES, f"{name} has ended with status {status}; {log}")
+
+
+def check_redeliveries(name: str, deliveries: Iterable[Delivery],
+                       confirmed: Mapping[tuple[int, int], float]) -> None:
+    """No record is acquired after its acceptance or rejection was confirmed."""
+    for one in deliveries:
+        at = confirmed.get((one.partition, one.offset), one.since)
+        expect(one.since <= at, REDELIVERED, (
+            f"{one.worker} got offset {one.offset} of {name}-{one.partition} at least "
+            f"{one.since - at:.3f} s after the confirmation"))
+
+
+def check_finished(name: str, written: Sequence[Sequence[Numbered]],
+                   finished: set[tuple[int, int]]) -> None:
+    """Each record was delivered until a worker accepted or rejected it."""
+    for index, records in enumerate(written):
+        missing = [offset for offset, _ in records if (index, offset) not in finished]
+        expect(not missing, SKIPPED,
+               f"{len(missing)} records of {name}-{index}, first the offsets {missing[:10]}")
 
 
 def check_log(name: str, text: str, expected: Sequence[str]) -> None:

@@ -11,6 +11,7 @@ from . import checks
 from .checks import (
     Anomaly,
     Batch,
+    Delivery,
     Fate,
     Replica,
     Transaction,
@@ -21,11 +22,13 @@ from .checks import (
     check_delivered,
     check_elections,
     check_exit,
+    check_finished,
     check_ids,
     check_log,
     check_offset,
     check_present,
     check_progress,
+    check_redeliveries,
     check_replicas,
     check_schemas,
     check_sequence,
@@ -35,6 +38,7 @@ from .checks import (
 
 PRODUCER = 7
 VERSION = Version("s", 1, 1, "a")
+DELIVERY = Delivery("w", 0, 5, 5, since=2.0)
 
 
 def log(*entries: int | str, aborted: tuple[int, ...] = ()) -> Replica:
@@ -148,6 +152,11 @@ CASES: list[tuple[str, Callable[[], None], str | None]] = [
     ("lost-schema", lambda: check_schemas({VERSION: Fate.LIVE}, {"b": {}}), checks.LOST_SCHEMAS),
     ("lost-delete", lambda: check_schemas({VERSION: Fate.GONE}, {"b": {VERSION: Fate.LIVE}}),
      checks.LOST_SCHEMAS),
+    ("unconfirmed", lambda: check_redeliveries("q", [DELIVERY] * 2, {(1, 5): 1.0}), None),
+    ("confirmed", lambda: check_redeliveries("q", [DELIVERY], {(0, 5): 3.0}), None),
+    ("redelivered", lambda: check_redeliveries("q", [DELIVERY], {(0, 5): 1.0}), checks.REDELIVERED),
+    ("finished", lambda: check_finished("q", [[(5, 0)]], {(0, 5)}), None),
+    ("skipped", lambda: check_finished("q", [[(4, 0), (5, 1)]], {(0, 5), (1, 4)}), checks.SKIPPED),
     ("expected-error", lambda: check_log("b", "INFO up\nERROR disk is full", ["full"]), None),
     ("other-error", lambda: check_log("b", "ERROR damaged", ["full"]), "b logged"),
     ("panic", lambda: check_log("b", "thread panicked: full", ["full"]), checks.CRASHES),

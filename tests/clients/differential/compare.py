@@ -6,7 +6,7 @@ import re
 # What tells the elements of a list apart. Their order is not compared: Kafka's is often a hash's.
 KEYS = ("Name", "Topic", "TopicName", "ResourceName", "GroupId", "TransactionalId", "Key", "ApiKey",
         "Feature", "Entity", "EntityName", "EntityType", "TopicId", "PartitionIndex", "Partition",
-        "Index", "MemberId", "Offset", "ProducerId")
+        "Index", "MemberId", "Offset", "ProducerId", "FirstOffset", "SubtopologyId", "StatusCode")
 ORDERED = (".Synonyms", ".Records")
 
 
@@ -20,6 +20,8 @@ def differences(kafka, corelog, path=""):
             names = ["ErrorCode"]
         elif kafka.get("ErrorCode"):  # `unexplained` asks more of Corelog than Kafka does
             names = [name for name in names if name != "ErrorMessage"]
+        if kafka.get("AcknowledgeErrorCode") or corelog.get("AcknowledgeErrorCode"):
+            names = [name for name in names if name != "AcknowledgeErrorMessage"]
         for name in names:
             ours, theirs = corelog.get(name, "answered"), kafka.get(name, "answered")
             yield from differences(theirs, ours, f"{path}.{name}")
@@ -70,6 +72,8 @@ def unexplained(value, path=""):
     elif isinstance(value, dict):
         if value.get("ErrorCode") and not value.get("ErrorMessage", True):
             yield f"{path}ErrorCode {value['ErrorCode']} has no message"
+        if value.get("AcknowledgeErrorCode") and not value["AcknowledgeErrorMessage"]:
+            yield f"{path}AcknowledgeErrorCode {value['AcknowledgeErrorCode']} has no message"
         if not value.get("BatchIndexErrorMessage", True):
             yield f"{path}BatchIndex has no message"
         for name, each in value.items():
@@ -84,7 +88,7 @@ def message_fields(value, path=""):
     elif isinstance(value, dict):
         for name, each in value.items():
             if name.endswith("ErrorMessage"):
-                yield path + name, bool(each and value.get("ErrorCode", True))
+                yield path + name, bool(each and value.get(name.replace("Message", "Code"), True))
             yield from message_fields(each, f"{path}{name}.")
 
 

@@ -16,7 +16,7 @@ CLOSED = {"ErrorCode": "closed"}
 MARK = "mark"  # a topic and a group
 CHANGE_METADATA = {"CreateTopics", "DeleteTopics", "CreatePartitions", "AlterConfigs",
                    "IncrementalAlterConfigs", "AlterClientQuotas", "AlterPartitionReassignments"}
-CHANGE_GROUPS = {"JoinGroup", "SyncGroup", "LeaveGroup"}
+CHANGE_GROUPS = {"JoinGroup", "SyncGroup", "LeaveGroup", "DeleteShareGroupOffsets"}
 END_TRANSACTIONS = {"EndTxn", "InitProducerId"}
 
 
@@ -33,9 +33,12 @@ class Connection:
             self.socket.sendall(struct.pack(">i", len(frame)) + frame)
             if size := source.read(4):
                 return codec.answer(api, version, source.read(int.from_bytes(size, "big")))
+        self.disconnect()
+        return CLOSED
+
+    def disconnect(self):
         self.socket.close()
         self.socket = None
-        return CLOSED
 
     def send(self, api, version, **fields):
         """Waits for nothing but the answer."""

@@ -1,5 +1,7 @@
 """Puts the cases to one broker and notes its answers."""
 
+import collections
+
 import codec
 from connection import Connection
 from neutral import Neutral
@@ -8,6 +10,13 @@ from variations import UNANSWERED, variations
 CASES = []
 # Kafka advertises these only with a plug-in, Corelog only with a subscription. Both answer them.
 UNADVERTISED = {"GetTelemetrySubscriptions": range(1), "PushTelemetry": range(1)}
+# For both brokers: no member expires, and each heartbeat gets its assignment at once.
+SHARE_AND_STREAMS = (
+    "share.coordinator.state.topic.num.partitions=1", "group.streams.initial.rebalance.delay.ms=0",
+    *(f"group.{kind}.{setting}" for kind in ("share", "streams") for setting in (
+        "assignment.interval.ms=0", "session.timeout.ms=600000", "max.session.timeout.ms=600000")))
+KAFKA_AT_ONCE = ("share.coordinator.append.linger.ms=0", "group.share.assignor.offload.enable=false",
+                 "group.streams.assignor.offload.enable=false")
 
 
 def cases(api):
@@ -25,7 +34,8 @@ class Interview(Connection):
         self.neutral = Neutral(address[1], directory)
         self.answers = {}  # by API, version and case
         self.ids = {}  # of topics, by name
-        self.api, self.version, self.names = "", 0, 0
+        self.api, self.version = "", 0
+        self.names = collections.Counter()  # by API and version
 
     def served(self):
         keys = self.send("ApiVersions", 3, ClientSoftwareName="a", ClientSoftwareVersion="1")
@@ -36,7 +46,6 @@ class Interview(Connection):
         for self.api, function in CASES:
             valid = codec.schemas()[self.api + "Request"]["validVersions"]
             for self.version in served[self.api]:
-                self.names = 0
                 if codec.within(self.version, valid):
                     function(self)
                 else:
@@ -50,8 +59,8 @@ class Interview(Connection):
 
     def name(self, word):
         """A new name, the same for both brokers. Reports show only the word."""
-        self.names += 1
-        return f"{word}--{self.api}-{self.version}-{self.names}"
+        self.names[self.api, self.version] += 1
+        return f"{word}--{self.api}-{self.version}-{self.names[self.api, self.version]}"
 
     def note(self, case, answer):
         key = self.api, self.version, case

@@ -10,7 +10,7 @@ def entries(folder=HERE):
     """Each entry, with its braces expanded, and the pattern of the lines that it stands for."""
     found = []
     for name in ("accepted.txt", "defects.txt"):
-        for paragraph in (folder / name).read_text().split("\n\n"):
+        for paragraph in filter(None, (folder / name).read_text().split("\n\n")):
             assert paragraph.startswith("# "), f"{name}: no reason for {paragraph}"
             for line in re.sub(r"\n +", " ", paragraph).splitlines():
                 found += [] if line.startswith("#") else expanded(line)

@@ -9,8 +9,9 @@ import batches
 MEASURED = {"TransactionStartTimeMs", "LastTimestamp", "LogAppendTimeMs", "LastFetchTimestamp",
             "LastCaughtUpTimestamp", "TotalBytes", "UsableBytes", "FinalizedFeaturesEpoch",
             "LogEndOffset"}
-WORDED = {"ErrorMessage", "BatchIndexErrorMessage", "Documentation"}
-INTERNAL = {"__consumer_offsets", "__transaction_state"}
+WORDED = {"ErrorMessage", "BatchIndexErrorMessage", "Documentation", "AcknowledgeErrorMessage",
+          "StatusDetail"}
+INTERNAL = {"__consumer_offsets", "__transaction_state", "__share_group_state"}
 OUR_NAME = re.compile(r"\w+--\w+-\d+-\d+")
 
 

@@ -14,6 +14,7 @@ KEPT = {"timeoutMs", "TimeoutMs", "MaxWaitMs", "RebalanceTimeoutMs", "Transactio
 UNANSWERED = {("Produce", "TopicData.PartitionData.Records=null"), ("JoinGroup", "Protocols=twice"),
               ("AddPartitionsToTxn", "Transactions=[]"), ("AlterConfigs", "Resources=twice"),
               ("WriteTxnMarkers", "Markers.Topics=twice"),
+              ("DescribeShareGroupOffsets", "Groups.Topics.Partitions=99"),
               ("WriteTxnMarkers", "Markers.Topics.PartitionIndexes=twice")}
 
 

@@ -16,6 +16,7 @@ type franz struct {
 	client  *kgo.Client
 	admin   *kadm.Client
 	members map[string]*member
+	workers map[string]*worker
 
 	producers map[string]*kgo.Client
 	copiers   map[string]*copier
@@ -29,7 +30,7 @@ func newFranz(bootstrap string) (adapter, error) {
 	}
 	return &franz{base: base, client: client, admin: kadm.NewClient(client),
 		members: map[string]*member{}, producers: map[string]*kgo.Client{},
-		copiers: map[string]*copier{}}, nil
+		copiers: map[string]*copier{}, workers: map[string]*worker{}}, nil
 }
 
 func (f *franz) create(ctx context.Context, r request) error {

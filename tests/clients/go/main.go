@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -83,6 +84,8 @@ type request struct {
 	TimeoutMs   int                `json:"timeout_ms"`
 	Commit      bool               `json:"commit"`
 	Target      string             `json:"target"`
+	Exactly     int32              `json:"exactly"`
+	Types       []string           `json:"types"`
 	Key         int16              `json:"key"`
 	Version     int16              `json:"version"`
 	Body        map[string]any     `json:"body"`
@@ -223,6 +226,8 @@ func perform(ctx context.Context, a adapter, r request) (any, error) {
 		return f.defaultGuess(ctx)
 	} else if ok && transactional(r.Op) {
 		return f.transaction(ctx, r)
+	} else if ok && strings.HasPrefix(r.Op, "share_") {
+		return f.share(ctx, r)
 	} else if ok {
 		return f.group(ctx, r)
 	}

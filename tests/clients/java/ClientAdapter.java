@@ -39,6 +39,7 @@ public final class ClientAdapter {
     private final Records records;
     private final Groups groups;
     private final GroupAdmin groupAdmin;
+    private final Shares shares;
     private final Transactions transactions;
     private final Copiers copiers;
     private final TransactionAdmin transactionAdmin;
@@ -50,6 +51,7 @@ public final class ClientAdapter {
         records = new Records(bootstrap, groupProtocol);
         groups = new Groups(records);
         groupAdmin = new GroupAdmin(admin);
+        shares = new Shares(bootstrap);
         transactions = new Transactions(records);
         copiers = new Copiers(records);
         transactionAdmin = new TransactionAdmin(admin);
@@ -108,6 +110,10 @@ public final class ClientAdapter {
             case "group_forget" -> groupAdmin.forget(request);
             case "group_delete" -> groupAdmin.delete(request);
             case "group_configs" -> configs.ofGroup(request);
+            case "share_open" -> shares.open(request);
+            case "share_poll" -> shares.poll(request);
+            case "share_acknowledge" -> shares.acknowledge(request);
+            case "share_close" -> shares.close(request);
             default -> performInTransaction(request);
         };
     }

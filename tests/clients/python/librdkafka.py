@@ -11,6 +11,7 @@ from confluent_kafka.admin import (
     NewTopic, OffsetSpec)
 
 from librdkafka_groups import Groups
+from librdkafka_shares import Shares
 from librdkafka_transactions import Transactions, acknowledged
 from protocol import Record, Unsupported, serve
 
@@ -23,7 +24,7 @@ OFFSET_SPECS = {
 KAFKAS_WORDS = {"GROUP_CONFIG": "DYNAMIC_GROUP_CONFIG"}  # for what librdkafka names otherwise
 
 
-class Librdkafka(Transactions, Groups):
+class Librdkafka(Transactions, Shares, Groups):
     def __init__(self, bootstrap):
         super().__init__()
         self.base = {"bootstrap.servers": bootstrap}

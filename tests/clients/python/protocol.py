@@ -59,6 +59,15 @@ A place is [topic, partition], an offset [topic, partition, offset, metadata, le
   group_configs   group                 {name: [value, source]}, a source in Kafka's words:
                                         DYNAMIC_GROUP_CONFIG, DEFAULT_CONFIG and so on
 
+Share groups, for clients that have them. A worker is named by the suite, which is its client id, too.
+  share_open        id, group, topics, explicit, exactly
+                                        exactly: the most records of a fetch, 0 for whole batches
+  share_poll        id, ms              one poll: [[partition, offset, delivery count, key]]
+  share_acknowledge id, types           accept, release, reject or renew for each record of the
+                                        last poll, none unless explicit; the partitions for which
+                                        the broker has confirmed them
+  share_close       id
+
 Transactions, for clients that have them. A producer takes over from whoever has its transactional
 id. A copier is one, and a member of a group, too: it copies a topic, each record to the partition
 of the same number, and the offsets of the group are in the transaction with the copies.

@@ -24,6 +24,15 @@ VALUES = (
     (CLIENT_METRICS, "a", "other", ("1",)),
     (CLIENT_METRICS, "", "metrics", ("nameless",)),
     (GROUP, "a", "consumer.session.timeout.ms", ("1",)),
+    (GROUP, "a", "share.auto.offset.reset", ("earliest", "none", "by_duration:P1D",
+                                             "by_duration:-PT1S", "by_duration:1")),
+    (GROUP, "a", "share.isolation.level", ("read_committed", "other")),
+    (GROUP, "a", "share.record.lock.duration.ms", ("15000", "1", "60001")),
+    (GROUP, "a", "share.delivery.count.limit", ("2", "1", "11")),
+    (GROUP, "a", "share.partition.max.record.locks", ("100", "99", "4001")),
+    (GROUP, "a", "errors.deadletterqueue.topic.name", ("dlq.a", "", "__a")),
+    (GROUP, "a", "streams.num.standby.replicas", ("2", "3", "-1")),
+    (GROUP, "a", "streams.assignor.name", ("sticky", "other")),
 )
 
 
@@ -49,7 +58,7 @@ def describe_configs(b):
     for name in ("a", ""):
         b.ask(f"group '{name}'", describe(GROUP, name, ["consumer.heartbeat.interval.ms"]))
         b.ask(f"client metrics '{name}'", describe(CLIENT_METRICS, name, None))
-    for name in ("__consumer_offsets", "__transaction_state"):
+    for name in ("__consumer_offsets", "__transaction_state", "__share_group_state"):
         b.ask(name, describe(TOPIC, name, ["cleanup.policy", "segment.bytes", "compression.type"]))
 
 

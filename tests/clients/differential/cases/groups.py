@@ -86,15 +86,16 @@ def consumer_group_describe(b):
     b.ask("others", dict(GroupIds=["classic", "offsets"]))
 
 
+def set_level(b, feature, level, kind):
+    updates = [dict(Feature=feature, MaxVersionLevel=level, UpgradeType=kind)]
+    b.call("UpdateFeatures", 2, FeatureUpdates=updates)
+    b.settle_metadata()
+
+
 @cases("ConsumerGroupHeartbeat")
 @cases("ConsumerGroupDescribe")
 def without_the_protocol(b):
-    def set_level(level, kind):
-        updates = [dict(Feature="group.version", MaxVersionLevel=level, UpgradeType=kind)]
-        b.call("UpdateFeatures", 2, FeatureUpdates=updates)
-        b.settle_metadata()
-
     describes = b.api == "ConsumerGroupDescribe"
-    set_level(0, DOWNGRADE)
+    set_level(b, "group.version", 0, DOWNGRADE)
     b.ask("turned off", dict(GroupIds=["consumer"]) if describes else consumer_join(b, "consumer"))
-    set_level(1, UPGRADE)
+    set_level(b, "group.version", 1, UPGRADE)

@@ -28,6 +28,7 @@ def describe_topic_partitions(b):
 def list_groups(b):
     b.ask("all", {})
     b.vary(dict(StatesFilter=["stable"], TypesFilter=["Classic"]))
+    b.ask("share and streams", dict(TypesFilter=["share", "Streams"]))
 
 
 @cases("ListTransactions")

@@ -18,6 +18,9 @@ def prepare(b):
     for kind in (0, 1):
         until(lambda: b.call("FindCoordinator", 3, Key="a", KeyType=kind)["ErrorCode"] == 0,
               "an internal topic")
+    key = "a:AAAAAAAAAAAAAAAAAAAAAg:0"
+    until(lambda: not b.call("FindCoordinator", 6, CoordinatorKeys=[key],
+                             KeyType=2)["Coordinators"][0]["ErrorCode"], "the topic of share state")
     b.settle_metadata()
     b.settle_groups()
     until(lambda: b.call("InitProducerId", 4, TransactionalId=MARK,
@@ -32,6 +35,9 @@ def prepare(b):
     b.call("OffsetCommit", 9, **commit(b, "offsets"))
     stable_member(b, "classic")
     consumer(b, "consumer")
+    initialized(b, MARK)
+    share_member(b, "share")
+    streams_member(b, "streams")
 
 
 def topic(b, name=None, partitions=1, configs=None):
@@ -127,7 +133,63 @@ def consumer_join(b, group):
 
 def consumer(b, group=None):
     """The only member of a new consumer group."""
+    return only_member(b, "ConsumerGroupHeartbeat", consumer_join(b, group or b.name("group")))
+
+
+def share_state(b, group, name="read", partition=0, **fields):
+    """A request to the share coordinator about one share-partition."""
+    partitions = [dict(Partition=partition, **fields)]
+    return dict(GroupId=group, Topics=[dict(TopicId=b.ids[name], Partitions=partitions)])
+
+
+def initialized(b, group=None, start=0, epoch=1, **where):
+    """A group id for which only the share coordinator has state."""
     group = group or b.name("group")
-    joined = b.call("ConsumerGroupHeartbeat", 1, **consumer_join(b, group))
+    request = share_state(b, group, **where, StateEpoch=epoch, StartOffset=start)
+
+    def is_done():
+        response = b.call("InitializeShareGroupState", 0, **request)
+        return response["Results"][0]["Partitions"][0]["ErrorCode"] == 0
+
+    until(is_done, "the share coordinator")
+    return group
+
+
+def share_offsets(group, start=0, partitions=3):
+    starts = [dict(PartitionIndex=index, StartOffset=start) for index in range(partitions)]
+    return dict(GroupId=group, Topics=[dict(TopicName="read", Partitions=starts)])
+
+
+def share_group(b, group=None, start=0):
+    """An empty share group with start offsets in "read", so that a join is assigned at once."""
+    group = group or b.name("group")
+    altered = b.call("AlterShareGroupOffsets", 0, **share_offsets(group, start))
+    assert altered["ErrorCode"] == 0, altered
+    b.settle_groups()
+    return group
+
+
+def share_join(b, group):
+    return dict(GroupId=group, MemberId=b.name("member"), SubscribedTopicNames=["read"])
+
+
+def only_member(b, api, request):
+    joined = b.call(api, 1, **request)
     assert joined["ErrorCode"] == 0, joined
-    return dict(GroupId=group, MemberId=joined["MemberId"], MemberEpoch=joined["MemberEpoch"])
+    return dict(GroupId=request["GroupId"], MemberId=request["MemberId"],
+                MemberEpoch=joined["MemberEpoch"])
+
+
+def share_member(b, group=None):
+    return only_member(b, "ShareGroupHeartbeat", share_join(b, share_group(b, group)))
+
+
+def streams_join(b, group, sources=("read",)):
+    topology = dict(Subtopologies=[dict(SubtopologyId="0", SourceTopics=list(sources))])
+    return dict(GroupId=group, MemberId=b.name("member"), RebalanceTimeoutMs=LONG_MS,
+                Topology=topology, ProcessId="process", ActiveTasks=[], StandbyTasks=[],
+                WarmupTasks=[])
+
+
+def streams_member(b, group=None):
+    return only_member(b, "StreamsGroupHeartbeat", streams_join(b, group or b.name("group")))

@@ -63,6 +63,13 @@ class Matrix:
             admin.call("OffsetCommit", 9, GroupId=group, Topics=offsets)
         subscription = dict(SubscribedTopicNames=[table.HIDDEN])
         admin.call("ConsumerGroupHeartbeat", 1, **steps.consumer_join(admin, "shy") | subscription)
+        joining = steps.streams_join(admin, "shy-streams", [table.HIDDEN])
+        admin.call("StreamsGroupHeartbeat", 1, **joining)
+        starts = [dict(TopicName=name, Partitions=[{}]) for name in ("read", table.HIDDEN)]
+        for group in ("idle", "shy-share"):
+            admin.call("AlterShareGroupOffsets", 0, GroupId=group, Topics=starts)
+        admin.settle_groups()
+        admin.call("ShareGroupHeartbeat", 1, **steps.share_join(admin, "shy-share") | subscription)
         admin.settle_groups()
 
     def run(self, served):
@@ -77,14 +84,15 @@ class Matrix:
                 for kind in kinds:
                     is_wide = (version, kind) == (usable[-1], "existing")
                     for user in table.principals(table.RIGHTS if is_wide else self.rights(api)):
-                        answer = self.users[user].send(api, version, **function(self.of(kind)))
+                        request = function(self.of(kind, user))
+                        answer = self.users[user].send(api, version, **request)
                         answer = self.admin.neutral.of(without_ignored(answer))
                         answers[api, version, f"{label}{kind}", user] = answer
         return answers
 
-    def of(self, kind):
+    def of(self, kind, user):
         self.names += 1
-        return Resources(kind, self, f"new--name-0-{self.names}")
+        return Resources(kind, self, f"new--name-0-{self.names}", self.users[user])
 
     def topic_id(self, name):
         return self.admin.ids.get(name, uuid.UUID(int=12345))

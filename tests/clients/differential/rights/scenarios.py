@@ -16,8 +16,8 @@ TOPIC, BROKER, LOGGER, CLIENT_METRICS, GROUP = 2, 4, 8, 16, 32
 class Resources:
     """The names for one request. A `hidden` list has an existing resource and a denied one."""
 
-    def __init__(self, kind, matrix, new):
-        self.kind, self.matrix = kind, matrix
+    def __init__(self, kind, matrix, new, sender):
+        self.kind, self.matrix, self.sender = kind, matrix, sender
         self.new = f"{HIDDEN}-{new}" if kind == "hidden" else new
 
     def names(self, existing):
@@ -189,6 +189,68 @@ case(
     lambda r: dict(GroupId="committing", Topics=r.topics("Name", has_id=True, Partitions=[{}])),
 )
 case("ConsumerGroupHeartbeat", subscribe)
+
+
+def stranger(r, group):
+    return dict(GroupId=r.name(group), MemberId="unknown", MemberEpoch=7)
+
+
+def share_topics(r, **more):
+    return [dict(TopicId=r.matrix.topic_id(name), **more) for name in r.names("read")]
+
+
+def share_fetch(r):
+    """The partition does not exist, so no record is acquired."""
+    topics = share_topics(r, Partitions=[dict(PartitionIndex=9)])
+    return dict(GroupId=r.name("share"), MemberId=r.sender.user[:36], Topics=topics)
+
+
+def acknowledge(r):
+    request = share_fetch(r)
+    r.sender.send("ShareFetch", 2, **request | dict(Topics=[]))
+    parts = [dict(PartitionIndex=9, AcknowledgementBatches=[dict(AcknowledgeTypes=[1])])]
+    return request | dict(ShareSessionEpoch=1, Topics=share_topics(r, Partitions=parts))
+
+
+def share_state(r):
+    return dict(GroupId="share", Topics=share_topics(r, Partitions=[dict(Partition=9)]))
+
+
+def share_offsets(r, topics):
+    return dict(Groups=[dict(GroupId=name, Topics=topics) for name in r.names("idle")])
+
+
+def streams_join(r):
+    subtopology = dict(SubtopologyId="0", SourceTopics=r.names("read"))
+    return dict(GroupId=r.new.removeprefix(HIDDEN), MemberId="a", RebalanceTimeoutMs=LONG_MS,
+                Topology=dict(Subtopologies=[subtopology]), ProcessId="a", ActiveTasks=[],
+                StandbyTasks=[], WarmupTasks=[])
+
+
+case("ShareGroupHeartbeat",
+     lambda r: stranger(r, "share") | dict(SubscribedTopicNames=r.names("read")))
+case("ShareGroupDescribe", lambda r: dict(GroupIds=r.names("share"), **DESCRIBED))
+fixed("ShareGroupDescribe", "hidden topic", GroupIds=["shy-share"])
+case("ShareFetch", share_fetch)
+case("ShareFetch", acknowledge, "acknowledging")
+case("ShareAcknowledge", acknowledge)
+for verb in ("Initialize", "Read", "Write", "Delete"):
+    case(f"{verb}ShareGroupState", share_state, kinds=ONE_KIND)
+case("ReadShareGroupStateSummary", share_state, kinds=ONE_KIND)
+case("DescribeShareGroupOffsets", lambda r: share_offsets(r, r.topics("TopicName", Partitions=[0])))
+case("DescribeShareGroupOffsets", lambda r: share_offsets(r, None), "all")
+case(
+    "AlterShareGroupOffsets",
+    lambda r: dict(GroupId="idle", Topics=r.topics("TopicName", Partitions=[dict(PartitionIndex=9)])),
+)
+case(
+    "DeleteShareGroupOffsets",
+    lambda r: dict(GroupId=r.name("idle"), Topics=r.topics("TopicName", "written")),
+)
+case("StreamsGroupHeartbeat", streams_join)
+case("StreamsGroupDescribe", lambda r: dict(GroupIds=r.names("streams"), **DESCRIBED))
+fixed("StreamsGroupDescribe", "hidden topic", GroupIds=["shy-streams"])
+case("StreamsGroupTopologyDescriptionUpdate", lambda r: dict(GroupId=r.one("streams"), MemberId="a"))
 
 
 def add_partitions(r):

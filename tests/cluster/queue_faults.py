@@ -1,0 +1,233 @@
+"""The faults of a queue's workers, leaders, coordinators and files."""
+
+import time
+from collections.abc import Callable
+
+from confluent_kafka import Producer
+from protocol import Unsupported
+from report import Report, say
+
+from . import replicas
+from .admin import GROUP, PATIENCE_S, ask, partitions, require, until
+from .client import INDEXES, client_settings
+from .launch import ARRANGEMENTS, CORELOG
+from .nodes import CorelogBroker, Node, kill_together
+from .operating import corelog
+from .queues import Queue
+from .stage import SETTINGS, Options, Stage
+
+STATE_TOPIC = "__share_group_state"
+QUEUE_SETTINGS = SETTINGS | {
+    "share.coordinator.state.topic.num.partitions": 3,
+    # So that a load meets both snapshots and updates.
+    "share.coordinator.snapshot.update.records.per.snapshot": 20,
+    "group.share.min.heartbeat.interval.ms": 1000, "group.share.heartbeat.interval.ms": 1000,
+    "log.cleaner.backoff.ms": 500,
+}
+# With Java brokers, each of the three roles meets the other implementation.
+ARRANGED = ("combined", "corelog-leads", "java-leads")
+QUICK = ("kill/worker", "kill/leader", "pin")
+FILLER = b"-1"
+
+
+class QueueStage(Stage):
+    """A cluster whose only workload is a queue."""
+
+    queue: Queue
+
+    def open(self) -> None:
+        super().open()
+        assert self.running is not None
+        kinds = ["librdkafka", "librdkafka"] + ["java"] * self.options.is_long
+        self.queue = Queue(self.admin, kinds=kinds)
+        self.running.callback(self.queue.close)
+        self.queue.start()
+        self.queue.await_progress()
+        self.admin.settle()
+
+    def check(self) -> None:
+        super().check()
+        self.queue.await_progress()
+        self.check_logs()
+
+    def finish(self) -> None:
+        say(f"{self.name}: {self.queue.finish()}")
+        super().finish()
+
+
+def kill_workers(stage: QueueStage) -> None:
+    for worker in stage.queue.workers:
+        worker.kill()
+
+
+def of_node(choose: Callable[[QueueStage], Node],
+            end: Callable[[Node], None] = Node.kill) -> Callable[[QueueStage], None]:
+    """The queue must make progress without the node."""
+    def body(stage: QueueStage) -> None:
+        time.sleep(stage.chance.random())
+        node = choose(stage)
+        stage.note(f"{end.__name__}: {node}")
+        end(node)
+        stage.queue.await_progress()
+        node.start()
+
+    return body
+
+
+def leader(stage: QueueStage) -> Node:
+    return stage.cluster.broker(1)
+
+
+def share_coordinator(stage: QueueStage) -> Node:
+    """If possible one that is not the leader, which must then find the successor."""
+    return max(stage.queue.share_coordinators(), key=lambda node: node.id)
+
+
+def kill_all(stage: QueueStage) -> None:
+    if stage.cluster.admits_java:
+        raise Unsupported("a killed Java broker may have lost records")
+    kill_together(stage.cluster.brokers)
+    stage.cluster.start_all(stage.cluster.brokers)
+
+
+def reassignment(stage: QueueStage) -> None:
+    """The queue and its state each leave their leaders altogether, and return."""
+    for topic in (stage.queue.name, STATE_TOPIC):
+        before = [one.replicas for one in partitions(stage.admin.any_broker(), topic)]
+        for target in ([ids[1:] for ids in before], before):
+            stage.admin.reassign(topic, target)
+            stage.admin.settle()
+            stage.queue.await_progress()
+
+
+def need_corelog(node: Node) -> None:
+    if not isinstance(node, CorelogBroker):
+        raise Unsupported(f"{node} is no Corelog broker")
+
+
+def pin(stage: QueueStage) -> None:
+    """Each log passes to another shard of its leader, with no new leader epoch."""
+    cores = str(CORELOG["cores"]).split(",")
+    if len(cores) < 2 or not stage.cluster.has_own_controllers:
+        raise Unsupported("a pin needs two cores, and Corelog's controllers")
+    for change in (*(f"pinned.cores={core}" for core in cores), "--unset pinned.cores"):
+        corelog(stage, f"config set topic {stage.queue.name} {change}")
+        stage.queue.await_progress()
+
+
+def compaction(stage: QueueStage) -> None:
+    """Compaction leaves gaps among records that are finished, released or not yet delivered."""
+    queue = Queue(stage.admin, "compacted", cleanup_policy="compact", segment_ms=1000,
+                  min_cleanable_dirty_ratio=0.01, min_compaction_lag_ms=0)
+    filler = Producer(client_settings(stage.cluster, "filler") | {"enable.idempotence": True})
+
+    def overwrite() -> list[int]:
+        offsets: list[int] = []
+        for index in INDEXES:
+            filler.produce(queue.name, b"", FILLER, index,
+                           on_delivery=lambda _, one: offsets.append(one.offset()))
+            assert filler.flush(PATIENCE_S) == 0, f"{queue.name} acknowledges no record"
+        return offsets
+
+    def require_gap(offset: int) -> None:
+        overwrite()
+        parts = [{"partition": 0, "fetch_offset": offset, "partition_max_bytes": 1}]
+        response = ask(leader(stage), "Fetch", 11, replica_id=-1, max_bytes=1, session_epoch=-1,
+                       topics=[{"topic": queue.name, "partitions": parts}])
+        batches = list(replicas.parse(bytes(response.responses[0].partitions[0].records), True))
+        require(batches and offset not in dict(batches[0].records), f"offset {offset} exists")
+
+    try:
+        queue.start()
+        for is_paused in (False, True):
+            queue.await_progress()
+            queue.pause(is_paused)
+            first = overwrite()[0]
+            until(lambda first=first: require_gap(first))
+        leader(stage).stop()
+        leader(stage).start()
+        stage.admin.settle()
+        queue.pause(False)
+        queue.finish()
+    finally:
+        queue.close()
+    stage.admin.delete(queue.name)
+
+
+def damage_batch(stage: QueueStage, node: Node, topic: str, index: int, offset: int) -> None:
+    """Changes the last byte of the batch with that offset, on a stopped node."""
+    folder = node.data / "topics" / stage.queue.topic_id(topic) / str(index)
+    for path in sorted(folder.glob("*.log")):
+        data, at = bytearray(path.read_bytes()), 0
+        while at + replicas.HEADER.size <= len(data):
+            base, length, *_ = header = replicas.HEADER.unpack_from(data, at)
+            at += replicas.LENGTH_END + length
+            if length <= 0:
+                break
+            if base + header[6] >= offset:
+                data[at - 1] ^= 0xFF
+                path.write_bytes(data)
+                stage.note(f"damaged offset {base} of {topic}-{index} on {node}")
+                return
+    raise AssertionError(f"{folder} has no offset {offset}")
+
+
+def of_damage(is_state: bool) -> Callable[[QueueStage], None]:
+    """A leader returns with damage in records that it must deliver, or in state that it loads."""
+    def body(stage: QueueStage) -> None:
+        queue = stage.queue
+        topic = STATE_TOPIC if is_state else queue.name
+        queue.pause(True)
+        ends = {one: until(lambda one=one: replicas.high_watermark(
+            stage.cluster.broker(one.leader), one)) for one in stage.admin.settle()
+            if one.topic == topic}
+        partition = max(ends, key=ends.__getitem__)
+        node = stage.cluster.broker(partition.leader)
+        try:
+            need_corelog(node)
+            queue.writer.await_progress()
+            queue.writer.await_progress()
+            node.stop()
+            damage_batch(stage, node, topic, partition.index, ends[partition] - is_state)
+            stage.expect_errors(node, "damage")
+            node.start()
+            if not is_state:
+                stage.admin.settle()
+        finally:
+            queue.pause(False)
+        stage.admin.settle()
+        queue.await_progress()
+        until(lambda: require_sound(stage, topic))
+
+    return body
+
+
+def require_sound(stage: QueueStage, topic: str) -> None:
+    try:
+        corelog(stage, f"cluster verify {topic}")
+    except AssertionError as failure:
+        require(False, str(failure))
+
+
+FAULTS: dict[str, Callable[[QueueStage], None]] = {
+    "kill/worker": kill_workers,
+    "kill/leader": of_node(leader),
+    "stop/leader": of_node(leader, Node.stop),
+    "kill/share-coordinator": of_node(share_coordinator),
+    "kill/group-coordinator": of_node(lambda it: it.admin.coordinator(it.queue.name, GROUP)),
+    "kill/all": kill_all,
+    "reassignment": reassignment,
+    "pin": pin,
+    "compaction": compaction,
+    "damage/records": of_damage(is_state=False),
+    "damage/state": of_damage(is_state=True),
+}
+
+
+def run(report: Report, options: Options, arrangement: str, is_quick: bool = False) -> None:
+    if arrangement not in ARRANGED:
+        return
+    with QueueStage(report, options, f"{arrangement}/queue", is_loaded=False, is_isolated=False,
+                    settings=QUEUE_SETTINGS, features=(), **ARRANGEMENTS[arrangement]) as stage:
+        for name in QUICK if is_quick else FAULTS:
+            stage.test(name, FAULTS[name])
