@@ -176,6 +176,11 @@ impl Resource {
         Resource { kind: ResourceType::Topic, name: name.to_owned() }
     }
 
+    /// The group of this name.
+    pub fn group(name: &str) -> Resource {
+        Resource { kind: ResourceType::Group, name: name.to_owned() }
+    }
+
     /// The broker of this id.
     pub fn broker(node: i32) -> Resource {
         Resource { kind: ResourceType::Broker, name: node.to_string() }

@@ -9,6 +9,7 @@
 //! - `offsets`: where a partition begins and ends
 //! - `producers`: who has written to it
 //! - `fetch`, `send`: its records
+//! - `share`: a worker of a share group
 //! - `propagation`: when all brokers know of a change
 //! - `retries`: how long to retry
 //! - `units`: config values such as `7d`
@@ -26,6 +27,7 @@ mod producers;
 mod propagation;
 mod retries;
 mod send;
+mod share;
 mod units;
 
 pub use cluster::{Cluster, topics_at};
@@ -39,4 +41,5 @@ pub use offsets::{Found, log_end_offsets, replica_offsets};
 pub use producers::{Producers, producers_at};
 pub use retries::Retries;
 pub use send::{Sender, Written, producer_id};
+pub use share::{Acknowledgement, Acquired, Delivery, ShareConsumer, ShareOptions};
 pub use units::plain_value;
