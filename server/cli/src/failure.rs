@@ -40,6 +40,8 @@ pub(super) enum Failure {
     Cluster(failure::Failure),
     #[error("there is no group `{0}`; `corelog group list` shows all there are")]
     NoGroup(String),
+    #[error("there is no share group `{0}`; `corelog group list --type share` shows all there are")]
+    NoShareGroup(String),
     #[error(
         "{what}: it has members, which `corelog group describe {group}` shows; end them, and try \
          again (one with an instance leaves when its session times out)"

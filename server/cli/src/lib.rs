@@ -115,7 +115,7 @@ enum Command {
     /// Create, list, describe, alter, grow and delete topics; delete their records.
     #[command(subcommand)]
     Topic(topic::TopicCommand),
-    /// List, describe, delete and reset consumer groups.
+    /// List, describe, delete and reset groups; send dead letters back.
     #[command(subcommand)]
     Group(group::GroupCommand),
     /// List, describe and abort transactions.
@@ -138,7 +138,7 @@ enum Command {
     Connect(connect::ConnectCommand),
     /// Write each line of standard input to a topic, as one record.
     Produce(produce::ProduceArguments),
-    /// Print the records of a topic.
+    /// Print the records of a topic, or work on them as a queue.
     Consume(consume::ConsumeArguments),
     /// Benchmark any cluster for five minutes, and write an HTML report.
     ///

@@ -29,6 +29,7 @@ TEMPLATES = (
     "consume --max-field-bytes={} extreme",
     "consume --filter=value~{} extreme",
     "group describe -- {}",
+    "group redrive --dry-run --count={} g",
     "group reset --dry-run --topic=extreme --to={} g",
     "produce --timestamp={} extreme",
     "produce --partition={} extreme",

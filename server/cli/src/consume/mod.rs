@@ -1,4 +1,5 @@
-//! `corelog consume`: prints the records of a topic, up to its end or for ever.
+//! `corelog consume`: prints the records of a topic, up to its end or for ever, or works on a
+//! queue.
 
 mod bound;
 mod budget;
@@ -7,6 +8,7 @@ mod decode;
 mod filter;
 #[cfg(test)]
 mod fixture;
+mod job;
 mod json;
 mod merge;
 mod path;
@@ -15,9 +17,11 @@ mod printer;
 mod reader;
 pub(super) mod short_flag;
 mod time;
+mod worker;
 
 use std::io::Write;
 use std::num::NonZeroU64;
+use std::ops::Range;
 
 use clap::{ArgGroup, Args};
 
@@ -37,9 +41,12 @@ use positions::{Positions, Selection};
 pub(super) use printer::Print;
 use printer::{Printer, Renderer, Style, TextStyle};
 use reader::{Extent, PARTITION_MAX_BYTES, Reader};
+use worker::{Worker, WorkerArguments};
 
 /// Offline partitions that a warning names.
 const NAMED_PARTITIONS: usize = 20;
+/// The first fetch of a range, which may be a single record.
+const RANGE_FIRST_BYTES: i32 = 64 << 10;
 
 #[derive(Debug, Args)]
 #[command(after_long_help = [format::HELP, filter::HELP].join("\n\n"))]
@@ -111,6 +118,8 @@ pub(super) struct ConsumeArguments {
     client: ClientArguments,
     #[command(flatten)]
     schemas: DecodeArguments,
+    #[command(flatten)]
+    worker: WorkerArguments,
 }
 
 impl ConsumeArguments {
@@ -174,6 +183,11 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     if arguments.csv {
         printer.out.write_all(csv::HEAD.as_bytes())?;
     }
+    if let Some(group) = &arguments.worker.share_group {
+        let names = (group.as_str(), topic.name.as_str());
+        Worker::new(cluster, names, &arguments.worker, arguments.count, &mut printer).run()?;
+        return printer.finish();
+    }
     match arguments.page() {
         Some(page) => {
             page.print(&mut Reader::new(&mut cluster, topic), &selection, &mut printer)?
@@ -207,6 +221,19 @@ pub(super) fn newest(
     let (partition, count) = (None, Some(count));
     let selection = Selection { from, to, partition, count, follow: false, skips_offline: false };
     read(cluster, topic, &selection, printer)
+}
+
+/// Reads these offsets of one partition, which its log must have.
+pub(super) fn read_range(
+    cluster: &mut Cluster,
+    topic: &Topic,
+    partition: i32,
+    offsets: Range<i64>,
+    printer: &mut impl Print,
+) -> Result<(), Failure> {
+    let positions = Positions::within(&[(partition, offsets)].into());
+    let extent = positions.remaining().map(|total| Extent { total, elsewhere: 0 });
+    Reader::new(cluster, topic.clone()).read(positions, extent, RANGE_FIRST_BYTES, printer)
 }
 
 fn read(

@@ -61,7 +61,8 @@ pub(super) const ALLOWED: &[Row] = {
         ("group delete", Changes, &[]),
         ("group describe", Reads, &[]),
         ("group list", Reads, &["state type lag topic"]),
-        ("group reset", Changes, &["topic partition to by dry-run"]),
+        ("group redrive", Changes, &["from count dry-run"]),
+        ("group reset", Changes, &["topic partition to by type dry-run"]),
         (
             "produce",
             Changes,

@@ -220,6 +220,8 @@ mod tests {
             ("topic", "does not run"),
             ("schema export x", "does not run"),
             ("topic list --bootstrap-server a:1", "does not take --bootstrap;"),
+            ("consume t --share-group g", "does not take --share-group"),
+            ("consume t --share-group g --exec true", "does not take --"),
             ("topic list -otext", "does not take --output"),
             ("topic list --tls-ca -", "does not take --tls-ca"),
             ("topic list --command-config=x", "does not take --command-config"),

@@ -7,14 +7,14 @@ use corelog_core::id::Timestamp;
 use serde::Serialize;
 
 use super::committed::{self, Committed, records_behind, seconds_behind};
-use super::members::{self, Group, Member};
+use super::members::{self, Group, Heading, Member};
 use super::rebalances::{self, Rebalance};
-use super::{number, word};
+use super::streams::{self, Task};
+use super::{number, share, word};
 use crate::client::{ClientArguments, Cluster, Start, Topic, connect};
 use crate::clock;
-use crate::escape::Escaped;
 use crate::failure::Failure;
-use crate::output::{Table, partitions_words, print};
+use crate::output::{Table, print};
 use crate::unread;
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -26,6 +26,9 @@ struct GroupDescription {
     partitions: Vec<PartitionLag>,
     /// The last rebalances, the newest last.
     rebalances: Vec<Rebalance>,
+    /// Only in a streams group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tasks: Option<Vec<Task>>,
 }
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
@@ -46,8 +49,22 @@ struct PartitionLag {
 
 pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let mut cluster = connect(&client.bootstrap)?;
-    let group = members::find(&mut cluster, name)?;
+    let found = match members::find(&mut cluster, name) {
+        Err(Failure::NoGroup(_)) => None,
+        other => Some(other?),
+    };
+    if found.is_none()
+        && let Some(group) = share::find(&mut cluster, name)?
+    {
+        return print(client.output, &share::describe::find(&mut cluster, name, group)?);
+    }
     let topics = cluster.topics()?;
+    let (group, mut tasks) = match found {
+        Some(group) => (group, None),
+        None => streams::find(&mut cluster, name, &topics)?
+            .map(|(group, tasks)| (group, Some(tasks)))
+            .ok_or_else(|| Failure::NoGroup(name.to_owned()))?,
+    };
     let committed = committed::find(&mut cluster, name, &topics)?;
     let mut partitions = rows(&group.members, &committed);
     // Both are sorted by topic name.
@@ -56,8 +73,15 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
             look(&mut cluster, &topics[at], rows)?;
         }
     }
+    for task in tasks.iter_mut().flatten() {
+        task.add_lag(|topic, index| {
+            let at = partitions.binary_search_by_key(&(topic, index), PartitionLag::place);
+            partitions[at.ok()?].lag
+        });
+    }
     let rebalances = rebalances::find(&mut cluster, name, clock::now().0)?;
-    print(client.output, &GroupDescription { name: name.to_owned(), group, partitions, rebalances })
+    let name = name.to_owned();
+    print(client.output, &GroupDescription { name, group, partitions, rebalances, tasks })
 }
 
 fn rows(members: &[Member], committed: &Committed) -> Vec<PartitionLag> {
@@ -104,6 +128,10 @@ fn look(cluster: &mut Cluster, topic: &Topic, rows: &mut [PartitionLag]) -> Resu
 }
 
 impl PartitionLag {
+    fn place(&self) -> (&str, i32) {
+        (&self.topic, self.partition)
+    }
+
     /// Whether it is one of the topic's partitions, and has a leader.
     fn can_be_asked(&self, topic: &Topic) -> bool {
         self.topic == topic.name && topic.leader(self.partition).is_ok()
@@ -142,20 +170,9 @@ impl PartitionLag {
 
 impl fmt::Display for GroupDescription {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Group { kind, state, protocol_type, assignor, .. } = &self.group;
-        write!(f, "{}: {kind} group, {}", Escaped(&self.name), Escaped(state))?;
-        if let Some(protocol_type) = protocol_type.as_ref().filter(|_| *kind == "classic") {
-            write!(f, ", protocol type {}", Escaped(protocol_type))?;
-        }
-        if let Some(assignor) = assignor {
-            write!(f, ", assignor {}", Escaped(assignor))?;
-        }
-        if let (Some(epoch), Some(assigned)) = (self.group.epoch, self.group.assignment_epoch) {
-            write!(f, ", epoch {epoch}, assigned in epoch {assigned}")?;
-        }
-        match self.group.members.as_slice() {
-            [] => write!(f, "\n\nno members")?,
-            members => write!(f, "\n\n{}", members_table(members))?,
+        write!(f, "{}", Heading(&self.name, &self.group))?;
+        if let Some(tasks) = self.tasks.as_deref().filter(|tasks| !tasks.is_empty()) {
+            write!(f, "\n\n{}", streams::tasks_table(tasks))?;
         }
         match self.partitions.as_slice() {
             [] => write!(f, "\n\nnothing committed")?,
@@ -178,22 +195,6 @@ fn rebalances_table(rebalances: &[Rebalance]) -> Table {
             one.milliseconds.to_string(),
             one.moved.to_string(),
             one.cause.clone(),
-        ]
-    }));
-    Table(rows)
-}
-
-fn members_table(members: &[Member]) -> Table {
-    let head = ["member", "instance", "client", "host", "epoch", "partitions"];
-    let mut rows = vec![head.map(str::to_owned).to_vec()];
-    rows.extend(members.iter().map(|member| {
-        vec![
-            member.id.clone(),
-            word(member.instance.as_deref()),
-            member.client.clone(),
-            member.host.clone(),
-            number(member.epoch.map(i64::from)),
-            partitions_words(&member.partitions),
         ]
     }));
     Table(rows)
@@ -242,7 +243,13 @@ mod tests {
 
     fn described(group: Group, committed: &Committed) -> GroupDescription {
         let partitions = rows(&group.members, committed);
-        GroupDescription { name: "g".to_owned(), group, partitions, rebalances: Vec::new() }
+        GroupDescription {
+            name: "g".to_owned(),
+            group,
+            partitions,
+            rebalances: Vec::new(),
+            tasks: None,
+        }
     }
 
     #[test]

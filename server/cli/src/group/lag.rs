@@ -5,11 +5,15 @@ use std::fmt;
 
 use corelog_core::id::Timestamp;
 use corelog_core::metadata::name::CONSUMER_OFFSETS;
+use corelog_wire::messages::list_groups::ListedGroup;
 use serde::Serialize;
 
 use super::committed::{self, Committed, TopicNames, records_behind, seconds_behind};
 use super::list::{GroupListing, ListArguments, groups_at};
 use super::members::{self, Group};
+use super::share::offsets::Queues;
+use super::share::{self, SHARE};
+use super::streams::{self, STREAMS};
 use super::{number, word};
 use crate::bulk::offsets::{self, End, Offsets};
 use crate::bulk::timestamps::{self, Timestamps, Wanted};
@@ -18,6 +22,9 @@ use crate::client::{Cluster, Topic, connect};
 use crate::clock;
 use crate::failure::Failure;
 use crate::output::{Table, print};
+
+const CLASSIC: &str = "classic";
+const TYPES: [&str; 4] = [CLASSIC, "consumer", SHARE, STREAMS];
 
 #[derive(Debug, Serialize)]
 struct LagList {
@@ -53,6 +60,8 @@ struct Reader {
     members: Option<usize>,
     topics: BTreeSet<usize>,
     committed: Vec<(PartitionKey, i64)>,
+    /// Of a share group: the unfinished records.
+    depths: BTreeMap<PartitionKey, i64>,
 }
 
 /// By name: two brokers list a group that moves meanwhile.
@@ -92,7 +101,7 @@ fn find(cluster: &mut Cluster, arguments: &ListArguments) -> Result<LagList, Fai
         listing,
         members: reader.members,
         topics: reader.topics.iter().map(|at| topics[*at].name.clone()).collect(),
-        lag: Lag::new(&reader.committed, &latest, &written, now),
+        lag: reader.lag(&latest, &written, now),
     };
     Ok(LagList { groups: readers.into_values().map(row).collect(), gaps: brokers.gaps })
 }
@@ -107,20 +116,26 @@ fn readers_at(
     let listed = brokers.ask(node, "groups", |broker| groups_at(broker, node, arguments));
     let listed = listed.unwrap_or_default();
     let mut readers: BTreeMap<&str, Reader> = BTreeMap::new();
-    let names: Vec<&str> = listed.iter().map(|group| &*group.group_id).collect();
-    let topic_names = TopicNames::new(topics);
-    let committed = brokers.ask_each(node, "committed offsets", &names, |broker, names| {
+    let named = |is_wanted: &dyn Fn(&str) -> bool| -> Vec<&str> {
+        let wanted = listed.iter().filter(|group| is_wanted(type_of(group)));
+        wanted.map(|group| &*group.group_id).collect()
+    };
+    let (names, topic_names) = (named(&|kind| kind != SHARE), TopicNames::new(topics));
+    readers.extend(brokers.ask_each(node, "committed offsets", &names, |broker, names| {
         let found = committed::find_all(broker, names, &topic_names)?.into_iter();
         Ok(found.map(|one| one.map(|committed| Reader::new(&committed, topics))).collect())
-    });
-    readers.extend(committed);
-    for is_classic in [true, false] {
-        let of_type = listed
-            .iter()
-            .filter(|group| group.group_type.eq_ignore_ascii_case("consumer") != is_classic);
-        let names: Vec<&str> = of_type.map(|group| &*group.group_id).collect();
-        let described = brokers.ask_each(node, "members", &names, |broker, names| {
-            members::find_all(broker, names, is_classic)
+    }));
+    let names = named(&|kind| kind == SHARE);
+    readers.extend(brokers.ask_each(node, "start offsets", &names, |broker, names| {
+        let found = share::offsets::find_all(broker, names)?.into_iter();
+        Ok(found.map(|one| one.map(|queues| Reader::of_queues(&queues, topics))).collect())
+    }));
+    for kind in TYPES {
+        let names = named(&|other| other == kind);
+        let described = brokers.ask_each(node, "members", &names, |broker, names| match kind {
+            SHARE => share::find_all(broker, names),
+            STREAMS => streams::find_all(broker, names, topics),
+            _ => members::find_all(broker, names, kind == CLASSIC),
         });
         for (name, group) in described {
             readers.entry(name).or_default().add_members(&group, topics);
@@ -134,7 +149,36 @@ fn readers_at(
     found
 }
 
+/// Brokers older than Kafka 3.8 tell no type.
+fn type_of(group: &ListedGroup) -> &'static str {
+    TYPES.into_iter().find(|kind| group.group_type.eq_ignore_ascii_case(kind)).unwrap_or(CLASSIC)
+}
+
 impl Reader {
+    /// A share group, whose start offsets take the place of committed ones.
+    fn of_queues(queues: &Queues, topics: &[Topic]) -> Reader {
+        let mut reader = Reader::new(&share::offsets::starts(queues), topics);
+        for ((topic, partition), queue) in queues {
+            if let Some(at) = position(topics, topic) {
+                reader.topics.insert(at);
+                reader.depths.extend(queue.depth.map(|depth| ((at, *partition), depth)));
+            }
+        }
+        reader
+    }
+
+    /// A share group's lag lacks the finished records above its start offsets.
+    fn lag(&self, latest: &Offsets, written: &Timestamps, now: Timestamp) -> Lag {
+        let mut sum = Lag::new(&self.committed, latest, written, now);
+        for (key, start) in &self.committed {
+            if let Some((depth, end)) = self.depths.get(key).zip(latest.get(key)) {
+                let finished = records_behind(*depth, records_behind(*start, *end));
+                sum.lag = sum.lag.map(|lag| records_behind(finished, lag));
+            }
+        }
+        sum
+    }
+
     /// Without the offsets of other topics than these.
     fn new(committed: &Committed, topics: &[Topic]) -> Reader {
         let mut reader = Reader::default();
@@ -204,8 +248,6 @@ impl fmt::Display for LagList {
 
 #[cfg(test)]
 mod tests {
-    use corelog_wire::messages::list_groups::ListedGroup;
-
     use super::*;
 
     /// Partitions 0 and 1 end at 10, and nothing is known of partition 2.

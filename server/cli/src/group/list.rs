@@ -16,14 +16,15 @@ use crate::output::{Table, print};
 const STATES_FROM: i16 = 4;
 const TYPES_FROM: i16 = 5;
 
-/// Kafka's names, of groups of both types.
-const STATES: [&str; 7] = [
+/// Kafka's names, of groups of all types.
+const STATES: [&str; 8] = [
     "Stable",
     "Empty",
     "PreparingRebalance",
     "CompletingRebalance",
     "Assigning",
     "Reconciling",
+    "NotReady",
     "Dead",
 ];
 
@@ -43,7 +44,7 @@ pub(crate) struct ListArguments {
         long = "type",
         value_name = "TYPE",
         ignore_case = true,
-        value_parser = ["classic", "consumer"]
+        value_parser = ["classic", "consumer", "share", "streams"]
     )]
     kind: Option<String>,
     /// Add each group's members, topics, and lag in records and seconds

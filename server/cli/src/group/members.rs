@@ -1,10 +1,12 @@
 //! Describes a group and its members. There is a request for consumer groups (KIP-848) and another
 //! for classic ones, with different responses.
 
+use std::fmt;
+
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::consumer_group_describe::{
-    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedConsumer,
-    DescribedConsumerGroup,
+    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedAssignment,
+    DescribedConsumer, DescribedConsumerGroup,
 };
 use corelog_wire::messages::describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
@@ -12,10 +14,12 @@ use corelog_wire::messages::describe_groups::{
 use serde::Serialize;
 
 use super::assignment::{Assignment, decode};
-use super::some;
+use super::{number, some, word};
 use crate::bulk::for_each_name;
 use crate::client::{Cluster, Connection};
+use crate::escape::Escaped;
 use crate::failure::{Failure, check};
+use crate::output::{Table, partitions_words};
 use corelog_client::ClientError;
 
 /// The protocol type of members that read topics.
@@ -89,6 +93,14 @@ pub(super) fn find_all(
     }))
 }
 
+/// The answer to a request for one type of group; `None` if there is no such group of that type.
+pub(super) fn if_of_type<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match answer {
+        Err(failure) if is_no_consumer_group(&failure) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
 /// Whether it may be a classic one, or the broker knows no others.
 fn is_no_consumer_group(failure: &Failure) -> bool {
     use ErrorCode::{GroupIdNotFound, UnsupportedVersion};
@@ -116,19 +128,23 @@ fn consumer_group(name: &str, response: ConsumerGroupDescribeResponse) -> Result
     })
 }
 
-fn consumer(member: DescribedConsumer) -> Member {
+pub(super) fn assignment(described: DescribedAssignment) -> Assignment {
     let mut partitions = Assignment::new();
-    for topic in member.assignment.topic_partitions {
+    for topic in described.topic_partitions {
         partitions.entry(topic.topic_name.to_string()).or_default().extend(topic.partitions);
     }
     partitions.values_mut().for_each(|partitions| partitions.sort_unstable());
+    partitions
+}
+
+fn consumer(member: DescribedConsumer) -> Member {
     Member {
         id: member.member_id.to_string(),
         instance: member.instance_id.map(String::from),
         client: member.client_id.to_string(),
         host: member.client_host.to_string(),
         epoch: Some(member.member_epoch),
-        partitions,
+        partitions: assignment(member.assignment),
     }
 }
 
@@ -167,17 +183,55 @@ fn classic(member: DescribedGroupMember, reads: bool) -> Member {
     }
 }
 
-fn in_order(mut members: Vec<Member>) -> Vec<Member> {
+pub(super) fn in_order(mut members: Vec<Member>) -> Vec<Member> {
     members.sort_by(|one, other| one.id.cmp(&other.id));
     members
+}
+
+/// What every description begins with: a group's name, its state and its members.
+pub(super) struct Heading<'a>(pub(super) &'a str, pub(super) &'a Group);
+
+impl fmt::Display for Heading<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Heading(name, group) = *self;
+        let Group { kind, state, protocol_type, assignor, .. } = group;
+        write!(f, "{}: {kind} group, {}", Escaped(name), Escaped(state))?;
+        if let Some(protocol_type) = protocol_type.as_ref().filter(|_| *kind == "classic") {
+            write!(f, ", protocol type {}", Escaped(protocol_type))?;
+        }
+        if let Some(assignor) = assignor {
+            write!(f, ", assignor {}", Escaped(assignor))?;
+        }
+        if let (Some(epoch), Some(assigned)) = (group.epoch, group.assignment_epoch) {
+            write!(f, ", epoch {epoch}, assigned in epoch {assigned}")?;
+        }
+        match group.members.as_slice() {
+            [] => write!(f, "\n\nno members"),
+            members => write!(f, "\n\n{}", members_table(members)),
+        }
+    }
+}
+
+fn members_table(members: &[Member]) -> Table {
+    let head = ["member", "instance", "client", "host", "epoch", "partitions"];
+    let mut rows = vec![head.map(str::to_owned).to_vec()];
+    rows.extend(members.iter().map(|member| {
+        vec![
+            member.id.clone(),
+            word(member.instance.as_deref()),
+            member.client.clone(),
+            member.host.clone(),
+            number(member.epoch.map(i64::from)),
+            partitions_words(&member.partitions),
+        ]
+    }));
+    Table(rows)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use corelog_wire::messages::consumer_group_describe::{
-        DescribedAssignment, DescribedPartitions,
-    };
+    use corelog_wire::messages::consumer_group_describe::DescribedPartitions;
 
     /// Partition 5 of `t`.
     const ASSIGNED: &[u8] = b"\0\0\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\x05\xff\xff\xff\xff";

@@ -5,16 +5,22 @@
 //! - [`assignment`]: the bytes that members of classic groups are assigned with
 //! - [`committed`]: how far a group has read
 //! - [`rebalances`]: its last rebalances
+//! - [`share`], [`streams`]: what only groups of these types have
+//! - [`dead_letters`]: the records that a share group has given up
 
 mod assignment;
 mod committed;
+mod dead_letters;
 mod members;
 mod rebalances;
+mod share;
+mod streams;
 
 mod delete;
 mod describe;
 mod lag;
 mod list;
+mod redrive;
 mod reset;
 
 use clap::Subcommand;
@@ -27,6 +33,9 @@ pub(super) enum GroupCommand {
     /// List groups.
     List(list::ListArguments),
     /// Show a group's members, how far it has read and lags behind, and why it has rebalanced.
+    ///
+    /// A share group has the depth of its queues, their oldest records and their redeliveries, and
+    /// a streams group its tasks.
     Describe {
         /// The group's name
         name: String,
@@ -43,6 +52,8 @@ pub(super) enum GroupCommand {
     },
     /// Set where a group without members is to go on reading a topic.
     Reset(reset::ResetArguments),
+    /// Send a share group's dead letters back to their topics.
+    Redrive(redrive::RedriveArguments),
 }
 
 pub(super) fn run(command: GroupCommand) -> Result<(), Failure> {
@@ -52,6 +63,7 @@ pub(super) fn run(command: GroupCommand) -> Result<(), Failure> {
         GroupCommand::Describe { name, client } => describe::run(&name, &client),
         GroupCommand::Delete { names, client } => delete::run(&names, &client),
         GroupCommand::Reset(arguments) => reset::run(&arguments),
+        GroupCommand::Redrive(arguments) => redrive::run(&arguments),
     }
 }
 

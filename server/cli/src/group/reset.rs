@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use super::committed::{self, Committed};
 use super::number;
+use super::share::{self, SHARE};
 use crate::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Topic, connect};
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
@@ -40,6 +41,9 @@ pub(crate) struct ResetArguments {
     /// Go on so many records later, or earlier with a minus
     #[arg(long, value_name = "N", allow_negative_numbers = true, group = "where")]
     by: Option<i64>,
+    /// Make a share group, if the group is not there
+    #[arg(long = "type", value_name = "TYPE", ignore_case = true, value_parser = [SHARE])]
+    kind: Option<String>,
     /// Only show what would be
     #[arg(long)]
     dry_run: bool,
@@ -82,7 +86,11 @@ pub(super) fn run(arguments: &ResetArguments) -> Result<(), Failure> {
         None => topic.partitions.iter().map(|partition| partition.index).collect(),
     };
     let group = arguments.name.as_str();
-    let before = committed::find(&mut cluster, group, std::slice::from_ref(&topic))?;
+    let mut before = committed::find(&mut cluster, group, std::slice::from_ref(&topic))?;
+    let is_share = before.is_empty() && share::find(&mut cluster, group)?.is_some();
+    if is_share {
+        before = share::offsets::starts(&share::offsets::find(&mut cluster, group)?);
+    }
     let ends = Ends {
         earliest: cluster.offsets(&topic, &partitions, EARLIEST)?,
         latest: cluster.offsets(&topic, &partitions, LATEST)?,
@@ -92,12 +100,36 @@ pub(super) fn run(arguments: &ResetArguments) -> Result<(), Failure> {
         (None, by) => moved(group, &topic, &partitions, &before, by.unwrap_or(0))?,
     };
     let rows = rows(&topic, &before, &wanted, &ends);
-    if !arguments.dry_run {
-        let request = |_| request(group, &topic, &rows);
-        cluster.ask_coordinator(group, request, |response| outcome(group, &topic, response))?;
+    if !arguments.dry_run && (is_share || arguments.kind.is_some()) {
+        let starts: Vec<_> = rows.iter().map(|row| (row.partition, row.after)).collect();
+        share::offsets::alter(&mut cluster, group, &topic, &starts)?;
+    } else if !arguments.dry_run {
+        commit_rows(&mut cluster, group, &topic, &rows)?;
     }
     let (group, dry_run) = (group.to_owned(), arguments.dry_run);
     print(arguments.client.output, &Reset { group, dry_run, partitions: rows })
+}
+
+/// Commits one offset for a group without members.
+pub(super) fn commit(
+    cluster: &mut Cluster,
+    group: &str,
+    topic: &Topic,
+    partition: i32,
+    after: i64,
+) -> Result<(), Failure> {
+    let row = ResetOffset { topic: topic.name.clone(), partition, before: None, after };
+    commit_rows(cluster, group, topic, &[row])
+}
+
+fn commit_rows(
+    cluster: &mut Cluster,
+    group: &str,
+    topic: &Topic,
+    rows: &[ResetOffset],
+) -> Result<(), Failure> {
+    let request = |_| request(group, topic, rows);
+    cluster.ask_coordinator(group, request, |response| outcome(group, topic, response))
 }
 
 /// Where a place is in each partition.
