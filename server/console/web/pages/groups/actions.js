@@ -102,6 +102,10 @@ export function DeleteGroup({ group }) {
     onDone=${() => navigate(paths.groups())}
   >
     <${InUse} group=${group} />
-    <p>The committed offsets are lost. The next consumer starts at its auto.offset.reset.</p>
+    ${group.type === "share"
+      ? html`<p>The state of its queues is lost. New workers start at share.auto.offset.reset.</p>`
+      : html`<p>
+          The committed offsets are lost. The next consumer starts at its auto.offset.reset.
+        </p>`}
   <//>`;
 }

@@ -48,7 +48,9 @@ export const GROUP_COLUMNS = [
     key: "type",
     label: "Protocol",
     value: ({ type, protocol_type: purpose }) =>
-      purpose && purpose !== "consumer" ? `${type ?? "classic"}, ${purpose}` : type,
+      purpose && purpose !== "consumer" && purpose !== type
+        ? `${type ?? "classic"}, ${purpose}`
+        : type,
   },
   {
     key: "topics",

@@ -4,14 +4,20 @@ import { useCostlyCommand } from "../../lib/costly.js";
 import { integer, plural, sum } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
+import { Gaps } from "../../ui/gaps.js";
 import { Button, Empty, Loaded, Page, Stat, Stats, Tabs, useTab } from "../../ui/index.js";
 import { DeleteGroup, ResetOffsets } from "./actions.js";
 import { age, GroupState, lagText } from "./columns.js";
-import { Lag, Members, Rebalances } from "./tables.js";
+import { Queues, Redrive } from "./queues.js";
+import { Lag, Members, Rebalances, Tasks } from "./tables.js";
 
 /** @typedef {import("./types.js").Group} Group */
 
 const CRUMBS = [{ label: "Groups", href: paths.groups() }];
+/** @type {Record<string, (props: {group: Group}) => unknown>} */
+const TABS = { lag: Lag, tasks: Tasks, members: Members, rebalances: Rebalances };
+/** @type {Record<string, string>} */
+const TYPES = { classic: "Classic protocol", share: "Share group", streams: "Streams group" };
 
 /** @param {{group: Group}} props */
 function Figures({ group: { members, partitions, rebalances } }) {
@@ -48,6 +54,7 @@ function Figures({ group: { members, partitions, rebalances } }) {
 function Details({ group }) {
   const tabs = [
     { id: "lag", label: "Lag" },
+    ...(group.tasks ? [{ id: "tasks", label: "Tasks", count: group.tasks.length }] : []),
     { id: "members", label: "Members", count: group.members.length },
     { id: "rebalances", label: "Rebalances", count: group.rebalances.length },
   ];
@@ -55,15 +62,15 @@ function Details({ group }) {
   return html`
     <${Figures} group=${group} />
     <${Tabs} tabs=${tabs} />
-    <${tab === "lag" ? Lag : tab === "members" ? Members : Rebalances} group=${group} />
+    <${TABS[tab]} group=${group} />
   `;
 }
 
 /** @param {Group} group */
 function summary({ type, protocol_type: purpose, assignor, epoch }) {
   const parts = [
-    type === "classic" ? "Classic protocol" : "Consumer protocol",
-    purpose && purpose !== "consumer" && `protocol type ${purpose}`,
+    TYPES[type] ?? "Consumer protocol",
+    purpose && purpose !== "consumer" && purpose !== type && `protocol type ${purpose}`,
     assignor && `assignor ${assignor}`,
     epoch !== null && `epoch ${epoch}`,
   ];
@@ -75,6 +82,7 @@ export function GroupPage({ name }) {
   /** @type {import("../../lib/api.js").Query<Group>} */
   const query = useCostlyCommand(["group", "describe", "--", name]);
   const group = query.data;
+  const isShare = group?.type === "share";
   const title = name || "(empty)";
   if (query.error?.message.includes("there is no group")) {
     return html`<${Page} title=${title} crumbs=${CRUMBS}>
@@ -88,8 +96,18 @@ export function GroupPage({ name }) {
     crumbs=${CRUMBS}
     subtitle=${group && summary(group)}
     badges=${group && html`<${GroupState} state=${group.state} />`}
-    actions=${group && html`<${ResetOffsets} group=${group} /><${DeleteGroup} group=${group} />`}
+    actions=${group &&
+    html`
+      ${isShare && html`<${Redrive} group=${group} />`}
+      <${ResetOffsets} group=${group} />
+      <${DeleteGroup} group=${group} />
+    `}
   >
-    <${Loaded} query=${query} what="this group">${() => html`<${Details} group=${group} />`}<//>
+    <${Loaded} query=${query} what="this group">
+      ${() => html`
+        ${isShare && html`<${Gaps} query=${query} />`}
+        <${isShare ? Queues : Details} group=${group} />
+      `}
+    <//>
   <//>`;
 }

@@ -1,10 +1,10 @@
-// The tabs of a group: lag by partition, members with their assignments, and rebalances.
+// The tabs of a group: lag by partition, members with their assignments, tasks and rebalances.
 
 import { duration, integer, MISSING, sum } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
 import { Badge, Empty, Name, Table } from "../../ui/index.js";
-import { PartitionsByTopic } from "../../ui/names.js";
+import { PartitionsByTopic, TopicLinks } from "../../ui/names.js";
 import { age } from "./columns.js";
 
 /** @typedef {import("./types.js").Group} Group */
@@ -81,6 +81,9 @@ const MEMBER_COLUMNS = [
   { key: "lag", label: "Lag in records", numeric: true },
 ];
 
+/** The members of a share group share their partitions, so no member has a lag. */
+const WORKER_COLUMNS = MEMBER_COLUMNS.filter((column) => column.key !== "lag");
+
 /** @param {{group: Group}} props */
 export function Members({ group }) {
   /** @type {Map<string | null, import("./types.js").Int>} */
@@ -92,9 +95,30 @@ export function Members({ group }) {
     label="Members"
     search="Search members"
     rows=${group.members.map((member) => ({ ...member, lag: lags.get(member.id) ?? null }))}
-    columns=${MEMBER_COLUMNS}
+    columns=${group.type === "share" ? WORKER_COLUMNS : MEMBER_COLUMNS}
     rowKey=${(/** @type {Member} */ row) => row.id}
     empty="No consumer is in the group"
+  />`;
+}
+
+/** @type {Column<import("./types.js").Task>[]} */
+const TASK_COLUMNS = [
+  { key: "task", label: "Task", value: (row) => `${row.subtopology}_${row.partition}` },
+  { key: "role", label: "Role" },
+  { key: "topics", label: "Reads", render: (row) => html`<${TopicLinks} names=${row.topics} />` },
+  { key: "lag", label: "Lag in records", numeric: true },
+  { key: "changelog_lag", label: "Changelog lag", numeric: true },
+  { key: "member", label: "Member", render: (row) => html`<${Name} text=${row.member} />` },
+];
+
+/** @param {{group: Group}} props */
+export function Tasks({ group }) {
+  return html`<${Table}
+    label="Tasks"
+    search="Search tasks and members"
+    rows=${group.tasks ?? []}
+    columns=${TASK_COLUMNS}
+    empty="No task is assigned"
   />`;
 }
 

@@ -1,0 +1,153 @@
+// A share group: the depth of its queues, their oldest records, and its dead letters.
+
+import { duration, integer, MISSING, plural, sum } from "../../lib/format.js";
+import { html } from "../../lib/html.js";
+import { paths } from "../../lib/router.js";
+import { Action, Name, Notice, Stat, Stats, Table, Tabs, useTab } from "../../ui/index.js";
+import { age } from "./columns.js";
+import { Members } from "./tables.js";
+
+/** @typedef {import("./types.js").ShareGroup} ShareGroup */
+/** @typedef {import("./types.js").Queue} Queue */
+/** @typedef {{sent: Record<string, number>, lost: number, foreign: number}} Redriven */
+
+/** @param {Queue} row */
+function oldestRecord({ topic, partition, oldest }) {
+  if (oldest === null) return MISSING;
+  const link = paths.records(topic, { partition, offset: oldest.offset });
+  return html`<a href=${link} title="Show this record">${integer(oldest.offset)}</a>`;
+}
+
+/** @param {Queue} row */
+function holder({ oldest }) {
+  if (!oldest?.holder) return MISSING;
+  return html`
+    <${Name} text=${oldest.holder} />
+    <div class="hint">For ${duration(Number(oldest.held_ms))}</div>
+  `;
+}
+
+/** @type {import("../../ui/table.js").Column<Queue>[]} */
+const COLUMNS = [
+  {
+    key: "topic",
+    label: "Topic",
+    render: ({ topic }) => html`<${Name} text=${topic} href=${paths.topic(topic)} />`,
+  },
+  { key: "partition", label: "Partition", numeric: true },
+  { key: "depth", label: "Depth", numeric: true },
+  { key: "acquired", label: "Acquired", numeric: true },
+  { key: "redeliveries", label: "Redeliveries", numeric: true },
+  {
+    key: "oldest",
+    label: "Oldest record",
+    numeric: true,
+    value: (row) => row.oldest?.offset ?? null,
+    render: oldestRecord,
+  },
+  {
+    key: "age",
+    label: "Age",
+    numeric: true,
+    value: (row) => row.oldest?.age_seconds ?? null,
+    render: (row) => age(row.oldest?.age_seconds),
+  },
+  {
+    key: "deliveries",
+    label: "Deliveries",
+    numeric: true,
+    value: (row) => row.oldest?.delivery_count ?? null,
+  },
+  { key: "holder", label: "Holder", value: (row) => row.oldest?.holder ?? null, render: holder },
+];
+
+/**
+ * The sum over the queues that report this figure.
+ * @param {Queue[]} queues
+ * @param {"depth" | "acquired" | "redeliveries"} key
+ */
+function total(queues, key) {
+  const known = queues.map((row) => row[key]).filter((figure) => figure !== null);
+  return integer(known.length > 0 ? sum(known) : null);
+}
+
+/** @param {{group: ShareGroup}} props */
+function Figures({ group: { partitions, dead_letters: dead } }) {
+  const ages = partitions.map((row) => Number(row.oldest?.age_seconds ?? -1));
+  const oldest = ages.reduce((most, seconds) => Math.max(most, seconds), -1);
+  return html`<${Stats}>
+    <${Stat} label="Depth" value=${total(partitions, "depth")} hint="Waiting or acquired" />
+    <${Stat} label="Acquired" value=${total(partitions, "acquired")} hint="Held by workers" />
+    <${Stat} label="Oldest record" value=${age(oldest < 0 ? null : oldest)} />
+    <${Stat} label="Redeliveries" value=${total(partitions, "redeliveries")} />
+    <${Stat}
+      label="Dead letters"
+      value=${integer(dead?.waiting)}
+      hint=${dead
+        ? html`<${Name} text=${dead.topic} href=${paths.records(dead.topic)} />`
+        : "No dead-letter topic"}
+    />
+  <//>`;
+}
+
+/** @param {{group: ShareGroup}} props */
+export function Queues({ group }) {
+  const tabs = [
+    { id: "queues", label: "Queues" },
+    { id: "members", label: "Members", count: group.members.length },
+  ];
+  const tab = useTab(tabs);
+  return html`
+    <${Figures} group=${group} />
+    <${Tabs} tabs=${tabs} />
+    ${tab === "members"
+      ? html`<${Members} group=${group} />`
+      : html`<${Table}
+          label="Queues by partition"
+          search="Search topics and holders"
+          rows=${group.partitions}
+          columns=${COLUMNS}
+          rowKey=${(/** @type {Queue} */ row) => `${row.topic}/${row.partition}`}
+          empty="No worker has subscribed to a topic"
+        />`}
+  `;
+}
+
+/** @param {Redriven} redriven */
+function renderRedriven({ sent, lost, foreign }) {
+  const lines = Object.entries(sent).map(
+    ([topic, count]) => html`<p>${plural(count, "record")} to <${Name} text=${topic} /></p>`,
+  );
+  return html`
+    ${lines.length > 0 ? lines : html`<p>There is nothing to send back.</p>`}
+    ${lost > 0 &&
+    html`<${Notice} tone="warn" title="${plural(lost, "dead letter")} skipped">
+      The original is deleted, and the letter has no copy.
+    <//>`}
+    ${foreign > 0 &&
+    html`<${Notice} tone="warn" title="${plural(foreign, "dead letter")} skipped">
+      The group does not read the partition that the letter names.
+    <//>`}
+  `;
+}
+
+/** @param {{group: ShareGroup}} props */
+export function Redrive({ group }) {
+  /** @param {string[]} flags */
+  const command = (...flags) => ["group", "redrive", ...flags, "--", group.name];
+  return html`<${Action}
+    label="Redrive dead letters"
+    submit="Send back"
+    icon="send"
+    disabled=${group.dead_letters === null && "The group has no dead-letter topic"}
+    args=${command()}
+    preview=${command("--dry-run")}
+    renderPreview=${renderRedriven}
+    renderResult=${renderRedriven}
+  >
+    <p>
+      Each record is appended to its partition again, so every group that reads the topic gets it.
+      The dead letters stay in their topic, and are not sent twice.
+    </p>
+  <//>`;
+}

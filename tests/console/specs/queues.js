@@ -1,0 +1,64 @@
+// The page of a share group, with `corelog consume` as its worker.
+
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import {
+  assert,
+  audit,
+  cli,
+  eventually,
+  open,
+  openAction,
+  produce,
+  rows,
+  scratch,
+  screenshot,
+  see,
+  submit,
+  test,
+  unique,
+  visit,
+} from "../lib/index.js";
+
+const HOUR_MS = 3_600_000;
+
+test("a queue shows its depth and holder, and its dead letters go back", async () => {
+  const name = unique("queue");
+  const [dead, gate] = [`dlq.${name}`, join(scratch(), "gate")];
+  const create = (...words) => cli(["topic", "create", "--partitions=1", ...words]);
+  await create(name);
+  await create(dead, "--config=errors.deadletterqueue.group.enable=true");
+  const configs = ["share.auto.offset.reset=earliest", `errors.deadletterqueue.topic.name=${dead}`];
+  await cli(["config", "set", "group", name, ...configs]);
+  const timestamp = Date.now() - 2 * HOUR_MS;
+  const records = ["bad", "slow", "next"].map((value) => ({ value, timestamp }));
+  await produce(name, records);
+  const work = (n, ...more) => cli(["consume", name, "--share-group", name, "-n", n, ...more]);
+  await work(2, "--exec", "exit $((RECORD_OFFSET == 0 ? 65 : 1))");
+
+  const holding = work(1, "--exec", `until [ -e '${gate}' ]; do /bin/sleep 0.1; done`);
+  const page = await open(`/groups?name=${name}`);
+  try {
+    await eventually(async () => (await rows(page))[0]?.slice(2, 6), ["2", "1", "1", "1"]);
+    const [[age, deliveries, holder]] = (await rows(page)).map((cells) => cells.slice(6));
+    const [member] = (await cli(["group", "describe", name])).members;
+    assert.match(`${age}/${deliveries}`, /^2 h.*\/2$/);
+    assert.ok(holder.startsWith(member.id), holder);
+    await see(page, "Share group", dead);
+    await audit(page);
+    await screenshot(page, "groups-queues");
+    await visit(page, `/groups?name=${name}&tab=members`);
+    await see(page, "corelog-cli");
+  } finally {
+    await writeFile(gate, "");
+    await holding;
+  }
+
+  const dialog = await openAction(page, "Redrive dead letters");
+  await see(dialog, `1 record to ${name}`);
+  await audit(page);
+  await screenshot(page, "groups-redrive");
+  assert.match((await submit(dialog)).text, /1 record to/);
+  assert.deepEqual((await work(2)).map((record) => record.value), ["next", "bad"]);
+  await see(await openAction(page, "Redrive dead letters"), "There is nothing to send back");
+});
