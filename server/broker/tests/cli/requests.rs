@@ -55,7 +55,7 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::answers::Asker;
-use crate::{cluster_requests, share_state_requests, transaction_requests};
+use crate::{cluster_requests, share_group_requests, share_state_requests, transaction_requests};
 
 const UNKNOWN: Uuid = Uuid([0xc0; 16]);
 /// Kafka's codes of what has configs.
@@ -90,6 +90,7 @@ pub(crate) fn ask_everything(asker: &mut Asker) {
     about_groups(asker);
     about_offsets(asker, topic);
     members(asker);
+    share_group_requests::ask_everything(asker, &names());
     transaction_requests::ask_everything(asker, &names());
     cluster_requests::ask_everything(asker, &names());
     share_state_requests::ask_everything(asker, &names(), ids(topic));

@@ -10,6 +10,7 @@ mod migration;
 mod offsets;
 mod own_times;
 mod restart;
+mod share;
 mod stat;
 mod topics;
 mod viewers;
@@ -50,6 +51,8 @@ struct World {
     quick: bool,
     replies: BTreeMap<Asker, Reply>,
     limits: Vec<Limit>,
+    /// Requests to share coordinators that have no answer.
+    persists: Vec<crate::share::state::Request>,
     askers: u64,
 }
 
@@ -69,6 +72,7 @@ impl World {
             quick: true,
             replies: BTreeMap::new(),
             limits: Vec::new(),
+            persists: Vec::new(),
             askers: 0,
         };
         let loaded = world.coordinator.loaded(world.now);
@@ -78,6 +82,7 @@ impl World {
 
     /// Another coordinator, with what is in the log.
     fn restart(&mut self) {
+        self.persists.clear();
         self.waiting.clear();
         self.coordinator = GroupCoordinator::new(self.settings.clone());
         self.coordinator.learn(self.topics.image());
@@ -102,6 +107,7 @@ impl World {
         }
         self.waiting.extend(output.batch);
         self.limits.extend(output.limits);
+        self.persists.extend(output.persists);
         for lookup in output.lookups {
             let output = self.coordinator.matched(self.now, lookup.run());
             self.take(output);
