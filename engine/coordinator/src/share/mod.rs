@@ -2,6 +2,7 @@
 //! leaders. Membership is in `group`.
 
 pub mod key;
+pub mod partition;
 pub mod state;
 
 pub use key::ShareKey;

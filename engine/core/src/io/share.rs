@@ -3,8 +3,17 @@
 
 use std::sync::Arc;
 
-use crate::id::{Instant, Offset, TopicPartition};
+use bytes::Bytes;
+
+use crate::id::{Instant, LeaderEpoch, TopicPartition};
 use crate::log::{Piece, ReadError};
+use crate::share::ShareKey;
+use crate::share::partition::SharePartition;
+use crate::share::settings::DeadLetterConfig;
+
+pub use crate::share::partition::{
+    AcknowledgeType, AcknowledgementBatch, AcquiredRange, DeadRange, OldestRecord, QueueView,
+};
 
 /// A request about the share-partitions of one group. Parts are answered in the order given.
 #[derive(Clone, Debug)]
@@ -65,43 +74,6 @@ pub struct Acquire {
     pub deadline: Option<Instant>,
 }
 
-/// What a member did with a record. The numbers are Kafka's.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AcknowledgeType {
-    /// The offset has no record.
-    Gap = 0,
-    /// The record was processed.
-    Accept = 1,
-    /// The record is to be delivered again.
-    Release = 2,
-    /// The record cannot be processed.
-    Reject = 3,
-    /// The record's lock is to restart.
-    Renew = 4,
-}
-
-/// The acknowledgements of consecutive offsets.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AcknowledgementBatch {
-    /// The first offset.
-    pub first: Offset,
-    /// The last offset, inclusive.
-    pub last: Offset,
-    /// One type for all offsets, or one for each.
-    pub types: Vec<AcknowledgeType>,
-}
-
-/// Consecutive offsets that a member has acquired.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AcquiredRange {
-    /// The first offset.
-    pub first: Offset,
-    /// The last offset, inclusive.
-    pub last: Offset,
-    /// The number of this delivery, from 1.
-    pub delivery_count: i16,
-}
-
 /// What a member has acquired of one partition; empty if there was nothing to acquire.
 #[derive(Clone, Debug, Default)]
 pub struct Acquired {
@@ -123,34 +95,6 @@ impl Acquired {
     pub fn bytes(&self) -> u64 {
         self.pieces.iter().map(Piece::len).sum()
     }
-}
-
-/// A share-partition as its leader sees it now.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct QueueView {
-    /// The start offset: all earlier records are finished.
-    pub start: Offset,
-    /// The offset behind the last record that the group may read.
-    pub end: Offset,
-    /// Finished records at or above the start offset.
-    pub finished: u64,
-    /// Records that members hold.
-    pub acquired: u64,
-    /// Deliveries other than a record's first, since the leader loaded the share-partition.
-    pub redeliveries: u64,
-    /// The oldest unfinished record, unless the queue is empty.
-    pub oldest: Option<OldestRecord>,
-}
-
-/// The oldest unfinished record of a share-partition.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OldestRecord {
-    /// Its offset.
-    pub offset: Offset,
-    /// Its deliveries so far.
-    pub delivery_count: i16,
-    /// The member that holds the record, and for how many milliseconds it has.
-    pub holder: Option<(Arc<str>, u64)>,
 }
 
 /// The answer to a [`ShareCall`], partition by partition.
@@ -175,8 +119,61 @@ pub enum ShareError {
     NotLoaded,
     /// The member does not hold an acknowledged record, or may not renew its lock.
     InvalidRecordState(&'static str),
-    /// The acknowledged offsets were never delivered, or the share-partition is not initialized.
+    /// The acknowledged offsets were never delivered.
     InvalidRequest(&'static str),
     /// The share coordinator could not be reached, or could not store the state.
     CoordinatorUnavailable,
+    /// The share coordinator has refused, as it does for a share-partition that is not initialized.
+    /// Kafka reports that as an unknown error.
+    StateRefused,
+}
+
+/// Records of one share-partition for its group's dead-letter topic.
+#[derive(Clone, Debug)]
+pub struct DeadLetters {
+    /// The share-partition.
+    pub key: ShareKey,
+    /// Where the records go.
+    pub config: DeadLetterConfig,
+    /// The records, in order.
+    pub ranges: Vec<DeadRange>,
+    /// Consecutive pieces of the verified batches that contain the records, if those are copied.
+    /// Compaction may have removed a record.
+    pub batches: Vec<Bytes>,
+}
+
+/// A share-partition that passes to another shard, ahead of its log.
+#[derive(Clone, Debug)]
+pub struct HandedQueue {
+    /// Its name.
+    pub key: ShareKey,
+    /// The leader epoch in which it was loaded.
+    pub leader_epoch: LeaderEpoch,
+    /// The state epoch that was loaded.
+    pub state_epoch: i32,
+    /// Its ranges and locks. No write is in flight.
+    pub state: SharePartition,
+    /// The members that use it, each with its newest session.
+    pub sessions: Vec<(Arc<str>, u64)>,
+}
+
+/// What the share-partitions of a shard have done since its start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ShareCounts {
+    /// Share-partitions in memory now.
+    pub partitions: u64,
+    /// Bytes of batches that they cache now.
+    pub cached_bytes: u64,
+    /// Loads of a share-partition's state.
+    pub loads: u64,
+    /// Offsets that members have acquired.
+    pub acquired: u64,
+    /// Acknowledged offsets, by the number of their [`AcknowledgeType`].
+    pub acknowledged: [u64; 5],
+    /// Offsets whose locks have expired.
+    pub expired: u64,
+    /// Writes to share coordinators.
+    pub writes: u64,
+    /// The writes that have failed.
+    pub failed_writes: u64,
 }

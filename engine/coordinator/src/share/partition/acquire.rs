@@ -1,0 +1,269 @@
+//! Gives available records to a member, oldest first, out of batches that the caller has read.
+
+use std::ops;
+
+use crate::id::Offset;
+use crate::share::DeliveryState;
+use crate::share::partition::SharePartition;
+use crate::share::partition::ranges::{Durability, Lock, Range};
+use crate::share::settings::ShareGroupConfig;
+
+/// Offsets by which the rest of a batch may exceed the group's limit of records in flight. A batch
+/// may have millions, and a member that acknowledges every second one needs a range for each.
+pub(super) const OVERRUN: i64 = 4_096;
+
+/// One batch of the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Extent {
+    /// Its base offset.
+    pub first: Offset,
+    /// The offset behind its last.
+    pub end: Offset,
+    /// Where the caller keeps its bytes.
+    pub bytes: ops::Range<u64>,
+    /// Whether the group skips the batch as part of an aborted transaction.
+    pub is_aborted: bool,
+}
+
+/// What a fetch still wants, over all its partitions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Demand {
+    /// Records.
+    pub records: u32,
+    /// Bytes of batches.
+    pub bytes: u64,
+    /// Whether it has no batch yet. Its first batch may have any size.
+    pub is_empty: bool,
+    /// The records after which a new range starts with the next batch.
+    pub batch_size: u32,
+    /// Whether `records` is exact, or is rounded up to a batch's end.
+    pub is_exact: bool,
+}
+
+impl Demand {
+    /// Whether the fetch takes no more.
+    #[must_use]
+    pub fn is_met(&self) -> bool {
+        self.records == 0 || (self.bytes == 0 && !self.is_empty)
+    }
+}
+
+/// Consecutive offsets that a member has acquired.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AcquiredRange {
+    /// The first offset.
+    pub first: Offset,
+    /// The last offset, inclusive.
+    pub last: Offset,
+    /// The number of this delivery, from 1.
+    pub delivery_count: i16,
+}
+
+/// What a member has acquired.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Acquisition {
+    /// The offsets, in order.
+    pub ranges: Vec<AcquiredRange>,
+    /// The bytes of their batches, in order.
+    pub bytes: Vec<ops::Range<u64>>,
+}
+
+/// An acquisition under way.
+struct Taking<'a> {
+    demand: &'a mut Demand,
+    /// Records that this partition may still give.
+    records: i64,
+    is_exact: bool,
+    is_throttled: bool,
+    taken: Acquisition,
+}
+
+impl Taking<'_> {
+    /// Whether a range may follow those taken. A record that crashes its consumers must not take
+    /// its neighbours to the limit: late deliveries are halved, and the last goes alone.
+    fn admit(&mut self, range: &Range, limit: i16) -> bool {
+        let (count, is_first) = (range.delivery_count, self.taken.ranges.is_empty());
+        let late = (limit / 2 + limit % 2).max(2);
+        if count < late {
+            return true;
+        }
+        if count >= limit - 1 {
+            (self.records, self.is_exact) = (1, true);
+            return is_first;
+        }
+        if is_first {
+            let share = (range.span >> (count - late + 1).min(62)).max(1);
+            self.records = if self.is_exact { self.records.min(share) } else { share };
+            (self.is_exact, self.is_throttled) = (true, true);
+        }
+        self.is_throttled
+    }
+
+    /// Takes consecutive batches, from the one with `next` up to the one that reaches `wanted`.
+    /// Returns where the batches end; `next` if not even one fits.
+    fn take_batches(&mut self, extents: &[Extent], next: Offset, wanted: Offset) -> Offset {
+        let mut until = next;
+        for extent in extents {
+            if until >= wanted || extent.first > until || extent.is_aborted || !self.add(extent) {
+                break;
+            }
+            until = extent.end;
+        }
+        until
+    }
+
+    fn add(&mut self, extent: &Extent) -> bool {
+        let last = self.taken.bytes.last_mut();
+        if last.as_ref().is_some_and(|last| last.end == extent.bytes.end) {
+            return true;
+        }
+        let len = extent.bytes.end - extent.bytes.start;
+        let fits = len <= self.demand.bytes || self.demand.is_empty;
+        (self.demand.bytes, self.demand.is_empty) = (self.demand.bytes.saturating_sub(len), false);
+        match last {
+            _ if !fits => {}
+            Some(last) if last.end == extent.bytes.start => last.end = extent.bytes.end,
+            _ => self.taken.bytes.push(extent.bytes.clone()),
+        }
+        fits
+    }
+
+    fn note(&mut self, first: Offset, end: Offset, delivery_count: i16) {
+        let (len, last) = (end.0 - first.0, end.plus(-1));
+        self.records -= len;
+        self.demand.records =
+            self.demand.records.saturating_sub(len.try_into().unwrap_or(u32::MAX));
+        // First deliveries of whole batches keep the ranges that the batch size has made.
+        let may_merge = self.is_exact || delivery_count > 1;
+        match self.taken.ranges.last_mut() {
+            Some(before)
+                if may_merge
+                    && before.last.plus(1) == first
+                    && before.delivery_count == delivery_count =>
+            {
+                before.last = last;
+            }
+            _ => self.taken.ranges.push(AcquiredRange { first, last, delivery_count }),
+        }
+    }
+}
+
+impl SharePartition {
+    /// The offset from which no further batch enters the window. Accepted records make room while
+    /// their write is in flight, but only for one more window.
+    fn window_end(&self, config: &ShareGroupConfig) -> Offset {
+        let most = i64::from(config.max_record_locks);
+        self.horizon.plus(most).min(self.start().plus(2 * most))
+    }
+
+    /// The next offset to deliver, which the log may not have yet; `None` while the window is full.
+    #[must_use]
+    pub fn next_offset(&self, config: &ShareGroupConfig) -> Option<Offset> {
+        let (window_end, end) = (self.window_end(config), self.ranges.end());
+        let next = match self.ranges.indexes().available.first() {
+            Some(first) => Some(*first).filter(|first| *first < window_end.plus(OVERRUN)),
+            None => Some(end).filter(|end| *end < window_end),
+        };
+        next.filter(|_| self.has_stored_start())
+    }
+
+    /// Acquires records under `lock`, and lowers the demand by them.
+    ///
+    /// `extents` are all batches of the log from [`next_offset`](Self::next_offset) up to some
+    /// offset. Offsets in a hole before a batch have no record, and are archived.
+    pub fn acquire(
+        &mut self,
+        extents: &[Extent],
+        demand: &mut Demand,
+        lock: &Lock,
+        config: &ShareGroupConfig,
+    ) -> Acquisition {
+        let (records, is_exact) = (i64::from(demand.records), demand.is_exact);
+        let taken = Acquisition::default();
+        let mut taking = Taking { demand, records, is_exact, is_throttled: false, taken };
+        while taking.records > 0
+            && let Some(next) = self.next_offset(config)
+        {
+            let extents = &extents[extents.partition_point(|extent| extent.end <= next)..];
+            let Some(extent) = extents.first() else { break };
+            if next < extent.first || extent.is_aborted {
+                let readable = extents.iter().find(|extent| !extent.is_aborted);
+                let last = &extents[extents.len() - 1];
+                self.skip(next, readable.map_or(last.end, |extent| extent.first));
+            } else if !self.take_range(next, extents, &mut taking, lock, config) {
+                break;
+            }
+        }
+        taking.taken
+    }
+
+    /// Archives the available offsets from `next` on, at most up to `until`.
+    fn skip(&mut self, next: Offset, until: Offset) {
+        if next == self.ranges.end() {
+            self.ranges.push(Range::new(next, until, DeliveryState::Available));
+        }
+        let until = self.ranges.get(next).map_or(until, |range| range.end.min(until));
+        self.ranges.update_between(next, until, |range, _| {
+            (range.state, range.durability) = (DeliveryState::Archived, Durability::Dirty);
+        });
+        self.advance();
+    }
+
+    /// Acquires one range at `next`, whose batch is the first extent. Returns whether it could.
+    fn take_range(
+        &mut self,
+        next: Offset,
+        extents: &[Extent],
+        taking: &mut Taking<'_>,
+        lock: &Lock,
+        config: &ShareGroupConfig,
+    ) -> bool {
+        let window_end = self.window_end(config);
+        let mut bound = window_end.plus(OVERRUN);
+        let mut most = i64::MAX;
+        match self.ranges.get(next) {
+            Some(range) if !taking.admit(range, config.delivery_limit) => return false,
+            Some(range) => bound = bound.min(range.end),
+            None => {
+                taking.records = taking.records.min(window_end.0 - next.0);
+                if !taking.is_exact {
+                    most = i64::from(taking.demand.batch_size.max(1));
+                }
+            }
+        }
+        let wanted = next.plus(taking.records.min(most)).min(bound);
+        let batches_end = taking.take_batches(extents, next, wanted);
+        if batches_end == next {
+            return false;
+        }
+        if next == self.ranges.end() {
+            self.ranges.push(Range::new(next, batches_end, DeliveryState::Available));
+        }
+        let (end, mut count) = (batches_end.min(if taking.is_exact { wanted } else { bound }), 0);
+        self.ranges.update_between(next, end, |range, _| {
+            count = range.delivery_count.saturating_add(1);
+            (range.state, range.delivery_count) = (DeliveryState::Acquired, count);
+            range.lock = Some(lock.clone());
+        });
+        if count > 1 {
+            self.redeliveries += end.0.abs_diff(next.0);
+        }
+        taking.note(next, end, count);
+        true
+    }
+
+    /// Takes back an acquisition that its member has never seen, so that it counts as no delivery.
+    pub fn undo(&mut self, member: &str, ranges: &[AcquiredRange]) {
+        for acquired in ranges {
+            self.ranges.update_between(acquired.first, acquired.last.plus(1), |range, len| {
+                if range.is_held_by(member) && range.delivery_count == acquired.delivery_count {
+                    (range.state, range.lock) = (DeliveryState::Available, None);
+                    range.delivery_count -= 1;
+                    if range.delivery_count > 0 {
+                        self.redeliveries = self.redeliveries.saturating_sub(len);
+                    }
+                }
+            });
+        }
+    }
+}

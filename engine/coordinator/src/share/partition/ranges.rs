@@ -1,0 +1,248 @@
+//! The offsets in flight, as consecutive ranges of one state. Indexes answer each question of a
+//! request or a timer without a walk, so the cost of a record does not grow with the members.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::id::{Instant, Offset};
+use crate::share::DeliveryState;
+
+/// A member's hold on records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Lock {
+    /// The holder.
+    pub member: Arc<str>,
+    /// When the member acquired the records.
+    pub since: Instant,
+    /// When the lock expires.
+    pub until: Instant,
+}
+
+/// How far the share coordinator knows a range's state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Durability {
+    Stored,
+    /// The next write has the range.
+    Dirty,
+    /// The write in flight has it.
+    Writing,
+}
+
+/// Consecutive offsets with one state.
+#[derive(Clone, Debug)]
+pub(super) struct Range {
+    /// The offset behind the last.
+    pub(super) end: Offset,
+    pub(super) state: DeliveryState,
+    pub(super) delivery_count: i16,
+    /// The offsets that entered the window together with these. Late deliveries halve that number.
+    pub(super) span: i64,
+    /// An acknowledged range keeps its lock until it is stored, for a rollback. It is frozen then.
+    pub(super) lock: Option<Lock>,
+    pub(super) durability: Durability,
+}
+
+impl Range {
+    pub(super) fn new(first: Offset, end: Offset, state: DeliveryState) -> Range {
+        let (span, durability) = (end.0 - first.0, Durability::Stored);
+        Range { end, state, delivery_count: 0, span, lock: None, durability }
+    }
+
+    pub(super) fn is_finished(&self) -> bool {
+        matches!(self.state, DeliveryState::Acknowledged | DeliveryState::Archived)
+    }
+
+    /// The lock of an acquired range.
+    pub(super) fn holder(&self) -> Option<&Lock> {
+        self.lock.as_ref().filter(|_| self.state == DeliveryState::Acquired)
+    }
+
+    pub(super) fn is_held_by(&self, member: &str) -> bool {
+        self.holder().is_some_and(|lock| *lock.member == *member)
+    }
+}
+
+/// What the indexes know of a range. The default is that of no range.
+#[derive(Clone, Copy, Default)]
+struct Marks {
+    is_available: bool,
+    is_dead: bool,
+    is_dirty: bool,
+    is_writing: bool,
+    expiry: Option<Instant>,
+    finished: i64,
+    acquired: i64,
+}
+
+impl Marks {
+    fn of(first: Offset, range: &Range) -> Marks {
+        let (len, holder) = (range.end.0 - first.0, range.holder());
+        Marks {
+            is_available: range.state == DeliveryState::Available && range.lock.is_none(),
+            is_dead: range.state == DeliveryState::Archiving
+                && range.durability == Durability::Stored,
+            is_dirty: range.durability == Durability::Dirty,
+            is_writing: range.durability == Durability::Writing,
+            expiry: holder.map(|lock| lock.until),
+            finished: if range.is_finished() { len } else { 0 },
+            acquired: if holder.is_some() { len } else { 0 },
+        }
+    }
+}
+
+/// The first offsets of the ranges of each kind, and sums over all ranges.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Indexes {
+    pub(super) available: BTreeSet<Offset>,
+    /// Ranges that are stored as Archiving, and so are due for the dead-letter topic.
+    pub(super) dead: BTreeSet<Offset>,
+    pub(super) dirty: BTreeSet<Offset>,
+    pub(super) writing: BTreeSet<Offset>,
+    pub(super) expiries: BTreeSet<(Instant, Offset)>,
+    pub(super) finished: i64,
+    pub(super) acquired: i64,
+}
+
+impl Indexes {
+    fn replace(&mut self, first: Offset, old: Marks, new: Marks) {
+        for (index, was, is) in [
+            (&mut self.available, old.is_available, new.is_available),
+            (&mut self.dead, old.is_dead, new.is_dead),
+            (&mut self.dirty, old.is_dirty, new.is_dirty),
+            (&mut self.writing, old.is_writing, new.is_writing),
+        ] {
+            if is && !was {
+                index.insert(first);
+            } else if was && !is {
+                index.remove(&first);
+            }
+        }
+        if old.expiry != new.expiry {
+            if let Some(expiry) = old.expiry {
+                self.expiries.remove(&(expiry, first));
+            }
+            self.expiries.extend(new.expiry.map(|expiry| (expiry, first)));
+        }
+        self.finished += new.finished - old.finished;
+        self.acquired += new.acquired - old.acquired;
+    }
+}
+
+/// Ranges that cover `start..end` without a hole.
+#[derive(Clone, Debug)]
+pub(super) struct Ranges {
+    start: Offset,
+    end: Offset,
+    all: BTreeMap<Offset, Range>,
+    indexes: Indexes,
+}
+
+impl Ranges {
+    pub(super) fn new(start: Offset) -> Ranges {
+        Ranges { start, end: start, all: BTreeMap::new(), indexes: Indexes::default() }
+    }
+
+    pub(super) fn start(&self) -> Offset {
+        self.start
+    }
+
+    pub(super) fn end(&self) -> Offset {
+        self.end
+    }
+
+    pub(super) fn indexes(&self) -> &Indexes {
+        &self.indexes
+    }
+
+    /// The range that starts at `first`.
+    pub(super) fn get(&self, first: Offset) -> Option<&Range> {
+        self.all.get(&first)
+    }
+
+    /// The ranges that have offsets in `from..to`, each with its first offset.
+    pub(super) fn between(
+        &self,
+        from: Offset,
+        to: Offset,
+    ) -> impl Iterator<Item = (Offset, &Range)> {
+        let first = self.all.range(..=from).next_back().map_or(from, |(first, _)| *first);
+        let all = self.all.range(first..).map(|(first, range)| (*first, range));
+        let overlaps =
+            move |(first, range): &(Offset, &Range)| from.max(*first) < to.min(range.end);
+        all.take_while(overlaps)
+    }
+
+    /// Adds a range at the end.
+    pub(super) fn push(&mut self, range: Range) {
+        assert!(range.end > self.end, "a range up to {} follows {}", range.end, self.end);
+        let first = std::mem::replace(&mut self.end, range.end);
+        self.insert(first, range);
+    }
+
+    fn insert(&mut self, first: Offset, range: Range) {
+        self.indexes.replace(first, Marks::default(), Marks::of(first, &range));
+        self.all.insert(first, range);
+    }
+
+    /// Changes the range that starts at `first`.
+    pub(super) fn update(&mut self, first: Offset, change: impl FnOnce(&mut Range)) {
+        let range = self.all.get_mut(&first).expect("a range starts there");
+        let old = Marks::of(first, range);
+        change(range);
+        self.indexes.replace(first, old, Marks::of(first, range));
+    }
+
+    /// Changes the offsets `from..to`, as far as they are in flight. `change` gets each range with
+    /// its number of offsets.
+    pub(super) fn update_between(
+        &mut self,
+        from: Offset,
+        to: Offset,
+        mut change: impl FnMut(&mut Range, u64),
+    ) {
+        if from >= to {
+            return;
+        }
+        self.split(from);
+        self.split(to);
+        for (first, range) in self.all.range_mut(from..to) {
+            let old = Marks::of(*first, range);
+            change(range, range.end.0.abs_diff(first.0));
+            self.indexes.replace(*first, old, Marks::of(*first, range));
+        }
+    }
+
+    fn split(&mut self, at: Offset) {
+        let Some((&first, range)) = self.all.range(..at).next_back() else { return };
+        if range.end > at {
+            let rest = range.clone();
+            self.update(first, |range| range.end = at);
+            self.insert(at, rest);
+        }
+    }
+
+    /// Forgets the offsets below `start`.
+    pub(super) fn start_at(&mut self, start: Offset) {
+        self.split(start);
+        while let Some(entry) = self.all.first_entry().filter(|entry| *entry.key() < start) {
+            let (first, range) = entry.remove_entry();
+            self.indexes.replace(first, Marks::of(first, &range), Marks::default());
+        }
+        (self.start, self.end) = (self.start.max(start), self.end.max(start));
+    }
+
+    /// Panics unless the ranges are consecutive and the indexes match them.
+    pub(super) fn check(&self) {
+        let (mut next, mut indexes) = (self.start, Indexes::default());
+        for (first, range) in &self.all {
+            assert!(*first == next && range.end > next, "{range:?} at {first} follows {next}");
+            let is_acquired = range.state == DeliveryState::Acquired;
+            let is_frozen = range.lock.is_some() && !is_acquired;
+            assert!(!is_acquired || range.lock.is_some(), "{range:?} has no holder");
+            assert!(!is_frozen || range.durability != Durability::Stored, "{range:?} is frozen");
+            indexes.replace(*first, Marks::default(), Marks::of(*first, range));
+            next = range.end;
+        }
+        assert_eq!((next, &indexes), (self.end, &self.indexes));
+    }
+}
