@@ -341,3 +341,6 @@ fn held(value: &mut Reader<'_>, member_epoch: Epoch) -> Result<HeldTasks, Decode
     }
     Ok(held)
 }
+
+#[cfg(test)]
+mod tests;

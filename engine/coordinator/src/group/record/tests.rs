@@ -6,7 +6,7 @@ use crate::id::{LeaderEpoch, Offset, Timestamp, TopicId};
 
 const TIME: Timestamp = Timestamp(1_700_000_000_000);
 
-fn bytes(hex: &str) -> Vec<u8> {
+pub(super) fn bytes(hex: &str) -> Vec<u8> {
     let digits: Vec<u32> = hex.chars().filter_map(|c| c.to_digit(16)).collect();
     digits.chunks(2).map(|pair| (pair[0] << 4 | pair[1]) as u8).collect()
 }

@@ -12,6 +12,7 @@ mod own_times;
 mod restart;
 mod share;
 mod stat;
+mod streams;
 mod topics;
 mod viewers;
 
