@@ -110,6 +110,7 @@ pub(super) fn share(s: &Settings, least_segment_bytes: u32) -> ShareSettings {
         initialize_retry_ms: s.count("group.share.initialize.retry.interval.ms"),
         creates_dead_letter_topics: s.bool("errors.deadletterqueue.auto.create.topics.enable"),
         dead_letter_prefix: s.text("errors.deadletterqueue.topic.name.prefix").into(),
+        message_max_bytes: s.count32("message.max.bytes"),
         state: StateSettings {
             partitions: whole(s, "share.coordinator.state.topic.num.partitions"),
             replication_factor: short("share.coordinator.state.topic.replication.factor"),

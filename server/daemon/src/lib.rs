@@ -57,6 +57,7 @@ mod signals;
 mod systemd;
 
 mod cluster_notice;
+mod dead_letter_notice;
 mod limit_log;
 mod notice;
 mod refusal;

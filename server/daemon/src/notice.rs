@@ -99,6 +99,7 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         Notice::NoSnapshot(fault) => (Severity::Warn, no_snapshot(fault)),
         Notice::LateTransaction(late) => (Severity::Warn, names.late_transaction(late)),
         Notice::Repair(partition, notice) => repair_notice::words(names.image, *partition, notice),
+        Notice::DeadLetters(notice) => crate::dead_letter_notice::words(notice),
         Notice::Cluster(notice) => cluster_notice::words(names.image, notice),
         Notice::Rebalanced(group, rebalance) => {
             let found = format!("group {group} has rebalanced: {rebalance}");

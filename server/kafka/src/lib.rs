@@ -26,6 +26,7 @@ pub mod controller;
 mod cost;
 mod creations;
 mod credentials;
+mod dead_letter_topics;
 mod fetch;
 mod fetch_context;
 mod fetch_sessions;

@@ -35,6 +35,7 @@ use crate::broker::Broker;
 use crate::certificates::RestoreCertificates;
 use crate::client::{Client, FetchSessionKey, MovedClient};
 use crate::creations::Creations;
+use crate::dead_letter_topics::DeadLetterTopics;
 use crate::fetch::follower_session;
 use crate::fetch_context::{follower_session_limits, session_limits};
 use crate::fetch_sessions::{MovedFetchSession, SessionCache, SessionCount, SessionMemory};
@@ -95,6 +96,7 @@ pub struct BrokerService {
     counters: Rc<ShardCounters>,
     monitor: Arc<Monitor>,
     log: LogNotice,
+    dead_letter_topics: Rc<DeadLetterTopics>,
     restore: Option<RestoreCertificates>,
 }
 
@@ -146,7 +148,17 @@ impl BrokerService {
             followers: view(Payer::Followers),
         };
         let Shared { buckets, restore, .. } = shared;
-        BrokerService { broker, for_peers, buckets, counters, monitor, log, restore }
+        let dead_letter_topics = Rc::default();
+        BrokerService {
+            broker,
+            for_peers,
+            buckets,
+            counters,
+            monitor,
+            log,
+            dead_letter_topics,
+            restore,
+        }
     }
 
     fn client(
@@ -225,12 +237,15 @@ impl Service for BrokerService {
 
     fn notice(&self, notice: &Notice) {
         self.counters.notice(notice);
+        self.dead_letter_topics.notice(notice);
         (self.log)(&self.broker.shard, notice);
     }
 
     fn background(&self) -> Pin<Box<dyn Future<Output = ()>>> {
         let questions = answer_questions(&self.monitor, self.counters.clone());
-        Box::pin(crate::security_upkeep::beside(self.broker.clone(), questions))
+        let (broker, topics) = (self.broker.clone(), self.dead_letter_topics.clone());
+        let both = futures_lite::future::or(questions, async move { topics.run(&broker).await });
+        Box::pin(crate::security_upkeep::beside(self.broker.clone(), both))
     }
 
     fn peer_protocol(&self) -> Option<Rc<dyn PeerProtocol>> {

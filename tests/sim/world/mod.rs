@@ -259,7 +259,7 @@ impl World {
             Notice::NotMoved(partition, to, _) => {
                 self.model.not_moved(*partition, *to) || self.is_stopping
             }
-            Notice::LateTransaction(_) | Notice::Repair(..) => false,
+            Notice::LateTransaction(_) | Notice::Repair(..) | Notice::DeadLetters(_) => false,
             Notice::NoSnapshot(SnapshotFault::Wrong(_)) => false,
             Notice::Uncleanable(..) | Notice::NoSnapshot(SnapshotFault::Unwritten(_)) => {
                 let excuses = &self.model.excuses;

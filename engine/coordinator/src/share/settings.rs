@@ -8,7 +8,7 @@ mod tests;
 use std::sync::Arc;
 
 use crate::metadata::group_config::{Bounded, GroupConfigs, dynamic_config};
-use crate::metadata::image::Image;
+use crate::metadata::image::{Image, Topic};
 use crate::metadata::record::BrokerId;
 
 pub use reset::OffsetReset;
@@ -46,6 +46,8 @@ pub struct ShareSettings {
     pub creates_dead_letter_topics: bool,
     /// `errors.deadletterqueue.topic.name.prefix`, unless a dynamic config overrides it.
     pub dead_letter_prefix: Arc<str>,
+    /// `message.max.bytes`, unless a dynamic config overrides it.
+    pub message_max_bytes: u32,
     /// The share coordinator's settings.
     pub state: StateSettings,
 }
@@ -136,6 +138,14 @@ impl ShareSettings {
         }
     }
 
+    /// The `max.message.bytes` of a dead-letter topic.
+    #[must_use]
+    pub fn max_batch_bytes(&self, image: &Image, topic: &Topic) -> usize {
+        let own = topic.configs.get("max.message.bytes").cloned();
+        let text = own.or_else(|| dynamic_config(image, self.broker, "message.max.bytes"));
+        text.and_then(|text| text.trim().parse().ok()).unwrap_or(self.message_max_bytes as usize)
+    }
+
     fn dead_letters(&self, image: &Image, own: &GroupConfigs<'_>) -> Option<DeadLetterConfig> {
         let topic = own.text("errors.deadletterqueue.topic.name")?;
         if topic.is_empty() || image.share_version() < DEAD_LETTER_LEVEL {
@@ -170,6 +180,7 @@ impl Default for ShareSettings {
             initialize_retry_ms: 30_000,
             creates_dead_letter_topics: false,
             dead_letter_prefix: "dlq.".into(),
+            message_max_bytes: 1_048_588,
             state: StateSettings::default(),
         }
     }

@@ -14,10 +14,12 @@
 //! - `verify`: a leader's `question` to a coordinator about a client's `write`
 //! - `persister`: a shard's requests to share coordinators
 //! - `high_watermarks`: those of other brokers' partitions, for the lag of share groups
-//! - `outbox`: requests to other brokers, for the last three
+//! - `dead_letters`: the records that share groups have given up, for their topics
+//! - `outbox`: requests to other brokers, for all from `markers` on
 
 mod backlog;
 mod coordinator;
+mod dead_letters;
 mod elsewhere;
 mod groups;
 mod high_watermarks;
@@ -53,6 +55,7 @@ use crate::storage::LogSlot;
 use backlog::Backlog;
 use coordinator::append_of;
 pub(crate) use coordinator::{Coordinator, NewBatch, Output, Place, Refusal};
+pub(crate) use dead_letters::DeadLetterWriter;
 use elsewhere::Asked;
 pub(crate) use high_watermarks::HighWatermarks;
 use leadership::leading;

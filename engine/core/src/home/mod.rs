@@ -308,6 +308,8 @@ impl Home {
             Answer::Producers(result) => self.join_one(id, Reply::Producers(result), cx),
             Answer::Verify(result) => self.join_one(id, Reply::Verify(result), cx),
             Answer::Share(reply) => self.shares.on_answer(id, reply, cx),
+            // Their share-partition is gone.
+            Answer::DeadLetters(_) => {}
             Answer::Read(results) => self.join_fetch(id, results, cx),
             Answer::Delete(results) => self.join_delete(id, results, cx),
             Answer::Metadata(result) => self.join_one(id, Reply::Metadata(result), cx),

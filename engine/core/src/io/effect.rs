@@ -14,6 +14,7 @@ use crate::file::{RescueFile, SegmentId, SnapshotId};
 use crate::group::history::Rebalance;
 use crate::group::name::GroupId;
 use crate::id::{DirectoryIndex, EffectId, Offset, ProducerId, ShardId, Ticket, TopicPartition};
+use crate::io::dead_letters::DeadLetterNotice;
 use crate::io::disk::DiskFull;
 use crate::io::event::{Failure, FileName};
 use crate::io::handover::PinNotice;
@@ -286,6 +287,8 @@ pub enum Notice {
     CoordinatorUnreadable(TopicPartition, String),
     /// A transaction is open for longer than any may.
     LateTransaction(LateTransaction),
+    /// Dead letters are late, incomplete or dropped. The sender bounds the rate.
+    DeadLetters(DeadLetterNotice),
     /// A partition has been moved to this directory.
     Moved(TopicPartition, DirectoryIndex),
     /// It could not be, for this reason.

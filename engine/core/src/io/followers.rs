@@ -11,6 +11,10 @@ pub struct ClusterFacts {
     pub findings: Findings,
     /// Its followers.
     pub followers: FollowerFacts,
+    /// Dead letters that it has written since the start, also on a single node.
+    pub dead_letters: u64,
+    /// Those that it has dropped.
+    pub dropped_dead_letters: u64,
     /// The active controller, if it is known. Only shard 0 of a cluster's broker knows it.
     pub controller: Option<Address>,
     /// The offset of the last metadata record that every shard has applied; likewise.

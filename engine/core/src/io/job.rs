@@ -9,6 +9,7 @@ use bytes::Bytes;
 use crate::cleaner::{Uncleanable, Work, Worked};
 use crate::group::lookup::{Lookup, Matched};
 use crate::id::{EffectId, Offset, Timestamp};
+use crate::io::dead_letters::{BuildLetters, LetterBatch};
 use crate::log::{CopiedBatch, CopyBatch};
 use crate::metadata::job::{Decided, Undecidable, Undecided};
 use crate::metadata::replay::{Replay, Replayed};
@@ -60,6 +61,8 @@ pub enum Job {
     Replay(Box<Replay>),
     /// The delta from the first image to the second.
     Compare(Arc<Image>, Arc<Image>),
+    /// A batch for a dead-letter topic.
+    DeadLetters(BuildLetters),
 }
 
 /// What a job has come to.
@@ -83,6 +86,8 @@ pub enum Finished {
     Replayed(Result<Replayed, String>),
     /// To [`Job::Compare`].
     Compared(Arc<Delta>),
+    /// To [`Job::DeadLetters`].
+    DeadLetters(LetterBatch),
 }
 
 impl Job {
@@ -99,6 +104,7 @@ impl Job {
             Job::Snapshot(snapshot) | Job::Install(snapshot) => {
                 Finished::Snapshot(snapshot.encode())
             }
+            Job::DeadLetters(build) => Finished::DeadLetters(build.run()),
             Job::Replay(replay) => Finished::Replayed(replay.run()),
             Job::Compare(old, new) => Finished::Compared(Delta::from_snapshot(&old, &new).into()),
         }

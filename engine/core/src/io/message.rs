@@ -10,6 +10,7 @@ use bytes::Bytes;
 use crate::group::request as group;
 use crate::group::request::GroupError;
 use crate::id::{BrokerEpoch, CallId, Offset, ShardId, TopicId, TopicPartition};
+use crate::io::dead_letters::DeadLetters;
 use crate::io::disk::Intake;
 use crate::io::handover::HandoverMessage;
 use crate::io::lifecycle::LifecycleMessage;
@@ -117,6 +118,8 @@ pub enum Message {
     Transaction(CallId, Box<TransactionCall>),
     /// Asks the leader of share-partitions; needs no credit, as it may be answered late.
     Share(CallId, Box<ShareCall>),
+    /// Records for a dead-letter topic (to the sender's own shard). Not cancellable.
+    DeadLetters(CallId, Box<DeadLetters>),
     /// Asks a share coordinator; needs no credit either.
     ShareCoordinator(CallId, Box<StateCall>),
     /// To the sender's own persister, which finds the share coordinator on any broker.
@@ -178,6 +181,8 @@ pub enum Answer {
     Metadata(Result<metadata::Outcome, MetadataError>),
     /// To a `Share`.
     Share(ShareReply),
+    /// To `DeadLetters`: whether they are written or given up. If not, they are to be sent again.
+    DeadLetters(bool),
     /// To a `Forward`.
     Forward(Result<Bytes, PeerFailure>),
     /// To a request of a group.

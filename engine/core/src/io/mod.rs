@@ -5,6 +5,7 @@ mod acks;
 mod append_error;
 pub mod cluster;
 pub(crate) mod context;
+pub mod dead_letters;
 pub mod disk;
 pub mod dynamic;
 pub mod effect;

@@ -12,6 +12,7 @@ use bytes::Bytes;
 
 use crate::file::SnapshotId;
 use crate::id::{BrokerEpoch, EffectId, LeaderEpoch, Offset, ProducerId, TopicPartition};
+use crate::io::dead_letters::RemoteAppend;
 use crate::io::fitness::Fitness;
 use crate::io::log_end::LogEnd;
 use crate::io::share_state::StateResult;
@@ -60,6 +61,8 @@ pub enum Channel {
     Markers(BrokerId),
     /// Questions for high watermarks, for the lag of share groups.
     Lag(BrokerId),
+    /// Dead letters for a leader.
+    DeadLetters(BrokerId),
     /// Fetches for the repair of a damaged log.
     Repair(BrokerId),
     /// Questions to a transaction coordinator.
@@ -79,6 +82,7 @@ impl Channel {
             | Channel::Probe(id)
             | Channel::Markers(id)
             | Channel::Lag(id)
+            | Channel::DeadLetters(id)
             | Channel::Repair(id)
             | Channel::ShareState(id, _)
             | Channel::Verification(id) => Some(id),
@@ -128,6 +132,8 @@ pub enum PeerRequest {
     WriteMarkers(Vec<RemoteMarker>),
     /// AddPartitionsToTxn as a partition leader.
     AddPartitions(Vec<RemoteAdd>),
+    /// Produce with `acks=all`, to different partitions.
+    Produce(Vec<RemoteAppend>),
     /// One of the APIs 83 to 87: requests of one kind and one group, each for another partition.
     ShareState(Vec<Arc<state::Request>>),
 }
@@ -159,6 +165,8 @@ pub enum PeerResponse {
     WriteMarkers(Vec<Vec<Result<(), PeerError>>>),
     /// By transaction and partition, in the order of the request.
     AddPartitions(Vec<Vec<Result<(), PeerError>>>),
+    /// In the order of the request. `InvalidRequest` stands for any fault of the batch itself.
+    Produce(Vec<Result<(), PeerError>>),
     /// In the order of the request.
     ShareState(Vec<StateResult>),
 }

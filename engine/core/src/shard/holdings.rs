@@ -59,6 +59,7 @@ impl Shard {
                 + groups.effects
                 + transactions.effects
                 + states.effects
+                + self.dead_letters.held()
                 + decisions,
             unflushed: storage.unflushed,
             lost_slabs: storage.lost_slabs,

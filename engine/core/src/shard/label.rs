@@ -167,6 +167,7 @@ impl Message {
             Message::DeclineLeadership(..) | Message::LeaderOverdue(..) => Label::of("fitness"),
             Message::Lifecycle(_) => Label::of("the broker's membership"),
             Message::Share(_, call) => Label::at("a share call", call.partitions.first().copied()),
+            Message::DeadLetters(_, all) => Label::at("dead letters", Some(all.key.partition)),
             Message::Group(_, call) => Label::at(call.request.kind(), Some(call.partition)),
             Message::Transaction(_, call) => Label::at(call.request.kind(), Some(call.partition)),
             Message::ShareCoordinator(_, call) => Label::of(call.request.kind()),
@@ -189,6 +190,7 @@ impl Answer {
             Answer::Group(_) | Answer::Transaction(_) => "a coordinator's answer",
             Answer::ShareState(_) => "a share coordinator's answer",
             Answer::Share(_) => "a share call's answer",
+            Answer::DeadLetters(_) => "the result of dead letters",
             Answer::Verify(_) => "a verification's answer",
         }
     }

@@ -59,6 +59,7 @@ impl Shard {
             Message::DeclineLeadership(partition, is_on) => self.on_declined(partition, is_on),
             Message::LeaderOverdue(leader, is_on) => self.on_overdue(leader, from, is_on),
             Message::Lifecycle(message) => self.on_lifecycle_message(from, message, cx),
+            Message::DeadLetters(id, letters) => self.dead_letters.on_letters(id, *letters, cx),
             Message::Group(id, call) => self.on_group_call(OwnerCall { from, id }, call, cx),
             Message::Persist(id, request) => self.persister.on_request(id, request, cx),
             Message::ShareCoordinator(id, call) => {
@@ -85,6 +86,8 @@ impl Shard {
             self.persister.on_answer(id, answer, cx);
         } else if self.verifier.awaits(id) {
             self.on_verified(id, answer, cx);
+        } else if self.dead_letters.awaits(id) {
+            self.dead_letters.on_answer(id, answer, cx);
         } else if self.lanes.awaits(id) {
             self.lanes.on_answer(id, answer, partitions, cx);
         } else if let Some(observer) = self.observer.as_mut().filter(|one| one.awaits(id)) {

@@ -31,7 +31,7 @@ use std::mem;
 
 use crate::channel::ControllerChannel;
 use crate::controller::ActiveController;
-use crate::coordinate::{Coordinators, HighWatermarks, Persister, Verifier};
+use crate::coordinate::{Coordinators, DeadLetterWriter, HighWatermarks, Persister, Verifier};
 use crate::group::GroupCoordinator;
 use crate::home::Home;
 use crate::id::{Instant, Now, ShardId};
@@ -71,6 +71,7 @@ pub struct Shard {
     persister: Persister,
     verifier: Verifier,
     high_watermarks: HighWatermarks,
+    dead_letters: DeadLetterWriter,
     scrubber: Scrubber,
     /// On shard 0.
     controller: Option<ActiveController>,
@@ -110,6 +111,8 @@ impl Shard {
         setup.partitions.into_iter().for_each(|adopted| partitions.adopt(adopted));
         let (shards, cluster) = (setup.shards, setup.limits.cluster);
         let state = setup.limits.groups.share.state;
+        let dead_letters =
+            DeadLetterWriter::new(setup.limits.groups.share.clone(), cluster.clone());
         Shard {
             id: setup.id,
             start: setup.start,
@@ -124,6 +127,7 @@ impl Shard {
                 &setup.image,
             ),
             high_watermarks: HighWatermarks::new(cluster.clone()),
+            dead_letters,
             repairs: Repairs::new(cluster.clone()),
             verifier: Verifier::new(cluster),
             scrubber: Scrubber::default(),
@@ -271,6 +275,7 @@ impl Shard {
             self.share_states.next_deadline(),
             self.persister.next_deadline(),
             self.verifier.next_deadline(),
+            self.dead_letters.next_deadline(),
             self.scrubber.next_deadline(),
             self.partitions.next_deadline(),
             self.applying.next_deadline(),
@@ -297,6 +302,7 @@ impl Shard {
         self.share_states.on_tick(&mut self.partitions, cx);
         self.persister.on_tick(cx);
         self.tick_verifier(cx);
+        self.dead_letters.on_tick(cx);
         self.lanes.on_tick(&mut self.partitions, cx);
         self.apply_piece(cx);
         self.repairs.on_tick(&mut self.partitions, cx);

@@ -119,6 +119,7 @@ impl Shard {
                 }
             }
             Finished::Cleaned(worked) => self.partitions.on_worked(id, *worked, cx),
+            Finished::DeadLetters(batch) => self.dead_letters.on_built(id, batch, cx),
             Finished::Copied(copied) => self.partitions.on_copied(id, copied),
             finished => self.groups.on_finished(id, finished, &mut self.partitions, cx),
         }

@@ -36,7 +36,10 @@ impl Shard {
 
     pub(super) fn report_facts(&self, ticket: Ticket, cx: &mut Context<'_>) {
         let observer = self.observer_status();
+        let (dead_letters, dropped_dead_letters) = self.dead_letters.counts();
         let facts = ClusterFacts {
+            dead_letters,
+            dropped_dead_letters,
             findings: self.findings(cx),
             followers: self.followers(),
             metadata_offset: observer.as_ref().map(|status| status.offset),

@@ -23,6 +23,8 @@ impl Shard {
             self.lanes.on_peer(id, result, &mut self.partitions, cx);
         } else if self.high_watermarks.awaits_peer(id) {
             self.high_watermarks.on_peer(id, result, cx);
+        } else if self.dead_letters.awaits_peer(id) {
+            self.dead_letters.on_peer(id, result, cx);
         } else if self.awaits_controller(id) {
             self.on_controller_peer(id, result, cx);
         } else if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.awaits_peer(id)) {

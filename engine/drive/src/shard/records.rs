@@ -33,7 +33,7 @@ impl ShardHandle {
         self.read_revocable_records(plan, || ())
     }
 
-    /// The same for a `plan` that locks its records: `revoke` is called whenever results are dropped.
+    /// The same for a `plan` that locks its records: `revoke` is called for discarded results.
     pub async fn read_revocable_records(
         &self,
         plan: impl AsyncFn() -> Results,

@@ -11,6 +11,7 @@ pub(super) fn words(image: &Image, notice: &CoordinatorNotice) -> (Severity, Ref
     let refusal = match notice {
         CoordinatorNotice::PeerFailed(broker, task, failure) => {
             let task = match task {
+                PeerTask::DeadLetters => "send dead letters to",
                 PeerTask::Markers => "send transaction markers to",
                 PeerTask::ShareState => "reach the share coordinators on",
                 PeerTask::Verification => "verify transactions with their coordinator on",

@@ -1,5 +1,5 @@
-//! ShareAcknowledge: a member of a share group accepts, releases or rejects records, or renews their
-//! locks. The response waits until their new states are durable.
+//! ShareAcknowledge: a member of a share group accepts, releases or rejects records, or renews
+//! their locks. The response waits until their new states are durable.
 
 use std::collections::BTreeMap;
 

@@ -89,6 +89,7 @@ fn is_served(result: &Result<PeerResponse, PeerFailure>) -> Option<bool> {
         }
         Ok(PeerResponse::Fetch(_, parts)) => parts.iter().map(|(_, part)| part.is_ok()).max(),
         Ok(PeerResponse::ShareState(parts)) => parts.iter().map(Result::is_ok).max(),
+        Ok(PeerResponse::Produce(parts)) => parts.iter().map(Result::is_ok).max(),
         Ok(PeerResponse::ListOffsets(parts)) => parts.iter().map(Result::is_ok).max(),
         Ok(PeerResponse::WriteMarkers(parts) | PeerResponse::AddPartitions(parts)) => {
             parts.iter().flatten().map(Result::is_ok).max()

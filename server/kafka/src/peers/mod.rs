@@ -4,6 +4,7 @@
 pub(crate) mod blocking;
 mod call;
 mod controller;
+mod dead_letters;
 mod errors;
 mod identity;
 mod own_topics;
@@ -171,6 +172,7 @@ fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
         Channel::Probe(_) => format!("broker-{broker}{LINK_PROBE}"),
         Channel::Markers(_) => format!("broker-{broker}{MARKER_SENDER}"),
         Channel::Lag(_) => format!("broker-{broker}-share-lag"),
+        Channel::DeadLetters(_) => format!("broker-{broker}-dead-letters"),
         Channel::Repair(_) => format!("broker-{broker}-repair"),
         Channel::ShareState(..) => format!("broker-{broker}{PERSISTER}"),
         Channel::Verification(_) => VERIFIER.to_owned(),

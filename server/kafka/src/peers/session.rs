@@ -18,6 +18,7 @@ use corelog_wire::writer::Piece;
 use crate::peer_versions::PeerVersions;
 use crate::peers::call::{PeerCall, ResponseOf, Sender};
 use crate::peers::controller::{AllocateProducerIds, AlterPartition, AssignDirectories};
+use crate::peers::dead_letters::Produce;
 use crate::peers::errors::malformed;
 use crate::peers::identity::Identity;
 use crate::peers::own_topics::OwnTopics;
@@ -183,6 +184,7 @@ impl Session {
             PeerRequest::FetchForRepair(fetch) => self.call(RepairFetch(fetch), link).await,
             PeerRequest::ListOffsets(questions) => self.call(ListOffsets(questions), link).await,
             PeerRequest::WriteMarkers(markers) => self.call(WriteMarkers(markers), link).await,
+            PeerRequest::Produce(appends) => self.call(Produce(appends), link).await,
             PeerRequest::AddPartitions(adds) => self.call(AddPartitions(adds), link).await,
             PeerRequest::ShareState(all) => Box::pin(self.call_share_state(all, link)).await,
         }

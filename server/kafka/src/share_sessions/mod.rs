@@ -1,4 +1,4 @@
-//! Share sessions (KIP-932): the partitions that a member of a share group fetches from this broker.
+//! Share sessions (KIP-932): the partitions that a share group's member fetches from this broker.
 //!
 //! As in Kafka, a session is named by its group and member, so any connection may continue or
 //! replace it, and one table serves all shards. It ends with the connection that opened it.

@@ -18,6 +18,8 @@ pub enum CoordinatorNotice {
 pub enum PeerTask {
     /// Transaction markers for a leader.
     Markers,
+    /// Dead letters for the leader of their partition.
+    DeadLetters,
     /// Verification with a transaction coordinator.
     Verification,
     /// Requests to a share coordinator.

@@ -1,0 +1,304 @@
+//! Writes dead letters to their topic, on this broker or on its leader.
+//!
+//! A job makes one batch at a time, and the next follows when all in-sync replicas have that one.
+//! Nothing is retried here. After a failure the sender asks again, so duplicates are possible.
+
+use std::collections::BTreeMap;
+use std::mem;
+use std::sync::Arc;
+
+use crate::coordinate::outbox::{Item, Outbox, Results};
+use crate::id::{CallId, EffectId, Instant, Offset, PartitionIndex, TopicPartition};
+use crate::io::cluster::ClusterSettings;
+use crate::io::context::Context;
+use crate::io::dead_letters::{
+    BuildLetters, DeadLetterFault, DeadLetterNotice, DeadLetters, LetterBatch, RemoteAppend,
+};
+use crate::io::effect::Notice;
+use crate::io::job::{Job, RunJob};
+use crate::io::message::{Answer, Call, Message};
+use crate::io::notice::coordinator::PeerTask;
+use crate::io::peer::{Channel, PeerError, PeerFailure, PeerRequest, PeerResponse};
+use crate::io::request::{Append, AppendError};
+use crate::metadata::record::BrokerId;
+use crate::metadata::{Image, Topic, name};
+use crate::share::settings::{DEAD_LETTER_TOPIC_CONFIG, DeadLetterConfig, ShareSettings};
+
+/// Milliseconds between two notices of one condition of a topic.
+const NOTICE_MS: u64 = 60_000;
+
+/// The same for the notice that has the topic created.
+const CREATION_MS: u64 = 5_000;
+
+/// The dead letters of a shard's share-partitions that are being written.
+#[derive(Debug)]
+pub(crate) struct DeadLetterWriter {
+    settings: ShareSettings,
+    cluster: Option<Arc<ClusterSettings>>,
+    /// By their sender's call. Senders bound their number.
+    writes: BTreeMap<CallId, Write>,
+    outbox: Outbox<RemoteBatch>,
+    /// Conditions that were reported, with the time from which they are again.
+    reported: Vec<(Arc<str>, mem::Discriminant<DeadLetterFault>, Instant)>,
+    /// Records that were written, and records that were given up.
+    counts: (u64, u64),
+}
+
+#[derive(Debug)]
+struct Write {
+    letters: Arc<DeadLetters>,
+    target: TopicPartition,
+    /// The first offset that no batch has had.
+    next: Offset,
+    /// The records of the latest batch.
+    records: u64,
+    step: Step,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Building(EffectId),
+    Appending(CallId),
+    /// The batch is in the outbox.
+    Sending,
+}
+
+/// A batch for another broker.
+#[derive(Debug)]
+struct RemoteBatch {
+    call: CallId,
+    append: RemoteAppend,
+}
+
+impl Item for RemoteBatch {
+    type Key = TopicPartition;
+    type Value = ();
+
+    const TASK: PeerTask = PeerTask::DeadLetters;
+
+    fn key(&self) -> TopicPartition {
+        self.append.partition
+    }
+
+    fn partitions(&self) -> usize {
+        1
+    }
+
+    fn channel(&self, broker: BrokerId) -> Channel {
+        Channel::DeadLetters(broker)
+    }
+
+    fn request(items: &[RemoteBatch]) -> PeerRequest {
+        PeerRequest::Produce(items.iter().map(|item| item.append.clone()).collect())
+    }
+
+    fn results(response: PeerResponse) -> Option<Vec<Results>> {
+        let PeerResponse::Produce(results) = response else { return None };
+        Some(results.into_iter().map(|result| vec![result]).collect())
+    }
+}
+
+impl DeadLetterWriter {
+    pub(crate) fn new(
+        settings: ShareSettings,
+        cluster: Option<Arc<ClusterSettings>>,
+    ) -> DeadLetterWriter {
+        let (writes, outbox, reported, counts) = Default::default();
+        DeadLetterWriter { settings, cluster, writes, outbox, reported, counts }
+    }
+
+    /// Takes dead letters. The call is answered `true` when they are written or given up, and
+    /// `false` if they are to be sent again.
+    pub(crate) fn on_letters(&mut self, call: CallId, letters: DeadLetters, cx: &mut Context<'_>) {
+        let placement = cx.placement.clone();
+        match find_topic(placement.image(), &letters.config) {
+            Ok(topic) => {
+                let index = PartitionIndex(letters.key.partition.index.0 % topic.partitions.max(1));
+                let (letters, target) = (letters.into(), TopicPartition { topic: topic.id, index });
+                let write =
+                    Write { letters, target, next: Offset::ZERO, records: 0, step: Step::Sending };
+                self.build_next(call, write, cx);
+            }
+            Err(fault) => {
+                let is_given_up = fault != DeadLetterFault::ToBeCreated;
+                if is_given_up {
+                    self.counts.1 += letters.offsets(Offset::ZERO).count() as u64;
+                }
+                self.report(&letters, fault, cx);
+                answer(call, is_given_up, cx);
+            }
+        }
+    }
+
+    /// Has the next batch made, or answers if no record is left.
+    fn build_next(&mut self, call: CallId, mut write: Write, cx: &mut Context<'_>) {
+        if write.letters.offsets(write.next).next().is_none() {
+            return answer(call, true, cx);
+        }
+        let placement = cx.placement.clone();
+        let topics = [write.letters.key.partition, write.target];
+        let [Some(source), Some(target)] = topics.map(|it| placement.image().topic_by_id(it.topic))
+        else {
+            return answer(call, false, cx);
+        };
+        let job = BuildLetters {
+            letters: write.letters.clone(),
+            source: source.name.clone(),
+            from: write.next,
+            max_bytes: self.settings.max_batch_bytes(placement.image(), target),
+            now: cx.now.wall,
+        };
+        let id = cx.next_effect();
+        cx.fx.jobs.push(RunJob { id, job: Job::DeadLetters(job) });
+        write.step = Step::Building(id);
+        self.writes.insert(call, write);
+    }
+
+    fn take(&mut self, step: Step) -> (CallId, Write) {
+        let found = self.writes.extract_if(.., |_, write| write.step == step).next();
+        found.expect("a write awaits this step")
+    }
+
+    /// Sends a batch to the leader of its partition.
+    pub(crate) fn on_built(&mut self, id: EffectId, built: LetterBatch, cx: &mut Context<'_>) {
+        let (call, mut write) = self.take(Step::Building(id));
+        let LetterBatch { header, batch, next, lacks_copies } = built;
+        (write.next, write.records) = (next, header.count().into());
+        if lacks_copies {
+            self.report(&write.letters, DeadLetterFault::NotCopied, cx);
+        }
+        let partition = write.target;
+        let leader = cx.placement.image().partition(partition).map(|state| state.leader);
+        match (leader, self.cluster.clone()) {
+            (None, _) | (Some(BrokerId::NONE), Some(_)) => {
+                let fault = DeadLetterFault::Delayed("the partition has no leader".to_owned());
+                return self.on_written(call, write, Err(fault), cx);
+            }
+            (Some(leader), Some(cluster)) if leader != self.settings.broker => {
+                let topic = write.letters.config.topic.clone();
+                let item = RemoteBatch { call, append: RemoteAppend { topic, partition, batch } };
+                write.step = Step::Sending;
+                self.outbox.push(leader, item, &cluster, cx);
+            }
+            _ => {
+                let (id, append) = (cx.next_call(), Append::new(partition, header, batch));
+                write.step = Step::Appending(id);
+                cx.send(cx.route(partition), Message::Call(id, Call::Append(vec![append])));
+            }
+        }
+        self.writes.insert(call, write);
+    }
+
+    pub(crate) fn awaits(&self, id: CallId) -> bool {
+        self.writes.values().any(|write| write.step == Step::Appending(id))
+    }
+
+    pub(crate) fn on_answer(&mut self, id: CallId, answer: Answer, cx: &mut Context<'_>) {
+        let (call, write) = self.take(Step::Appending(id));
+        let Answer::Append(mut results) = answer else { unreachable!("an append was called") };
+        let result = match results.pop().expect("an owner answers each part") {
+            Ok(_) => Ok(()),
+            Err(AppendError::TooLarge { .. }) => Err(DeadLetterFault::Refused),
+            Err(error) => Err(DeadLetterFault::Delayed(format!("error {error:?}"))),
+        };
+        self.on_written(call, write, result, cx);
+    }
+
+    pub(crate) fn awaits_peer(&self, id: EffectId) -> bool {
+        self.outbox.awaits(id)
+    }
+
+    pub(crate) fn on_peer(
+        &mut self,
+        id: EffectId,
+        result: Result<PeerResponse, PeerFailure>,
+        cx: &mut Context<'_>,
+    ) {
+        let cluster = self.cluster.as_ref().expect("a single node has no peers");
+        self.outbox.on_peer(id, result, cluster, cx);
+        self.on_tick(cx);
+    }
+
+    /// Takes the results of other brokers.
+    pub(crate) fn on_tick(&mut self, cx: &mut Context<'_>) {
+        self.outbox.on_tick(cx);
+        while let Some((RemoteBatch { call, .. }, results)) = self.outbox.next_done() {
+            let write = self.writes.remove(&call).expect("a batch in the outbox has its write");
+            let result = results[0].map_err(|error| match error {
+                PeerError::InvalidRequest => DeadLetterFault::Refused,
+                error => DeadLetterFault::Delayed(PeerFailure::Refused(error).to_string()),
+            });
+            self.on_written(call, write, result, cx);
+        }
+    }
+
+    fn on_written(
+        &mut self,
+        call: CallId,
+        write: Write,
+        result: Result<(), DeadLetterFault>,
+        cx: &mut Context<'_>,
+    ) {
+        match result {
+            Ok(()) => self.counts.0 += write.records,
+            Err(DeadLetterFault::Refused) => {
+                self.counts.1 += write.records;
+                self.report(&write.letters, DeadLetterFault::Refused, cx);
+            }
+            Err(fault) => {
+                self.report(&write.letters, fault, cx);
+                return answer(call, false, cx);
+            }
+        }
+        self.build_next(call, write, cx);
+    }
+
+    fn report(&mut self, letters: &DeadLetters, fault: DeadLetterFault, cx: &mut Context<'_>) {
+        let (now, topic, kind) = (cx.now.instant, &letters.config.topic, mem::discriminant(&fault));
+        self.reported.retain(|(.., until)| *until > now);
+        if self.reported.iter().any(|(name, reported, _)| name == topic && *reported == kind) {
+            return;
+        }
+        let pause_ms = if fault == DeadLetterFault::ToBeCreated { CREATION_MS } else { NOTICE_MS };
+        self.reported.push((topic.clone(), kind, now.plus_ms(pause_ms)));
+        let (group, topic) = (letters.key.group.clone(), topic.clone());
+        cx.notice(Notice::DeadLetters(DeadLetterNotice { group, topic, fault }));
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        self.outbox.next_deadline()
+    }
+
+    /// Calls that are not answered.
+    pub(crate) fn held(&self) -> usize {
+        self.writes.len()
+    }
+
+    /// The records that were written since the start, and those that were given up.
+    pub(crate) fn counts(&self) -> (u64, u64) {
+        self.counts
+    }
+}
+
+/// The dead-letter topic, if it exists and may be written.
+fn find_topic<'a>(
+    image: &'a Image,
+    config: &DeadLetterConfig,
+) -> Result<&'a Arc<Topic>, DeadLetterFault> {
+    name::check(&config.topic).map_err(|_| DeadLetterFault::InvalidName)?;
+    if !config.has_prefix || config.topic.starts_with("__") {
+        return Err(DeadLetterFault::WrongPrefix);
+    }
+    let topic = image.topic(&config.topic).ok_or(match config.creates_topic {
+        true => DeadLetterFault::ToBeCreated,
+        false => DeadLetterFault::Missing,
+    })?;
+    match topic.configs.get(DEAD_LETTER_TOPIC_CONFIG) {
+        Some(switch) if switch.trim().eq_ignore_ascii_case("true") => Ok(topic),
+        _ => Err(DeadLetterFault::NotEnabled),
+    }
+}
+
+fn answer(call: CallId, is_done: bool, cx: &mut Context<'_>) {
+    cx.send(cx.shard, Message::Answer(call, Answer::DeadLetters(is_done)));
+}

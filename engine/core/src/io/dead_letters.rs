@@ -1,0 +1,200 @@
+//! Records that a share group has given up, and the job that makes batches of them for the group's
+//! dead-letter topic (KIP-1191).
+
+use std::iter::Peekable;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::id::{Offset, Timestamp, TopicPartition};
+use crate::record::batch::HEADER_LEN;
+use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Record, Records, split};
+use crate::share::ShareKey;
+use crate::share::partition::DeadRange;
+use crate::share::settings::DeadLetterConfig;
+
+/// Bytes after which a batch takes no further record.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// Bytes to which a source batch may expand. The records of a larger one are not copied.
+const MAX_EXPANDED_BYTES: u64 = 64 << 20;
+
+/// The most bytes of a record besides its key, its value and the text of its headers.
+const RECORD_OVERHEAD: usize = 64;
+
+/// Records of one share-partition that are to be written to its dead-letter topic.
+#[derive(Clone, Debug)]
+pub struct DeadLetters {
+    /// The share-partition.
+    pub key: ShareKey,
+    /// Where the records go.
+    pub config: DeadLetterConfig,
+    /// The records, in the order of their offsets.
+    pub ranges: Vec<DeadRange>,
+    /// Consecutive pieces of the batches that contain the records, if those are to be copied.
+    pub batches: Vec<Bytes>,
+}
+
+impl DeadLetters {
+    /// Each offset from `from` on, with its range.
+    pub(crate) fn offsets(&self, from: Offset) -> impl Iterator<Item = (Offset, DeadRange)> + '_ {
+        self.ranges.iter().flat_map(move |range| {
+            (range.first.0.max(from.0)..=range.last.0).map(|offset| (Offset(offset), *range))
+        })
+    }
+}
+
+/// A batch for a partition that another broker leads.
+#[derive(Clone, Debug)]
+pub struct RemoteAppend {
+    /// The name of the partition's topic.
+    pub topic: Arc<str>,
+    /// The partition.
+    pub partition: TopicPartition,
+    /// One batch.
+    pub batch: Bytes,
+}
+
+/// A condition of a dead-letter topic that an operator should know of.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeadLetterNotice {
+    /// The share group.
+    pub group: Arc<str>,
+    /// Its dead-letter topic.
+    pub topic: Arc<str>,
+    /// The condition.
+    pub fault: DeadLetterFault,
+}
+
+/// Why dead letters are late, incomplete or not written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DeadLetterFault {
+    /// The topic is missing, and the broker is to create it. The records wait.
+    ToBeCreated,
+    /// The write has failed for this reason, and is repeated.
+    Delayed(String),
+    /// Records are written without key and value, since those are too large or unreadable.
+    NotCopied,
+    /// The topic is missing, and the broker may not create it.
+    Missing,
+    /// No topic can have the name.
+    InvalidName,
+    /// The name lacks the required prefix, or is that of an internal topic.
+    WrongPrefix,
+    /// The topic's config does not allow dead letters.
+    NotEnabled,
+    /// The topic's leader has refused a batch for good.
+    Refused,
+}
+
+/// Makes the next batch of some dead letters.
+#[derive(Debug)]
+pub struct BuildLetters {
+    pub(crate) letters: Arc<DeadLetters>,
+    /// The name of the records' topic.
+    pub(crate) source: Arc<str>,
+    /// The first offset that earlier batches lack.
+    pub(crate) from: Offset,
+    /// The dead-letter topic's `max.message.bytes`.
+    pub(crate) max_bytes: usize,
+    pub(crate) now: Timestamp,
+}
+
+/// The result of [`BuildLetters`].
+#[derive(Clone, Debug)]
+pub struct LetterBatch {
+    pub(crate) header: BatchHeader,
+    pub(crate) batch: Bytes,
+    /// The offset behind its last source record.
+    pub(crate) next: Offset,
+    /// Whether a record that was to be copied has only its headers.
+    pub(crate) lacks_copies: bool,
+}
+
+/// A batch that is being made.
+struct Draft<'a> {
+    job: &'a BuildLetters,
+    builder: BatchBuilder,
+    next: Offset,
+    lacks_copies: bool,
+}
+
+impl BuildLetters {
+    /// Takes records while they fit, and at least one. Holds one decompressed batch at a time.
+    pub(crate) fn run(&self) -> LetterBatch {
+        let builder = BatchBuilder::new(Codec::None);
+        let mut draft = Draft { job: self, builder, next: self.from, lacks_copies: false };
+        let mut offsets = self.letters.offsets(self.from).peekable();
+        let source = Bytes::from(self.letters.batches.concat());
+        let has_room = split(&source)
+            .map_while(Result::ok)
+            .all(|(header, batch)| draft.copy(&header, &batch, &mut offsets));
+        if has_room {
+            offsets.all(|(offset, range)| draft.add(offset, range, None));
+        }
+        let Draft { builder, next, lacks_copies, .. } = draft;
+        let batch = builder.build().expect("a batch of dead letters is far below 2 GiB");
+        let header = BatchHeader::parse(&batch).expect("an offset was left for the batch");
+        LetterBatch { header, batch, next, lacks_copies }
+    }
+}
+
+impl Draft<'_> {
+    /// Adds the offsets up to the end of a source batch. Returns whether they have all fitted.
+    fn copy(
+        &mut self,
+        header: &BatchHeader,
+        batch: &[u8],
+        offsets: &mut Peekable<impl Iterator<Item = (Offset, DeadRange)>>,
+    ) -> bool {
+        let is_covered = |(offset, _): &(Offset, DeadRange)| *offset <= header.last_offset();
+        if header.is_control() || !offsets.peek().is_some_and(is_covered) {
+            return true;
+        }
+        let opened = Records::open(header, batch, MAX_EXPANDED_BYTES).ok();
+        let mut records = opened.iter().flat_map(|all| all.iter().map_while(Result::ok)).peekable();
+        while let Some((offset, range)) = offsets.next_if(is_covered) {
+            while records.next_if(|record| record.offset < offset).is_some() {}
+            if !self.add(offset, range, records.next_if(|record| record.offset == offset)) {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Adds one dead letter, unless the batch is full.
+    fn add(&mut self, offset: Offset, range: DeadRange, record: Option<Record<'_>>) -> bool {
+        let BuildLetters { letters, source, max_bytes, now, .. } = self.job;
+        // Readers of Kafka's dead letters may compare these texts.
+        let message = match range.is_rejected {
+            true => "Offset rejected by client.",
+            false => "Offset delivery count exceeded the threshold.",
+        };
+        let numbers = [letters.key.partition.index.0.into(), offset.0, range.delivery_count.into()];
+        let [partition, number, count] = numbers.map(|number: i64| number.to_string());
+        let headers = [
+            ("__dlq.errors.topic", &**source),
+            ("__dlq.errors.partition", partition.as_str()),
+            ("__dlq.errors.offset", number.as_str()),
+            ("__dlq.errors.group", &*letters.key.group),
+            ("__dlq.errors.delivery.count", count.as_str()),
+            ("__dlq.errors.message", message),
+        ];
+        let text_bytes: usize = headers.iter().map(|(name, text)| name.len() + text.len()).sum();
+        let bytes = |record: Option<&Record<'_>>| {
+            let fields = record.into_iter().flat_map(|record| [record.key, record.value]);
+            RECORD_OVERHEAD + text_bytes + fields.flatten().map(<[u8]>::len).sum::<usize>()
+        };
+        let record = record.filter(|record| HEADER_LEN + bytes(Some(record)) <= *max_bytes);
+        let total = self.builder.uncompressed_len() + bytes(record.as_ref());
+        if self.builder.count() > 0 && total > BATCH_BYTES.min(*max_bytes) {
+            return false;
+        }
+        let headers = headers.map(|(name, text)| (name, Some(text.as_bytes())));
+        let (key, value) = record.map_or((None, None), |record| (record.key, record.value));
+        self.builder.append(NewRecord { timestamp: *now, key, value, headers: &headers });
+        self.lacks_copies |= letters.config.copies_record && record.is_none();
+        self.next = offset.plus(1);
+        true
+    }
+}
