@@ -11,6 +11,10 @@ use crate::placement::{Placement, UNASSIGNED};
 
 const SECOND: DirectoryId = DirectoryId([4; 16]);
 
+fn topic_id(number: u16) -> TopicId {
+    TopicId((u128::from(number) << 112).to_be_bytes())
+}
+
 #[derive(Default)]
 struct Run {
     controller: Controller,
@@ -20,8 +24,8 @@ struct Run {
 
 impl Run {
     /// Creates or changes a topic on brokers 1 and 2, of which so many are in the ISR.
-    fn set(&mut self, number: u8, directory: DirectoryId, in_sync: usize) {
-        let id = TopicId([number; 16]);
+    fn set(&mut self, number: u16, directory: DirectoryId, in_sync: usize) {
+        let id = topic_id(number);
         if self.controller.image.topic_by_id(id).is_none() {
             self.controller.append(Record::Topic { name: number.to_string().into(), id });
         }
@@ -31,8 +35,8 @@ impl Run {
         self.controller.append(Record::Partition(PartitionRecord { replicas, isr, ..state }));
     }
 
-    fn fail(&mut self, number: u8) {
-        let partition = TopicPartition { topic: TopicId([number; 16]), index: PartitionIndex(0) };
+    fn fail(&mut self, number: u16) {
+        let partition = TopicPartition { topic: topic_id(number), index: PartitionIndex(0) };
         self.offline.insert(partition);
         self.surveyor.revisit(partition);
     }
@@ -61,17 +65,17 @@ impl Run {
 #[test]
 fn a_pass_after_one_change_is_short_and_finds_the_same() {
     let mut run = Run::default();
-    (1..200).for_each(|number| run.set(number, DIRECTORY, 2));
+    (1..2000).for_each(|number| run.set(number, DIRECTORY, 2));
     run.passes();
     type Change = fn(&mut Run);
     let changes: [(&str, Change); 8] = [
-        ("a new topic", |it| it.set(200, UNASSIGNED, 2)),
+        ("a new topic", |it| it.set(2000, UNASSIGNED, 2)),
         ("a smaller ISR", |it| it.set(7, DIRECTORY, 1)),
         ("nothing", |_| {}),
-        ("an assignment", |it| it.set(200, SECOND, 2)),
+        ("an assignment", |it| it.set(2000, SECOND, 2)),
         ("an offline log", |it| it.fail(7)),
         ("a replaced disk", |it| it.set(90, DirectoryId([5; 16]), 2)),
-        ("a deletion", |it| it.controller.append(Record::RemoveTopic(TopicId([7; 16])))),
+        ("a deletion", |it| it.controller.append(Record::RemoveTopic(topic_id(7)))),
         ("an offline log of no topic", |it| it.fail(7)),
     ];
     for (name, change) in changes {
