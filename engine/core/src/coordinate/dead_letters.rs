@@ -12,7 +12,7 @@ use crate::id::{CallId, EffectId, Instant, Offset, PartitionIndex, TopicPartitio
 use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::dead_letters::{
-    BuildLetters, DeadLetterFault, DeadLetterNotice, DeadLetters, LetterBatch, RemoteAppend,
+    BuildLetters, DeadLetterFault, DeadLetterNotice, LetterBatch, RemoteAppend,
 };
 use crate::io::effect::Notice;
 use crate::io::job::{Job, RunJob};
@@ -20,6 +20,7 @@ use crate::io::message::{Answer, Call, Message};
 use crate::io::notice::coordinator::PeerTask;
 use crate::io::peer::{Channel, PeerError, PeerFailure, PeerRequest, PeerResponse};
 use crate::io::request::{Append, AppendError};
+use crate::io::share::DeadLetters;
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Topic, name};
 use crate::share::settings::{DEAD_LETTER_TOPIC_CONFIG, DeadLetterConfig, ShareSettings};

@@ -1,5 +1,5 @@
-//! Records that a share group has given up, and the job that makes batches of them for the group's
-//! dead-letter topic (KIP-1191).
+//! The job that makes batches for a share group's dead-letter topic (KIP-1191), and the notices
+//! about such a topic.
 
 use std::iter::Peekable;
 use std::sync::Arc;
@@ -7,11 +7,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::id::{Offset, Timestamp, TopicPartition};
+use crate::io::share::{DeadLetters, DeadRange};
 use crate::record::batch::HEADER_LEN;
 use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Record, Records, split};
-use crate::share::ShareKey;
-use crate::share::partition::DeadRange;
-use crate::share::settings::DeadLetterConfig;
 
 /// Bytes after which a batch takes no further record.
 const BATCH_BYTES: usize = 1 << 20;
@@ -21,19 +19,6 @@ const MAX_EXPANDED_BYTES: u64 = 64 << 20;
 
 /// The most bytes of a record besides its key, its value and the text of its headers.
 const RECORD_OVERHEAD: usize = 64;
-
-/// Records of one share-partition that are to be written to its dead-letter topic.
-#[derive(Clone, Debug)]
-pub struct DeadLetters {
-    /// The share-partition.
-    pub key: ShareKey,
-    /// Where the records go.
-    pub config: DeadLetterConfig,
-    /// The records, in the order of their offsets.
-    pub ranges: Vec<DeadRange>,
-    /// Consecutive pieces of the batches that contain the records, if those are to be copied.
-    pub batches: Vec<Bytes>,
-}
 
 impl DeadLetters {
     /// Each offset from `from` on, with its range.

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use crate::group::request as group;
 use crate::group::request::GroupError;
 use crate::id::{BrokerEpoch, CallId, Offset, ShardId, TopicId, TopicPartition};
-use crate::io::dead_letters::DeadLetters;
 use crate::io::disk::Intake;
 use crate::io::handover::HandoverMessage;
 use crate::io::lifecycle::LifecycleMessage;
@@ -21,7 +20,7 @@ use crate::io::request::{
     Append, AppendError, Appended, Deletion, Described, FetchPart, Fetched, FoundOffset, GroupCall,
     Lookup, MetadataError, Move, Reader, TransactionCall,
 };
-use crate::io::share::{ShareCall, ShareReply};
+use crate::io::share::{DeadLetters, ShareCall, ShareReply};
 use crate::io::share_state::{StateCall, StateResult};
 use crate::io::verify::{Verified, Verify};
 use crate::log::{Isolation, ReadError};

@@ -29,6 +29,8 @@ const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
     (ApiKey::ApiVersions, 5),
     (ApiKey::TxnOffsetCommit, 6),
     (ApiKey::DeleteGroups, 3),
+    (ApiKey::ShareFetch, 2),
+    (ApiKey::ShareAcknowledge, 2),
     (ApiKey::WriteShareGroupState, 1),
     (ApiKey::ReadShareGroupStateSummary, 1),
     (ApiKey::UnregisterController, 0),

@@ -39,6 +39,7 @@ mod recorded_host;
 mod releases;
 mod requests;
 mod security;
+mod share_fetch_requests;
 mod share_group_requests;
 mod share_state_requests;
 mod systemd;

@@ -48,6 +48,7 @@ use corelog_wire::messages::offset_for_leader_epoch::{
 };
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use corelog_wire::messages::push_telemetry::PushTelemetryRequest;
+use corelog_wire::messages::queues::QueueQuery;
 use corelog_wire::messages::sasl_authenticate::SaslAuthenticateRequest;
 use corelog_wire::messages::sasl_handshake::SaslHandshakeRequest;
 use corelog_wire::messages::sync_group::SyncGroupRequest;
@@ -55,7 +56,10 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::answers::Asker;
-use crate::{cluster_requests, share_group_requests, share_state_requests, transaction_requests};
+use crate::{
+    cluster_requests, share_fetch_requests, share_group_requests, share_state_requests,
+    transaction_requests,
+};
 
 const UNKNOWN: Uuid = Uuid([0xc0; 16]);
 /// Kafka's codes of what has configs.
@@ -94,6 +98,7 @@ pub(crate) fn ask_everything(asker: &mut Asker) {
     transaction_requests::ask_everything(asker, &names());
     cluster_requests::ask_everything(asker, &names());
     share_state_requests::ask_everything(asker, &names(), ids(topic));
+    share_fetch_requests::ask_everything(asker, &names(), ids(topic));
     changes(asker);
 }
 
@@ -124,6 +129,8 @@ fn about_the_broker(asker: &mut Asker) {
                 include_findings: include_retention,
                 verify: None,
                 activity: include_retention.then(Default::default),
+                queues: include_retention
+                    .then(|| QueueQuery { group_id: "g".into(), topics: names().into() }),
             });
         }
     }

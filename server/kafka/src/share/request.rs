@@ -99,6 +99,7 @@ pub(crate) fn error(error: ShareError) -> ApiError {
         ShareError::NotLoaded => (ErrorCode::UnknownTopicOrPartition, None),
         ShareError::InvalidRecordState(why) => (ErrorCode::InvalidRecordState, Some(why)),
         ShareError::InvalidRequest(why) => (ErrorCode::InvalidRequest, Some(why)),
+        ShareError::StateRefused => (ErrorCode::UnknownServerError, None),
         ShareError::CoordinatorUnavailable => (ErrorCode::CoordinatorNotAvailable, None),
     };
     ApiError { code, message: message.map(Str::from) }
