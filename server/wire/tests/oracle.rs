@@ -86,6 +86,7 @@ const OURS: &[&str] = &[
     "transaction_version",
     "is_cordoned",
     "ack_when_committed",
+    "delivery_complete_count",
 ];
 
 /// Fields of versions that the oracle lacks, whose names other messages have too.
