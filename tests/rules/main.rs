@@ -291,6 +291,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "lanes",
             "controller",
             "publisher",
+            "delivery",
             "coordinate",
             "scrub",
             "partition",

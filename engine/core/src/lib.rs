@@ -6,6 +6,7 @@ mod channel;
 pub mod cleaner;
 mod controller;
 mod coordinate;
+mod delivery;
 pub mod finding;
 mod home;
 pub mod io;

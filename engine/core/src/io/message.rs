@@ -20,7 +20,7 @@ use crate::io::request::{
     Append, AppendError, Appended, Deletion, Described, FetchPart, Fetched, FoundOffset, GroupCall,
     Lookup, MetadataError, Move, Reader, TransactionCall,
 };
-use crate::io::share::{DeadLetters, ShareCall, ShareReply};
+use crate::io::share::{DeadLetters, HandedQueue, ShareCall, ShareReply};
 use crate::io::share_state::{StateCall, StateResult};
 use crate::io::verify::{Verified, Verify};
 use crate::log::{Isolation, ReadError};
@@ -117,6 +117,8 @@ pub enum Message {
     Transaction(CallId, Box<TransactionCall>),
     /// Asks the leader of share-partitions; needs no credit, as it may be answered late.
     Share(CallId, Box<ShareCall>),
+    /// The share-partitions of a log that the sender hands over next.
+    ShareHandover(Vec<HandedQueue>),
     /// Records for a dead-letter topic (to the sender's own shard). Not cancellable.
     DeadLetters(CallId, Box<DeadLetters>),
     /// Asks a share coordinator; needs no credit either.

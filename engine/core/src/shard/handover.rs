@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::delivery::Delivery;
 use crate::id::{Instant, ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::Notice;
@@ -142,6 +143,7 @@ impl Handovers {
         is_applied: bool,
         is_coordinating: impl Fn(LogSlot) -> bool,
         is_rebuilding: impl Fn(TopicPartition) -> bool,
+        delivery: &mut Delivery,
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
@@ -157,7 +159,7 @@ impl Handovers {
             self.pause(delay, partitions, cx);
         } else if is_applied {
             self.freeze_next(is_rebuilding, partitions, cx);
-            self.send_drained(is_coordinating, partitions, cx);
+            self.send_drained(is_coordinating, delivery, partitions, cx);
             let queued = self.queue.first().filter(|_| self.frozen.len() < FROZEN);
             let drained = self.frozen.values().flatten().copied();
             self.due = drained.chain(queued.map(|(at, _)| *at)).chain(self.due).min();
@@ -204,6 +206,7 @@ impl Handovers {
     fn send_drained(
         &mut self,
         is_coordinating: impl Fn(LogSlot) -> bool,
+        delivery: &mut Delivery,
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
@@ -219,7 +222,10 @@ impl Handovers {
                 self.postpone(partition, now, partitions, cx);
             } else if !partitions.storage().is_flushed(slot) {
                 continue;
-            } else if !partitions.is_drained(slot) || is_coordinating(slot) {
+            } else if !partitions.is_drained(slot)
+                || is_coordinating(slot)
+                || !delivery.drain(partition)
+            {
                 let until = self.frozen.get_mut(&partition).expect("it is frozen");
                 if *until.get_or_insert(now.plus_ms(DRAIN_MS)) <= now {
                     self.postpone(partition, now.plus_ms(DELAY_MS), partitions, cx);
@@ -228,6 +234,7 @@ impl Handovers {
             } else if copied >= COPIED {
                 self.due = Some(now);
             } else {
+                delivery.hand_over(partition, to, cx);
                 copied += partitions.hand_over(slot, to, cx);
                 self.forget(partition);
             }

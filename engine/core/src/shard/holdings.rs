@@ -44,7 +44,11 @@ impl Shard {
         Holdings {
             requests,
             calls,
-            owed: partitions.calls + groups.reads + transactions.reads + states.reads,
+            owed: self.delivery.owed()
+                + partitions.calls
+                + groups.reads
+                + transactions.reads
+                + states.reads,
             watchers: partitions.watchers,
             searches: partitions.searches + self.partitions.storage().waiting_for_indexes(),
             postponed: commands
@@ -70,6 +74,7 @@ impl Shard {
     /// included. For tests: it looks at every partition.
     pub fn check(&self) {
         self.partitions.check_all();
+        self.delivery.check_all();
         self.groups.check_all();
         self.transactions.check_all();
         self.share_states.check_all();

@@ -64,6 +64,9 @@ impl Shard {
         if self.observer.as_ref().is_some_and(|observer| observer.awaits_effect(id)) {
             return Label::of("fetched metadata");
         }
+        if self.delivery.awaits_file(id) {
+            return Label::of("stored bytes for a share fetch");
+        }
         if self.scrubber.awaits(id) {
             return Label::of("stored bytes to verify");
         }
@@ -143,7 +146,7 @@ impl Message {
             Message::Call(_, Call::Move(_)) => Label::of("a request to move partitions"),
             Message::Move(partition, _) => Label::at("a step of a move", Some(*partition)),
             Message::MoveDone(_) => Label::of("a step of a move"),
-            Message::Handover(_) => Label::of("a step of a handover"),
+            Message::Handover(_) | Message::ShareHandover(_) => Label::of("a step of a handover"),
             Message::Answer(_, answer) => Label::of(answer.kind()),
             Message::ToLender(_) | Message::FromLender(_) => Label::of("a loan of the key buffer"),
             Message::LeaderThrottle(_) => Label::of("the leaders' throttle"),

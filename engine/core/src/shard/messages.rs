@@ -16,6 +16,9 @@ impl Shard {
             Message::Call(id, call) => self.on_call(OwnerCall { from, id }, call, cx),
             Message::Answer(id, answer) => self.on_answer(from, id, answer, cx),
             Message::Returned(id, part, append) => self.home.on_returned(id, part, *append, cx),
+            Message::Wake(id) if self.delivery.awaits(id) => {
+                self.delivery.on_wake(id, &self.partitions, cx);
+            }
             Message::Wake(id) => self.home.on_wake(id, cx),
             Message::Cancel(id) => self.on_cancel(OwnerCall { from, id }, cx),
             Message::Handover(message) => self.on_handover(from, message, cx),
@@ -61,6 +64,10 @@ impl Shard {
             Message::Lifecycle(message) => self.on_lifecycle_message(from, message, cx),
             Message::DeadLetters(id, letters) => self.dead_letters.on_letters(id, *letters, cx),
             Message::Group(id, call) => self.on_group_call(OwnerCall { from, id }, call, cx),
+            Message::Share(id, call) => {
+                self.delivery.on_call(OwnerCall { from, id }, &call, &self.partitions, cx);
+            }
+            Message::ShareHandover(handed) => self.delivery.on_handed(handed, cx),
             Message::Persist(id, request) => self.persister.on_request(id, request, cx),
             Message::ShareCoordinator(id, call) => {
                 let (to, asker) = ((call.partition, call.image), OwnerCall { from, id });
@@ -84,6 +91,8 @@ impl Shard {
             self.share_states.on_answer(id, answer, partitions, cx);
         } else if self.persister.awaits(id) {
             self.persister.on_answer(id, answer, cx);
+        } else if self.delivery.awaits(id) {
+            self.delivery.on_answer(id, answer, partitions, cx);
         } else if self.verifier.awaits(id) {
             self.on_verified(id, answer, cx);
         } else if self.dead_letters.awaits(id) {
@@ -116,6 +125,7 @@ impl Shard {
         if let Some(channel) = &mut self.channel {
             channel.on_cancel(call, cx);
         }
+        self.delivery.on_cancel(call, cx);
         self.groups.on_cancel(call, cx);
         self.transactions.on_cancel(call, cx);
         self.share_states.on_cancel(call, cx);

@@ -32,6 +32,7 @@ use std::mem;
 use crate::channel::ControllerChannel;
 use crate::controller::ActiveController;
 use crate::coordinate::{Coordinators, DeadLetterWriter, HighWatermarks, Persister, Verifier};
+use crate::delivery::Delivery;
 use crate::group::GroupCoordinator;
 use crate::home::Home;
 use crate::id::{Instant, Now, ShardId};
@@ -69,6 +70,7 @@ pub struct Shard {
     transactions: Coordinators<TransactionCoordinator>,
     share_states: Coordinators<StateCoordinator>,
     persister: Persister,
+    delivery: Delivery,
     verifier: Verifier,
     high_watermarks: HighWatermarks,
     dead_letters: DeadLetterWriter,
@@ -120,6 +122,7 @@ impl Shard {
             partitions,
             share_states: Coordinators::new(state, cluster.clone(), &setup.image),
             persister: Persister::new(cluster.clone()),
+            delivery: Delivery::new(setup.limits.groups.share.clone()),
             groups: Coordinators::new(setup.limits.groups, cluster.clone(), &setup.image),
             transactions: Coordinators::new(
                 setup.limits.transactions,
@@ -206,6 +209,12 @@ impl Shard {
         if self.observer.is_some() {
             self.within(now, effects, Shard::advance_observer);
         }
+        if !self.delivery.is_idle() {
+            // First, so that a coordinator on this shard gets its writes into this turn's commit.
+            self.within(now, effects, |shard, cx| {
+                shard.delivery.end_of_turn(&shard.partitions, cx)
+            });
+        }
         self.within(now, effects, |shard, cx| {
             shard.partitions.end_of_turn(cx);
             shard.scrubber.end_of_turn(shard.partitions.storage_mut(), cx);
@@ -274,6 +283,7 @@ impl Shard {
             self.transactions.next_deadline(),
             self.share_states.next_deadline(),
             self.persister.next_deadline(),
+            self.delivery.next_deadline(),
             self.verifier.next_deadline(),
             self.dead_letters.next_deadline(),
             self.scrubber.next_deadline(),
@@ -301,6 +311,7 @@ impl Shard {
         self.transactions.on_tick(&mut self.partitions, cx);
         self.share_states.on_tick(&mut self.partitions, cx);
         self.persister.on_tick(cx);
+        self.delivery.on_tick(&self.partitions, cx);
         self.tick_verifier(cx);
         self.dead_letters.on_tick(cx);
         self.lanes.on_tick(&mut self.partitions, cx);

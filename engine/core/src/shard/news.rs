@@ -43,6 +43,7 @@ impl Shard {
             PartitionNews::Role(partition) => {
                 self.lanes.on_role(partition, &mut self.partitions, cx);
                 self.follow_leadership(partition, cx);
+                self.delivery.follow_role(partition, &self.partitions, cx);
                 if let Some(watch) = &mut self.watch
                     && !self.lanes.revival().is_rebuilding(partition)
                 {
@@ -62,6 +63,9 @@ impl Shard {
 
     pub(super) fn on_done(&mut self, id: EffectId, outcome: Outcome, cx: &mut Context<'_>) {
         if let Some(outcome) = self.partitions.on_done(id, outcome, cx) {
+            if self.delivery.awaits_file(id) {
+                return self.delivery.on_done(id, outcome, &mut self.partitions, cx);
+            }
             if self.scrubber.awaits(id) {
                 if let Some(damaged) =
                     self.scrubber.on_done(id, outcome, self.partitions.storage_mut(), cx)

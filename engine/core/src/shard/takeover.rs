@@ -113,6 +113,7 @@ impl Shard {
             is_applied,
             is_coordinating,
             is_rebuilding,
+            &mut self.delivery,
             &mut self.partitions,
             cx,
         );
@@ -181,6 +182,7 @@ impl Shard {
             return self.apply(Change::Removed(partition), cx);
         }
         self.apply(Change::Altered(partition), cx);
+        self.delivery.follow_role(partition, &self.partitions, cx);
         self.take_over(partition, cx);
     }
 

@@ -1,0 +1,80 @@
+//! Passes records that are stored as Archiving to the shard's writer of dead letters, and archives
+//! them when that is done. A load resumes this, so a letter may be written twice but is not lost.
+
+use crate::delivery::cache::Run;
+use crate::delivery::queue::QueueId;
+use crate::delivery::reads::Supply;
+use crate::delivery::{Delivery, Pending};
+use crate::id::Offset;
+use crate::io::context::Context;
+use crate::io::message::Message;
+use crate::io::share::{DeadLetters, DeadRange};
+
+/// Offsets of one call.
+const OFFSETS: u32 = 1_000;
+
+/// Calls of a shard in flight.
+const CALLS: usize = 16;
+
+/// Milliseconds until the next attempt when all calls are taken, and after a failure.
+const BUSY_MS: u64 = 20;
+const RETRY_MS: u64 = 1_000;
+
+impl Delivery {
+    pub(super) fn send_letters(&mut self, id: QueueId, cx: &mut Context<'_>) {
+        let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
+        let Some(state) = &mut queue.state else { return };
+        let is_waiting = queue.has_letters_in_flight || queue.letters_pause.is_some();
+        let Some(first) = state.next_dead().filter(|_| !is_waiting) else { return };
+        let Some(config) = queue.config.dead_letters.clone() else {
+            // The group no longer has a dead-letter topic.
+            return state.archive(&state.dead(Offset(i64::MAX), u32::MAX, &queue.config));
+        };
+        if self.letters_in_flight >= CALLS {
+            queue.letters_pause = Some(cx.now.instant.plus_ms(BUSY_MS));
+            return;
+        }
+        let run = if config.copies_record { queue.cache.find(first) } else { None };
+        // Without a batch up to the readable end, compaction has removed the records.
+        let is_removed =
+            first < queue.readable && queue.reads.barren == Some((first, queue.readable));
+        if config.copies_record && run.is_none() && !is_removed {
+            if self.read(id, first, cx) != Supply::Coming {
+                self.pause_letters(id, cx);
+            }
+            return;
+        }
+        let until = run.map_or(queue.readable.max(first.plus(1)), Run::until);
+        let ranges = state.dead(until, OFFSETS, &queue.config);
+        let last = ranges.last().expect("the first offset is due").last;
+        let batches = run.map_or_else(Vec::new, |run| {
+            let extents = run.extents_from(first);
+            let extents = &extents[..extents.partition_point(|extent| extent.first <= last)];
+            let bytes =
+                extents.first().zip(extents.last()).map(|(a, z)| a.bytes.start..z.bytes.end);
+            bytes.into_iter().flat_map(|bytes| run.slices(bytes)).collect()
+        });
+        queue.has_letters_in_flight = true;
+        self.letters_in_flight += 1;
+        let call = cx.next_call();
+        self.pending.insert(call, (id, Pending::Letters(ranges.clone())));
+        let letters = DeadLetters { key: queue.key.clone(), config, ranges, batches };
+        cx.send(cx.shard, Message::DeadLetters(call, Box::new(letters)));
+    }
+
+    fn pause_letters(&mut self, id: QueueId, cx: &Context<'_>) {
+        let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
+        queue.letters_pause = Some(cx.now.instant.plus_ms(RETRY_MS));
+    }
+
+    /// The letters in flight are done, with their ranges, or have failed for now.
+    pub(super) fn on_letters(&mut self, id: QueueId, done: Option<&[DeadRange]>, cx: &Context<'_>) {
+        self.letters_in_flight -= 1;
+        let Some(queue) = self.queues.get_mut(&id) else { return };
+        queue.has_letters_in_flight = false;
+        match (done, &mut queue.state) {
+            (Some(ranges), Some(state)) => state.archive(ranges),
+            _ => self.pause_letters(id, cx),
+        }
+    }
+}

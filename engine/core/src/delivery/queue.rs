@@ -1,0 +1,248 @@
+//! One share-partition of this shard, with everything that waits for it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::delivery::cache::Cache;
+use crate::id::{CallId, Instant, LeaderEpoch, Offset, TopicPartition};
+use crate::io::context::Context;
+use crate::io::message::CallPart;
+use crate::log::{Isolation, ReadError};
+use crate::partition::Partitions;
+use crate::replica::Role;
+use crate::share::ShareKey;
+use crate::share::partition::SharePartition;
+use crate::share::settings::{ShareGroupConfig, ShareSettings};
+use crate::storage::LogSlot;
+
+/// Milliseconds after which a silent member no longer keeps the state in memory. The end of its
+/// session does that at once, but may have missed a handover.
+const SILENCE_MS: u64 = 60_000;
+
+/// Milliseconds for which unused batches stay cached.
+const CACHE_MS: u64 = 2_000;
+
+/// Failed writes in a row after which a share-partition without members is dropped all the same.
+const FAILURES: u32 = 60;
+
+/// Names one load of a share-partition, so that late answers reach no later one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct QueueId(pub(super) u64);
+
+/// A read that has failed. No other starts for a while.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stall {
+    pub(super) offset: Offset,
+    /// The error for fetches that need this offset, unless the next read may well succeed.
+    pub(super) error: Option<ReadError>,
+    pub(super) until: Instant,
+}
+
+/// The reads of a share-partition.
+#[derive(Debug, Default)]
+pub(super) struct Reads {
+    pub(super) is_in_flight: bool,
+    /// Whether it waits for the reads of other share-partitions.
+    pub(super) is_queued: bool,
+    /// The call that is woken when the high watermark moves.
+    pub(super) watch: Option<CallId>,
+    /// An offset from which a read has found nothing, and the readable end at that time.
+    pub(super) barren: Option<(Offset, Offset)>,
+    pub(super) stall: Option<Stall>,
+}
+
+/// The writes of a share-partition.
+#[derive(Debug, Default)]
+pub(super) struct Writes {
+    /// Acknowledgements that wait for the next write.
+    pub(super) next: Vec<CallPart>,
+    /// Those that wait for the write in flight.
+    pub(super) sent: Vec<CallPart>,
+    /// Whether the end of the turn looks at it.
+    pub(super) is_listed: bool,
+    pub(super) failures: u32,
+    /// Until when only acknowledgements cause a write, after a failure.
+    pub(super) pause: Option<Instant>,
+    /// Whether a handover has waited for its writes.
+    pub(super) is_draining: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Queue {
+    pub(super) id: QueueId,
+    pub(super) key: ShareKey,
+    /// `None` while its log is on the way from another shard.
+    pub(super) slot: Option<LogSlot>,
+    pub(super) leader_epoch: LeaderEpoch,
+    pub(super) state_epoch: i32,
+    /// `None` while it loads.
+    pub(super) state: Option<SharePartition>,
+    pub(super) created: Instant,
+    pub(super) config: ShareGroupConfig,
+    /// The version of the metadata that the config is of.
+    version: u64,
+    /// The offset behind the last record that the group may read.
+    pub(super) readable: Offset,
+    /// Each member's newest session, and the time of its last call.
+    pub(super) members: BTreeMap<Arc<str>, (u64, Instant)>,
+    next_sweep: Instant,
+    /// Parked fetches, by their order of arrival.
+    pub(super) waiters: BTreeMap<u64, CallPart>,
+    /// The waiters below this number have found nothing once.
+    pub(super) examined: u64,
+    pub(super) cache: Cache,
+    /// The bytes of its cache in the shard's sum.
+    pub(super) charged: u64,
+    pub(super) last_use: Instant,
+    pub(super) reads: Reads,
+    pub(super) writes: Writes,
+    pub(super) has_letters_in_flight: bool,
+    pub(super) letters_pause: Option<Instant>,
+    pub(super) is_ready: bool,
+    pub(super) timer: Option<Instant>,
+}
+
+/// The slot and leader epoch of a partition that this shard leads.
+pub(super) fn lead(
+    partition: TopicPartition,
+    partitions: &Partitions,
+) -> Result<(LogSlot, LeaderEpoch), ReadError> {
+    let slot = partitions.slot(partition).ok_or_else(|| partitions.why_missing(partition))?;
+    partitions.storage().log(slot)?;
+    match partitions.role(partition) {
+        Role::Leader { epoch } => Ok((slot, epoch)),
+        Role::None | Role::Follower { .. } => Err(ReadError::NotLeader),
+    }
+}
+
+impl Queue {
+    pub(super) fn new(
+        (id, key): (QueueId, ShareKey),
+        leader_epoch: LeaderEpoch,
+        settings: &ShareSettings,
+        cx: &Context<'_>,
+    ) -> Queue {
+        let (image, now) = (cx.placement.image(), cx.now.instant);
+        Queue {
+            id,
+            config: settings.of(image, &key.group),
+            key,
+            slot: None,
+            leader_epoch,
+            state_epoch: 0,
+            state: None,
+            created: now,
+            version: image.version(),
+            readable: Offset::ZERO,
+            members: BTreeMap::new(),
+            next_sweep: now.plus_ms(SILENCE_MS),
+            waiters: BTreeMap::new(),
+            examined: 0,
+            cache: Cache::default(),
+            charged: 0,
+            last_use: now,
+            reads: Reads::default(),
+            writes: Writes::default(),
+            has_letters_in_flight: false,
+            letters_pause: None,
+            is_ready: false,
+            timer: None,
+        }
+    }
+
+    pub(super) fn isolation(&self) -> Isolation {
+        match self.config.is_read_committed {
+            true => Isolation::ReadCommitted,
+            false => Isolation::ReadUncommitted,
+        }
+    }
+
+    /// When a lock expires that starts now.
+    pub(super) fn lock_end(&self, now: Instant) -> Instant {
+        now.plus_ms(u64::from(self.config.lock_ms.unsigned_abs()))
+    }
+
+    /// Follows the log and the group's configs. Fails unless this shard still leads the same log in
+    /// the same epoch.
+    pub(super) fn refresh(
+        &mut self,
+        settings: &ShareSettings,
+        partitions: &Partitions,
+        cx: &Context<'_>,
+    ) -> Result<(), ReadError> {
+        let (slot, epoch) = lead(self.key.partition, partitions)?;
+        if epoch != self.leader_epoch || *self.slot.get_or_insert(slot) != slot {
+            return Err(ReadError::NotLeader);
+        }
+        let (image, isolation) = (cx.placement.image(), self.isolation());
+        if std::mem::replace(&mut self.version, image.version()) != image.version() {
+            self.config = settings.of(image, &self.key.group);
+        }
+        if self.isolation() != isolation {
+            self.cache.clear();
+        }
+        let log = partitions.storage().log(slot)?;
+        self.readable = log.readable(self.isolation()).offset;
+        if let Some(state) = &mut self.state {
+            state.follow_log_start(log.watermarks().log_start());
+            self.cache.start_at(state.start());
+        }
+        Ok(())
+    }
+
+    pub(super) fn note_member(&mut self, member: &Arc<str>, session: u64, now: Instant) {
+        match self.members.get_mut(member) {
+            Some(known) => *known = (known.0.max(session), now),
+            None => _ = self.members.insert(member.clone(), (session, now)),
+        }
+    }
+
+    /// Ends what has lasted long enough. Returns the offsets whose locks have expired.
+    pub(super) fn on_time(&mut self, now: Instant) -> u64 {
+        if self.next_sweep <= now {
+            self.next_sweep = now.plus_ms(SILENCE_MS);
+            self.members.retain(|_, (_, seen)| now.ms_since(*seen) < SILENCE_MS);
+        }
+        if self.last_use.plus_ms(CACHE_MS) <= now {
+            self.cache.clear();
+        }
+        self.reads.stall.take_if(|stall| stall.until <= now);
+        self.writes.pause.take_if(|until| *until <= now);
+        self.letters_pause.take_if(|until| *until <= now);
+        self.state.as_mut().map_or(0, |state| state.expire(now, &self.config))
+    }
+
+    /// When [`on_time`](Self::on_time) has something to do.
+    pub(super) fn due(&self) -> Instant {
+        let times = [
+            self.state.as_ref().and_then(SharePartition::next_expiry),
+            (self.charged > 0).then(|| self.last_use.plus_ms(CACHE_MS)),
+            self.reads.stall.map(|stall| stall.until),
+            self.writes.pause,
+            self.letters_pause,
+        ];
+        times.into_iter().flatten().fold(self.next_sweep, Instant::min)
+    }
+
+    /// Whether the end of the turn should start a write, or confirm acknowledgements without one.
+    pub(super) fn wants_write(&self) -> bool {
+        self.state.as_ref().is_some_and(|state| {
+            let has_changes = self.writes.pause.is_none() && state.has_changes();
+            !state.is_writing() && (has_changes || !self.writes.next.is_empty())
+        })
+    }
+
+    /// Whether an acknowledgement or a write awaits its result.
+    pub(super) fn is_writing(&self) -> bool {
+        !self.writes.next.is_empty() || self.state.as_ref().is_some_and(SharePartition::is_writing)
+    }
+
+    /// Whether to drop it. Nobody tells a leader of an offset reset, which needs an empty group; so
+    /// the state goes with the last session, and the next one loads it again.
+    pub(super) fn is_unused(&self) -> bool {
+        let is_at_rest = self.state.as_ref().is_some_and(|state| {
+            (state.is_at_rest() && state.next_dead().is_none()) || self.writes.failures >= FAILURES
+        });
+        self.members.is_empty() && self.waiters.is_empty() && !self.is_writing() && is_at_rest
+    }
+}
