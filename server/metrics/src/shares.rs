@@ -1,6 +1,8 @@
-//! What the request handlers count of share groups.
+//! What the request handlers and the engine count of share groups.
 
 use std::sync::atomic::AtomicU64;
+
+use corelog_core::io::followers::ClusterFacts;
 
 /// Open share sessions, on all shards.
 pub static SESSIONS: AtomicU64 = AtomicU64::new(0);
@@ -20,4 +22,27 @@ pub(crate) struct ShareTotals {
     pub(crate) delivered: u64,
     pub(crate) redelivered: u64,
     pub(crate) acknowledged: Acknowledged,
+}
+
+/// The share-partitions that the broker leads.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct QueueTotals {
+    pub(crate) loaded: u64,
+    pub(crate) expired: u64,
+    pub(crate) writes: u64,
+    pub(crate) failed_writes: u64,
+    pub(crate) dead_letters: u64,
+    pub(crate) dropped_dead_letters: u64,
+}
+
+impl QueueTotals {
+    /// Adds those of one shard.
+    pub(crate) fn add(&mut self, facts: &ClusterFacts) {
+        self.loaded += facts.shares.partitions;
+        self.expired += facts.shares.expired;
+        self.writes += facts.shares.writes;
+        self.failed_writes += facts.shares.failed_writes;
+        self.dead_letters += facts.dead_letters;
+        self.dropped_dead_letters += facts.dropped_dead_letters;
+    }
 }

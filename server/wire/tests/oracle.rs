@@ -90,7 +90,13 @@ const OURS: &[&str] = &[
 ];
 
 /// Fields of versions that the oracle lacks, whose names other messages have too.
-const NEWER_FIELDS: &[(&str, &str)] = &[("ApiVersionsRequest", "node_id")];
+const NEWER_FIELDS: &[(&str, &str)] = &[
+    ("ApiVersionsRequest", "node_id"),
+    ("ShareFetchRequest", "share_acquire_mode"),
+    ("ShareFetchRequest", "is_renew_ack"),
+    ("ShareAcknowledgeRequest", "is_renew_ack"),
+    ("ShareAcknowledgeResponse", "acquisition_lock_timeout_ms"),
+];
 
 type TheirKey = theirs::ApiKey;
 

@@ -2,6 +2,7 @@
 
 use crate::finding::Findings;
 use crate::id::Offset;
+use crate::io::share::ShareCounts;
 use crate::metadata::image::Address;
 
 /// The part of one shard in a cluster.
@@ -11,7 +12,9 @@ pub struct ClusterFacts {
     pub findings: Findings,
     /// Its followers.
     pub followers: FollowerFacts,
-    /// Dead letters that it has written since the start, also on a single node.
+    /// Its share-partitions, also on a single node.
+    pub shares: ShareCounts,
+    /// Dead letters that it has written since the start.
     pub dead_letters: u64,
     /// Those that it has dropped.
     pub dropped_dead_letters: u64,

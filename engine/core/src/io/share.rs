@@ -77,7 +77,7 @@ pub struct Acquire {
 /// What a member has acquired of one partition; empty if there was nothing to acquire.
 #[derive(Clone, Debug, Default)]
 pub struct Acquired {
-    /// Whole batches that contain the ranges, as in a fetch: only the first piece may be a file's.
+    /// Whole batches that contain the ranges, verified and in memory.
     pub pieces: Vec<Piece>,
     /// The acquired offsets, in order.
     pub ranges: Vec<AcquiredRange>,

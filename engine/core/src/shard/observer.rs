@@ -38,6 +38,7 @@ impl Shard {
         let observer = self.observer_status();
         let (dead_letters, dropped_dead_letters) = self.dead_letters.counts();
         let facts = ClusterFacts {
+            shares: self.delivery.counts(),
             dead_letters,
             dropped_dead_letters,
             findings: self.findings(cx),

@@ -187,7 +187,7 @@ impl Collector {
         let mut traffic = counters::traffic(shards, &snapshots).await?;
         let mut logs = logs::survey(shards, image, self.is_clustered, self.max_series).await?;
         counters::count_partitions(&mut traffic, &logs, image);
-        replication::complete(shards, &snapshots, &mut logs.replication).await?;
+        logs.queues = replication::complete(shards, &snapshots, &mut logs.replication).await?;
         let lag = self.lag(shards, &snapshots[0], &logs, &mut previous, usize::MAX).await?;
         let mut directories = health::directories(shards).await?;
         for directory in &mut directories {

@@ -14,6 +14,7 @@ use super::leaders::Ranges;
 use super::replication::Leadership;
 use crate::monitor::Shards;
 use crate::report::{Problem, Replication};
+use crate::shares::QueueTotals;
 
 /// Partitions of one request to the engine: a fraction of a millisecond.
 const AT_ONCE: usize = 500;
@@ -49,6 +50,7 @@ pub struct Logs {
     /// Topics with a replica here.
     pub(crate) topic_count: u64,
     pub(crate) replication: Replication,
+    pub(crate) queues: QueueTotals,
     /// The largest.
     pub topics: Vec<TopicLogs>,
     /// The largest.

@@ -8,6 +8,7 @@ use corelog_core::metadata::record::BrokerId;
 
 use crate::monitor::{Shards, Snapshot};
 use crate::report::{Problem, Replication};
+use crate::shares::QueueTotals;
 
 /// A partition that this broker leads.
 #[derive(Clone, Copy)]
@@ -53,12 +54,14 @@ impl Leadership {
     }
 }
 
-/// Adds the brokers, the followers and the controller to the sums of a survey of logs.
+/// Adds the brokers, the followers and the controller to the sums of a survey of logs. Returns the
+/// totals of share-partitions, which the shards report with them.
 pub(super) async fn complete(
     shards: &Shards,
     snapshots: &[Snapshot],
     sums: &mut Replication,
-) -> Result<(), Problem> {
+) -> Result<QueueTotals, Problem> {
+    let mut queues = QueueTotals::default();
     let image = &snapshots[0].image;
     let own = image.broker(BrokerId(shards.identity.node_id));
     sums.is_fenced = own.is_none_or(|own| own.is_fenced);
@@ -72,6 +75,7 @@ pub(super) async fn complete(
         sums.bytes_out += snapshot.totals.replicated_bytes;
         let reply = shards.submit_to(shard, vec![Request::ClusterFacts]).await?.pop();
         let Some(Reply::ClusterFacts(facts)) = reply else { continue };
+        queues.add(&facts);
         let followers = facts.followers;
         sums.bytes_in += followers.fetched_bytes;
         sums.truncations += followers.truncations;
@@ -83,7 +87,7 @@ pub(super) async fn complete(
             sums.controller = facts.controller.as_ref().map(ToString::to_string);
         }
     }
-    Ok(())
+    Ok(queues)
 }
 
 #[cfg(test)]

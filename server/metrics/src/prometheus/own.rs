@@ -64,6 +64,24 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_share_acknowledged_records_total", &["type"])
         .help("Confirmed acknowledgements: `accept`, `release`, `reject`, `renew` or `gap`.")
         .of(acknowledged),
+    gauge("corelog_share_partitions", &[])
+        .help("Share-partitions that this broker leads and has loaded.")
+        .of(|s, out| out.add(&[], s.logs.queues.loaded)),
+    counter("corelog_share_expired_locks_total", &[])
+        .help("Records whose locks have expired without an acknowledgement.")
+        .of(|s, out| out.add(&[], s.logs.queues.expired)),
+    counter("corelog_share_state_writes_total", &[])
+        .help("Writes of share-partitions to their coordinators.")
+        .of(|s, out| out.add(&[], s.logs.queues.writes)),
+    counter("corelog_share_state_write_failures_total", &[])
+        .help("Those that have failed.")
+        .of(|s, out| out.add(&[], s.logs.queues.failed_writes)),
+    counter("corelog_share_dead_letters_total", &[])
+        .help("Records written to dead-letter topics.")
+        .of(|s, out| out.add(&[], s.logs.queues.dead_letters)),
+    counter("corelog_share_dead_letters_dropped_total", &[])
+        .help("Records archived without their dead letter; the log says why.")
+        .of(|s, out| out.add(&[], s.logs.queues.dropped_dead_letters)),
     gauge("corelog_connections", &["shard"])
         .help("Open connections.")
         .of(|s, out| out.shards(s, |shard| shard.totals.all_connections())),
