@@ -65,7 +65,7 @@ impl Run {
         BatchHeader::parse(&header[..len])
     }
 
-    /// Appends whole batches, and returns their number; `None` if they are malformed or none is new.
+    /// Appends whole batches, and returns their number; `None` if malformed, or if none is new.
     fn extend(
         &mut self,
         pieces: Vec<Bytes>,

@@ -1,8 +1,11 @@
 //! Routes the messages of other shards, and of this one, to its machines.
 
+use std::sync::Arc;
+
 use crate::id::{CallId, ShardId};
 use crate::io::context::Context;
 use crate::io::message::{Answer, Call, Message, OwnerCall};
+use crate::metadata::{Command, Delta};
 use crate::partition::presence;
 use crate::shard::{Shard, disk_reports};
 
@@ -16,18 +19,10 @@ impl Shard {
             Message::Call(id, call) => self.on_call(OwnerCall { from, id }, call, cx),
             Message::Answer(id, answer) => self.on_answer(from, id, answer, cx),
             Message::Returned(id, part, append) => self.home.on_returned(id, part, *append, cx),
-            Message::Wake(id) if self.delivery.awaits(id) => {
-                self.delivery.on_wake(id, &self.partitions, cx);
-            }
-            Message::Wake(id) => self.home.on_wake(id, cx),
+            Message::Wake(id) => self.on_wake(id, cx),
             Message::Cancel(id) => self.on_cancel(OwnerCall { from, id }, cx),
             Message::Handover(message) => self.on_handover(from, message, cx),
-            Message::Publish(delta) => {
-                self.note_published(&delta.image);
-                if self.applying.push(delta) {
-                    self.apply_piece(cx);
-                }
-            }
+            Message::Publish(delta) => self.on_publish(delta, cx),
             Message::Applied(version) => self.on_applied(from, version, cx),
             Message::Registered(epoch) => self.on_registered(epoch, cx),
             Message::DirectoryOffline => self.on_directory_offline(from, cx),
@@ -42,13 +37,7 @@ impl Shard {
             Message::Disk(intake) => self.on_intake(from, intake, cx),
             Message::Weigh => disk_reports::weigh(from, storage, cx),
             Message::Weighed(topics) => self.disk_reports.on_weighed(topics, storage, cx),
-            Message::Command(id, command) => {
-                if let Some(controller) = &mut self.controller {
-                    controller.on_command(OwnerCall { from, id }, command, cx);
-                } else if let Some(channel) = &mut self.channel {
-                    channel.on_command(OwnerCall { from, id }, command, cx);
-                }
-            }
+            Message::Command(id, command) => self.on_command(OwnerCall { from, id }, command, cx),
             Message::Forward(id, envelope) => {
                 let channel = self.channel.as_mut().expect("a single node forwards nothing");
                 channel.on_forward(OwnerCall { from, id }, *envelope, cx);
@@ -78,6 +67,28 @@ impl Shard {
                 let call = OwnerCall { from, id };
                 self.transactions.on_request(call, to, request, &mut self.partitions, cx);
             }
+        }
+    }
+
+    fn on_publish(&mut self, delta: Arc<Delta>, cx: &mut Context<'_>) {
+        self.note_published(&delta.image);
+        if self.applying.push(delta) {
+            self.apply_piece(cx);
+        }
+    }
+
+    fn on_command(&mut self, call: OwnerCall, command: Command, cx: &mut Context<'_>) {
+        if let Some(controller) = &mut self.controller {
+            controller.on_command(call, command, cx);
+        } else if let Some(channel) = &mut self.channel {
+            channel.on_command(call, command, cx);
+        }
+    }
+
+    fn on_wake(&mut self, id: CallId, cx: &mut Context<'_>) {
+        match self.delivery.awaits(id) {
+            true => self.delivery.on_wake(id, &self.partitions, cx),
+            false => self.home.on_wake(id, cx),
         }
     }
 
