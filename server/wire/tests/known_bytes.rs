@@ -10,6 +10,7 @@ use corelog_wire::header::{
 use corelog_wire::messages::add_raft_voter::*;
 use corelog_wire::messages::api_versions::*;
 use corelog_wire::messages::broker_heartbeat::*;
+use corelog_wire::messages::describe_share_group_offsets::*;
 use corelog_wire::messages::fetch::*;
 use corelog_wire::messages::list_offsets::*;
 use corelog_wire::messages::metadata::*;
@@ -431,4 +432,24 @@ fn bytes_after_a_request_are_left_alone_as_in_kafka() {
     let body = MetadataRequest::decode(&mut reader, 0).unwrap();
     assert_eq!(body.topics, Some(Vec::new()));
     assert_eq!(reader.remaining(), 2);
+}
+
+#[test]
+fn describe_share_group_offsets_1_has_the_lag() {
+    let partitions = vec![DescribedSharePartition {
+        partition_index: 2,
+        start_offset: 3,
+        leader_epoch: 4,
+        lag: 5,
+        ..Default::default()
+    }];
+    let topic = DescribedShareTopic { topic_name: "t".into(), topic_id: Uuid::ZERO, partitions };
+    let group =
+        DescribedShareOffsets { group_id: "g".into(), topics: vec![topic], ..Default::default() };
+    let body = DescribeShareGroupOffsetsResponse { throttle_time_ms: 0, groups: vec![group] };
+    let frame = hex("
+        00000007 00 00000000 02 0267 02 0274 00000000000000000000000000000000
+        02 00000002 0000000000000003 00000004 0000000000000005 0000 00 00
+        00 0000 00 00 00");
+    check_response(&frame, 1, 7, &body);
 }

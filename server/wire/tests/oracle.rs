@@ -34,6 +34,7 @@ const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
     (ApiKey::ShareAcknowledge, 2),
     (ApiKey::WriteShareGroupState, 1),
     (ApiKey::ReadShareGroupStateSummary, 1),
+    (ApiKey::DescribeShareGroupOffsets, 1),
     (ApiKey::UnregisterController, 0),
     (ApiKey::BrokerHeartbeat, 2),
     (ApiKey::AddRaftVoter, 1),
