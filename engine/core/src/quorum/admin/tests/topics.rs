@@ -139,15 +139,16 @@ fn new_partitions_get_the_target_replication_factor() {
 
 #[test]
 fn a_validation_or_an_oversized_command_writes_nothing() {
-    // Topics of two records each, the mode, and the number of records or the refusal.
+    // Topics of 20 records each, the mode, and the number of records or the refusal.
     for (count, mode, expected) in [
-        (MAX_RECORDS / 2, Mode::Apply, Ok(MAX_RECORDS)),
-        (MAX_RECORDS / 2, Mode::ValidateOnly, Ok(0)),
-        (MAX_RECORDS / 2 + 1, Mode::Apply, Err(Refusal::RecordsPerCommand(MAX_RECORDS))),
+        (MAX_RECORDS / 20, Mode::Apply, Ok(MAX_RECORDS)),
+        (MAX_RECORDS / 20, Mode::ValidateOnly, Ok(0)),
+        (MAX_RECORDS / 20 + 1, Mode::Apply, Err(Refusal::RecordsPerCommand(MAX_RECORDS))),
     ] {
         let numbered = |number: usize| NewTopic {
             name: number.to_string().into(),
             id: topic_id(number as u64),
+            configs: (0..18).map(|key| (key.to_string(), Some(String::new()))).collect(),
             ..topic(1, 1)
         };
         let command = creation((0..count).map(numbered).collect(), Clamp::Off, mode);
