@@ -12,6 +12,7 @@ from .. import checks
 from ..admin import PATIENCE_S, Admin, require, until
 from ..client import INDEXES, LEDGER, SPREAD_REPLICAS, Client, poll
 from ..nodes import LAUNCHED, java
+from ..queues import Queue
 from ..workload import ABORT_EVERY, Ledger
 from .site import Site
 
@@ -129,7 +130,8 @@ class Group(Application):
 
 
 class Applications:
-    """Kafka Streams counts WORDS into COUNTS exactly once, and exits at any error."""
+    """Kafka Streams counts WORDS into COUNTS exactly once, and exits at any error. Beside it, a
+    share group works through a second ledger."""
 
     def __init__(self, site: Site, admin: Admin) -> None:
         self.admin, self.log = admin, site.directory / "streams.log"
@@ -142,19 +144,23 @@ class Applications:
         self.clients = [self.ledger, self.transactions, self.table, self.group]
         settings = site.security.java() | {
             "statestore.cache.max.bytes": 0, "commit.interval.ms": 1000,
-            "state.dir": site.directory / "streams"}
+            "state.dir": site.directory / "streams",
+            # Each protocol gets some of the rounds. Kafka 3.9 is in a static one.
+            "group.protocol": "classic" if site.is_static else "streams"}
+        # Kafka 3.9 has no share groups.
+        self.queues = [] if site.is_old else [Queue(admin, settings={"socket.timeout.ms": 60_000})]
         with open(self.log, "wb") as log:
             self.streams = subprocess.Popen(
                 [*java("192m", "warn", site.kafka), "WordCount", site.bootstrap, "streams", WORDS,
                  COUNTS, *(f"{name}={value}" for name, value in settings.items())],
                 stdout=log, stderr=log)
         LAUNCHED.append(self.streams)
-        for client in self.clients:
+        for client in (*self.clients, *self.queues):
             client.start()
 
     def await_progress(self) -> None:
         try:
-            for client in self.clients:
+            for client in (*self.clients, *self.queues):
                 client.await_progress()
         finally:
             checks.check_exit("Kafka Streams", self.streams.poll(), last_lines(self.log))
@@ -183,10 +189,13 @@ class Applications:
         until(attempt)
         self.check()
         self.table.check()
-        return f"{sent * len(INDEXES)} ledger records, {committed} transactions"
+        return ", ".join([f"{sent * len(INDEXES)} ledger records", f"{committed} transactions",
+                          *(queue.finish() for queue in self.queues)])
 
     def close(self) -> None:
         self.streams.kill()
         self.streams.wait()
         for client in self.clients:
             client.over.set()
+        for queue in self.queues:
+            queue.close()

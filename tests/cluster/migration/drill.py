@@ -36,8 +36,6 @@ def drill(has_faults: bool, stage: Stage) -> None:
     operator.replace_brokers("java")
     assert not any(isinstance(node, CorelogNode) for node in operator.site.nodes)
     assert not operator.faults and not operator.missed, "a fault did not happen"
-    if not operator.site.is_old:
-        operator.restore_features()
     say(operator.applications.finish())
 
 

@@ -68,7 +68,9 @@ def describe(site: Site, admin: Admin) -> set[str]:
         broker, "ApiVersions", 4, client_software_name="drill", client_software_version="1")
     facts |= {f"{one.name}={one.max_version_level}" for one in versions.finalized_features
               if one.name != "kraft.version"}
+    groups = () if site.is_old else ("share.version", "streams.version", "__share_group_state")
     for sample in ("cleanup.policy=compact", "iterations=8192", "producer_byte_rate", "DENY",
-                   "consumer_byte_rate", "log.retention.ms", "metadata.version", "tokens : 1"):
+                   "consumer_byte_rate", "log.retention.ms", "metadata.version", "tokens : 1",
+                   *groups):
         require(any(sample in fact for fact in facts), f"{sample} is not among {facts}")
     return facts | {metadata.cluster_id, f"offsets {admin.committed(IDLE_GROUP, LEDGER, INDEXES)}"}

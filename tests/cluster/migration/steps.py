@@ -12,8 +12,7 @@ from report import say
 from ..admin import require, until
 from ..checking import expect_denied
 from ..client import LEDGER
-from ..joining import FEATURES
-from ..nodes import LAUNCHED, NEWEST_KAFKA, Node
+from ..nodes import LAUNCHED, Node
 from ..stage import Stage
 from . import state
 from .applications import Applications
@@ -99,19 +98,7 @@ class Operator:
             assert stops == {("stops_controllers", "metadata_version")}, found
             assert ("differs", "default") in found, found
         elif not self.site.has_own_controllers:
-            stops = [one["message"].split()[0] for one in self.run(CHECK, UNHEALTHY)["findings"]
-                     if one["impact"] != "differs"]
-            assert sorted(stops) == ["share.version", "streams.version"], stops
-            state.tool(self.site, FEATURES,
-                       "disable --feature share.version --feature streams.version")
-            self.applications.await_progress()
             self.run(CHECK)
-
-    def restore_features(self) -> None:
-        share = 2 if self.site.kafka == NEWEST_KAFKA else 1
-        state.tool(self.site, FEATURES,
-                   f"upgrade --feature share.version={share} --feature streams.version=1")
-        self.applications.await_progress()
 
     def await_health(self) -> None:
         def attempt() -> None:
