@@ -213,7 +213,9 @@ pub(crate) fn send_widest<R: Request>(
             continue;
         }
         let mut size = match R::API {
-            ApiKey::DescribeGroups | ApiKey::ConsumerGroupDescribe => WIDEST_OF_QUESTIONS,
+            ApiKey::DescribeGroups
+            | ApiKey::ConsumerGroupDescribe
+            | ApiKey::StreamsGroupDescribe => WIDEST_OF_QUESTIONS,
             _ => WIDEST,
         };
         loop {

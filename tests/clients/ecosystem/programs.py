@@ -15,6 +15,7 @@ from tools import JVM
 LOGS = CACHE / "ecosystem-logs"
 CLASSES = ("java", "ecosystem-java", "jars/*", "ecosystem-jars/*")
 JAVA = [*JVM, "-cp", ":".join(f"{CACHE}/{part}" for part in CLASSES)]
+JAVA_4_4 = [*JAVA[:-1], f"{CACHE}/reference-jars/*:{JAVA[-1]}"]
 PATIENCE_S, PAUSE_S = 240, 0.5
 
 

@@ -5,7 +5,7 @@ import random
 import shutil
 
 from members import SESSION_MS
-from programs import JAVA, Program
+from programs import JAVA, JAVA_4_4, Program
 from protocol import Record
 from report import expect
 from scenarios import START_MS, make
@@ -19,22 +19,26 @@ ORDERS, CUSTOMERS = 100, 7
 def run_all(report, clusters):
     report.test("streams/word-count-demo", lambda: word_count(clusters.corelog))
     report.test("streams/joins", lambda: joins(clusters.corelog))
+    report.test("streams/word-count-demo-in-streams-group",
+                lambda: word_count(clusters.second, "streams"))
+    report.test("streams/joins-in-streams-group", lambda: joins(clusters.second, "streams"))
 
 
-def application(cluster, name, main):
+def application(cluster, name, main, protocol):
     settings = cluster.properties(name, {
-        "bootstrap.servers": cluster.bootstrap, "application.id": name,
+        "bootstrap.servers": cluster.bootstrap, "application.id": name, "group.protocol": protocol,
         "state.dir": cluster.files / name, "commit.interval.ms": 500,
         "repartition.purge.interval.ms": 500, "consumer.session.timeout.ms": 2 * SESSION_MS,
         "default.key.serde": STRINGS, "default.value.serde": STRINGS})
-    return Program(name, [*JAVA, f"-Djava.io.tmpdir={cluster.files}", main, settings])
+    java = JAVA_4_4 if protocol == "streams" else JAVA
+    return Program(name, [*java, f"-Djava.io.tmpdir={cluster.files}", main, settings])
 
 
 def latest(cluster, topic, decode):
     return {record.key.decode(): decode(record.value) for record in cluster.read(topic)}
 
 
-def word_count(cluster):
+def word_count(cluster, protocol="classic"):
     """Its second life has lost its disk, and counts on from the changelog."""
     helper, written, chance = cluster.helper, collections.Counter(), random.Random(1)
     shuffled = "words-KSTREAM-AGGREGATE-STATE-STORE-0000000003-repartition"
@@ -44,7 +48,7 @@ def word_count(cluster):
         lines = [[f"w{chance.randrange(50)}" for _ in range(5)] for _ in range(200)]
         written.update(word for line in lines for word in line)
         helper.produce(LINES, [Record(" ".join(line).encode()) for line in lines])
-        with application(cluster, "words", WORD_COUNT) as words:
+        with application(cluster, "words", WORD_COUNT, protocol) as words:
             words.until(lambda: latest(cluster, COUNTS, int.from_bytes), written,
                         f"counts of life {life}")
             words.stop()
@@ -52,7 +56,7 @@ def word_count(cluster):
         shutil.rmtree(cluster.files / "words")
 
 
-def joins(cluster):
+def joins(cluster, protocol="classic"):
     """A stream with a stream, a table and a global table; two tables by a foreign key."""
     def write(topic, pairs, at_ms):
         cluster.helper.produce(topic, [
@@ -75,7 +79,7 @@ def joins(cluster):
     write("orders", orders.items(), 1_000)
     write("receipts", [(order, "late") for order in late], 60_000)
     write("receipts", [(order, f"paid-{order}") for order in timely], 2_000)
-    with application(cluster, "joins", "Joins") as joining:
+    with application(cluster, "joins", "Joins", protocol) as joining:
         for other, joined in wanted.items():
             joining.until(lambda: latest(cluster, f"with-{other}", bytes.decode), joined,
                           f"orders with {other}")

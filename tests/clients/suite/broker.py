@@ -32,7 +32,9 @@ EXPIRING = ("transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",)
 # So that a member of the new protocol is missed as soon as one of the classic protocol.
 SHORT_SESSIONS = (
     "group.consumer.min.heartbeat.interval.ms=1000", "group.consumer.heartbeat.interval.ms=1000",
-    "group.consumer.min.session.timeout.ms=6000", "group.consumer.session.timeout.ms=6000")
+    "group.consumer.min.session.timeout.ms=6000", "group.consumer.session.timeout.ms=6000",
+    "group.streams.min.heartbeat.interval.ms=1000", "group.streams.heartbeat.interval.ms=1000",
+    "group.streams.min.session.timeout.ms=6000", "group.streams.session.timeout.ms=6000")
 
 
 class Broker:

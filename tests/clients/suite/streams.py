@@ -7,6 +7,7 @@ import random
 import subprocess
 import time
 
+import streams_groups
 from cleaning import COMPACTED
 from members import SESSION_MS
 from peer import dotted
@@ -34,12 +35,14 @@ PATIENCE_S = 50
 class WordCount:
     """The application, and what it has been given to count."""
 
-    def __init__(self, stock, helper, name):
+    def __init__(self, stock, helper, name, protocol):
         self.helper, self.log = helper, stock.log
         self.lines, self.counts = f"{name}-lines", f"{name}-counts"
         self.changelog = f"{name}-counts-changelog"
         changelog = {f"changelog.{key}": value for key, value in dotted(COMPACTED).items()}
-        self.command = [*stock.java, "WordCount", stock.bootstrap, name, self.lines, self.counts,
+        java = streams_groups.JAVA if protocol == "streams" else stock.java
+        self.command = [*java, "WordCount", stock.bootstrap, name, self.lines, self.counts,
+                        f"group.protocol={protocol}",
                         *(f"{key}={value}" for key, value in (SETTINGS | changelog).items())]
         self.process, self.written, self.chance = None, collections.Counter(), random.Random(1)
         for topic in (self.lines, self.counts):
@@ -100,13 +103,17 @@ class WordCount:
 
 def run_all(report, stock, helper, prefix, broker=None):
     report.test("streams/word-count", lambda: count(stock, helper, f"{prefix}-streams", broker))
+    if broker:  # only the broker can shorten the sessions of a streams group
+        report.test("streams/word-count-in-streams-group",
+                    lambda: count(stock, helper, f"{prefix}-streams-group", broker, "streams"))
+        streams_groups.run_all(report, stock, helper, prefix, broker)
 
 
-def count(stock, helper, name, broker):
+def count(stock, helper, name, broker, protocol="classic"):
     own = helper.twin()
     with contextlib.ExitStack() as running:
         running.callback(own.stop)
-        words = WordCount(stock, own, name)
+        words = WordCount(stock, own, name, protocol)
         running.callback(words.kill)
         for victims in ALSO_KILLED if broker else KILLED:
             words.work()
@@ -118,3 +125,6 @@ def count(stock, helper, name, broker):
         eventually(words.is_compacted, True, "whether the changelog is compacted", PATIENCE_S)
         words.work()
         words.check()
+        if protocol == "streams":
+            words.kill()
+            streams_groups.reset_and_delete(stock, name, words.lines)

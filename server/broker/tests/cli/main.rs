@@ -42,6 +42,7 @@ mod security;
 mod share_fetch_requests;
 mod share_group_requests;
 mod share_state_requests;
+mod streams_group_requests;
 mod systemd;
 mod timeouts;
 mod transaction_errors;

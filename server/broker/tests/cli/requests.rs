@@ -58,7 +58,7 @@ use corelog_wire::uuid::Uuid;
 use crate::answers::Asker;
 use crate::{
     cluster_requests, share_fetch_requests, share_group_requests, share_state_requests,
-    transaction_requests,
+    streams_group_requests, transaction_requests,
 };
 
 const UNKNOWN: Uuid = Uuid([0xc0; 16]);
@@ -95,6 +95,7 @@ pub(crate) fn ask_everything(asker: &mut Asker) {
     about_offsets(asker, topic);
     members(asker);
     share_group_requests::ask_everything(asker, &names());
+    streams_group_requests::ask_everything(asker, &names());
     transaction_requests::ask_everything(asker, &names());
     cluster_requests::ask_everything(asker, &names());
     share_state_requests::ask_everything(asker, &names(), ids(topic));

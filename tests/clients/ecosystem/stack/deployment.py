@@ -24,7 +24,9 @@ SCRAM = "SCRAM-SHA-512"
 # Each node leads a partition.
 REPLICAS = ((1, 2, 3), (2, 3, 1), (3, 1, 2))
 SETTINGS = {"min.insync.replicas": 2, "auto.create.topics.enable": "false",
-            "connections.max.reauth.ms": 0}
+            "connections.max.reauth.ms": 0, "group.streams.num.standby.replicas": 1,
+            "group.streams.min.session.timeout.ms": 15_000,
+            "group.streams.session.timeout.ms": 15_000}
 FORBIDDEN = "forbidden"
 
 

@@ -6,15 +6,17 @@ from . import packages, topics
 from .flow import Flow, totals
 
 
-def instance(deployment, name):
+def instance(deployment, name, protocol):
     settings = deployment.block("streams", state_dir=deployment.scratch / name)
-    return deployment.java(name, "-cp", f"{packages.classes()}:{CACHE}/jars/*", "Totals",
+    settings += f"\ngroup.protocol={protocol}\n"
+    newer = f"{CACHE}/reference-jars/*:" if protocol == "streams" else ""
+    return deployment.java(name, "-cp", f"{packages.classes()}:{newer}{CACHE}/jars/*", "Totals",
                            deployment.file(f"{name}.properties", settings))
 
 
-def run(deployment):
+def run(deployment, protocol="classic"):
     deployment.create("totals")
-    first, second = both = [instance(deployment, name) for name in ("first", "second")]
+    first, second = both = [instance(deployment, name, protocol) for name in ("first", "second")]
     flow = Flow(deployment, topics.writer(deployment.client()), topics.reader(deployment, "totals"))
     deployment.until(lambda: all(one.said("standby LOADED") for one in both), "standby tasks")
     flow.lose_node(lambda: deployment.coordinator("totals"))

@@ -9,6 +9,7 @@ from .deployment import Deployment
 # The first part of a name is the program's user.
 TESTS = {
     "streams": streams.run,
+    "streams/streams-group": functools.partial(streams.run, protocol="streams"),
     "mirror": mirror.run,
     "connect/debezium": connect.debezium,
     "connect/jdbc-source": connect.jdbc_source,
