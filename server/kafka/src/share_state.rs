@@ -13,7 +13,7 @@ use crate::internal_topics;
 /// Creates the topic, unless it exists. In a cluster the topic may appear only after the return.
 pub(crate) async fn ensure_topic(broker: &Broker) {
     if broker.image().topic(SHARE_GROUP_STATE).is_none() {
-        let state = broker.config.coordinator.share.state;
+        let state = broker.config.groups.coordinator.share.state;
         let settings = CoordinatorTopic {
             partitions: state.partitions,
             segment_bytes: state.segment_bytes.unsigned_abs(),
