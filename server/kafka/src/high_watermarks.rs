@@ -26,7 +26,7 @@ pub(crate) async fn find(
         match image.topic_by_id(partition.topic).zip(image.partition(partition)) {
             Some((topic, state)) if broker.is_clustered() && state.leader.0 != broker.id() => {
                 let partition = (topic.name.clone(), partition.index.0.cast_signed());
-                let (epoch, bound) = (state.leader_epoch, LogBound::HighWatermark);
+                let (epoch, bound) = (state.epochs.leader, LogBound::HighWatermark);
                 let (places, questions) = remote.entry(state.leader).or_default();
                 places.push(at);
                 questions.push(OffsetQuestion { partition, epoch, bound });

@@ -112,9 +112,8 @@ pub(super) const fn row(api: ApiKey) -> Row {
         A::AlterPartition | A::Envelope | A::FetchSnapshot | A::BrokerRegistration
         | A::BrokerHeartbeat | A::AllocateProducerIds | A::AssignReplicasToDirs => BETWEEN_NODES,
         A::LeaderAndIsr | A::StopReplica | A::UpdateMetadata | A::ControlledShutdown | A::Vote
-        | A::BeginQuorumEpoch | A::EndQuorumEpoch | A::ControllerRegistration | A::UpdateRaftVoter
-        | A::DescribeShareGroupOffsets | A::AlterShareGroupOffsets
-        | A::DeleteShareGroupOffsets => NOT_SERVED,
+        | A::BeginQuorumEpoch | A::EndQuorumEpoch | A::ControllerRegistration
+        | A::UpdateRaftVoter => NOT_SERVED,
     }
 }
 
