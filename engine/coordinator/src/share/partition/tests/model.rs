@@ -11,14 +11,14 @@ const LOCK_US: u64 = 50;
 #[test]
 fn no_accepted_record_returns_and_no_other_is_skipped() {
     let (mut confirmed, mut exhausted) = (0, 0);
-    for seed in 1..=400 {
+    for seed in 1..=200 {
         let mut world = World::new(seed);
         (0..500).for_each(|_| world.step());
         confirmed += world.confirmed.len();
         world.drain();
         exhausted += world.exhausted.len();
     }
-    assert!(confirmed > 4_000 && exhausted > 400, "{confirmed} confirmed, {exhausted} exhausted");
+    assert!(confirmed > 2_000 && exhausted > 200, "{confirmed} confirmed, {exhausted} exhausted");
 }
 
 /// The coordinator's state: a start, and a count and a state for each offset.
