@@ -65,17 +65,14 @@ pub(super) const fn row(api: ApiKey) -> Row {
         A::DescribeProducers => elements(&[(Read, Topic)]),
         A::FindCoordinator => FIND_COORDINATOR,
         A::JoinGroup | A::SyncGroup | A::Heartbeat | A::LeaveGroup => request(&[(Read, Group)]),
-        A::ConsumerGroupHeartbeat => both(&[(Read, Group)], &[(Describe, Topic)]),
-        A::OffsetCommit | A::ShareFetch
+        A::ConsumerGroupHeartbeat | A::ShareGroupHeartbeat => HEARTBEAT,
+        A::OffsetCommit | A::AlterShareGroupOffsets | A::ShareFetch
         | A::ShareAcknowledge => both(&[(Read, Group)], &[(Read, Topic)]),
         A::StreamsGroupHeartbeat => STREAMS_HEARTBEAT,
         A::StreamsGroupDescribe => DESCRIBE_GROUP_TOPICS,
         A::StreamsGroupTopologyDescriptionUpdate => request(&[(Read, Group)]),
-        A::OffsetDelete => both(&[(Delete, Group)], &[(Read, Topic)]),
+        A::OffsetDelete | A::DeleteShareGroupOffsets => both(&[(Delete, Group)], &[(Read, Topic)]),
         A::OffsetFetch | A::ConsumerGroupDescribe => DESCRIBE_GROUP_TOPICS,
-        A::ShareGroupHeartbeat => both(&[(Read, Group)], &[(Describe, Topic)]),
-        A::AlterShareGroupOffsets => both(&[(Read, Group)], &[(Read, Topic)]),
-        A::DeleteShareGroupOffsets => both(&[(Delete, Group)], &[(Read, Topic)]),
         A::ShareGroupDescribe | A::DescribeShareGroupOffsets => DESCRIBE_GROUP_TOPICS,
         A::DescribeGroups => elements(&[(Describe, Group)]),
         A::ListGroups => elements(&[(Describe, Cluster), (Describe, Group)]),
@@ -107,8 +104,7 @@ pub(super) const fn row(api: ApiKey) -> Row {
         | A::ListPartitionReassignments => request(&[(Describe, Cluster)]),
         A::CreateAcls | A::DeleteAcls | A::AlterUserScramCredentials | A::AlterReplicaLogDirs
         | A::ElectLeaders | A::AlterPartitionReassignments | A::UpdateFeatures | A::UnregisterBroker
-        | A::UnregisterController | A::AddRaftVoter
-        | A::RemoveRaftVoter => request(&[(Alter, Cluster)]),
+        | A::UnregisterController | A::AddRaftVoter | A::RemoveRaftVoter => ALTER_CLUSTER,
         A::AlterPartition | A::Envelope | A::FetchSnapshot | A::BrokerRegistration
         | A::BrokerHeartbeat | A::AllocateProducerIds | A::AssignReplicasToDirs => BETWEEN_NODES,
         A::LeaderAndIsr | A::StopReplica | A::UpdateMetadata | A::ControlledShutdown | A::Vote
@@ -134,6 +130,8 @@ const METADATA: Row =
     elements(&[(Describe, Topic), (Create, Cluster), (Create, Topic), (Describe, Cluster)]);
 const FIND_COORDINATOR: Row =
     elements(&[(Describe, Group), (Describe, TransactionalId), (ClusterAction, Cluster)]);
+const HEARTBEAT: Row = both(&[(Read, Group)], &[(Describe, Topic)]);
+const ALTER_CLUSTER: Row = request(&[(Alter, Cluster)]);
 const DESCRIBE_GROUP_TOPICS: Row = elements(&[(Describe, Group), (Describe, Topic)]);
 const STREAMS_HEARTBEAT: Row =
     both(&[(Read, Group)], &[(Describe, Topic), (Create, Cluster), (Create, Topic)]);
