@@ -1,5 +1,7 @@
 //! StreamsGroupHeartbeat: a Kafka Streams thread joins its group, stays, or leaves (KIP-1071).
 
+mod internal_topics;
+
 use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::request::streams::{
     Obstacle, StreamsHeartbeat, StreamsReply, StreamsRequest, StreamsStanding,
@@ -19,7 +21,7 @@ use crate::broker::AT_ONCE;
 use crate::call::Call;
 use crate::cost::{ElementLimit, ONE_STEP};
 use crate::limits::Limit;
-use crate::streams::{self, from_wire, internal_topics, to_wire};
+use crate::streams::{self, from_wire, to_wire};
 use crate::translate::ApiError;
 
 /// From this version on, clients know status 6 and send their processor graph.

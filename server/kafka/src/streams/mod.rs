@@ -1,7 +1,6 @@
 //! What the handlers of streams groups (KIP-1071) share.
 
 pub(crate) mod from_wire;
-pub(crate) mod internal_topics;
 pub(crate) mod to_wire;
 
 use corelog_core::group::request::streams::{StreamsReply, StreamsRequest};

@@ -14,7 +14,7 @@ use crate::group::request::streams::{
 };
 use crate::group::request::{GroupError, Refused};
 use crate::group::settings::StreamsGroupConfig;
-use crate::group::tasks::{Task, Tasks, roles};
+use crate::group::tasks::{Task, TaskOffsets, Tasks, Topology, roles};
 use crate::group::timers::Timer;
 
 impl StreamsGroup {
@@ -115,11 +115,14 @@ impl StreamsGroup {
         }
         let member = self.members.get_mut(id)?;
         member.software = request.client_software.clone();
-        if let Some(offsets) = &request.offsets {
-            member.offsets = offsets.clone();
-        }
-        if let Some(offsets) = &request.end_offsets {
-            member.end_offsets = offsets.clone();
+        let reports = [
+            (&request.offsets, &mut member.offsets),
+            (&request.end_offsets, &mut member.end_offsets),
+        ];
+        for (sent, kept) in reports {
+            if let (Some(sent), Some(topology)) = (sent, &self.topology) {
+                *kept = Arc::new(within(topology, sent));
+            }
         }
         let cause = if known.is_none() { Cause::Joined } else { Cause::Changed };
         matters.then(|| self.who(id)).flatten().map(cause)
@@ -178,6 +181,15 @@ impl StreamsGroup {
             members: members.collect(),
         }
     }
+}
+
+/// The offsets of a topology's tasks. They share its ids, so a report keeps none of its own text.
+fn within(topology: &Topology, offsets: &TaskOffsets) -> TaskOffsets {
+    let known = offsets.iter().filter_map(|(task, offset)| {
+        let subtopology = topology.subtopology(&task.subtopology)?.id.clone();
+        Some((Task { subtopology, partition: task.partition }, *offset))
+    });
+    known.collect()
 }
 
 fn missing_tags(member: &StreamsMember, config: &StreamsGroupConfig) -> Option<Status> {

@@ -4,8 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use twox_hash::XxHash3_64;
-
+use crate::group::protocol::consumer::subscription::hash_of;
 use crate::group::protocol::streams::checks::invalid;
 use crate::group::request::Refused;
 use crate::group::request::streams::{Obstacle, Status};
@@ -53,12 +52,7 @@ impl Layout {
             Err(Fault::Obstacle(status)) => Layout { obstacle: Some(status), ..Layout::default() },
             Err(Fault::Invalid(refused)) => return Err(refused),
         };
-        let mut bytes = Vec::new();
-        for topic in topology.topics().filter_map(|name| image.topic(name)) {
-            bytes.extend(topic.id.0);
-            bytes.extend(topic.partitions.to_be_bytes());
-        }
-        let hash = if bytes.is_empty() { 0 } else { XxHash3_64::oneshot(&bytes) };
+        let hash = hash_of(topology.topics().filter_map(|name| image.topic(name)));
         Ok(Layout { hash, ..layout })
     }
 }

@@ -15,7 +15,7 @@ use crate::forwarding::Origin;
 use crate::quotas::mutations::Mutations;
 
 /// Creates the topics, or the first of very many. Returns the reason if one was refused.
-pub(crate) async fn create(call: &Call, missing: &[InternalTopic]) -> Option<String> {
+pub(super) async fn create(call: &Call, missing: &[InternalTopic]) -> Option<String> {
     let (access, mut topics) = (call.access(), Vec::new());
     let default_factor = auto_creation::replication_factor(&call.broker);
     for topic in missing.iter().take(AT_ONCE) {
