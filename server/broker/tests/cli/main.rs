@@ -40,6 +40,7 @@ mod releases;
 mod requests;
 mod security;
 mod share_fetch_requests;
+mod share_fetches;
 mod share_group_requests;
 mod share_state_requests;
 mod streams_group_requests;
