@@ -28,6 +28,8 @@ pub(crate) const MAX_RESPONSE: usize = 1 << 30;
 pub(crate) enum ClientError {
     #[error(transparent)]
     Connection(#[from] corelog_client::ClientError),
+    #[error(transparent)]
+    Share(#[from] corelog_client::failure::Failure),
     #[error("the connection failed: {0}")]
     Io(#[from] io::Error),
     #[error("re-authentication failed: {0}")]

@@ -29,6 +29,8 @@ pub(crate) enum Failure {
     OffsetGap { partition: i32, expected: i64, found: i64 },
     #[error("the consumer has not reached the end of the log a minute after the last record")]
     ConsumerBehind,
+    #[error("the workers have used up the backlog while they joined; raise --fill")]
+    SmallBacklog,
     #[error("there were errors: {error}, {count} times")]
     Refused { error: String, count: u64 },
     #[error(

@@ -2,7 +2,7 @@
 //!
 //! From the top: `compare` starts a `rival` for a `scenario` that it has `run`. That,
 //! or whoever writes it on a command line, names a `measurement` (`closed`, `open`,
-//! `fetch`, `tail`, `mixed`, `cleaning`, `ramp`, `groups`, `transactions`,
+//! `fetch`, `tail`, `mixed`, `cleaning`, `ramp`, `groups`, `queue`, `transactions`,
 //! `churn`, `raw`, `bound`, `start`, `kafka_tools`)
 //! that reads its flags, lets `produce` divide a topic among connections, each of which is a
 //! `load` that follows its `pace` with requests prepared by `request`, and puts what was
@@ -30,6 +30,7 @@ mod kafka_tools;
 mod mixed;
 mod open;
 mod overwrite;
+mod queue;
 mod ramp;
 mod raw;
 mod start;
@@ -191,6 +192,8 @@ mod tests {
             ("fetch --fill 1GB --max-bytes 8MiB --check-crc --seconds 5", true),
             ("tail --rate 100 --record-size 16", true),
             ("groups --members 50 --groups 5 --rebalancing 10 --rebalances 3 --seconds 1s", true),
+            ("queue --workers 100 --max-records 1 --exact --baseline-workers 10", true),
+            ("queue --workers 0", false),
             ("raw --dir /tmp --rate 2000 --writes 100", true),
             ("start --broker corelog --dir d --fill 10GB --partitions 1000", true),
             ("start --broker=a --broker={port} --dir d", true),

@@ -14,6 +14,7 @@ use crate::kafka_tools;
 use crate::mixed;
 use crate::open;
 use crate::overwrite;
+use crate::queue;
 use crate::ramp;
 use crate::raw;
 use crate::scenario::Words;
@@ -46,6 +47,8 @@ pub(crate) enum Measurement {
     Groups(groups::GroupsArgs),
     /// Members of a group of the consumer protocol that come and go
     Settling(groups::settling::SettlingArgs),
+    /// Workers of a share group that accept a backlog
+    Queue(queue::QueueArgs),
     /// Producers that write a few records and commit, again and again
     Transactions(transactions::TransactionsArgs),
     /// Create many ACLs around a topic, for a load that measures their cost
@@ -89,6 +92,7 @@ impl Measurement {
             Measurement::Ramp(args) => ramp::run(args),
             Measurement::Groups(args) => groups::run(args),
             Measurement::Settling(args) => groups::settling::run(args),
+            Measurement::Queue(args) => queue::run(args),
             Measurement::Transactions(args) => transactions::run(args),
             Measurement::Acls(args) => acls::run(args),
             Measurement::Raw(args) => raw::run(args),

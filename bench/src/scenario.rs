@@ -18,7 +18,7 @@ const COMMAND: &str = "command";
 /// The flag of what a quick run leaves out.
 const STEADY: &str = "steady";
 /// What a load can be.
-const COMMANDS: [&str; 16] = [
+const COMMANDS: [&str; 17] = [
     "produce",
     "open",
     "fetch",
@@ -30,6 +30,7 @@ const COMMANDS: [&str; 16] = [
     "ramp",
     "groups",
     "settling",
+    "queue",
     "transactions",
     "acls",
     "producer-perf-test",

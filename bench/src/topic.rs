@@ -266,12 +266,33 @@ pub(crate) fn alter(
     name: &str,
     value: &str,
 ) -> Result<(), ClientError> {
-    // Kafka's `ConfigResource.Type.TOPIC` and `AlterConfigOp.OpType.SET`.
-    let (resource_type, config_operation) = (2, 0);
+    // Kafka's `ConfigResource.Type.TOPIC`.
+    set_config(connection, (2, topic), name, value)
+}
+
+/// Sets one config of a group.
+pub(crate) fn alter_group(
+    connection: &mut Connection,
+    group: &str,
+    name: &str,
+    value: &str,
+) -> Result<(), ClientError> {
+    // Kafka's `ConfigResource.Type.GROUP`.
+    set_config(connection, (32, group), name, value)
+}
+
+fn set_config(
+    connection: &mut Connection,
+    (resource_type, resource): (i8, &str),
+    name: &str,
+    value: &str,
+) -> Result<(), ClientError> {
+    // Kafka's `AlterConfigOp.OpType.SET`.
+    let config_operation = 0;
     let configs =
         vec![AlterableConfig { name: name.into(), config_operation, value: Some(value.into()) }];
     let resources =
-        vec![AlterConfigsResource { resource_type, resource_name: topic.into(), configs }];
+        vec![AlterConfigsResource { resource_type, resource_name: resource.into(), configs }];
     let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
     let mut answers = connection.call(&request)?.responses.into_iter();
     answers.try_for_each(|one| accepted(ApiKey::IncrementalAlterConfigs, one.error_code))
