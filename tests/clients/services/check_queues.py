@@ -116,6 +116,24 @@ def check_workers_share_the_partitions_of_a_cluster(site):
     expect(describe(node, name)["state"], "Empty", "the state after the workers have left")
 
 
+def check_a_worker_outlasts_its_leader(site):
+    nodes = site.new_cluster("queue-failover", is_secured=False)
+    name = queue(nodes[0], "queue-failover")
+    leader = ask(nodes[0], "topic", "describe", name)["partitions"][0]["leader"]
+    other = nodes[leader % 3]
+    fill(other, name, "a")
+    with worker(nodes[leader - 1], name, "-n", "2") as process:
+        expect(process.stdout.readline(), "a\n", "the first record")
+        eventually(lambda: depth(other, name), 0, "the depth")
+        nodes[leader - 1].kill()
+        fill(other, name, "b")
+        out, errors = process.communicate(timeout=2 * WAIT_S)
+        expect(out, "b\n", f"the record after the failover, with {errors!r}")
+    eventually(lambda: depth(other, name), 0, "the depth")
+    for node in nodes:
+        node.kill()
+
+
 def check_transaction_markers_do_not_block_a_queue(site):
     node = site.plain
     name = queue(node, "queue-markers")
@@ -132,10 +150,11 @@ def check_transaction_markers_do_not_block_a_queue(site):
 def check_the_holder_is_shown_and_keeps_its_lock(site):
     node, gate = site.plain, site.directory / "queue-held"
     name = queue(node, "queue-held", "share.record.lock.duration.ms=4000")
-    fill(node, name, "ab", "--timestamp", f"@{int((time.time() - HOUR_S) * 1000)}")
+    fill(node, name, "a", "--timestamp", f"@{int((time.time() - HOUR_S) * 1000)}")
     script = f"[ $RECORD_DELIVERY_COUNT = 2 ] || exit 1; echo held; {until(gate)}"
     with worker(node, name, "-n", "2", "--exec", script) as process:
         expect(process.stdout.readline(), "held\n", "the second delivery")
+        fill(node, name, "b")
         group = describe(node, name)
         [row], [member] = group["partitions"], group["members"]
         expect(fields(row, "depth", "acquired", "redeliveries"), [2, 1, 1], "the queue")

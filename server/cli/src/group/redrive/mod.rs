@@ -136,7 +136,9 @@ impl Redrive {
                 None => 0,
             };
             self.report.lost += lost;
-            *self.report.sent.entry(name).or_default() += count - lost;
+            if count > lost {
+                *self.report.sent.entry(name).or_default() += count - lost;
+            }
         }
         Ok(())
     }

@@ -28,6 +28,8 @@ pub(super) struct Resender {
 
 impl Resender {
     pub(super) fn new(mut cluster: Cluster, topic: Topic) -> Result<Resender, Failure> {
+        // The sender needs the addresses, and the producer id the number of brokers.
+        cluster.brokers()?;
         let id = producer_id(&mut cluster, Acks::All)?;
         Ok(Resender {
             sender: Sender { cluster, topic, acks: Acks::All, is_idempotent: id.is_some() },
