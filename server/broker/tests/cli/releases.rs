@@ -181,6 +181,20 @@ fn a_retention_time_of_the_broker_applies_to_upgraded_topics() {
 }
 
 #[test]
+fn an_upgraded_node_gets_share_groups_by_one_command() {
+    let fixture = Fixture::unpack("0.2.0.tar.gz".as_ref());
+    let broker = fixture.start(&["share.coordinator.state.topic.num.partitions=1"]);
+    let ask = |line: &str| broker.ask(&Vec::from_iter(line.split(' ')));
+    printed(ask("topic create work"));
+    printed(broker.feed(&["produce", "work"], b"job\n"));
+    printed(ask("config set group workers share.auto.offset.reset=earliest"));
+    let consume = "consume work --share-group workers -n 1";
+    refused(&ask(consume), 1, &["share.version is 0"]);
+    printed(ask("feature upgrade share.version=2 streams.version=1"));
+    assert_eq!(printed(ask(consume)), "job\n");
+}
+
+#[test]
 fn an_interrupted_upgrade_is_completed_once() {
     const UNKNOWN_TOPIC: &str = "BwcHBwcHBwcHBwcHBwcHBw";
     let fixture = Fixture::unpack(FIRST_RELEASE.as_ref());
