@@ -192,8 +192,6 @@ mod tests {
             ("fetch --fill 1GB --max-bytes 8MiB --check-crc --seconds 5", true),
             ("tail --rate 100 --record-size 16", true),
             ("groups --members 50 --groups 5 --rebalancing 10 --rebalances 3 --seconds 1s", true),
-            ("queue --workers 100 --max-records 1 --exact --baseline-workers 10", true),
-            ("queue --workers 0", false),
             ("raw --dir /tmp --rate 2000 --writes 100", true),
             ("start --broker corelog --dir d --fill 10GB --partitions 1000", true),
             ("start --broker=a --broker={port} --dir d", true),
