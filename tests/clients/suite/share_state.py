@@ -30,7 +30,7 @@ def accepted(offset):
 def pruned_and_killed(broker):
     """Partition 0 is busy. Partition 1 is cold, so only a new snapshot lets the log start move."""
     connection = Connection(broker.address)
-    created = connection.send("CreateTopics", 7, TimeoutMs=30_000, Topics=[
+    created = connection.send("CreateTopics", 7, timeoutMs=30_000, Topics=[
         {"Name": "share-state", "NumPartitions": 2, "ReplicationFactor": 1}])
     topic = created["Topics"][0]["TopicId"]
 
