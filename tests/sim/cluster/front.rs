@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::id::{Instant, Now, PartitionIndex, ShardId, Ticket, TopicPartition};
+use corelog_core::io::dead_letters::RemoteAppend;
 use corelog_core::io::event::Event;
 use corelog_core::io::peer::{
     LogBound, OffsetQuestion, PeerError, PeerFailure, PeerRequest, PeerResponse, RemoteAdd,
@@ -22,7 +23,7 @@ use corelog_core::metadata::Image;
 use corelog_core::metadata::name::TRANSACTION_STATE;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::producer::Decision;
-use corelog_core::record::Marker;
+use corelog_core::record::{BatchHeader, Marker};
 use corelog_core::share::state;
 use corelog_core::transaction::request::{
     AddRequest, Missing, PartitionName, Reply as Answer, Request as Question, TransactionError,
@@ -143,6 +144,9 @@ impl Cluster {
             }
             Ask::Peer(PeerRequest::ShareState(all)) => {
                 all.iter().map(|one| share_state(one, image)).collect()
+            }
+            Ask::Peer(PeerRequest::Produce(all)) => {
+                vec![Request::Produce(all.iter().map(dead_letters).collect())]
             }
             Ask::Peer(other) => panic!("{from:?} sends {other:?} to a broker"),
         };
@@ -266,13 +270,16 @@ impl Cluster {
         let mut read = |result: Result<Fetched, ReadError>| self.read_records(id, result?);
         let response = match serving.ask {
             Ask::Peer(PeerRequest::WriteMarkers(_)) => {
-                Ok(PeerResponse::WriteMarkers(replies.map(marker_results).collect()))
+                Ok(PeerResponse::WriteMarkers(replies.map(append_results).collect()))
             }
             Ask::Peer(PeerRequest::AddPartitions(all)) => {
                 Ok(PeerResponse::AddPartitions(all.iter().zip(replies).map(add_results).collect()))
             }
             Ask::Peer(PeerRequest::ShareState(_)) => {
                 Ok(PeerResponse::ShareState(replies.map(state_result).collect()))
+            }
+            Ask::Peer(PeerRequest::Produce(_)) => {
+                Ok(PeerResponse::Produce(replies.flat_map(append_results).collect()))
             }
             ask => match (ask, replies.next()?, serving.session) {
                 (_, Reply::Fetch(results), Some((session, parts))) => {
@@ -376,7 +383,10 @@ fn lookup(question: &OffsetQuestion, image: &Image) -> Lookup {
         epoch: Some(question.epoch),
         target: if question.bound == LogBound::Start { Target::Earliest } else { Target::Latest },
         isolation: Isolation::ReadUncommitted,
-        reader: LookupReader::Follower,
+        reader: match question.bound {
+            LogBound::HighWatermark => LookupReader::Consumer,
+            LogBound::Start | LogBound::End => LookupReader::Follower,
+        },
     }
 }
 
@@ -390,8 +400,8 @@ fn write_marker(remote: &RemoteMarker, image: &Image, now: Now) -> Request {
     Request::Produce(remote.partitions.iter().map(append).collect())
 }
 
-fn marker_results(reply: Reply) -> Vec<Result<(), PeerError>> {
-    let Reply::Produce(results) = reply else { panic!("markers get {reply:?}") };
+fn append_results(reply: Reply) -> Vec<Result<(), PeerError>> {
+    let Reply::Produce(results) = reply else { panic!("appends get {reply:?}") };
     results.iter().map(|result| result.as_ref().map(|_| ()).map_err(append_error)).collect()
 }
 
@@ -422,6 +432,11 @@ fn share_state(request: &state::Request, image: &Arc<Image>) -> Request {
     let partition = coordinator_of(request.key(), image).unwrap_or_default();
     let call = StateCall { partition, image: image.clone(), request: request.clone() };
     Request::ShareCoordinator(Box::new(call))
+}
+
+fn dead_letters(remote: &RemoteAppend) -> Append {
+    let header = BatchHeader::parse(&remote.batch).expect("a broker builds valid batches");
+    Append::new(remote.partition, header, remote.batch.clone())
 }
 
 fn state_result(reply: Reply) -> StateResult {

@@ -58,6 +58,7 @@ impl World {
             | Reply::Share(_)
             | Reply::Verify(_)
             | Reply::Forward(_)
+            | Reply::HighWatermarks(_)
             | Reply::ShareState(_)
             | Reply::Directories(_) => {
                 return broken("nobody has asked for a description");
