@@ -43,13 +43,16 @@ const BY_NAME: i16 = 12;
 /// The same where each element is a question of its own to the engine.
 const WIDEST_OF_QUESTIONS: usize = 64 << 10;
 /// APIs that answer a request of too many elements with an error, without handling it.
-const ELEMENT_LIMITED: [ApiKey; 8] = [
+const ELEMENT_LIMITED: [ApiKey; 11] = [
     ApiKey::AlterClientQuotas,
     ApiKey::AlterConfigs,
+    ApiKey::AlterShareGroupOffsets,
     ApiKey::ConsumerGroupHeartbeat,
     ApiKey::CreatePartitions,
+    ApiKey::DeleteShareGroupOffsets,
     ApiKey::IncrementalAlterConfigs,
     ApiKey::JoinGroup,
+    ApiKey::ShareGroupHeartbeat,
     ApiKey::SyncGroup,
     ApiKey::UpdateFeatures,
 ];
@@ -215,6 +218,8 @@ pub(crate) fn send_widest<R: Request>(
         let mut size = match R::API {
             ApiKey::DescribeGroups
             | ApiKey::ConsumerGroupDescribe
+            | ApiKey::ShareGroupDescribe
+            | ApiKey::DescribeShareGroupOffsets
             | ApiKey::StreamsGroupDescribe => WIDEST_OF_QUESTIONS,
             _ => WIDEST,
         };
