@@ -8,6 +8,7 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
+use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
@@ -72,7 +73,10 @@ fn subscribe(broker: &BrokerProcess, group: &str, configs: &[(&str, &str)]) {
         subscribed_topic_names: Some(vec!["t".into()]),
         ..ShareGroupHeartbeatRequest::default()
     };
+    let find =
+        FindCoordinatorRequest { coordinator_keys: vec![group.into()], ..Default::default() };
     until("an assignment", || {
+        connection.call(4, &find);
         let assignment = connection.call(1, &heartbeat).assignment;
         assignment.is_some_and(|assignment| !assignment.topic_partitions.is_empty())
     });
