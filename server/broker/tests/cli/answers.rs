@@ -34,6 +34,11 @@ const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
     (ApiKey::WriteShareGroupState, 1),
     (ApiKey::ReadShareGroupStateSummary, 1),
     (ApiKey::DescribeShareGroupOffsets, 1),
+    (ApiKey::StreamsGroupHeartbeat, 0),
+    (ApiKey::StreamsGroupHeartbeat, 1),
+    (ApiKey::StreamsGroupDescribe, 0),
+    (ApiKey::StreamsGroupDescribe, 1),
+    (ApiKey::StreamsGroupTopologyDescriptionUpdate, 0),
     (ApiKey::UnregisterController, 0),
 ];
 
