@@ -1,4 +1,4 @@
-// The page of a share group, with `corelog consume` as its worker.
+// The pages of a share group, with `corelog consume` as its worker, and of a streams group.
 
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -61,4 +61,27 @@ test("a queue shows its depth and holder, and its dead letters go back", async (
   assert.match((await submit(dialog)).text, /1 record to/);
   assert.deepEqual((await work(2)).map((record) => record.value), ["next", "bad"]);
   await see(await openAction(page, "Redrive dead letters"), "There is nothing to send back");
+});
+
+// services/check_queues.py checks this JSON against a real streams group.
+test("a streams group shows its tasks", async () => {
+  const task = { subtopology: "0", partition: 1, topics: ["clicks"] };
+  const tasks = [
+    { ...task, role: "active", member: "first", lag: 2, changelog_lag: null },
+    { ...task, role: "standby", member: "second", lag: null, changelog_lag: 5 },
+  ];
+  const group = { name: "app", type: "streams", protocol_type: "streams", state: "Stable" };
+  const value = { ...group, epoch: 3, members: [], partitions: [], rebalances: [], tasks };
+  const page = await open("/groups");
+  await page.route("**/api/command", (route) => {
+    if (route.request().postDataJSON().args.at(-1) !== "app") return route.fallback();
+    return route.fulfill({ body: `${JSON.stringify({ value })}\n{"exit":0}\n` });
+  });
+  await visit(page, "/groups?name=app&tab=tasks");
+  await see(page, "Streams group · epoch 3");
+  assert.deepEqual(await rows(page), [
+    ["0_1", "active", "clicks", "2", "–", "first"],
+    ["0_1", "standby", "clicks", "–", "5", "second"],
+  ]);
+  await audit(page);
 });
