@@ -16,6 +16,7 @@ use crate::call::Call;
 use crate::cost::{Cost, ElementLimit};
 use crate::share::acknowledge::Acknowledging;
 use crate::share::request::{self, Leaders};
+use crate::share_groups;
 use crate::share_sessions::FINAL_EPOCH;
 use crate::translate::ApiError;
 
@@ -58,7 +59,7 @@ impl Handler for ShareAcknowledgeRequest {
         let (mut rows, mut leaders) = (BTreeMap::new(), Leaders::default());
         for (key, error) in results {
             call.broker.shard.yield_if_needed().await;
-            let (error_code, error_message) = ApiError::fields(error);
+            let (error_code, error_message) = error.map(share_groups::fields).unwrap_or_default();
             let row = ShareAcknowledgePartitionResponse {
                 partition_index: key.1,
                 error_code,
@@ -83,5 +84,6 @@ fn refuse(request: ShareAcknowledgeRequest, _: i16, error: ApiError) -> ShareAck
 }
 
 fn failed(error_code: ErrorCode) -> ShareAcknowledgeResponse {
-    ShareAcknowledgeResponse { error_code, ..ShareAcknowledgeResponse::default() }
+    let error_message = Some(share_groups::message_of(error_code));
+    ShareAcknowledgeResponse { error_code, error_message, ..ShareAcknowledgeResponse::default() }
 }

@@ -27,8 +27,8 @@ use crate::share::request::{self, Leaders};
 use crate::share_sessions::{
     Changes, Entry, FINAL_EPOCH, INITIAL_EPOCH, Member, PartitionKey, SessionError,
 };
-use crate::share_state;
 use crate::translate::ApiError;
+use crate::{share_groups, share_state};
 
 /// The longest delay of a refusal by a limit on sessions. The delay paces the client's retries.
 const MAX_REFUSAL_MS: i32 = 5_000;
@@ -108,8 +108,12 @@ impl Handler for ShareFetchRequest {
 }
 
 fn refuse(request: ShareFetchRequest, _: i16, error: ApiError) -> ShareFetchResponse {
-    let error_code = request::refusal(request.group_id.as_deref(), &error);
-    ShareFetchResponse { error_code, ..ShareFetchResponse::default() }
+    failed(request::refusal(request.group_id.as_deref(), &error))
+}
+
+fn failed(error_code: ErrorCode) -> ShareFetchResponse {
+    let error_message = Some(share_groups::message_of(error_code));
+    ShareFetchResponse { error_code, error_message, ..ShareFetchResponse::default() }
 }
 
 async fn respond_failed(
@@ -123,7 +127,7 @@ async fn respond_failed(
         let delay_ms = request.max_wait_ms.clamp(0, MAX_REFUSAL_MS) as u64;
         shard.sleep_until(shard.instant().plus_ms(delay_ms)).await;
     }
-    call.respond(ShareFetchResponse { error_code, ..ShareFetchResponse::default() }).await
+    call.respond(failed(error_code)).await
 }
 
 fn has_acknowledgements(request: &ShareFetchRequest) -> bool {
@@ -142,6 +146,7 @@ async fn enter_session(
     let amounts = [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms];
     if request.is_renew_ack && amounts != [0; 4]
         || epoch == INITIAL_EPOCH && has_acknowledgements(request)
+        || !matches!(request.share_acquire_mode, 0 | 1)
     {
         return Err(ErrorCode::InvalidRequest);
     }
@@ -240,6 +245,7 @@ impl Draft {
         let leader = self.leaders.of(call, entry.key, code);
         let row = self.row(entry.key);
         (row.error_code, row.current_leader) = (code, leader);
+        row.error_message = Some(share_groups::message_of(code));
         if !entry.is_due && !self.is_full {
             self.changed.push(Entry { is_due: true, ..entry });
         }
@@ -273,7 +279,8 @@ impl Draft {
         for (key, error) in results {
             call.broker.shard.yield_if_needed().await;
             let row = self.row(key);
-            (row.acknowledge_error_code, row.acknowledge_error_message) = ApiError::fields(error);
+            (row.acknowledge_error_code, row.acknowledge_error_message) =
+                error.map(share_groups::fields).unwrap_or_default();
         }
     }
 

@@ -11,7 +11,7 @@ use crate::share::key::ShareKey;
 use crate::share::state::batches;
 use crate::share::state::record::{Progress, Record, Snapshot};
 use crate::share::state::request::{NO_START, Reply, Request, StateBatch, StateError};
-use crate::share::state::table::{NO_LEADER, State, Table};
+use crate::share::state::table::{State, Table};
 
 /// The most batches of a state, and of a Write. A leader has at most 10,000 offsets in flight.
 pub const MAX_BATCHES: usize = 1 << 14;
@@ -101,7 +101,8 @@ impl<'a> Decider<'a> {
         }
         let progress = Progress {
             snapshot_epoch: before.map_or(0, |one| one.progress.snapshot_epoch.wrapping_add(1)),
-            leader_epoch: NO_LEADER,
+            // As Kafka 4.4 stores it until a leader reads the state.
+            leader_epoch: LeaderEpoch(0),
             start,
             delivery_complete_count: if start == NO_START { -1 } else { 0 },
             batches: Vec::new(),

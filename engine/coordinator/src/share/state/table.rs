@@ -11,7 +11,7 @@ use crate::share::state::record::{Progress, Record, Snapshot};
 use crate::share::state::request::NO_START;
 
 /// The leader epoch of a state that no leader has read.
-pub(super) const NO_LEADER: LeaderEpoch = LeaderEpoch(-1);
+const NO_LEADER: LeaderEpoch = LeaderEpoch(-1);
 
 /// The state of one share-partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
