@@ -2,7 +2,7 @@
 //! look at: `sim --seed N [--scenario NAME] [--verbose]`. With `--cluster` in place of a
 //! scenario, the seeds are those of a cluster. With `--partition-changes` or `--acl-decisions`,
 //! each prints a case for a differential test. `sim --scale [PARTITIONS]` measures a controller of
-//! a large cluster.
+//! a large cluster. `--queues` adds the share workload to a scenario or a cluster.
 
 mod acl_decisions;
 mod partition_changes;
@@ -18,9 +18,10 @@ use corelog_tests::sim::rng::mix;
 use corelog_tests::sim::scale;
 use corelog_tests::sim::scenario::Scenario;
 use corelog_tests::sim::trace::Detail;
-use corelog_tests::sim::world::{Broken, run};
+use corelog_tests::sim::world::{Broken, run_with};
 
 const USAGE: &str = "usage: sim (--seed N [--verbose] | --seeds N [--from S] [--fail-fast]) \
+                     [--queues] \
                      [--scenario NAME | --cluster | --partition-changes | --acl-decisions]\n       \
                      sim --scale [PARTITIONS]";
 
@@ -32,6 +33,7 @@ struct Options {
     one: bool,
     verbose: bool,
     cluster: bool,
+    queues: bool,
     partition_changes: bool,
     acl_decisions: bool,
     fail_fast: bool,
@@ -77,6 +79,7 @@ fn options(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
                 options.scenario = Some(scenario);
             }
             "--verbose" => options.verbose = true,
+            "--queues" => options.queues = true,
             "--cluster" => options.cluster = true,
             "--partition-changes" => options.partition_changes = true,
             "--acl-decisions" => options.acl_decisions = true,
@@ -94,20 +97,22 @@ fn options(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
 impl Options {
     /// The name of a seed's kind of run, and the option that selects it.
     fn kind(&self, seed: u64) -> (String, String) {
+        let queues = if self.queues { " --queues" } else { "" };
         match self.scenario.unwrap_or(Scenario::of(seed)) {
-            _ if self.cluster => ("a cluster".to_owned(), "--cluster".to_owned()),
-            scenario => (scenario.to_string(), format!("--scenario {scenario}")),
+            _ if self.cluster => ("a cluster".to_owned(), format!("--cluster{queues}")),
+            scenario => (scenario.to_string(), format!("--scenario {scenario}{queues}")),
         }
     }
 
     fn run(&self, seed: u64, detail: Detail) -> Result<Passed, Broken> {
         if self.cluster {
-            let summary = cluster::run(seed, detail)?;
+            let summary = cluster::run_with(seed, self.queues, detail)?;
             let text =
                 format!("{} events in {} ms, {}", summary.events, summary.ms, summary.counters);
             return Ok(Passed { hash: summary.hash, counters: summary.counters, text });
         }
-        let summary = run(seed, self.scenario.unwrap_or(Scenario::of(seed)), detail)?;
+        let scenario = self.scenario.unwrap_or(Scenario::of(seed));
+        let summary = run_with(seed, scenario, self.queues, detail)?;
         Ok(Passed {
             hash: summary.hash,
             counters: Counters::default(),

@@ -5,6 +5,7 @@
 //! - [`disk`]: the disk, and everything it may do to bytes
 //! - [`world`]: the queue of events; shards, effects, restarts
 //! - [`workload`]: the clients
+//! - `queue`: the workers of a share-partition, and their ledger
 //! - [`model`]: what may be answered
 //! - [`cluster`]: several brokers under Corelog's controllers, or a model of Kafka's
 //! - [`scale`]: the cost of a million partitions for a controller
@@ -13,6 +14,7 @@
 pub mod cluster;
 pub mod disk;
 pub mod model;
+mod queue;
 pub mod rng;
 pub mod scale;
 pub mod scenario;

@@ -109,6 +109,10 @@ pub enum Path {
     ShardHandover,
     /// A log was removed on another shard than its default owner.
     RemovalAfterHandover,
+    /// A worker's acceptance or rejection of records was confirmed.
+    ShareAcknowledged,
+    /// A worker has found its share-partition empty, and no record skipped.
+    QueueDrained,
 }
 
 /// How often each path was reached.

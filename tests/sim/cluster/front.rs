@@ -16,6 +16,7 @@ use corelog_core::io::request::{
     Append, AppendError, Fetch, FetchPart, Fetched, Lookup, LookupReader, Reader, Reply, Request,
     Target, TransactionCall,
 };
+use corelog_core::io::share::ShareRequest;
 use corelog_core::io::share_state::{StateCall, StateResult, coordinator_of};
 use corelog_core::io::verify::Verify;
 use corelog_core::log::{BatchCheck, Isolation, ReadError};
@@ -323,6 +324,11 @@ fn localize(mut request: Request, image: &Arc<Image>, now: Now) -> Request {
         Request::Group(call) => call.image = image.clone(),
         Request::Transaction(call) => call.image = image.clone(),
         Request::ShareCoordinator(call) => call.image = image.clone(),
+        Request::Share(call) => {
+            if let ShareRequest::Acquire(acquire) = &mut call.request {
+                acquire.deadline = acquire.deadline.map(|wait| Instant(now.instant.0 + wait.0));
+            }
+        }
         _ => {}
     }
     request

@@ -43,7 +43,7 @@ pub use self::counters::{Counters, Path};
 use self::front::Response;
 use self::network::{CallId, Network, Packet};
 use self::plan::Plan;
-pub use self::run::{Summary, run};
+pub use self::run::{Summary, run, run_with};
 use crate::sim::rng::Rng;
 use crate::sim::scenario::Faults;
 use crate::sim::trace::Detail;
@@ -108,12 +108,14 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn new(seed: u64, detail: Detail) -> Cluster {
+    fn new(seed: u64, has_queues: bool, detail: Detail) -> Cluster {
         let mut setup = Rng::stream(seed, "cluster");
         let plan = Plan::draw(seed, &mut setup);
         let plan = if seed % 4 == 3 { plan.with_rollbacks() } else { plan };
         let plan = if seed % 8 == 5 { plan.with_damaged_files() } else { plan };
         let plan = if seed % 4 == 2 { plan.with_defects(&mut setup) } else { plan };
+        let plan =
+            if has_queues { plan.with_queues(&mut Rng::stream(seed, "queues")) } else { plan };
         Cluster::with_plan(plan, (seed, setup), detail)
     }
 

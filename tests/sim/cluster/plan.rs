@@ -6,15 +6,17 @@ use std::sync::Arc;
 
 use corelog_core::io::cluster::{ClusterSettings, ReplicationSettings};
 use corelog_core::log::LogConfig;
-use corelog_core::metadata::name::TRANSACTION_STATE;
+use corelog_core::metadata::name::{SHARE_GROUP_STATE, TRANSACTION_STATE};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::settings::ControllerSettings;
+use corelog_core::share::settings::ShareSettings;
 
 use super::faults::Fault;
 use super::links::HalfBroken;
 use super::network::{Weather, address};
 use super::quorum::QuorumFault;
 use super::{controller, quorum};
+use crate::sim::queue;
 use crate::sim::rng::Rng;
 use crate::sim::scenario::{BatchSizes, Geometry};
 
@@ -50,6 +52,8 @@ pub(super) struct Plan {
     pub(super) fault_gap_us: u64,
     /// The time at which everything is healed.
     pub(super) heal_at: u64,
+    /// `None` without the share workload.
+    pub(super) share: Option<ShareSettings>,
 }
 
 /// A topic.
@@ -147,7 +151,14 @@ impl Plan {
             wipes: rng.pick(&[1, 1, 2, 5]),
             fault_gap_us: rng.pick(&[200_000, 500_000, 1_000_000]),
             heal_at: rng.within(1_500_000..=4_500_000),
+            share: None,
         }
+    }
+
+    /// Adds the share workload. Runs end before the first pruning of the share state.
+    pub(super) fn with_queues(mut self, rng: &mut Rng) -> Plan {
+        self.topics.push(TopicPlan::draw(SHARE_GROUP_STATE, rng));
+        Plan { share: Some(queue::draw_settings(rng)), ..self }
     }
 
     /// Whether a controller is on this host.
@@ -164,6 +175,9 @@ impl Plan {
         let Geometry { mut limits, defaults, .. } = Geometry::draw(self.sizes, rng);
         limits.cluster = Some(self.settings.clone());
         limits.metadata.snapshot_bytes = rng.pick(&[1_500, 5_000, 1 << 20]);
+        if let Some(share) = &self.share {
+            limits.groups.share = share.clone();
+        }
         limits.retention_check_ms = 700;
         limits.cleaner.backoff_ms = 300;
         let segment_bytes = rng.spread(2 << 10..=64 << 10);
@@ -209,7 +223,7 @@ fn draw_settings(voters: &[BrokerId], rng: &mut Rng) -> ClusterSettings {
 impl TopicPlan {
     pub(super) fn draw(name: &'static str, rng: &mut Rng) -> TopicPlan {
         let (replicas, min_isr) = match name {
-            CONSUMER_OFFSETS | TRANSACTION_STATE => (3, 2),
+            CONSUMER_OFFSETS | TRANSACTION_STATE | SHARE_GROUP_STATE => (3, 2),
             _ => rng.pick(&[(3, 2), (3, 2), (3, 2), (3, 1), (3, 3), (2, 1), (2, 2), (1, 1)]),
         };
         let mut configs = vec![("min.insync.replicas", min_isr.to_string())];
@@ -241,6 +255,6 @@ impl TopicPlan {
     }
 
     pub(super) fn is_internal(&self) -> bool {
-        matches!(self.name, CONSUMER_OFFSETS | TRANSACTION_STATE)
+        matches!(self.name, CONSUMER_OFFSETS | TRANSACTION_STATE | SHARE_GROUP_STATE)
     }
 }

@@ -34,7 +34,15 @@ pub struct Summary {
 /// # Errors
 /// A check has failed.
 pub fn run(seed: u64, detail: Detail) -> Result<Summary, Broken> {
-    let mut cluster = Cluster::new(seed, detail);
+    run_with(seed, false, detail)
+}
+
+/// Runs a seed, with the share workload if `has_queues`.
+///
+/// # Errors
+/// A check has failed.
+pub fn run_with(seed: u64, has_queues: bool, detail: Detail) -> Result<Summary, Broken> {
+    let mut cluster = Cluster::new(seed, has_queues, detail);
     cluster.env.trace.note(0, "plan", &[], &(&cluster.plan.faults, &cluster.plan.controller));
     cluster.env.trace.note(0, "plan", &[], &cluster.plan.quorum);
     let result = cluster.run();

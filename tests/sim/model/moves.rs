@@ -72,7 +72,7 @@ impl Model {
     }
 
     /// The newest metadata that a shard has applied.
-    pub(super) fn image(&self) -> Arc<Image> {
+    pub(crate) fn image(&self) -> Arc<Image> {
         self.places.image.clone()
     }
 

@@ -36,6 +36,10 @@ impl Workload {
     /// Cuts a log, whatever else goes on.
     pub(super) fn cut(&mut self, model: &mut Model, setting: Setting) -> Option<Asking> {
         let partition = self.any_partition(model)?;
+        // A cut reuses offsets, which the ledger of a share-partition has recorded.
+        if self.queues.as_ref().is_some_and(|queues| queues.all.contains_key(&partition)) {
+            return None;
+        }
         let is_compacted = model.compacted(partition).is_some();
         if model.is_being_cut(partition) || !model.is_there(partition) || is_compacted {
             return None;

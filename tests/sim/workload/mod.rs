@@ -8,6 +8,7 @@ mod groups;
 mod moves;
 pub(crate) mod pins;
 mod producers;
+pub(crate) mod queues;
 mod topics;
 mod transactions;
 
@@ -20,7 +21,7 @@ use corelog_core::id::{
 };
 use corelog_core::io::request::{
     Append, AppendError, Appended, Deletion, Fetch, FoundOffset, Lookup, MetadataError, Move,
-    Request, Target,
+    Reply, Request, Target,
 };
 use corelog_core::log::ReadError;
 use corelog_core::metadata::{Image, Outcome};
@@ -32,6 +33,7 @@ use self::groups::{Asked, Groups};
 use self::moves::Mover;
 use self::pins::Pinner;
 use self::producers::Producer;
+use self::queues::Queues;
 use self::transactions::Transactions;
 use crate::sim::model::{Check, Knowledge, Known, Model, Read, TopicState, Uid};
 use crate::sim::rng::Rng;
@@ -69,6 +71,8 @@ pub enum Answer {
     Group(Result<corelog_core::group::request::Reply, GroupError>),
     /// To a question to a coordinator of transactions.
     Transaction(Result<corelog_core::transaction::request::Reply, TransactionError>),
+    /// To a worker of a share-partition.
+    Queue(Box<Reply>),
 }
 
 /// What was asked.
@@ -97,6 +101,8 @@ enum Wish {
     TransactionPast,
     /// A read of committed records by the reader of this partition.
     Committed(usize),
+    /// A request of this worker of a share-partition.
+    Queue(TopicPartition, usize),
 }
 
 /// A batch on its way.
@@ -134,6 +140,8 @@ pub struct Workload {
     pinner: Pinner,
     /// Those who write in transactions.
     pub(crate) transactions: Transactions,
+    /// The share workload, if the run has one.
+    pub(crate) queues: Option<Queues>,
     tickets: u64,
     uids: u64,
     topics: u64,
@@ -174,6 +182,7 @@ impl Workload {
             transactions: Transactions::new(&mut Rng::stream(seed, "transactions")),
             mover: Mover::new(&mut Rng::stream(seed, "moves")),
             pinner: Pinner::new(Rng::stream(seed, "pins")),
+            queues: None,
             tickets: 0,
             uids: 0,
             topics: 0,
@@ -185,6 +194,9 @@ impl Workload {
 
     /// What a client asks next; nothing when there is nothing to do for those whose turn it is.
     pub fn next(&mut self, model: &mut Model, setting: Setting) -> Option<Asking> {
+        if self.queues.as_mut().is_some_and(Queues::has_turn) {
+            return self.work_on_queue(model, setting);
+        }
         if self.pinner.has_turn() {
             return self.pin(model, setting);
         }
@@ -217,7 +229,7 @@ impl Workload {
             Wish::Fetch { fetch, .. } => Some(fetch.deadline.0),
             Wish::Produce(_) | Wish::Group(_) | Wish::DeleteRecords(_) | Wish::Cut(_) => None,
             Wish::Transaction(_) | Wish::Write(_) | Wish::Committed(_) => None,
-            Wish::TransactionOffset(_) | Wish::TransactionPast => None,
+            Wish::TransactionOffset(_) | Wish::TransactionPast | Wish::Queue(..) => None,
             _ => Some(setting.now),
         };
         self.open.insert(ticket, Open { wish, home, answerable });
@@ -270,6 +282,7 @@ impl Workload {
             Wish::Transaction(_) | Wish::Write(_) | Wish::Committed(_) => return None,
             Wish::TransactionOffset(_) | Wish::TransactionPast => return None,
             Wish::Lookup(_) | Wish::DeleteRecords(_) => {}
+            &Wish::Queue(partition, who) => self.queue(partition).abandon(who),
             Wish::Fetch { consumer, .. } => {
                 if let Some(consumer) = consumer {
                     self.consumers[*consumer].idle();
@@ -357,6 +370,9 @@ impl Workload {
             (Wish::Committed(index), Answer::Fetch(results)) if results.len() == 1 => {
                 self.followed(index, &results[0])
             }
+            (Wish::Queue(partition, who), Answer::Queue(reply)) => {
+                self.queue(partition).on_reply(who, *reply, true).map(drop)
+            }
             (wish, answer) => Err(format!("{wish:?} is answered {answer:?}")),
         }
     }
@@ -364,6 +380,9 @@ impl Workload {
     /// The broker is gone, and with it every open request.
     pub fn restart(&mut self, model: &mut Model) {
         for (_, open) in std::mem::take(&mut self.open) {
+            if let Wish::Queue(partition, who) = open.wish {
+                self.queue(partition).abandon(who);
+            }
             if let Wish::Produce(parts) = open.wish {
                 for sending in parts {
                     self.unanswered(model, sending);

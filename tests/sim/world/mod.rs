@@ -11,6 +11,7 @@ pub(crate) mod directories;
 pub(crate) mod env;
 mod leftovers;
 pub(crate) mod node;
+mod queues;
 mod replies;
 mod run;
 mod transactions;
@@ -37,7 +38,7 @@ use crate::sim::trace::Detail;
 use crate::sim::workload::{Answer, Setting, Workload};
 
 pub use self::node::loans::LoanPath;
-pub use self::run::{Broken, Summary, run};
+pub use self::run::{Broken, Summary, run, run_with};
 
 /// The directory that has the metadata.
 pub(crate) const FIRST: DirectoryIndex = DirectoryIndex(0);

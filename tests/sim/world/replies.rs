@@ -55,14 +55,13 @@ impl World {
             | Reply::Survey(..)
             | Reply::ClusterFacts(_)
             | Reply::Producers(_)
-            | Reply::Share(_)
             | Reply::Verify(_)
             | Reply::Forward(_)
             | Reply::HighWatermarks(_)
-            | Reply::ShareState(_)
             | Reply::Directories(_) => {
                 return broken("nobody has asked for a description");
             }
+            reply @ (Reply::Share(_) | Reply::ShareState(_)) => Answer::Queue(Box::new(reply)),
             Reply::Transaction(result) => Answer::Transaction(result),
             Reply::Metadata(result) => Answer::Metadata(result),
             Reply::Group(result) => Answer::Group(result),

@@ -14,8 +14,10 @@ use super::node::{End, NodeDue};
 use super::replies::DIRECT;
 use super::{Due, FIRST, Halt, LoanPath, SPACE_EVERY, Step, World, broken, check};
 use crate::sim::model::Excuses;
+use crate::sim::queue::Queue;
 use crate::sim::scenario::{Faults, Geometry, Scenario};
 use crate::sim::trace::Detail;
+use crate::sim::workload::queues::Queues;
 
 /// Microseconds that a stop, or the last answers, may take without faults.
 const PATIENCE: u64 = 120_000_000;
@@ -33,6 +35,8 @@ pub struct Summary {
     pub moves: u64,
     /// Logs that were sent to another shard of their directory.
     pub handovers: u64,
+    /// Offsets whose acceptance or rejection was confirmed to a share group's worker.
+    pub finished: usize,
     /// The paths of the key buffer's loans that were reached.
     pub loan_paths: BTreeSet<LoanPath>,
 }
@@ -53,7 +57,21 @@ pub struct Broken {
 /// # Errors
 /// A promise is broken.
 pub fn run(seed: u64, scenario: Scenario, detail: Detail) -> Result<Summary, Broken> {
+    run_with(seed, scenario, false, detail)
+}
+
+/// Runs a seed, with the share workload if `has_queues`.
+///
+/// # Errors
+/// A promise is broken.
+pub fn run_with(
+    seed: u64,
+    scenario: Scenario,
+    has_queues: bool,
+    detail: Detail,
+) -> Result<Summary, Broken> {
     let mut world = World::new(seed, scenario, detail);
+    world.workload.queues = has_queues.then(|| Queues::new(seed));
     match world.live() {
         Ok(()) => Ok(Summary {
             hash: world.env.trace.hash(),
@@ -61,6 +79,13 @@ pub fn run(seed: u64, scenario: Scenario, detail: Detail) -> Result<Summary, Bro
             starts: world.model.start,
             moves: world.moves,
             handovers: world.handovers,
+            finished: world
+                .workload
+                .queues
+                .iter()
+                .flat_map(|queues| queues.all.values())
+                .map(Queue::confirmed)
+                .sum(),
             loan_paths: world.node.loan_paths,
         }),
         Err(why) => Err(Broken {
@@ -142,6 +167,7 @@ impl World {
         self.append_everywhere()?;
         self.verify()?;
         self.verify_transactions()?;
+        self.verify_queues()?;
         if self.stop()? != End::Clean {
             return broken("it does not stop");
         }
@@ -155,7 +181,8 @@ impl World {
         self.verify()?;
         self.verify_transactions()?;
         self.check_places()?;
-        self.node.directories.indexes().try_for_each(|on| self.check_leftovers(on))
+        self.node.directories.indexes().try_for_each(|on| self.check_leftovers(on))?;
+        self.verify_queues()
     }
 
     /// After a stop, every loan of the key buffer is returned.
@@ -172,6 +199,9 @@ impl World {
 
     /// Starts the broker; whether it runs.
     fn start(&mut self) -> Step<bool> {
+        if let Some(queues) = &self.workload.queues {
+            self.node.geometry.limits.groups.share = queues.settings.clone();
+        }
         let Some(recovered) = self.node.boot(&mut self.env)? else { return Ok(false) };
         self.model.start = self.node.start;
         let has_journal = !recovered.shards[0].formatted.is_empty();

@@ -93,7 +93,7 @@ impl World {
         Ok(true)
     }
 
-    fn fetch_one(&mut self, part: FetchPart) -> Step<Result<Read, ReadError>> {
+    pub(super) fn fetch_one(&mut self, part: FetchPart) -> Step<Result<Read, ReadError>> {
         let deadline = self.node.time(&self.env).instant;
         let parts: Arc<[FetchPart]> = [part].into();
         let fetch = Fetch {

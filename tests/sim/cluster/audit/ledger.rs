@@ -50,6 +50,8 @@ pub(crate) struct Ledger {
     /// The batches below the highest high watermark, which is `end`.
     pub(super) committed: Vec<Rc<Batch>>,
     pub(crate) end: Offset,
+    /// The highest log start offset that any replica has had.
+    highest_start: Offset,
     sequences: BTreeMap<ProducerId, (ProducerEpoch, Sequence)>,
     /// The epoch of the last election that was allowed to lose records. The committed batches are
     /// those of the history that begins there.
@@ -75,6 +77,7 @@ impl Ledger {
             written,
             committed,
             end: Offset::ZERO,
+            highest_start: Offset::ZERO,
             sequences,
             unclean_epoch: None,
             wiped,
@@ -250,6 +253,7 @@ impl Ledger {
     ) -> Step<()> {
         let replica = &self.replicas[&broker];
         let View { role, log_start, high_watermark: high, durable, .. } = replica.view;
+        self.highest_start = self.highest_start.max(log_start);
         ensure!(log_start <= high, "K4: log start offset {log_start} is above the high watermark");
         ensure!(log_start.0 == 0 || self.topic.name == EXPIRING, "K1: the log start has moved");
         if matches!(role, Role::Leader { .. }) {
@@ -322,6 +326,16 @@ impl Ledger {
             Some(committed) => committed.id() == batch.id(),
             None => !self.is_clean() && (self.topic.is_compacted() || self.topic.name == EXPIRING),
         }
+    }
+
+    /// The offsets of the committed records that no replica may have removed.
+    pub(crate) fn lasting_records(&self) -> Vec<Offset> {
+        let mut records = resolve(&self.committed).0;
+        if self.topic.is_compacted() {
+            let latest = BTreeMap::from_iter(records.iter().map(|one| (one.key, one.offset)));
+            records.retain(|one| latest[&one.key] == one.offset && !one.is_tombstone());
+        }
+        records.iter().map(|one| one.offset).filter(|at| *at >= self.highest_start).collect()
     }
 
     /// Whether some leader has appended this batch.

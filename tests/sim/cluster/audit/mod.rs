@@ -26,6 +26,7 @@ use super::controller::{self, Partition, Source, State};
 use super::counters::{Counters, Path};
 use super::ensure;
 use super::plan::{CONSUMER_OFFSETS, EXPIRING, Plan, TopicPlan};
+use crate::sim::queue::Queue;
 use crate::sim::world::env::Env;
 use crate::sim::world::{Halt, Step};
 
@@ -43,6 +44,8 @@ pub(super) struct Audit {
     pub(super) producer_ids: BTreeSet<ProducerId>,
     /// The member that owns a partition in an epoch of the consumer group.
     pub(super) owners: BTreeMap<(i32, TopicPartition), String>,
+    /// The share-partitions of the share workload.
+    pub(super) queues: BTreeMap<TopicPartition, Queue>,
 }
 
 /// Adds the place to a failure.

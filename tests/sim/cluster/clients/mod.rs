@@ -5,6 +5,7 @@ mod admin;
 mod consumer;
 mod groups;
 mod producer;
+mod worker;
 mod writer;
 
 use std::fmt::Debug;
@@ -24,8 +25,9 @@ use super::controllers::Controllers;
 use super::counters::Counters;
 use super::front::{Ask, Response};
 use super::network::Caller;
-use super::plan::{COMPACTED, CONSUMER_OFFSETS, Plan};
+use super::plan::{COMPACTED, CONSUMER_OFFSETS, EXPIRING, PLAIN, Plan};
 use super::{Action, Cluster};
+use crate::sim::queue::WORKERS;
 use crate::sim::rng::Rng;
 use crate::sim::world::Step;
 use crate::sim::world::node::WALL;
@@ -88,6 +90,14 @@ impl Clients {
             all.push(Box::new(groups::Committer::new(number)));
             if plan.topic(TRANSACTION_STATE).is_some() {
                 all.push(Box::new(writer::Writer::new(number, rng.one_in(2))));
+            }
+        }
+        let queued = [PLAIN, COMPACTED, EXPIRING].into_iter().filter_map(|name| plan.topic(name));
+        for topic in queued.filter(|_| plan.share.is_some()) {
+            for index in 0..topic.partitions {
+                for who in 0..WORKERS {
+                    all.push(Box::new(worker::Worker::new(topic.name, index, who)));
+                }
             }
         }
         let slots = all.into_iter().map(|client| Slot {
