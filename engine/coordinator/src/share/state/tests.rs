@@ -163,7 +163,7 @@ fn requests_get_kafkas_replies_with_and_without_reloads() {
             (summarize(PARTITIONS), Err(UnknownPartition)),
             (initialize(0, -1, -1), Err(StateError::Invalid("The state epoch is negative."))),
             (initialize(0, 2, -1), done()),
-            (summarize(0), summary(2, -1, -1, -1)),
+            (summarize(0), summary(2, 0, -1, -1)),
             (read(0, -1), Err(StateError::Invalid("The leader epoch is negative."))),
             (read(0, 5), state(2, -1, &[])),
             (read(0, 4), Err(FencedLeaderEpoch)),
