@@ -162,6 +162,20 @@ impl Shares {
         }
     }
 
+    /// An acquisition waits for records no longer. It may finish the attempt that it is making.
+    pub(super) fn expire(&mut self, ticket: Ticket, cx: &mut Context<'_>) {
+        let Some(join) = self.joins.get_mut(&ticket) else { return };
+        let ShareRequest::Acquire(limits) = &mut join.call.request else { return };
+        limits.deadline = None;
+        match join.phase {
+            Phase::Trying => {
+                let deadline = join.deadline.min(Some(cx.now.instant.plus_ms(ATTEMPT_MS)));
+                self.set_deadline(ticket, deadline);
+            }
+            _ => join.stop(cx),
+        }
+    }
+
     /// Nobody waits for a request any more. Acknowledgements that were sent still take effect.
     pub(super) fn cancel(&mut self, ticket: Ticket, cx: &mut Context<'_>) {
         let Some(join) = self.joins.get_mut(&ticket) else { return };

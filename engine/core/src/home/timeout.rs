@@ -12,15 +12,16 @@ use crate::io::request::{AppendError, Reply};
 const COLLECT_MS: u64 = 250;
 
 impl Home {
-    /// Has the owners answer now. The reply may be on its way already.
+    /// Has the owners answer now. The reply may be on its way already. A ticket that is no
+    /// produce's may be an acquisition's.
     pub(crate) fn collect_produce(&mut self, ticket: Ticket, cx: &mut Context<'_>) {
-        assert!(self.is_in_cluster, "a single node's produce has no timeout");
         let calls = match self.joins.get(&ticket) {
             Some(Join::Produce(_, calls)) => calls.clone(),
             Some(Join::WholeProduce(to, id, _)) => vec![(*to, *id)],
             Some(other) => unreachable!("{other:?} has timed out as a produce"),
-            None => return,
+            None => return self.shares.expire(ticket, cx),
         };
+        assert!(self.is_in_cluster, "a single node's produce has no timeout");
         for (to, id) in calls.into_iter().filter(|(_, id)| self.calls.get(*id).is_some()) {
             cx.send(to, Message::Cancel(id));
         }

@@ -23,7 +23,8 @@ pub enum Event {
     Request(Ticket, Request),
     /// Nobody waits for the reply any more (the connection is gone); forget the ticket.
     Cancel(Ticket),
-    /// A produce in a cluster has timed out. It is answered soon, with the results that there are.
+    /// A produce in a cluster has timed out, or an acquisition must stop waiting. The request is
+    /// answered soon, with the results that there are.
     Expire(Ticket),
     /// Another shard says something.
     Message(ShardId, Message),

@@ -85,17 +85,37 @@ impl ShardHandle {
     /// As [`submit`](Self::submit), for a request that may wait long. If others wait for memory
     /// meanwhile, it is cancelled and `fallback` is submitted in its place.
     pub async fn submit_with_fallback(&self, request: Request, fallback: Request) -> Reply {
-        let before = self.0.budgets.shortages.get();
-        let hurried = poll_fn(|_| match self.0.budgets.shortages.get() == before {
-            // Whoever counts them wakes the connections.
-            true => Poll::Pending,
-            false => Poll::Ready(()),
-        });
+        let hurried = self.next_shortage();
         let instead = async {
             hurried.await;
             self.submit(fallback).await
         };
         future::or(self.submit(request), instead).await
+    }
+
+    /// As [`submit`](Self::submit), for a request that may wait long and whose reply must not be
+    /// lost. If others wait for memory meanwhile, the request [expires](PendingReply::expire).
+    pub async fn submit_until_shortage(&self, request: Request) -> Reply {
+        let (shortage, mut pending) = (self.next_shortage(), self.submit(request));
+        let hurried = async {
+            shortage.await;
+            None
+        };
+        if let Some(reply) = future::or(async { Some((&mut pending).await) }, hurried).await {
+            return reply;
+        }
+        pending.expire();
+        pending.await
+    }
+
+    /// Ends at the next shortage of memory.
+    fn next_shortage(&self) -> impl Future<Output = ()> {
+        let before = self.0.budgets.shortages.get();
+        poll_fn(move |_| match self.0.budgets.shortages.get() == before {
+            // Whoever counts them wakes the connections.
+            true => Poll::Pending,
+            false => Poll::Ready(()),
+        })
     }
 
     /// Both clocks.
@@ -345,7 +365,8 @@ pub struct PendingReply {
 }
 
 impl PendingReply {
-    /// Ends the wait of a produce for its followers. The reply follows soon.
+    /// Ends the wait of a produce for its followers, or of an acquisition for records. The reply
+    /// follows soon.
     pub fn expire(&self) {
         self.state.push(Event::Expire(self.ticket));
     }

@@ -48,14 +48,10 @@ pub(crate) async fn acquire(
 impl Attempt<'_> {
     /// Acquires records, and returns their batches. It stops waiting if others wait for memory.
     async fn plan(&self, limits: Acquire) -> Vec<Result<Fetched, ReadError>> {
-        let request = |deadline| {
-            let request = ShareRequest::Acquire(Acquire { deadline, ..limits });
-            Request::Share(self.member.call(self.partitions.to_vec(), request))
-        };
-        let reply = match limits.deadline.filter(|deadline| *deadline > self.shard.instant()) {
-            None => self.shard.submit(request(None)).await,
-            deadline => self.shard.submit_with_fallback(request(deadline), request(None)).await,
-        };
+        let deadline = limits.deadline.filter(|deadline| *deadline > self.shard.instant());
+        let request = ShareRequest::Acquire(Acquire { deadline, ..limits });
+        let call = self.member.call(self.partitions.to_vec(), request);
+        let reply = self.shard.submit_until_shortage(Request::Share(call)).await;
         let Reply::Share(ShareReply::Acquired(results)) = reply else {
             unreachable!("an acquisition has its own reply");
         };
