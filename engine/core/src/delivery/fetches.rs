@@ -57,8 +57,7 @@ impl Delivery {
             let is_examined = queue.is_none_or(|queue| {
                 queue.note_member(&asked.member, asked.session, now);
                 queue.waiters.insert(serial, (call, index));
-                let is_slow = queue.state.is_none() && now.ms_since(queue.created) >= LOAD_MS;
-                is_slow && limits.deadline.is_some()
+                queue.state.is_none() && now.ms_since(queue.created) >= LOAD_MS
             });
             Part { queue: opened.ok(), is_examined, result: opened.map(|_| Acquired::default()) }
         };
