@@ -85,7 +85,8 @@ pub(crate) struct Closed {
 enum Slot {
     /// See [`Entry::is_due`].
     Fetched { is_due: bool },
-    /// No longer fetched, but the member may still hold its records.
+    /// No longer fetched, but the member may still hold its records. The partition is dropped when
+    /// room is short; the end of the session then leaves those locks to expire.
     Forgotten,
 }
 
@@ -108,6 +109,14 @@ impl Session {
 
     fn missing(&self, keys: &BTreeSet<PartitionKey>) -> usize {
         keys.iter().filter(|key| !self.partitions.contains_key(key)).count()
+    }
+
+    /// The partitions that the session will not fetch after these changes, and need not keep.
+    fn unfetched(&self, changes: &Changes) -> BTreeSet<PartitionKey> {
+        let earlier = self.partitions.iter().filter(|(_, slot)| **slot == Slot::Forgotten);
+        let now = changes.forgotten.iter().filter(|key| self.partitions.contains_key(key));
+        let keys = earlier.map(|(key, _)| key).chain(now);
+        keys.filter(|key| !changes.added.contains(key)).copied().collect()
     }
 
     fn advance(&mut self) {
@@ -161,11 +170,13 @@ impl SessionTable {
         let mut all = self.lock();
         let old =
             all.find(name).map(|old| (old.connection, old.partitions.len(), old.missing(keys)));
+        let mut inherits = true;
         match old {
-            Some((owner, _, missing)) if owner == connection => {
-                all.check_room(connection, missing, 0)?
+            Some((owner, kept, missing)) => {
+                let counted = if owner == connection { kept } else { 0 };
+                inherits = all.check_room(connection, kept + missing - counted, 0).is_ok();
+                all.check_room(connection, keys.len().saturating_sub(counted), 0)?;
             }
-            Some((_, kept, missing)) => all.check_room(connection, kept + missing, 0)?,
             None if all.count >= max_sessions => {
                 let remedy = "raise group.share.max.share.sessions";
                 let why = format!("the broker has {max_sessions} share sessions; {remedy}");
@@ -173,7 +184,8 @@ impl SessionTable {
             }
             None => all.check_room(connection, keys.len(), name.0.len() + name.1.len())?,
         }
-        let mut partitions = all.remove(name).map(|old| old.partitions).unwrap_or_default();
+        let replaced = all.remove(name).filter(|_| inherits);
+        let mut partitions = replaced.map(|old| old.partitions).unwrap_or_default();
         partitions.values_mut().for_each(|slot| *slot = Slot::Forgotten);
         partitions.extend(keys.iter().map(|key| (*key, Slot::Fetched { is_due: false })));
         let member = Member { group: name.0.into(), id: name.1.into(), session: all.next_number() };
@@ -194,9 +206,15 @@ impl SessionTable {
         let session = all.expect(name, epoch)?;
         let (connection, missing) = (session.connection, session.missing(&changes.added));
         if missing > 0 {
-            all.check_room(connection, missing, 0)?;
-            all.connections.entry(connection).or_default().partitions += missing;
-            all.partitions += missing;
+            let mut dropped = BTreeSet::new();
+            if all.check_room(connection, missing, 0).is_err() {
+                dropped = all.expect(name, epoch)?.unfetched(changes);
+                all.check_room(connection, missing.saturating_sub(dropped.len()), 0)?;
+                all.expect(name, epoch)?.partitions.retain(|key, _| !dropped.contains(key));
+            }
+            let own = all.connections.entry(connection).or_default();
+            own.partitions = own.partitions + missing - dropped.len();
+            all.partitions = all.partitions + missing - dropped.len();
             all.publish();
         }
         let session = all.expect(name, epoch)?;

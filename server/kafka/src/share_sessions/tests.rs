@@ -67,3 +67,24 @@ fn limits_refuse_without_a_change() {
     assert_eq!(table.disconnect(1).len(), 1);
     assert!(table.open(3, ("group", "c"), &keys(0..max), 2).is_ok());
 }
+
+#[test]
+fn forgotten_partitions_make_room() {
+    let max = MAX_CONNECTION_PARTITIONS as i32;
+    let forget = || Vec::from_iter(keys(0..max));
+    for way in ["forgotten earlier", "forgotten now", "same connection", "other connection"] {
+        let (table, added) = (SessionTable::default(), keys([max]));
+        table.open(1, NAME, &keys(0..max), 1).unwrap();
+        let entered = match way {
+            "forgotten earlier" => {
+                table.fetch(NAME, 1, &Changes { added: keys([]), forgotten: forget() }).unwrap();
+                table.fetch(NAME, 2, &Changes { added, forgotten: Vec::new() })
+            }
+            "forgotten now" => table.fetch(NAME, 1, &Changes { added, forgotten: forget() }),
+            "same connection" => table.open(1, NAME, &added, 1),
+            _ => table.open(2, NAME, &added, 1),
+        };
+        let (member, _) = entered.expect(way);
+        assert_eq!(table.close(&member).unwrap().partitions, Vec::from_iter(keys([max])), "{way}");
+    }
+}
