@@ -121,7 +121,7 @@ impl<'a, W: Write> Worker<'a, W> {
         let mut busy_at = Instant::now();
         while !self.is_done() {
             self.consumer.set_max_records(i32::try_from(self.left.min(most)).unwrap_or(1));
-            let was_assigned = self.consumer.is_assigned();
+            let was_joining = self.consumer.awaits_assignment();
             let deliveries = self.consumer.poll(Instant::now())?;
             self.locked_at = Instant::now();
             if let Some(refusal) = self.consumer.take_refusal() {
@@ -131,7 +131,7 @@ impl<'a, W: Write> Worker<'a, W> {
                 self.held = deliveries[at..].to_vec();
                 self.take(delivery)?;
             }
-            if !deliveries.is_empty() || !was_assigned {
+            if !deliveries.is_empty() || was_joining {
                 busy_at = Instant::now();
             } else if self.arguments.idle.is_some_and(|idle| busy_at.elapsed() >= idle) {
                 break;

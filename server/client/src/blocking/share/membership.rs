@@ -39,6 +39,8 @@ pub(super) struct Membership {
     epoch: i32,
     assigned: BTreeSet<PartitionId>,
     leaders: Leaders,
+    /// Whether the last lookup has found none of the topics.
+    lacks_topics: bool,
     /// `None` is at once.
     next_heartbeat: Option<Instant>,
     next_lookup: Option<Instant>,
@@ -54,6 +56,7 @@ impl Membership {
             epoch: JOINING,
             assigned: BTreeSet::new(),
             leaders: Leaders::new(),
+            lacks_topics: false,
             next_heartbeat: None,
             next_lookup: None,
         }
@@ -65,6 +68,10 @@ impl Membership {
 
     pub(super) fn leaders(&self) -> &Leaders {
         &self.leaders
+    }
+
+    pub(super) fn lacks_topics(&self) -> bool {
+        self.lacks_topics
     }
 
     /// Sends a heartbeat if one is due. A member that the group has dropped joins again.
@@ -140,9 +147,10 @@ impl Membership {
         if self.next_lookup.is_some_and(|due| now < due) {
             return Ok(());
         }
-        let mut leaders = Leaders::new();
+        let (mut leaders, mut lacks_topics) = (Leaders::new(), true);
         for name in &self.topics {
             let Some(topic) = cluster.find_topic(name)? else { continue };
+            lacks_topics = false;
             for &(id, index) in self.assigned.range((topic.id, 0)..=(topic.id, i32::MAX)) {
                 if let Ok(leader) = topic.leader(index) {
                     leaders.entry(leader).or_default().insert((id, index));
@@ -151,7 +159,7 @@ impl Membership {
         }
         let is_complete = leaders.values().map(BTreeSet::len).sum::<usize>() == self.assigned.len();
         self.next_lookup = Some(now + if is_complete { LOOKUP_LATER } else { LOOKUP_SOON });
-        self.leaders = leaders;
+        (self.leaders, self.lacks_topics) = (leaders, lacks_topics);
         Ok(())
     }
 }

@@ -197,9 +197,9 @@ impl<E: Fault> ShareConsumer<E> {
         self.receipts.confirmed
     }
 
-    /// Whether the member has a partition with a leader.
-    pub fn is_assigned(&self) -> bool {
-        !self.membership.leaders().is_empty()
+    /// Whether the member has no partition with a leader, although one of its topics may exist.
+    pub fn awaits_assignment(&self) -> bool {
+        self.membership.leaders().is_empty() && !self.membership.lacks_topics()
     }
 
     /// How long an acquired record stays locked.
