@@ -96,7 +96,10 @@ impl GroupCoordinator {
     }
 
     /// What is committed, or removed, and not durable yet, as far as it is wanted.
-    fn on_their_way(&self, is_wanted: impl Fn(&OffsetKey) -> bool) -> BTreeSet<OffsetKey> {
+    pub(super) fn on_their_way(
+        &self,
+        is_wanted: impl Fn(&OffsetKey) -> bool,
+    ) -> BTreeSet<OffsetKey> {
         let keys = self.in_flight.iter().flat_map(|batch| &batch.offsets).map(|(key, _)| key);
         keys.filter(|key| is_wanted(key)).cloned().collect()
     }

@@ -221,6 +221,19 @@ fn requests_that_do_not_fit_the_group_change_nothing() {
 }
 
 #[test]
+fn a_commit_that_is_not_yet_durable_keeps_a_share_group_from_its_id() {
+    for request in [join("a"), world().alter(0, 1)] {
+        let mut world = world();
+        world.quick = false;
+        world.ask(Request::Commit(commit("t", 0, 1)));
+        let asker = world.ask(request);
+        world.write();
+        assert!(world.waiting.is_empty(), "a share group has written records");
+        assert_eq!(error(world.told(asker).expect("a reply")), Some(GroupError::NotFound));
+    }
+}
+
+#[test]
 fn a_member_that_joins_during_a_reset_gets_its_partitions_after_the_reset() {
     let mut world = world();
     world.used();

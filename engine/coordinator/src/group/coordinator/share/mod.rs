@@ -34,9 +34,14 @@ impl GroupCoordinator {
         id: &GroupId,
         request: ShareRequest,
     ) -> Output {
+        // A commit creates its group only once durable, but takes the id at once: Kafka cannot
+        // load a share group's records behind offsets.
+        let is_taken =
+            !self.groups.contains_key(id) && !self.on_their_way(|key| key.group == *id).is_empty();
         self.share_turn(now, id, |groups, progress, turn| {
             let was_idle = progress.operation.is_none();
-            if let Some(reply) = decide(groups, progress, (id, asker), request, turn).transpose() {
+            let decided = decide(groups, progress, (id, asker), (request, is_taken), turn);
+            if let Some(reply) = decided.transpose() {
                 turn.reply_when_durable(asker, Reply::Share(reply));
             }
             was_idle && progress.operation.is_some()
@@ -159,12 +164,13 @@ impl GroupCoordinator {
     }
 }
 
-/// The reply to a request; `None` if the reply has been arranged for.
+/// The reply to a request; `None` if the reply has been arranged for. `is_taken` forbids creating
+/// the group.
 fn decide(
     groups: &mut Groups,
     progress: &mut Progress,
     (id, asker): (&GroupId, Asker),
-    request: ShareRequest,
+    (request, is_taken): (ShareRequest, bool),
     turn: &mut Turn<'_>,
 ) -> Result<Option<ShareReply>, Refused> {
     let (purpose, changes, group) = match request {
@@ -172,7 +178,7 @@ fn decide(
             return Ok(Some(ShareReply::Heartbeat(find(groups, id)?.leave(&beat.member, turn)?)));
         }
         ShareRequest::Heartbeat(beat) => {
-            if beat.epoch == Epoch::JOINING {
+            if beat.epoch == Epoch::JOINING && !is_taken {
                 create(groups, id, turn)?;
             }
             return progress.heartbeat(find(groups, id)?, (id, asker), &beat, turn).map(|()| None);
@@ -185,7 +191,9 @@ fn decide(
             return Ok(Some(ShareReply::Partitions(partitions.unwrap_or_default())));
         }
         ShareRequest::AlterOffsets(starts) => {
-            create(groups, id, turn)?;
+            if !is_taken {
+                create(groups, id, turn)?;
+            }
             let changes = Changes { starts, ..Changes::default() };
             (Purpose::AlterOffsets(asker), changes, idle(find(groups, id)?, progress)?)
         }
