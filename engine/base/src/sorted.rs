@@ -45,6 +45,10 @@ impl<T> Sorted<T> {
         self.len
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = &T> {
         self.iter_from(0)
     }

@@ -172,7 +172,7 @@ fn rejected_records_become_dead_letters_within_the_size_limit() {
     let [a, b, c] = [("a", 400), ("b", 2_000), ("c", 400)].map(|(text, n)| text.repeat(n) + "\n");
     let all = format!("{a}{b}{c}");
     printed(broker.feed(&["produce", "t", "--partition", "3"], all.as_bytes()));
-    for (name, expected) in [("dlq.created", all.clone()), ("dlq.small", format!("{a}null\n{c}"))] {
+    for (name, expected) in [("dlq.created", all), ("dlq.small", format!("{a}null\n{c}"))] {
         let configs = [
             ("errors.deadletterqueue.topic.name", name),
             ("errors.deadletterqueue.copy.record.enable", "true"),

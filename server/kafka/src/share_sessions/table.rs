@@ -237,10 +237,7 @@ impl SessionTable {
         let session = match epoch {
             INITIAL_EPOCH => return Err(SessionError::InvalidEpoch),
             FINAL_EPOCH => all.find(name).ok_or(SessionError::NotFound)?,
-            _ => all.expect(name, epoch).map(|session| {
-                session.advance();
-                session
-            })?,
+            _ => all.expect(name, epoch).inspect(|session| session.advance())?,
         };
         Ok(session.member.clone())
     }

@@ -37,7 +37,9 @@ impl StreamsHeartbeat {
                 "InstanceId can't be null."
             }
             () if self.epoch < Epoch::AWAY => "MemberEpoch is invalid.",
-            () if lists % 3 != 0 => "Send the lists of tasks for all three roles, or for none.",
+            () if !lists.is_multiple_of(3) => {
+                "Send the lists of tasks for all three roles, or for none."
+            }
             () if !joins && self.topology.is_some() => "Only a join may carry the topology.",
             () => return self.topology.as_deref().map_or(Ok(()), check_shape),
         };
