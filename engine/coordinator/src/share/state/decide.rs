@@ -85,12 +85,9 @@ impl<'a> Decider<'a> {
         let is_fenced = before.is_some_and(|before| before.state_epoch > state_epoch);
         require(!is_fenced, StateError::FencedStateEpoch)?;
         self.require_partition(&key)?;
-        // A late retry of a group's first Initialize must not undo what its members have done
-        // since: the leader would apply the offset reset again, and skip or repeat records.
-        let is_repeated = |before: &Snapshot| {
-            before.state_epoch == state_epoch && [before.progress.start, NO_START].contains(&start)
-        };
-        if before.is_some_and(is_repeated) {
+        // A group coordinator gives each reset its own epoch, as Kafka's does. So an equal epoch is
+        // a late retry, which must not undo what the members have done since.
+        if before.is_some_and(|before| before.state_epoch == state_epoch) {
             return Ok((Reply::Done, None));
         }
         let partitions = self.image.topic(SHARE_GROUP_STATE).map_or(1, |topic| topic.partitions);

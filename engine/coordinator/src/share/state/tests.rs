@@ -183,6 +183,10 @@ fn requests_get_kafkas_replies_with_and_without_reloads() {
             (read(0, 5), Err(FencedLeaderEpoch)),
             (write(0, (2, 6), (20, 0), &[]), Err(FencedStateEpoch)),
             (read(0, 6), state(3, 4, &[])),
+            // A late copy of a reset does not rewind the state.
+            (write(0, (3, 6), (9, 0), &[]), done()),
+            (initialize(0, 3, 4), done()),
+            (read(0, 6), state(3, 9, &[])),
             (Request::Delete { key: key(0) }, done()),
             (read(0, 6), Err(Uninitialized)),
             (initialize(0, 1, 0), done()),
