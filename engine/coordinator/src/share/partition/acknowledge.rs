@@ -85,6 +85,27 @@ fn released(range: &Range, config: &ShareGroupConfig) -> DeliveryState {
     }
 }
 
+/// The state that an acknowledgement gives a range. A renewal gives none.
+fn outcome(
+    kind: AcknowledgeType,
+    range: &Range,
+    config: &ShareGroupConfig,
+) -> Option<DeliveryState> {
+    match kind {
+        AcknowledgeType::Gap => Some(DeliveryState::Archived),
+        AcknowledgeType::Accept => Some(DeliveryState::Acknowledged),
+        AcknowledgeType::Release => Some(released(range, config)),
+        AcknowledgeType::Reject => Some(rejected(config)),
+        AcknowledgeType::Renew => None,
+    }
+}
+
+/// Whether a failed write of the same delivery could overrule an acknowledgement.
+fn is_contested(kind: AcknowledgeType, range: &Range, config: &ShareGroupConfig) -> bool {
+    let states = range.in_doubt.zip(outcome(kind, range, config));
+    states.is_some_and(|((count, failed), state)| count == range.delivery_count && failed != state)
+}
+
 impl SharePartition {
     /// Applies a member's acknowledgements, all or none. A renewed lock lasts until `renewed`.
     ///
@@ -107,15 +128,10 @@ impl SharePartition {
         let mut must_wait = is_below && self.stored_start < self.start();
         for (first, end, kind) in batches.iter().flat_map(AcknowledgementBatch::runs) {
             self.ranges.update_between(first, end, |range, _| {
-                range.state = match kind {
-                    AcknowledgeType::Gap => DeliveryState::Archived,
-                    AcknowledgeType::Accept => DeliveryState::Acknowledged,
-                    AcknowledgeType::Release => released(range, config),
-                    AcknowledgeType::Reject => rejected(config),
-                    AcknowledgeType::Renew => {
-                        return range.lock.iter_mut().for_each(|lock| lock.until = renewed);
-                    }
+                let Some(state) = outcome(kind, range, config) else {
+                    return range.lock.iter_mut().for_each(|lock| lock.until = renewed);
                 };
+                range.state = state;
                 (range.durability, must_wait) = (Durability::Dirty, true);
             });
         }
@@ -147,6 +163,14 @@ impl SharePartition {
                 ));
             } else if !range.is_held_by(member) {
                 return Err(InvalidRecordState("Another member holds a record."));
+            }
+        }
+        for (first, end, kind) in batch.runs() {
+            let mut ranges = self.ranges.between(first.max(start), end);
+            if ranges.any(|(_, range)| is_contested(kind, range, config)) {
+                return Err(InvalidRecordState(
+                    "An earlier acknowledgement of another type may have taken effect.",
+                ));
             }
         }
         match !config.allows_renew && batch.types.contains(&AcknowledgeType::Renew) {

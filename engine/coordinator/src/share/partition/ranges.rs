@@ -40,12 +40,14 @@ pub(super) struct Range {
     /// An acknowledged range keeps its lock until it is stored, for a rollback. It is frozen then.
     pub(super) lock: Option<Lock>,
     pub(super) durability: Durability,
+    /// The delivery count and final state in a failed write, which may yet take effect.
+    pub(super) in_doubt: Option<(i16, DeliveryState)>,
 }
 
 impl Range {
     pub(super) fn new(first: Offset, end: Offset, state: DeliveryState) -> Range {
         let (span, durability) = (end.0 - first.0, Durability::Stored);
-        Range { end, state, delivery_count: 0, span, lock: None, durability }
+        Range { end, state, delivery_count: 0, span, lock: None, durability, in_doubt: None }
     }
 
     pub(super) fn is_finished(&self) -> bool {

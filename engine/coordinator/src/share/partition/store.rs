@@ -117,6 +117,9 @@ impl SharePartition {
             self.ranges.update(first, |range| {
                 range.durability = Durability::Dirty;
                 if range.lock.is_some() {
+                    if !matches!(range.state, DeliveryState::Available | DeliveryState::Acquired) {
+                        range.in_doubt = Some((range.delivery_count, range.state));
+                    }
                     range.state = DeliveryState::Acquired;
                 }
             });

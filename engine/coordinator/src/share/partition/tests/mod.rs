@@ -153,6 +153,34 @@ fn a_failed_write_returns_records_to_their_holder() {
 }
 
 #[test]
+fn no_acknowledgement_is_confirmed_that_a_failed_write_could_overrule() {
+    for (failed, next, is_admitted) in [
+        (Accept, Release, false),
+        (Accept, Reject, false),
+        (Reject, Accept, false),
+        (Reject, Release, false),
+        (Accept, Accept, true),
+        (Reject, Reject, true),
+        (Reject, Renew, true),
+        (Release, Accept, true),
+    ] {
+        let mut queue = Queue::new(&[(0, 2)]);
+        queue.config.dead_letters = dead_letters();
+        queue.exactly("a", 2);
+        assert_eq!(queue.ack("a", &[(1, 1, &[failed])]), Ok(true));
+        queue.state.begin_write();
+        queue.state.roll_back_write();
+        let result = queue.ack("a", &[(0, 1, &[Renew, next])]);
+        assert_eq!(result.is_ok(), is_admitted, "{next:?} after {failed:?}");
+        if !is_admitted {
+            queue.state.expire(Instant(100), &queue.config);
+            assert_eq!(queue.exactly("b", 2), [(0, 1, 2)]);
+            assert_eq!(queue.ack("b", &[(1, 1, &[next])]), Ok(true));
+        }
+    }
+}
+
+#[test]
 fn late_deliveries_are_halved_and_the_last_goes_alone() {
     let mut queue = Queue::new(&[(0, 8), (8, 16)]);
     for last in [7, 7, 7, 3, 0] {
