@@ -47,8 +47,7 @@ impl Delivery {
         partitions: &Partitions,
         cx: &mut Context<'_>,
     ) {
-        let opened =
-            asked.partitions.iter().map(|one| self.open(&asked.group, *one, partitions, cx));
+        let opened = asked.partitions.iter().map(|one| self.open(asked, *one, partitions, cx));
         let opened: Vec<_> = opened.collect();
         self.serial += 1;
         let (serial, now) = (self.serial, cx.now.instant);

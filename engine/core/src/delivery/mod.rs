@@ -75,6 +75,7 @@ pub(crate) struct Delivery {
     awaiting_read: VecDeque<QueueId>,
     awaiting_write: VecDeque<QueueId>,
     timers: BTreeSet<(Instant, QueueId)>,
+    loads_in_flight: usize,
     reads_in_flight: usize,
     letters_in_flight: usize,
     /// The work of this turn so far.

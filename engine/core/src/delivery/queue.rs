@@ -19,6 +19,9 @@ use crate::storage::LogSlot;
 /// session does that at once, but may have missed a handover.
 const SILENCE_MS: u64 = 60_000;
 
+/// Milliseconds of silence of all members after which a new member has the state loaded again.
+const ABSENCE_MS: u64 = 5_000;
+
 /// Milliseconds for which unused batches stay cached.
 const CACHE_MS: u64 = 2_000;
 
@@ -97,6 +100,8 @@ pub(super) struct Queue {
     pub(super) reads: Reads,
     pub(super) writes: Writes,
     pub(super) has_letters_in_flight: bool,
+    /// Whether the last attempt at its dead letters has failed.
+    pub(super) has_failing_letters: bool,
     pub(super) letters_pause: Option<Instant>,
     pub(super) is_ready: bool,
     pub(super) timer: Option<Instant>,
@@ -144,6 +149,7 @@ impl Queue {
             reads: Reads::default(),
             writes: Writes::default(),
             has_letters_in_flight: false,
+            has_failing_letters: false,
             letters_pause: None,
             is_ready: false,
             timer: None,
@@ -237,10 +243,23 @@ impl Queue {
         !self.writes.next.is_empty() || self.state.as_ref().is_some_and(SharePartition::is_writing)
     }
 
+    /// Whether `member` needs a new load. Silent members and failing dead letters keep the state
+    /// while the group is empty, when its offsets may be reset or the group deleted.
+    pub(super) fn may_be_stale(&self, member: &str, now: Instant) -> bool {
+        let is_at_rest = |state: &SharePartition| {
+            state.is_at_rest() && (state.next_dead().is_none() || self.has_failing_letters)
+        };
+        !self.members.contains_key(member)
+            && self.waiters.is_empty()
+            && !self.is_writing()
+            && self.state.as_ref().is_some_and(is_at_rest)
+            && self.members.values().all(|(_, seen)| now.ms_since(*seen) >= ABSENCE_MS)
+    }
+
     /// Whether to drop it. Nobody tells a leader of an offset reset, which needs an empty group; so
     /// the state goes with the last session, and the next one loads it again.
     pub(super) fn is_unused(&self) -> bool {
-        let is_at_rest = self.state.as_ref().is_some_and(|state| {
+        let is_at_rest = self.state.as_ref().is_none_or(|state| {
             (state.is_at_rest() && state.next_dead().is_none()) || self.writes.failures >= FAILURES
         });
         self.members.is_empty() && self.waiters.is_empty() && !self.is_writing() && is_at_rest

@@ -3,22 +3,25 @@
 //! The load fences the writes of earlier leaders. A handover has no new epoch and so no fence: it
 //! waits until no write is in flight, and the state goes ahead of the log, with its locks.
 
-use std::sync::Arc;
-
 use crate::delivery::queue::{Queue, QueueId, lead};
 use crate::delivery::{Delivery, Pending};
 use crate::id::{LeaderEpoch, Offset, ShardId, Timestamp, TopicPartition};
 use crate::io::context::Context;
+use crate::io::effect::Notice;
 use crate::io::message::{Call, Message};
 use crate::io::request::{Lookup, LookupReader, Target};
-use crate::io::share::{HandedQueue, ShareError};
-use crate::io::share_state::StateResult;
+use crate::io::share::{HandedQueue, ShareCall, ShareError};
+use crate::io::share_state::{StateResult, coordinator_of};
+use crate::limits::Limit;
 use crate::log::{Isolation, ReadError};
 use crate::partition::Partitions;
 use crate::share::ShareKey;
 use crate::share::partition::SharePartition;
 use crate::share::settings::OffsetReset;
 use crate::share::state::{Reply, Request, StateError};
+
+/// Loads of a shard in flight. They pile up while a share coordinator is unavailable.
+const LOADS: usize = 16_384;
 
 /// What a client learns of a share coordinator's error.
 pub(super) fn error_of(error: StateError) -> ShareError {
@@ -55,22 +58,32 @@ impl Delivery {
         }
     }
 
-    /// The same, and starts the load if it is not.
+    /// The same, and starts the load if it is not, or if it may be stale.
     pub(super) fn open(
         &mut self,
-        group: &Arc<str>,
+        asked: &ShareCall,
         partition: TopicPartition,
         partitions: &Partitions,
         cx: &mut Context<'_>,
     ) -> Result<QueueId, ShareError> {
-        if let Some(id) = self.current(group, partition, partitions, cx)? {
-            return Ok(id);
+        if let Some(id) = self.current(&asked.group, partition, partitions, cx)? {
+            if !self.queues[&id].may_be_stale(&asked.member, cx.now.instant) {
+                return Ok(id);
+            }
+            self.remove(id, ShareError::NotLoaded, cx);
         }
         let (slot, leader_epoch) = lead(partition, partitions).map_err(ShareError::Log)?;
-        let key = ShareKey { group: group.clone(), partition };
+        let key = ShareKey { group: asked.group.clone(), partition };
         if self.orphans.contains(&(key.clone(), leader_epoch)) {
             return Err(ShareError::Log(ReadError::NotLeader));
         }
+        if self.loads_in_flight >= LOADS {
+            if let Some(coordinator) = coordinator_of(&key, cx.placement.image()) {
+                cx.notice(Notice::LimitReached(coordinator, Limit::Backlog));
+            }
+            return Err(ShareError::CoordinatorUnavailable);
+        }
+        self.loads_in_flight += 1;
         let queue = self.insert(key.clone(), leader_epoch, cx);
         queue.slot = Some(slot);
         let (id, call) = (queue.id, cx.next_call());
@@ -96,6 +109,7 @@ impl Delivery {
         partitions: &Partitions,
         cx: &mut Context<'_>,
     ) {
+        self.loads_in_flight -= 1;
         let Some(queue) = self.queues.get_mut(&id) else { return };
         let (start, batches) = match result {
             Ok(Reply::State { state_epoch, start, batches }) => {
