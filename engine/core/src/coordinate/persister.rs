@@ -1,7 +1,7 @@
 //! The persister: takes a request of this shard to its share coordinator, on this broker or on
 //! another, and repeats the request while that coordinator moves or loads.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::sync::Arc;
 
@@ -45,6 +45,9 @@ pub(crate) struct Persister {
     /// The callers' calls, by the calls to coordinators of this broker.
     local: Map<CallId, CallId>,
     remote: Outbox<Remote>,
+    /// The Writes in `remote`, also those past their deadline. A Read waits for them, since its
+    /// leader epoch may be the same and then does not fence them.
+    remote_writes: BTreeMap<ShareKey, usize>,
     timers: BTreeSet<(Instant, CallId)>,
     is_stopped: bool,
 }
@@ -107,6 +110,7 @@ impl Persister {
             open: Map::default(),
             local: Map::default(),
             remote: Outbox::default(),
+            remote_writes: BTreeMap::new(),
             timers: BTreeSet::new(),
             is_stopped: false,
         }
@@ -127,6 +131,11 @@ impl Persister {
         if self.is_stopped || deadline <= cx.now.instant {
             return self.answer(call, Err(StateError::NotAvailable), cx);
         }
+        if matches!(*request, Request::Read { .. })
+            && self.remote_writes.contains_key(request.key())
+        {
+            return self.pause(call, cx);
+        }
         let (image, own) = (cx.placement.image().clone(), cx.placement.broker());
         let found = coordinator_of(request.key(), &image).and_then(|partition| {
             let is_clustered = self.cluster.is_some();
@@ -136,6 +145,9 @@ impl Persister {
         let Some((partition, leader)) = found else { return self.pause(call, cx) };
         match self.cluster.as_ref().filter(|_| leader != own) {
             Some(cluster) => {
+                if let Request::Write { key, .. } = &*request {
+                    *self.remote_writes.entry(key.clone()).or_default() += 1;
+                }
                 self.remote.push(leader, Remote { call, request }, cluster, cx);
                 self.set_timer(call, Some(deadline));
             }
@@ -146,6 +158,16 @@ impl Persister {
                 let asked = StateCall { partition, image, request: Request::clone(&request) };
                 cx.send(cx.route(partition), Message::ShareCoordinator(id, Box::new(asked)));
             }
+        }
+    }
+
+    /// A request has left `remote`.
+    fn forget(&mut self, item: &Remote) {
+        let Request::Write { key, .. } = &*item.request else { return };
+        let count = self.remote_writes.get_mut(key).expect("the Write is counted");
+        *count -= 1;
+        if *count == 0 {
+            self.remote_writes.remove(key);
         }
     }
 
@@ -219,6 +241,7 @@ impl Persister {
             let due = self.timers.first().filter(|(at, _)| *at <= cx.now.instant).copied();
             match (self.remote.next_done(), due) {
                 (Some((item, mut results)), _) => {
+                    self.forget(&item);
                     let result = results.pop().and_then(Result::ok);
                     self.on_result(item.call, result.unwrap_or(Err(StateError::NotAvailable)), cx);
                 }
@@ -230,7 +253,9 @@ impl Persister {
             }
         }
         if has_expired {
-            self.remote.withdraw(|item| !self.open.contains_key(&item.call));
+            for unsent in self.remote.withdraw(|item| !self.open.contains_key(&item.call)) {
+                self.forget(&unsent);
+            }
         }
     }
 
@@ -238,6 +263,7 @@ impl Persister {
     pub(crate) fn stop(&mut self, cx: &mut Context<'_>) {
         self.is_stopped = true;
         for unsent in self.remote.withdraw(|_| true) {
+            self.forget(&unsent);
             self.answer(unsent.call, Err(StateError::NotAvailable), cx);
         }
     }
