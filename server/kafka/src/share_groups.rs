@@ -57,7 +57,7 @@ pub(crate) fn message_of(code: ErrorCode) -> Str {
     Str::from_static(code.message())
 }
 
-/// The code and message of an error of the APIs for offsets and records, where every error has a message.
+/// The code and message of an error of the APIs for offsets and records, which always has both.
 pub(crate) fn fields(error: ApiError) -> (ErrorCode, Option<Str>) {
     (error.code, error.message.or_else(|| Some(message_of(error.code))))
 }
