@@ -237,7 +237,11 @@ impl SessionTable {
         let session = match epoch {
             INITIAL_EPOCH => return Err(SessionError::InvalidEpoch),
             FINAL_EPOCH => all.find(name).ok_or(SessionError::NotFound)?,
-            _ => all.expect(name, epoch).inspect(|session| session.advance())?,
+            _ => {
+                let session = all.expect(name, epoch)?;
+                session.advance();
+                session
+            }
         };
         Ok(session.member.clone())
     }
