@@ -293,11 +293,14 @@ def check_redeliveries(name: str, deliveries: Iterable[Delivery],
 
 def check_finished(name: str, written: Sequence[Sequence[Numbered]],
                    finished: set[tuple[int, int]]) -> None:
-    """Each record was delivered until a worker accepted or rejected it."""
+    """Each record was delivered until a worker accepted or rejected it.
+
+    `finished` has partitions and numbers, since a writer is not always told a record's offset.
+    """
     for index, records in enumerate(written):
-        missing = [offset for offset, _ in records if (index, offset) not in finished]
+        missing = [number for _, number in records if (index, number) not in finished]
         expect(not missing, SKIPPED,
-               f"{len(missing)} records of {name}-{index}, first the offsets {missing[:10]}")
+               f"{len(missing)} records of {name}-{index}, first the numbers {missing[:10]}")
 
 
 def check_log(name: str, text: str, expected: Sequence[str]) -> None:

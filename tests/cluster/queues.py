@@ -77,7 +77,7 @@ class Worker(Client):
             self.is_doomed = False
             return
         finishing = [one for one, it in zip(held, types, strict=True) if it != "release"]
-        self.queue.finished.update((one.partition, one.offset) for one in finishing)
+        self.queue.finished.update((one.partition, one.number) for one in finishing)
         confirmed = self.adapter.call("share_acknowledge", id=self.name, types=types)
         for one in finishing:
             if one.partition in confirmed:
@@ -111,8 +111,9 @@ class Queue:
                  **configs: object) -> None:
         self.admin, self.name, self.settings = admin, name, settings or {}
         self.deliveries: list[Delivery] = []
-        # The records that a worker has tried to accept or reject, and when that was confirmed.
+        # By number, the records that a worker has tried to accept or reject.
         self.finished: set[tuple[int, int]] = set()
+        # By offset, when that was first confirmed.
         self.confirmed: dict[tuple[int, int], float] = {}
         admin.create(name, LEDGER_REPLICAS, min_insync_replicas=2, **configs)
         until(self.configure_group)
