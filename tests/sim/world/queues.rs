@@ -12,6 +12,8 @@ use crate::sim::queue::{Progress, Turn};
 
 /// Microseconds that the drain of one share-partition may take.
 const PATIENCE: u64 = 300_000_000;
+/// Microseconds after which a leader has dropped a share-partition that nobody calls.
+const IDLE: u64 = 130_000_000;
 
 impl World {
     pub(super) fn verify_queues(&mut self) -> Step<()> {
@@ -25,6 +27,11 @@ impl World {
             self.check_passed(partition, end)?;
         }
         Ok(())
+    }
+
+    /// Workers keep their sessions open, so the leaders watch the logs until the queues are idle.
+    pub(super) fn await_idle_queues(&mut self) -> Step<()> {
+        if self.workload.queues.is_some() { self.pass(IDLE) } else { Ok(()) }
     }
 
     /// Returns the final start offset.

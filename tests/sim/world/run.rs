@@ -168,6 +168,7 @@ impl World {
         self.verify()?;
         self.verify_transactions()?;
         self.verify_queues()?;
+        self.await_idle_queues()?;
         if self.stop()? != End::Clean {
             return broken("it does not stop");
         }
