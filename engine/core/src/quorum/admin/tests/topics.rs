@@ -151,7 +151,9 @@ fn a_validation_or_an_oversized_command_writes_nothing() {
             configs: (0..18).map(|key| (key.to_string(), Some(String::new()))).collect(),
             ..topic(1, 1)
         };
-        let command = creation((0..count).map(numbered).collect(), Clamp::Off, mode);
+        let mut command = creation((0..count).map(numbered).collect(), Clamp::Off, mode);
+        let Command::CreateTopics(create) = &mut command else { panic!("{command:?}") };
+        create.limits = Limits::of(2_000);
         let (outcome, records) = mixed().run(&command);
         assert!(outcome.is_ok() || records.is_empty());
         assert_eq!(outcome.map(|_| records.len()), expected, "{count} {mode:?}");
