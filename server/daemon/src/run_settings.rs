@@ -386,7 +386,11 @@ mod tests {
     /// The engine reads dynamic configs from the metadata itself, and has to agree with the table.
     #[test]
     fn every_live_setting_has_the_effect_that_it_has_at_a_start() {
-        let of_engine = |limits: ShardLimits, logs: LogConfig| format!("{limits:?} {logs:?}");
+        let of_engine = |mut limits: ShardLimits, logs: LogConfig| {
+            // Only the fallback: dead letters look up the dynamic value in the metadata.
+            limits.groups.share.message_max_bytes = 0;
+            format!("{limits:?} {logs:?}")
+        };
         let started = |config: &Config| of_engine(limits(config), log_defaults(config));
         let of_front = |config: &Config| {
             (

@@ -98,6 +98,7 @@ const OURS: &[&str] = &[
 /// Fields of versions that the oracle lacks, whose names other messages have too.
 const NEWER_FIELDS: &[(&str, &str)] = &[
     ("ApiVersionsRequest", "node_id"),
+    ("DescribeShareGroupOffsetsResponse", "lag"),
     ("ShareFetchRequest", "share_acquire_mode"),
     ("ShareFetchRequest", "is_renew_ack"),
     ("ShareAcknowledgeRequest", "is_renew_ack"),
