@@ -241,7 +241,9 @@ case("DescribeShareGroupOffsets", lambda r: share_offsets(r, r.topics("TopicName
 case("DescribeShareGroupOffsets", lambda r: share_offsets(r, None), "all")
 case(
     "AlterShareGroupOffsets",
-    lambda r: dict(GroupId="idle", Topics=r.topics("TopicName", Partitions=[dict(PartitionIndex=9)])),
+    lambda r: dict(
+        GroupId="idle", Topics=r.topics("TopicName", Partitions=[dict(PartitionIndex=9)])
+    ),
 )
 case(
     "DeleteShareGroupOffsets",
@@ -250,7 +252,9 @@ case(
 case("StreamsGroupHeartbeat", streams_join)
 case("StreamsGroupDescribe", lambda r: dict(GroupIds=r.names("streams"), **DESCRIBED))
 fixed("StreamsGroupDescribe", "hidden topic", GroupIds=["shy-streams"])
-case("StreamsGroupTopologyDescriptionUpdate", lambda r: dict(GroupId=r.one("streams"), MemberId="a"))
+case(
+    "StreamsGroupTopologyDescriptionUpdate", lambda r: dict(GroupId=r.one("streams"), MemberId="a")
+)
 
 
 def add_partitions(r):
