@@ -6,7 +6,7 @@ use crate::text::Str;
 use crate::uuid::Uuid;
 
 messages! {
-    /// Share-partitions that begin anew.
+    /// Share-partitions to initialize.
     struct InitializeShareGroupStateRequest {
         group_id: Str,
         topics: Vec<InitializeStateTopic>,
