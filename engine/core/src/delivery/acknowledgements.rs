@@ -4,6 +4,7 @@
 use crate::answers::Answers;
 use crate::delivery::queue::QueueId;
 use crate::delivery::tenure::error_of;
+use crate::delivery::validation::Validation;
 use crate::delivery::{Delivery, FUEL, Pending, reply};
 use crate::id::{Instant, Offset};
 use crate::io::context::Context;
@@ -11,7 +12,7 @@ use crate::io::message::{CallPart, Message, OwnerCall};
 use crate::io::share::{AcknowledgementBatch, ShareCall, ShareError, ShareReply};
 use crate::log::ReadError;
 use crate::partition::Partitions;
-use crate::share::partition::{AcknowledgeError, Changes};
+use crate::share::partition::{AcknowledgeError, Changes, SharePartition};
 use crate::share::state::{Request, StateError};
 
 /// Milliseconds after a failed write until changes that nobody waits for are written again.
@@ -59,7 +60,7 @@ impl Delivery {
         if queue.writes.is_draining {
             return Err(ShareError::Log(ReadError::Moved));
         }
-        queue.note_member(&asked.member, asked.session, now);
+        queue.note_member(asked, self.serial + 1, now);
         let renewed = queue.lock_end(now);
         let state = queue.state.as_mut().ok_or(ShareError::NotLoaded)?;
         let start = state.start();
@@ -98,32 +99,45 @@ impl Delivery {
             let Some(id) = self.awaiting_write.pop_front() else { return };
             let Some(queue) = self.queues.get_mut(&id) else { continue };
             queue.writes.is_listed = false;
-            let Some(state) = queue.state.as_mut().filter(|state| !state.is_writing()) else {
-                continue;
-            };
-            let waiting = std::mem::take(&mut queue.writes.next);
-            let Some(Changes { start, delivery_complete_count, batches }) = state.begin_write()
-            else {
-                // The last write had the start offset that these have waited for.
-                self.confirm(&waiting, Ok(()), cx);
-                self.mark_ready(id);
-                continue;
-            };
-            queue.writes.sent = waiting;
-            let (key, leader_epoch, call) = (queue.key.clone(), queue.leader_epoch, cx.next_call());
-            self.pending.insert(call, (id, Pending::Write(key.clone(), leader_epoch)));
-            self.counts.writes += 1;
-            let state_epoch = queue.state_epoch;
-            let write = Request::Write {
-                key,
-                state_epoch,
-                leader_epoch,
-                start,
-                delivery_complete_count,
-                batches,
-            };
-            cx.send(cx.shard, Message::Persist(call, Box::new(write)));
+            if queue.wants_write() {
+                self.begin_write(id, cx);
+            }
         }
+    }
+
+    /// Starts a share-partition's next write, or a validation, or one after the other.
+    fn begin_write(&mut self, id: QueueId, cx: &mut Context<'_>) {
+        let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
+        let state = queue.state.as_mut().expect("it wants a write");
+        let (stored, waiting) = (state.stored(), std::mem::take(&mut queue.writes.next));
+        let Some(Changes { start, delivery_complete_count, batches }) = state.begin_write() else {
+            if queue.validations.is_requested() {
+                self.validate(id, Validation { stored, write: None }, cx);
+            }
+            // The last write had the start offset that these have waited for.
+            self.confirm(&waiting, Ok(()), cx);
+            return self.mark_ready(id);
+        };
+        queue.writes.sent = waiting;
+        self.counts.writes += 1;
+        let write = Box::new(Request::Write {
+            key: queue.key.clone(),
+            state_epoch: queue.state_epoch,
+            leader_epoch: queue.leader_epoch,
+            start,
+            delivery_complete_count,
+            batches,
+        });
+        match queue.validations.precedes_write(cx.now.instant) {
+            true => self.validate(id, Validation { stored, write: Some(write) }, cx),
+            false => self.send_write(id, write, cx),
+        }
+    }
+
+    pub(super) fn send_write(&mut self, id: QueueId, write: Box<Request>, cx: &mut Context<'_>) {
+        let (queue, call) = (&self.queues[&id], cx.next_call());
+        self.pending.insert(call, (id, Pending::Write(queue.key.clone(), queue.leader_epoch)));
+        cx.send(cx.shard, Message::Persist(call, write));
     }
 
     pub(super) fn on_written(
@@ -135,20 +149,27 @@ impl Delivery {
         self.counts.failed_writes += u64::from(result.is_err());
         let Some(queue) = self.queues.get_mut(&id) else { return };
         let (state, writes) = (queue.state.as_mut().expect("it has written"), &mut queue.writes);
+        let sent = std::mem::take(&mut writes.sent);
         if let Err(error) = result {
             state.roll_back_write();
-            writes.failures = writes.failures.saturating_add(1);
-            writes.pause = Some(cx.now.instant.plus_ms(PAUSE_MS));
-            let may_pass = error.is_retriable() || error == StateError::Unknown;
-            if !may_pass || !state.has_stored_start() {
-                return self.remove(id, error_of(error), cx);
-            }
+            self.on_failure(id, error, cx);
         } else {
             state.commit_write();
             (writes.failures, writes.pause) = (0, None);
+            queue.validations.confirmed = Some(cx.now.instant);
         }
-        let sent = std::mem::take(&mut writes.sent);
         self.confirm(&sent, result.map_err(error_of), cx);
+    }
+
+    /// A write or a validation has failed. The share-partition pauses, or is dropped.
+    pub(super) fn on_failure(&mut self, id: QueueId, error: StateError, cx: &mut Context<'_>) {
+        let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
+        queue.writes.failures = queue.writes.failures.saturating_add(1);
+        queue.writes.pause = Some(cx.now.instant.plus_ms(PAUSE_MS));
+        let may_pass = error.is_retriable() || error == StateError::Unknown;
+        if !may_pass || !queue.state.as_ref().is_some_and(SharePartition::has_stored_start) {
+            self.remove(id, error_of(error), cx);
+        }
     }
 
     /// Gives acknowledgements their result.

@@ -13,7 +13,8 @@ use crate::log::Piece;
 use crate::partition::Partitions;
 use crate::share::partition::{Demand, Lock};
 
-/// Milliseconds after which a load no longer holds back the records of a fetch's other partitions.
+/// Milliseconds after which a load or a validation no longer holds back the records of a fetch's
+/// other partitions.
 const LOAD_MS: u64 = 100;
 
 /// An `Acquire` that is not answered.
@@ -54,9 +55,9 @@ impl Delivery {
         let part = |(index, opened): (u32, &Result<QueueId, ShareError>)| {
             let queue = opened.ok().and_then(|id| self.queues.get_mut(&id));
             let is_examined = queue.is_none_or(|queue| {
-                queue.note_member(&asked.member, asked.session, now);
+                queue.note_member(asked, serial, now);
                 queue.waiters.insert(serial, (call, index));
-                queue.state.is_none() && now.ms_since(queue.created) >= LOAD_MS
+                queue.held_since(serial).is_some_and(|since| now.ms_since(since) >= LOAD_MS)
             });
             Part { queue: opened.ok(), is_examined, result: opened.map(|_| Acquired::default()) }
         };
@@ -107,7 +108,9 @@ impl Delivery {
         let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
         let fetch = self.fetches.get_mut(&waiter.0).expect("a waiter has a fetch");
         let (since, until) = (cx.now.instant, queue.lock_end(cx.now.instant));
-        let Some(state) = queue.state.as_mut().filter(|state| state.has_stored_start()) else {
+        let is_held = queue.validations.hold_on(fetch.serial).is_some();
+        let Some(state) = queue.state.as_mut().filter(|state| state.has_stored_start() && !is_held)
+        else {
             return Supply::Coming;
         };
         let Some(next) = state.next_offset(&queue.config) else { return Supply::Dry };
@@ -155,7 +158,7 @@ impl Delivery {
     }
 
     /// A part has been tried. With a result it has left its line, and the fetch waits no longer.
-    fn examine(
+    pub(super) fn examine(
         &mut self,
         (call, index): CallPart,
         result: Option<Result<Acquired, ShareError>>,

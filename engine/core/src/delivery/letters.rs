@@ -65,14 +65,13 @@ impl Delivery {
     fn pause_letters(&mut self, id: QueueId, cx: &Context<'_>) {
         let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
         queue.letters_pause = Some(cx.now.instant.plus_ms(RETRY_MS));
-        queue.has_failing_letters = true;
     }
 
     /// The letters in flight are done, with their ranges, or have failed for now.
     pub(super) fn on_letters(&mut self, id: QueueId, done: Option<&[DeadRange]>, cx: &Context<'_>) {
         self.letters_in_flight -= 1;
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        (queue.has_letters_in_flight, queue.has_failing_letters) = (false, false);
+        queue.has_letters_in_flight = false;
         match (done, &mut queue.state) {
             (Some(ranges), Some(state)) => state.archive(ranges),
             _ => self.pause_letters(id, cx),

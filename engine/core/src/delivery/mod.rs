@@ -5,6 +5,7 @@
 //! - `tenure`: the load, the end of a leadership, handovers
 //! - `fetches`: parked fetches, served in order of arrival; `reads`: their batches
 //! - `acknowledgements`: one write for all of a turn, and one in flight
+//! - `validation`: whether the stored state is still the loaded one; `holds`: who waits for that
 //! - `letters`: records that are due for a dead-letter topic
 //!
 //! An event only changes state and marks a share-partition as ready. `advance` then does whatever
@@ -15,10 +16,12 @@
 mod acknowledgements;
 mod cache;
 mod fetches;
+mod holds;
 mod letters;
 mod queue;
 mod reads;
 mod tenure;
+mod validation;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -37,6 +40,7 @@ use crate::share::settings::ShareSettings;
 use fetches::Fetch;
 use queue::{Queue, QueueId};
 use reads::{FileRead, Read};
+use validation::Validation;
 
 /// The work of one turn, in units of about one acquisition.
 const FUEL: u64 = 512;
@@ -52,6 +56,7 @@ enum Pending {
     Start(Offset),
     Read(Read),
     Watch,
+    Validation(Validation),
     Write(ShareKey, LeaderEpoch),
     Letters(Vec<DeadRange>),
 }
@@ -164,6 +169,9 @@ impl Delivery {
                     found.pop().unwrap_or(Err(ReadError::NotLeader)),
                     cx,
                 );
+            }
+            (Pending::Validation(validation), Answer::ShareState(result)) => {
+                self.on_summary(id, validation, result, cx);
             }
             (Pending::Write(key, epoch), Answer::ShareState(result)) => {
                 if !self.queues.contains_key(&id) {

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::delivery::cache::Cache;
+use crate::delivery::holds::Validations;
 use crate::id::{CallId, Instant, LeaderEpoch, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::CallPart;
+use crate::io::share::ShareCall;
 use crate::log::{Isolation, ReadError};
 use crate::partition::Partitions;
 use crate::replica::Role;
@@ -19,8 +21,8 @@ use crate::storage::LogSlot;
 /// session does that at once, but may have missed a handover.
 const SILENCE_MS: u64 = 60_000;
 
-/// Milliseconds of silence of all members after which a new member has the state loaded again.
-const ABSENCE_MS: u64 = 5_000;
+/// Milliseconds between two calls of a member in which it may have left and joined again.
+const ABSENCE_MS: u64 = 1_000;
 
 /// Milliseconds for which unused batches stay cached.
 const CACHE_MS: u64 = 2_000;
@@ -99,9 +101,8 @@ pub(super) struct Queue {
     pub(super) last_use: Instant,
     pub(super) reads: Reads,
     pub(super) writes: Writes,
+    pub(super) validations: Validations,
     pub(super) has_letters_in_flight: bool,
-    /// Whether the last attempt at its dead letters has failed.
-    pub(super) has_failing_letters: bool,
     pub(super) letters_pause: Option<Instant>,
     pub(super) is_ready: bool,
     pub(super) timer: Option<Instant>,
@@ -148,8 +149,8 @@ impl Queue {
             last_use: now,
             reads: Reads::default(),
             writes: Writes::default(),
+            validations: Validations::default(),
             has_letters_in_flight: false,
-            has_failing_letters: false,
             letters_pause: None,
             is_ready: false,
             timer: None,
@@ -196,10 +197,29 @@ impl Queue {
         Ok(())
     }
 
-    pub(super) fn note_member(&mut self, member: &Arc<str>, session: u64, now: Instant) {
-        match self.members.get_mut(member) {
-            Some(known) => *known = (known.0.max(session), now),
-            None => _ = self.members.insert(member.clone(), (session, now)),
+    /// A member has called. If it may have joined since its last call, the fetches from the number
+    /// `serial` on wait for a validation.
+    pub(super) fn note_member(&mut self, asked: &ShareCall, serial: u64, now: Instant) {
+        let before = match self.members.get_mut(&asked.member) {
+            Some(known) => {
+                let session = known.0.max(asked.session);
+                Some(std::mem::replace(known, (session, now)))
+            }
+            None => self.members.insert(asked.member.clone(), (asked.session, now)),
+        };
+        let has_stayed = before.is_some_and(|(session, seen)| {
+            session >= asked.session && now.ms_since(seen) < ABSENCE_MS
+        });
+        if !has_stayed {
+            self.validations.request(serial, now);
+        }
+    }
+
+    /// Since when the fetch with this number would have waited for the share coordinator.
+    pub(super) fn held_since(&self, serial: u64) -> Option<Instant> {
+        match self.state {
+            Some(_) => self.validations.hold_on(serial).map(|hold| hold.since),
+            None => Some(self.created),
         }
     }
 
@@ -230,11 +250,17 @@ impl Queue {
         times.into_iter().flatten().fold(self.next_sweep, Instant::min)
     }
 
-    /// Whether the end of the turn should start a write, or confirm acknowledgements without one.
+    /// Whether the end of the turn should start a write or a validation, or confirm
+    /// acknowledgements without either.
     pub(super) fn wants_write(&self) -> bool {
         self.state.as_ref().is_some_and(|state| {
-            let has_changes = self.writes.pause.is_none() && state.has_changes();
-            !state.is_writing() && (has_changes || !self.writes.next.is_empty())
+            let is_paused = self.writes.pause.is_some();
+            let last = self.waiters.last_key_value();
+            let is_awaited = || last.is_some_and(|(serial, _)| self.held_since(*serial).is_some());
+            let has_work = !self.writes.next.is_empty()
+                || (!is_paused && state.has_changes())
+                || (self.validations.is_requested() && (!is_paused || is_awaited()));
+            has_work && !state.is_writing() && !self.validations.is_in_flight()
         })
     }
 
@@ -243,21 +269,7 @@ impl Queue {
         !self.writes.next.is_empty() || self.state.as_ref().is_some_and(SharePartition::is_writing)
     }
 
-    /// Whether `member` needs a new load. Silent members and failing dead letters keep the state
-    /// while the group is empty, when its offsets may be reset or the group deleted.
-    pub(super) fn may_be_stale(&self, member: &str, now: Instant) -> bool {
-        let is_at_rest = |state: &SharePartition| {
-            state.is_at_rest() && (state.next_dead().is_none() || self.has_failing_letters)
-        };
-        !self.members.contains_key(member)
-            && self.waiters.is_empty()
-            && !self.is_writing()
-            && self.state.as_ref().is_some_and(is_at_rest)
-            && self.members.values().all(|(_, seen)| now.ms_since(*seen) >= ABSENCE_MS)
-    }
-
-    /// Whether to drop it. Nobody tells a leader of an offset reset, which needs an empty group; so
-    /// the state goes with the last session, and the next one loads it again.
+    /// Whether to drop it. The state goes with the last session, and the next one loads it again.
     pub(super) fn is_unused(&self) -> bool {
         let is_at_rest = self.state.as_ref().is_none_or(|state| {
             (state.is_at_rest() && state.next_dead().is_none()) || self.writes.failures >= FAILURES

@@ -32,7 +32,7 @@ const STALL_MS: u64 = 250;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Supply {
     Cached,
-    /// A read or the load is under way.
+    /// A read, the load or a validation is under way.
     Coming,
     /// There is none for now.
     Dry,

@@ -3,6 +3,7 @@
 //! The load fences the writes of earlier leaders. A handover has no new epoch and so no fence: it
 //! waits until no write is in flight, and the state goes ahead of the log, with its locks.
 
+use crate::delivery::holds::Validations;
 use crate::delivery::queue::{Queue, QueueId, lead};
 use crate::delivery::{Delivery, Pending};
 use crate::id::{LeaderEpoch, Offset, ShardId, Timestamp, TopicPartition};
@@ -58,7 +59,7 @@ impl Delivery {
         }
     }
 
-    /// The same, and starts the load if it is not, or if it may be stale.
+    /// The same, and starts the load if it is not.
     pub(super) fn open(
         &mut self,
         asked: &ShareCall,
@@ -67,10 +68,7 @@ impl Delivery {
         cx: &mut Context<'_>,
     ) -> Result<QueueId, ShareError> {
         if let Some(id) = self.current(&asked.group, partition, partitions, cx)? {
-            if !self.queues[&id].may_be_stale(&asked.member, cx.now.instant) {
-                return Ok(id);
-            }
-            self.remove(id, ShareError::NotLoaded, cx);
+            return Ok(id);
         }
         let (slot, leader_epoch) = lead(partition, partitions).map_err(ShareError::Log)?;
         let key = ShareKey { group: asked.group.clone(), partition };
@@ -86,6 +84,8 @@ impl Delivery {
         self.loads_in_flight += 1;
         let queue = self.insert(key.clone(), leader_epoch, cx);
         queue.slot = Some(slot);
+        // The load is this member's validation.
+        queue.members.insert(asked.member.clone(), (asked.session, cx.now.instant));
         let (id, call) = (queue.id, cx.next_call());
         self.pending.insert(call, (id, Pending::Load));
         self.counts.loads += 1;
@@ -113,7 +113,8 @@ impl Delivery {
         let Some(queue) = self.queues.get_mut(&id) else { return };
         let (start, batches) = match result {
             Ok(Reply::State { state_epoch, start, batches }) => {
-                queue.state_epoch = state_epoch;
+                (queue.state_epoch, queue.validations.confirmed) =
+                    (state_epoch, Some(cx.now.instant));
                 (start, batches)
             }
             Ok(_) => return self.remove(id, ShareError::StateRefused, cx),
@@ -122,6 +123,10 @@ impl Delivery {
         if start >= Offset::ZERO {
             self.spent += batches.len() as u64 / 16;
             queue.state = Some(SharePartition::load(start, &batches));
+            if !batches.is_empty() {
+                // Only a summary has the count of finished records, which validations compare.
+                queue.validations.request(Validations::NO_FETCH, cx.now.instant);
+            }
             return;
         }
         if self.refresh(id, partitions, cx).is_err() {
@@ -255,9 +260,12 @@ impl Delivery {
             }
             let queue = self.insert(key, leader_epoch, cx);
             (queue.state_epoch, queue.state) = (state_epoch, Some(state));
-            for (member, session) in sessions {
-                queue.note_member(&member, session, cx.now.instant);
-            }
+            let now = cx.now.instant;
+            queue
+                .members
+                .extend(sessions.into_iter().map(|(member, session)| (member, (session, now))));
+            // A member may have waited for a validation at the other shard.
+            queue.validations.request(0, now);
             let id = queue.id;
             self.mark_ready(id);
             self.due = Some(cx.now.instant);

@@ -125,7 +125,7 @@ impl SharePartition {
         batches.iter().try_for_each(|batch| self.admit(member, batch, config))?;
         // An offset below the start is ignored. Its confirmation still promises no redelivery.
         let is_below = batches.first().is_some_and(|batch| batch.first < self.start());
-        let mut must_wait = is_below && self.stored_start < self.start();
+        let mut must_wait = is_below && self.stored.start < self.start();
         for (first, end, kind) in batches.iter().flat_map(AcknowledgementBatch::runs) {
             self.ranges.update_between(first, end, |range, _| {
                 let Some(state) = outcome(kind, range, config) else {

@@ -31,7 +31,7 @@ use ranges::Ranges;
 pub use acknowledge::{AcknowledgeError, AcknowledgeType, AcknowledgementBatch, DeadRange};
 pub use acquire::{AcquiredRange, Acquisition, Demand, Extent};
 pub use ranges::Lock;
-pub use store::Changes;
+pub use store::{Changes, Stored};
 
 /// The state of one share-partition.
 #[derive(Clone, Debug)]
@@ -39,10 +39,9 @@ pub struct SharePartition {
     ranges: Ranges,
     /// The first unfinished offset, if all writes succeed.
     horizon: Offset,
-    /// The start offset that the coordinator has confirmed.
-    stored_start: Offset,
-    /// The start offset of the write in flight.
-    writing: Option<Offset>,
+    stored: Stored,
+    /// The start offset of the write in flight, and whether that write counts finished records.
+    writing: Option<(Offset, bool)>,
     redeliveries: u64,
 }
 

@@ -19,6 +19,33 @@ pub struct Changes {
     pub batches: Vec<StateBatch>,
 }
 
+/// What a leader knows of the stored state. That tells its state from one that was initialized
+/// since in the same state epoch, as happens when a group is deleted and created again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stored {
+    /// The start offset that the coordinator has confirmed.
+    pub(super) start: Offset,
+    /// The highest start offset of any write. A failed write may have taken effect.
+    highest_start: Offset,
+    /// Whether the coordinator is known to count finished records above `start`.
+    has_finished: bool,
+}
+
+impl Stored {
+    fn at(start: Offset) -> Stored {
+        Stored { start, highest_start: start, has_finished: false }
+    }
+
+    /// Whether the leader's load and writes explain a summary of the stored state.
+    #[must_use]
+    pub fn explains(&self, start: Offset, delivery_complete_count: i32) -> bool {
+        let start = start.clamp(NO_START, HIGHEST_END);
+        let has_forgotten =
+            start == self.start && self.has_finished && delivery_complete_count == 0;
+        (self.start.min(HIGHEST_END)..=self.highest_start).contains(&start) && !has_forgotten
+    }
+}
+
 impl SharePartition {
     /// A share-partition whose start offset the leader has just chosen. The first write stores it.
     #[must_use]
@@ -27,7 +54,7 @@ impl SharePartition {
         SharePartition {
             ranges: Ranges::new(start),
             horizon: start,
-            stored_start: NO_START,
+            stored: Stored::at(NO_START),
             writing: None,
             redeliveries: 0,
         }
@@ -37,7 +64,7 @@ impl SharePartition {
     #[must_use]
     pub fn load(start: Offset, batches: &[StateBatch]) -> SharePartition {
         let mut loaded = SharePartition::new(start);
-        loaded.stored_start = loaded.start();
+        loaded.stored = Stored::at(loaded.start());
         let (ranges, mut batches) = (&mut loaded.ranges, batches.to_vec());
         batches.sort_by_key(|batch| batch.first);
         for batch in batches {
@@ -61,13 +88,24 @@ impl SharePartition {
     #[must_use]
     pub fn has_changes(&self) -> bool {
         !self.ranges.indexes().dirty.is_empty()
-            || self.horizon > self.writing.unwrap_or(self.stored_start)
+            || self.horizon > self.writing.map_or(self.stored.start, |(start, _)| start)
     }
 
     /// Whether the coordinator has a start offset. Nothing is delivered before that.
     #[must_use]
     pub fn has_stored_start(&self) -> bool {
-        self.stored_start != NO_START
+        self.stored.start != NO_START
+    }
+
+    /// What the coordinator has, as far as the writes so far tell.
+    #[must_use]
+    pub fn stored(&self) -> Stored {
+        self.stored
+    }
+
+    /// Takes in a summary that [`Stored::explains`]. A load does not tell the stored count.
+    pub fn note_summary(&mut self, start: Offset, delivery_complete_count: i32) {
+        self.stored.has_finished |= start == self.stored.start && delivery_complete_count > 0;
     }
 
     /// Whether a write is in flight.
@@ -91,15 +129,17 @@ impl SharePartition {
                 }
             });
         }
-        self.writing = Some(start);
         let complete = self.ranges.indexes().finished - (start.0 - self.start().0);
         let delivery_complete_count = i32::try_from(complete).unwrap_or(i32::MAX);
+        self.writing = Some((start, complete > 0));
+        self.stored.highest_start = self.stored.highest_start.max(start);
         Some(Changes { start, delivery_complete_count, batches })
     }
 
     /// The write in flight is durable: its frozen ranges take their new states.
     pub fn commit_write(&mut self) {
-        self.stored_start = self.writing.take().expect("a write is in flight");
+        (self.stored.start, self.stored.has_finished) =
+            self.writing.take().expect("a write is in flight");
         while let Some(&first) = self.ranges.indexes().writing.first() {
             self.ranges.update(first, |range| {
                 range.durability = Durability::Stored;

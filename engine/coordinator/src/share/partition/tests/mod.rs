@@ -285,3 +285,38 @@ fn kafka_19859_acknowledgements_pass_a_log_start_that_has_moved() {
         assert_eq!(queue.settle("a", &[(0, 9, &[Accept])]), (start, 0, vec![]));
     }
 }
+
+#[test]
+fn a_summary_is_explained_only_by_the_leaders_own_writes() {
+    let mut queue = Queue::new(&[(0, 10)]);
+    queue.exactly("a", 10);
+    queue.settle("a", &[(0, 1, &[Accept]), (5, 5, &[Accept])]);
+    let written = queue.state.stored();
+    assert_eq!(queue.ack("a", &[(2, 3, &[Accept])]), Ok(true));
+    queue.state.begin_write().expect("something has changed");
+    queue.state.roll_back_write();
+    let in_doubt = queue.state.stored();
+    let mut state = SharePartition::load(Offset(2), &[stored(5, 5, Acknowledged, 1)]);
+    let loaded = state.stored();
+    state.note_summary(Offset(2), 1);
+    let (summarized, chosen) = (state.stored(), SharePartition::new(Offset(7)).stored());
+    let farthest = SharePartition::load(Offset(i64::MAX), &[]).stored();
+    for (known, start, count, is_explained) in [
+        (written, 2, 1, true),
+        (written, 2, -1, true),
+        (written, 2, 0, false),
+        (written, 1, 1, false),
+        (written, 4, 1, false),
+        (written, -1, -1, false),
+        (in_doubt, 2, 1, true),
+        (in_doubt, 4, 1, true),
+        (in_doubt, 5, 0, false),
+        (loaded, 2, 0, true),
+        (summarized, 2, 0, false),
+        (chosen, -1, -1, true),
+        (chosen, 7, 0, false),
+        (farthest, i64::MAX, 0, true),
+    ] {
+        assert_eq!(known.explains(Offset(start), count), is_explained, "{known:?} {start} {count}");
+    }
+}
