@@ -32,6 +32,7 @@ pub(crate) fn name(limit: &Limit) -> &'static str {
         Limit::Subscription(..) => "group-subscription",
         Limit::ShareStates(_) => "share-states",
         Limit::StateBatches(..) => "share-state-batches",
+        Limit::ShareReleases(_) => "share-releases",
         Limit::Backlog => "coordinator-backlog",
         Limit::Verification(_) => "transaction-verification",
         Limit::Producers(_) => "producers",
@@ -74,6 +75,10 @@ pub(crate) fn words(limit: &Limit, partition: &str) -> Refusal {
         Limit::StateBatches(group, most) => (
             format!("a share-partition of group {} exceeds {most} state batches", quoted(group)),
             "lower share.partition.max.record.locks",
+        ),
+        Limit::ShareReleases(bytes) => (
+            format!("{bytes} bytes of released records wait for handovers, as that of {partition}"),
+            "further records of closed share sessions return when their locks expire",
         ),
         Limit::Backlog => (
             format!("too many requests wait for {partition} to load"),
@@ -120,6 +125,7 @@ mod tests {
             (Limit::Subscription(group(), 5), r#""a\nb""#),
             (Limit::ShareStates(5), "t-3"),
             (Limit::StateBatches(group(), 5), r#""a\nb""#),
+            (Limit::ShareReleases(5), "t-3"),
             (Limit::Backlog, "t-3"),
             (Limit::Verification(5), "t-3"),
             (Limit::Producers(5), "t-3"),

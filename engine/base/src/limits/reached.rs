@@ -17,6 +17,8 @@ pub enum Limit {
     ShareStates(u64),
     /// A share-partition of this group would have more than so many state batches.
     StateBatches(Arc<str>, usize),
+    /// Releases of records, of so many bytes, wait for the handovers of their share-partitions.
+    ShareReleases(usize),
     /// Too many requests wait for a coordinator to load.
     Backlog,
     /// Writes of so many bytes wait for the coordinators of their transactions.

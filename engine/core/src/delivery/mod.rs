@@ -114,11 +114,11 @@ impl Delivery {
             }
             ShareRequest::Undo(ranges) => {
                 self.on_undo(asked, ranges);
-                reply(call, ShareReply::Done, cx);
+                reply(call, self.missed(asked, partitions), cx);
             }
             ShareRequest::Close => {
                 self.on_close(asked);
-                reply(call, ShareReply::Done, cx);
+                reply(call, self.missed(asked, partitions), cx);
             }
             ShareRequest::Describe => {
                 let views = asked.partitions.iter();
@@ -128,6 +128,16 @@ impl Delivery {
             }
         }
         self.advance(partitions, cx);
+    }
+
+    /// The partitions of a call whose share-partitions may be on another shard, or on their way.
+    fn missed(&self, asked: &ShareCall, partitions: &Partitions) -> ShareReply {
+        let is_missed = |partition: TopicPartition| {
+            self.find(&asked.group, partition).is_none()
+                && queue::lead(partition, partitions).err() == Some(ReadError::Moved)
+        };
+        let missed = (0..).zip(&asked.partitions).filter(|(_, partition)| is_missed(**partition));
+        ShareReply::Missed(missed.map(|(index, _)| index).collect())
     }
 
     fn view(

@@ -4,6 +4,7 @@
 mod calls;
 mod delete;
 mod fetch;
+mod releases;
 mod retries;
 mod share;
 mod timeout;

@@ -10,16 +10,16 @@ use std::collections::BTreeSet;
 use std::mem;
 
 use crate::home::by_owner;
+use crate::home::releases::{PARTS, Releases};
 use crate::id::{CallId, Instant, ShardId, Ticket};
 use crate::io::context::Context;
 use crate::io::message::Message;
 use crate::io::request::Reply;
-use crate::io::share::{Acquire, Acquired, ShareCall, ShareError, ShareReply, ShareRequest};
+use crate::io::share::{
+    Acquire, Acquired, ShareCall, ShareError, ShareReply, ShareRequest, select,
+};
 use crate::log::ReadError;
 use crate::map::Map;
-
-/// Partitions of one call.
-const PARTS: usize = 1_000;
 
 /// Milliseconds that an acquisition has at least for loading its state and for reading.
 const ATTEMPT_MS: u64 = 100;
@@ -40,6 +40,7 @@ pub(super) struct Shares {
     calls: Map<CallId, (Ticket, usize)>,
     /// When acquisitions stop waiting, and when pauses end.
     deadlines: BTreeSet<(Instant, Ticket)>,
+    releases: Releases,
 }
 
 #[derive(Debug)]
@@ -85,7 +86,7 @@ impl Shares {
             ShareRequest::Acknowledge(_) => ShareReply::Acknowledged(vec![Ok(()); count]),
             ShareRequest::Describe => ShareReply::Described(vec![Ok(None); count]),
             ShareRequest::Undo(_) | ShareRequest::Close => {
-                tell(&call, cx);
+                self.releases.send(call, cx);
                 return cx.reply(ticket, Reply::Share(ShareReply::Done));
             }
         };
@@ -131,10 +132,15 @@ impl Shares {
     }
 
     pub(super) fn on_answer(&mut self, id: CallId, answer: ShareReply, cx: &mut Context<'_>) {
+        if let ShareReply::Missed(missed) = &answer {
+            return self.releases.on_answer(id, missed, cx);
+        }
         let Some((ticket, place)) = self.calls.remove(&id) else { return };
         let join = self.joins.get_mut(&ticket).expect("an open call has its request");
         join.owners[place].open = None;
-        join.put(place, answer, cx);
+        if let Some(unwanted) = join.put(place, answer) {
+            self.releases.send(unwanted, cx);
+        }
         match join.phase {
             Phase::Trying if place + 1 < join.owners.len() && !join.is_full() => {
                 self.calls.insert(join.ask(place + 1, cx), (ticket, place + 1));
@@ -186,11 +192,12 @@ impl Shares {
         if let ShareReply::Acquired(results) = &mut join.reply {
             let acquired =
                 results.iter_mut().map(|it| it.as_mut().map(mem::take).unwrap_or_default());
-            undo(&join.call, acquired.enumerate().collect(), cx);
+            self.releases.send(undo(&join.call, acquired.enumerate()), cx);
         }
     }
 
     pub(super) fn on_tick(&mut self, cx: &mut Context<'_>) {
+        self.releases.on_tick(cx);
         while let Some(&(deadline, ticket)) = self.deadlines.first()
             && deadline <= cx.now.instant
         {
@@ -207,12 +214,13 @@ impl Shares {
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        self.deadlines.first().map(|(deadline, _)| *deadline)
+        let own = self.deadlines.first().map(|(deadline, _)| *deadline);
+        own.into_iter().chain(self.releases.next_deadline()).min()
     }
 
     /// Entries in all its tables.
     pub(super) fn held(&self) -> usize {
-        self.joins.len() + self.calls.len() + self.deadlines.len()
+        self.joins.len() + self.calls.len() + self.deadlines.len() + self.releases.held()
     }
 }
 
@@ -227,7 +235,7 @@ impl Join {
     /// Sends an owner its part of the request.
     fn ask(&mut self, place: usize, cx: &mut Context<'_>) -> CallId {
         let owner = &mut self.owners[place];
-        let mut call = part(&self.call, &owner.indexes);
+        let mut call = self.call.part(&owner.indexes);
         if let ShareRequest::Acquire(limits) = &mut call.request {
             let (records, bytes) = self.acquired;
             limits.max_records -= u32::try_from(records).expect("the request is not full");
@@ -240,7 +248,8 @@ impl Join {
         id
     }
 
-    fn put(&mut self, place: usize, answer: ShareReply, cx: &mut Context<'_>) {
+    /// Takes an owner's answer. Returns the call that gives its records back, if they are unwanted.
+    fn put(&mut self, place: usize, answer: ShareReply) -> Option<ShareCall> {
         let is_wanted = match &answer {
             ShareReply::Acquired(results) => self.admit(results),
             _ => true,
@@ -250,7 +259,7 @@ impl Join {
             (_, ShareReply::Acquired(results)) if !is_wanted => {
                 let parts = indexes.iter().zip(results);
                 let acquired = parts.filter_map(|(index, it)| Some((*index as usize, it.ok()?)));
-                undo(&self.call, acquired.collect(), cx);
+                return Some(undo(&self.call, acquired));
             }
             (ShareReply::Acquired(all), ShareReply::Acquired(own)) => scatter(all, indexes, own),
             (ShareReply::Acknowledged(all), ShareReply::Acknowledged(own)) => {
@@ -259,6 +268,7 @@ impl Join {
             (ShareReply::Described(all), ShareReply::Described(own)) => scatter(all, indexes, own),
             (_, answer) => unreachable!("{:?} is answered with {answer:?}", self.call.request),
         }
+        None
     }
 
     /// Whether the reply takes an owner's records. If so, they are counted.
@@ -345,34 +355,12 @@ fn owners(call: &ShareCall, indexes: impl Iterator<Item = u32>, cx: &Context<'_>
     owners
 }
 
-fn select<T: Clone>(all: &[T], indexes: &[u32]) -> Vec<T> {
-    indexes.iter().map(|index| all[*index as usize].clone()).collect()
-}
-
-/// The call for some partitions of a request.
-fn part(call: &ShareCall, indexes: &[u32]) -> ShareCall {
-    let request = match &call.request {
-        ShareRequest::Acknowledge(batches) => ShareRequest::Acknowledge(select(batches, indexes)),
-        ShareRequest::Undo(ranges) => ShareRequest::Undo(select(ranges, indexes)),
-        other => other.clone(),
-    };
-    call.with(select(&call.partitions, indexes), request)
-}
-
-/// Sends calls whose answers nobody needs.
-fn tell(call: &ShareCall, cx: &mut Context<'_>) {
-    for owner in owners(call, 0..call.partitions.len() as u32, cx) {
-        let id = cx.next_call();
-        cx.send(owner.shard, Message::Share(id, Box::new(part(call, &owner.indexes))));
-    }
-}
-
-/// Gives back the records of some partitions of a request, which are named by their indexes.
-fn undo(call: &ShareCall, acquired: Vec<(usize, Acquired)>, cx: &mut Context<'_>) {
-    let held = acquired.into_iter().filter(|(_, acquired)| !acquired.ranges.is_empty());
+/// The call that gives back the records of some partitions, which are named by their indexes.
+fn undo(call: &ShareCall, acquired: impl Iterator<Item = (usize, Acquired)>) -> ShareCall {
+    let held = acquired.filter(|(_, acquired)| !acquired.ranges.is_empty());
     let (partitions, ranges) =
         held.map(|(index, acquired)| (call.partitions[index], acquired.ranges)).unzip();
-    tell(&call.with(partitions, ShareRequest::Undo(ranges)), cx);
+    call.with(partitions, ShareRequest::Undo(ranges))
 }
 
 fn scatter<T>(all: &mut [T], indexes: &[u32], results: Vec<T>) {

@@ -36,6 +36,23 @@ impl ShareCall {
         let (group, member) = (self.group.clone(), self.member.clone());
         ShareCall { group, member, session: self.session, partitions, request }
     }
+
+    /// The call for the partitions with these indexes.
+    pub(crate) fn part(&self, indexes: &[u32]) -> ShareCall {
+        let request = match &self.request {
+            ShareRequest::Acknowledge(batches) => {
+                ShareRequest::Acknowledge(select(batches, indexes))
+            }
+            ShareRequest::Undo(ranges) => ShareRequest::Undo(select(ranges, indexes)),
+            other => other.clone(),
+        };
+        self.with(select(&self.partitions, indexes), request)
+    }
+}
+
+/// The elements with these indexes.
+pub(crate) fn select<T: Clone>(all: &[T], indexes: &[u32]) -> Vec<T> {
+    indexes.iter().map(|index| all[*index as usize].clone()).collect()
 }
 
 /// What a [`ShareCall`] asks for.
@@ -106,8 +123,10 @@ pub enum ShareReply {
     Acknowledged(Vec<Result<(), ShareError>>),
     /// To `Describe`; `None` if the leader has not loaded the share-partition.
     Described(Vec<Result<Option<QueueView>, ShareError>>),
-    /// To `Undo` and `Close`.
+    /// The home's to `Undo` and `Close`, at once.
     Done,
+    /// An owner's to `Undo` and `Close`: the indexes of the partitions that are in a handover.
+    Missed(Vec<u32>),
 }
 
 /// Why a share-partition has refused a call.
