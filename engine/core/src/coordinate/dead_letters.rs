@@ -35,7 +35,6 @@ const CREATION_MS: u64 = 5_000;
 #[derive(Debug)]
 pub(crate) struct DeadLetterWriter {
     settings: ShareSettings,
-    cluster: Option<Arc<ClusterSettings>>,
     /// By their sender's call. Senders bound their number.
     writes: BTreeMap<CallId, Write>,
     outbox: Outbox<RemoteBatch>,
@@ -104,8 +103,8 @@ impl DeadLetterWriter {
         settings: ShareSettings,
         cluster: Option<Arc<ClusterSettings>>,
     ) -> DeadLetterWriter {
-        let (writes, outbox, reported, counts) = Default::default();
-        DeadLetterWriter { settings, cluster, writes, outbox, reported, counts }
+        let (writes, reported, counts) = Default::default();
+        DeadLetterWriter { settings, writes, outbox: Outbox::new(cluster), reported, counts }
     }
 
     /// Takes dead letters. The call is answered `true` when they are written or given up, and
@@ -170,16 +169,16 @@ impl DeadLetterWriter {
         }
         let partition = write.target;
         let leader = cx.placement.image().partition(partition).map(|state| state.leader);
-        match (leader, self.cluster.clone()) {
-            (None, _) | (Some(BrokerId::NONE), Some(_)) => {
+        match (leader, self.outbox.is_clustered()) {
+            (None, _) | (Some(BrokerId::NONE), true) => {
                 let fault = DeadLetterFault::Delayed("the partition has no leader".to_owned());
                 return self.on_written(call, write, Err(fault), cx);
             }
-            (Some(leader), Some(cluster)) if leader != self.settings.broker => {
+            (Some(leader), true) if leader != self.settings.broker => {
                 let topic = write.letters.config.topic.clone();
                 let item = RemoteBatch { call, append: RemoteAppend { topic, partition, batch } };
                 write.step = Step::Sending;
-                self.outbox.push(leader, item, &cluster, cx);
+                self.outbox.push(leader, item, cx);
             }
             _ => {
                 let (id, append) = (cx.next_call(), Append::new(partition, header, batch));
@@ -215,8 +214,7 @@ impl DeadLetterWriter {
         result: Result<PeerResponse, PeerFailure>,
         cx: &mut Context<'_>,
     ) {
-        let cluster = self.cluster.as_ref().expect("a single node has no peers");
-        self.outbox.on_peer(id, result, cluster, cx);
+        self.outbox.on_peer(id, result, cx);
         self.on_tick(cx);
     }
 

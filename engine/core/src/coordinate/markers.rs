@@ -92,8 +92,7 @@ impl<C: Coordinator> Coordinators<C> {
                     }
                     Route::Broker(to) => {
                         let marker = self.remote_marker(markers, some);
-                        let cluster = self.cluster.as_ref().expect("a single node has no peers");
-                        self.markers.push(to, Outgoing { call, marker }, cluster, cx);
+                        self.markers.push(to, Outgoing { call, marker }, cx);
                     }
                 }
             }
@@ -146,8 +145,7 @@ impl<C: Coordinator> Coordinators<C> {
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
-        let cluster = self.cluster.as_ref().expect("a single node has no peers");
-        self.markers.on_peer(id, result, cluster, cx);
+        self.markers.on_peer(id, result, cx);
         self.take_marker_results(partitions, cx);
     }
 

@@ -165,11 +165,11 @@ impl<C: Coordinator> Coordinators<C> {
     ) -> Coordinators<C> {
         Coordinators {
             settings,
+            markers: Outbox::new(cluster.clone()),
             cluster,
             hosts: Map::default(),
             orphaned_writes: Map::default(),
             retry_ms: Map::default(),
-            markers: Outbox::default(),
             backlog: Backlog::default(),
             reads: Map::default(),
             asked: Map::default(),

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
+use std::sync::Arc;
 
 use crate::id::{EffectId, Instant};
 use crate::io::cluster::ClusterSettings;
@@ -52,6 +53,8 @@ pub(super) trait Item: fmt::Debug + Sized {
 /// The queues of all brokers.
 #[derive(Debug)]
 pub(super) struct Outbox<T: Item> {
+    /// `None` on a single node, which pushes nothing.
+    cluster: Option<Arc<ClusterSettings>>,
     lines: BTreeMap<(BrokerId, Channel), Line<T>>,
     /// Items whose senders have not taken the result.
     done: VecDeque<(T, Outcome<T>)>,
@@ -97,31 +100,30 @@ impl<T: Item> Line<T> {
     }
 }
 
-impl<T: Item> Default for Outbox<T> {
-    fn default() -> Outbox<T> {
-        Outbox { lines: BTreeMap::new(), done: VecDeque::new(), done_at: Instant(0), check: None }
-    }
-}
-
 impl<T: Item> Outbox<T> {
+    pub(super) fn new(cluster: Option<Arc<ClusterSettings>>) -> Outbox<T> {
+        let (lines, done) = Default::default();
+        Outbox { cluster, lines, done, done_at: Instant(0), check: None }
+    }
+
+    /// Whether there are other brokers.
+    pub(super) fn is_clustered(&self) -> bool {
+        self.cluster.is_some()
+    }
+
     /// Sends an item now, or with the broker's next request.
-    pub(super) fn push(
-        &mut self,
-        broker: BrokerId,
-        item: T,
-        cluster: &ClusterSettings,
-        cx: &mut Context<'_>,
-    ) {
+    pub(super) fn push(&mut self, broker: BrokerId, item: T, cx: &mut Context<'_>) {
         let to = (broker, item.channel(broker));
         self.lines.entry(to).or_default().queued.push_back(item);
-        self.send(to, cluster, cx);
+        self.send(to, cx);
     }
 
-    fn send(&mut self, to: (BrokerId, Channel), cluster: &ClusterSettings, cx: &mut Context<'_>) {
+    fn send(&mut self, to: (BrokerId, Channel), cx: &mut Context<'_>) {
         let line = self.lines.get_mut(&to).expect("a channel keeps its queue");
         if line.request.is_some() || line.queued.is_empty() {
             return;
         }
+        let cluster = self.cluster.as_ref().expect("a single node has no peers");
         let listener = &cluster.inter_broker_listener;
         let address = cx.placement.image().broker(to.0).and_then(|one| one.address(listener));
         let Some(address) = address.cloned() else {
@@ -143,7 +145,6 @@ impl<T: Item> Outbox<T> {
         &mut self,
         id: EffectId,
         result: Result<PeerResponse, PeerFailure>,
-        cluster: &ClusterSettings,
         cx: &mut Context<'_>,
     ) {
         let line = self.lines.iter_mut().find(|(_, line)| line.request == Some(id));
@@ -155,7 +156,7 @@ impl<T: Item> Outbox<T> {
                 let results = results.into_iter().chain(std::iter::repeat_with(Vec::new));
                 self.done.extend(line.sent.drain(..).zip(results.map(Ok)));
                 (self.done_at, line.is_failing) = (cx.now.instant, false);
-                self.send(to, cluster, cx);
+                self.send(to, cx);
             }
             Err(failure) => self.fail(to, &failure, cx),
         }

@@ -39,7 +39,6 @@ const PIECE: usize = 100;
 /// The requests of a shard that are not answered.
 #[derive(Debug)]
 pub(crate) struct Persister {
-    cluster: Option<Arc<ClusterSettings>>,
     /// By the caller's name for them.
     open: Map<CallId, Open>,
     /// The callers' calls, by the calls to coordinators of this broker.
@@ -106,10 +105,9 @@ impl Item for Remote {
 impl Persister {
     pub(crate) fn new(cluster: Option<Arc<ClusterSettings>>) -> Persister {
         Persister {
-            cluster,
             open: Map::default(),
             local: Map::default(),
-            remote: Outbox::default(),
+            remote: Outbox::new(cluster),
             remote_writes: BTreeMap::new(),
             timers: BTreeSet::new(),
             is_stopped: false,
@@ -138,20 +136,20 @@ impl Persister {
         }
         let (image, own) = (cx.placement.image().clone(), cx.placement.broker());
         let found = coordinator_of(request.key(), &image).and_then(|partition| {
-            let is_clustered = self.cluster.is_some();
+            let is_clustered = self.remote.is_clustered();
             let leader = if is_clustered { image.partition(partition)?.leader } else { own };
             (leader != BrokerId::NONE).then_some((partition, leader))
         });
         let Some((partition, leader)) = found else { return self.pause(call, cx) };
-        match self.cluster.as_ref().filter(|_| leader != own) {
-            Some(cluster) => {
+        match leader != own {
+            true => {
                 if let Request::Write { key, .. } = &*request {
                     *self.remote_writes.entry(key.clone()).or_default() += 1;
                 }
-                self.remote.push(leader, Remote { call, request }, cluster, cx);
+                self.remote.push(leader, Remote { call, request }, cx);
                 self.set_timer(call, Some(deadline));
             }
-            None => {
+            false => {
                 self.set_timer(call, None);
                 let id = cx.next_call();
                 self.local.insert(id, call);
@@ -198,7 +196,7 @@ impl Persister {
         let is_retriable = match result {
             // The coordinator's metadata may be behind this broker's.
             Err(StateError::UnknownPartition) => {
-                self.cluster.is_some() && cx.placement.image().has(open.request.key().partition)
+                self.remote.is_clustered() && cx.placement.image().has(open.request.key().partition)
             }
             Err(error) => error.is_retriable(),
             Ok(_) => false,
@@ -228,8 +226,7 @@ impl Persister {
         result: Result<PeerResponse, PeerFailure>,
         cx: &mut Context<'_>,
     ) {
-        let cluster = self.cluster.as_ref().expect("a single node has no peers");
-        self.remote.on_peer(id, result, cluster, cx);
+        self.remote.on_peer(id, result, cx);
         self.on_tick(cx);
     }
 

@@ -72,11 +72,11 @@ struct Asked {
 impl Verifier {
     pub(crate) fn new(cluster: Option<Arc<ClusterSettings>>) -> Verifier {
         Verifier {
+            remote: Outbox::new(cluster.clone()),
             cluster,
             queues: BTreeMap::new(),
             bytes: 0,
             local: Map::default(),
-            remote: Outbox::default(),
             timers: BTreeSet::new(),
             is_stopped: false,
         }
@@ -145,7 +145,7 @@ impl Verifier {
         self.queue(producer).asked = Some(Asked { call, plan });
         self.set_timer(producer, deadline);
         match self.cluster.as_ref().filter(|_| leader != cx.placement.broker()) {
-            Some(cluster) => self.remote.push(leader, Question { call, add }, cluster, cx),
+            Some(_) => self.remote.push(leader, Question { call, add }, cx),
             None => {
                 self.local.insert(call, (producer, add.partitions.len()));
                 let asked =
@@ -260,8 +260,7 @@ impl Verifier {
         to: &mut Writers<'_>,
         cx: &mut Context<'_>,
     ) {
-        let cluster = self.cluster.as_ref().expect("a single node has no peers");
-        self.remote.on_peer(id, result, cluster, cx);
+        self.remote.on_peer(id, result, cx);
         self.on_tick(to, cx);
     }
 
