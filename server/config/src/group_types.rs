@@ -3,7 +3,7 @@
 use corelog_core::group::settings::StreamsSettings;
 use corelog_core::metadata::group_config::Bounded;
 use corelog_core::metadata::record::BrokerId;
-use corelog_core::share::settings::{ShareSettings, StateSettings};
+use corelog_core::share::settings::{ShareSettings, StateSettings, TopicDefaults};
 
 use super::settings::Settings;
 
@@ -110,7 +110,12 @@ pub(super) fn share(s: &Settings, least_segment_bytes: u32) -> ShareSettings {
         initialize_retry_ms: s.count("group.share.initialize.retry.interval.ms"),
         creates_dead_letter_topics: s.bool("errors.deadletterqueue.auto.create.topics.enable"),
         dead_letter_prefix: s.text("errors.deadletterqueue.topic.name.prefix").into(),
-        message_max_bytes: s.count32("message.max.bytes"),
+        topic_defaults: TopicDefaults {
+            max_bytes: s.count32("message.max.bytes"),
+            compression: s.text("compression.type").into(),
+            timestamp_type: s.text("log.message.timestamp.type").into(),
+            cleanup_policy: s.list("log.cleanup.policy").join(",").into(),
+        },
         state: StateSettings {
             partitions: whole(s, "share.coordinator.state.topic.num.partitions"),
             replication_factor: short("share.coordinator.state.topic.replication.factor"),

@@ -27,7 +27,8 @@ pub(crate) fn words(notice: &DeadLetterNotice) -> (Severity, Refusal) {
         DeadLetterFault::NotCopied => line(
             Severity::Warn,
             "lack the keys and values of records that are too large, deleted or unreadable",
-            "their headers name the offsets; for large records raise the topic's max.message.bytes",
+            "their headers name the offsets; for large records raise the topic's \
+             max.message.bytes; a topic that validates schemas gets no copies",
         ),
         DeadLetterFault::Missing => dropped(
             "the topic does not exist",
@@ -47,8 +48,8 @@ pub(crate) fn words(notice: &DeadLetterNotice) -> (Severity, Refusal) {
             "set errors.deadletterqueue.group.enable=true on the topic",
         ),
         DeadLetterFault::Refused => dropped(
-            "the topic's leader has refused a batch",
-            "check that the topic is not compacted, and its max.message.bytes",
+            "the topic does not take them",
+            "check its max.message.bytes; a compacted topic takes only copies of records with keys",
         ),
     }
 }

@@ -1,6 +1,7 @@
 //! Settings of share groups (`group.share.*`), of their coordinator (`share.coordinator.*`) and of
 //! dead-letter topics (`errors.deadletterqueue.*`), and what one group's configs make of them.
 
+mod letters;
 mod reset;
 #[cfg(test)]
 mod tests;
@@ -8,9 +9,10 @@ mod tests;
 use std::sync::Arc;
 
 use crate::metadata::group_config::{Bounded, GroupConfigs, dynamic_config};
-use crate::metadata::image::{Image, Topic};
+use crate::metadata::image::Image;
 use crate::metadata::record::BrokerId;
 
+pub use letters::{LetterRules, TopicDefaults};
 pub use reset::OffsetReset;
 
 /// The level of `share.version` from which records go to dead-letter topics.
@@ -46,8 +48,8 @@ pub struct ShareSettings {
     pub creates_dead_letter_topics: bool,
     /// `errors.deadletterqueue.topic.name.prefix`, unless a dynamic config overrides it.
     pub dead_letter_prefix: Arc<str>,
-    /// `message.max.bytes`, unless a dynamic config overrides it.
-    pub message_max_bytes: u32,
+    /// What applies to a dead-letter topic without configs.
+    pub topic_defaults: TopicDefaults,
     /// The share coordinator's settings.
     pub state: StateSettings,
 }
@@ -138,14 +140,6 @@ impl ShareSettings {
         }
     }
 
-    /// The `max.message.bytes` of a dead-letter topic.
-    #[must_use]
-    pub fn max_batch_bytes(&self, image: &Image, topic: &Topic) -> usize {
-        let own = topic.configs.get("max.message.bytes").cloned();
-        let text = own.or_else(|| dynamic_config(image, self.broker, "message.max.bytes"));
-        text.and_then(|text| text.trim().parse().ok()).unwrap_or(self.message_max_bytes as usize)
-    }
-
     fn dead_letters(&self, image: &Image, own: &GroupConfigs<'_>) -> Option<DeadLetterConfig> {
         let topic = own.text("errors.deadletterqueue.topic.name")?;
         if topic.is_empty() || image.share_version() < DEAD_LETTER_LEVEL {
@@ -180,7 +174,7 @@ impl Default for ShareSettings {
             initialize_retry_ms: 30_000,
             creates_dead_letter_topics: false,
             dead_letter_prefix: "dlq.".into(),
-            message_max_bytes: 1_048_588,
+            topic_defaults: TopicDefaults::default(),
             state: StateSettings::default(),
         }
     }

@@ -52,6 +52,8 @@ struct Write {
     next: Offset,
     /// The records of the latest batch.
     records: u64,
+    /// The letters that were left out of that batch.
+    refused: u64,
     step: Step,
 }
 
@@ -115,8 +117,8 @@ impl DeadLetterWriter {
             Ok(topic) => {
                 let index = PartitionIndex(letters.key.partition.index.0 % topic.partitions.max(1));
                 let (letters, target) = (letters.into(), TopicPartition { topic: topic.id, index });
-                let write =
-                    Write { letters, target, next: Offset::ZERO, records: 0, step: Step::Sending };
+                let (next, step) = (Offset::ZERO, Step::Sending);
+                let write = Write { letters, target, next, records: 0, refused: 0, step };
                 self.build_next(call, write, cx);
             }
             Err(fault) => {
@@ -145,7 +147,11 @@ impl DeadLetterWriter {
             letters: write.letters.clone(),
             source: source.name.clone(),
             from: write.next,
-            max_bytes: self.settings.max_batch_bytes(placement.image(), target),
+            rules: self.settings.topic_defaults.rules(
+                placement.image(),
+                self.settings.broker,
+                target,
+            ),
             now: cx.now.wall,
         };
         let id = cx.next_effect();
@@ -162,11 +168,13 @@ impl DeadLetterWriter {
     /// Sends a batch to the leader of its partition.
     pub(crate) fn on_built(&mut self, id: EffectId, built: LetterBatch, cx: &mut Context<'_>) {
         let (call, mut write) = self.take(Step::Building(id));
-        let LetterBatch { header, batch, next, lacks_copies } = built;
-        (write.next, write.records) = (next, header.count().into());
+        let LetterBatch { batch, refused, next, lacks_copies } = built;
+        (write.next, write.refused) = (next, refused);
+        write.records = batch.as_ref().map_or(0, |(facts, _)| facts.record_count().into());
         if lacks_copies {
             self.report(&write.letters, DeadLetterFault::NotCopied, cx);
         }
+        let Some((facts, batch)) = batch else { return self.on_written(call, write, Ok(()), cx) };
         let partition = write.target;
         let leader = cx.placement.image().partition(partition).map(|state| state.leader);
         match (leader, self.outbox.is_clustered()) {
@@ -181,7 +189,9 @@ impl DeadLetterWriter {
                 self.outbox.push(leader, item, cx);
             }
             _ => {
-                let (id, append) = (cx.next_call(), Append::new(partition, header, batch));
+                let (sent, mut batch) = (facts.header, Vec::from(batch));
+                let header = facts.stamp(&mut batch, sent.base_offset, sent.leader_epoch);
+                let (id, append) = (cx.next_call(), Append::new(partition, header, batch.into()));
                 write.step = Step::Appending(id);
                 cx.send(cx.route(partition), Message::Call(id, Call::Append(vec![append])));
             }
@@ -238,16 +248,18 @@ impl DeadLetterWriter {
         result: Result<(), DeadLetterFault>,
         cx: &mut Context<'_>,
     ) {
+        let mut refused = write.refused;
         match result {
             Ok(()) => self.counts.0 += write.records,
-            Err(DeadLetterFault::Refused) => {
-                self.counts.1 += write.records;
-                self.report(&write.letters, DeadLetterFault::Refused, cx);
-            }
+            Err(DeadLetterFault::Refused) => refused += write.records,
             Err(fault) => {
                 self.report(&write.letters, fault, cx);
                 return answer(call, false, cx);
             }
+        }
+        if refused > 0 {
+            self.counts.1 += refused;
+            self.report(&write.letters, DeadLetterFault::Refused, cx);
         }
         self.build_next(call, write, cx);
     }

@@ -9,7 +9,10 @@ use bytes::Bytes;
 use crate::id::{Offset, Timestamp, TopicPartition};
 use crate::io::share::{DeadLetters, DeadRange};
 use crate::record::batch::HEADER_LEN;
-use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Record, Records, split};
+use crate::record::{
+    BatchBuilder, BatchHeader, NewRecord, Record, Records, Validated, split, validate,
+};
+use crate::share::settings::LetterRules;
 
 /// Bytes after which a batch takes no further record.
 const BATCH_BYTES: usize = 1 << 20;
@@ -58,7 +61,8 @@ pub enum DeadLetterFault {
     ToBeCreated,
     /// The write has failed for this reason, and is repeated.
     Delayed(String),
-    /// Records are written without key and value, since those are too large or unreadable.
+    /// Records are written without key and value, since those are too large or unreadable, or the
+    /// topic validates schemas.
     NotCopied,
     /// The topic is missing, and the broker may not create it.
     Missing,
@@ -68,7 +72,7 @@ pub enum DeadLetterFault {
     WrongPrefix,
     /// The topic's config does not allow dead letters.
     NotEnabled,
-    /// The topic's leader has refused a batch for good.
+    /// The topic does not take some letters, and never will.
     Refused,
 }
 
@@ -80,16 +84,17 @@ pub struct BuildLetters {
     pub(crate) source: Arc<str>,
     /// The first offset that earlier batches lack.
     pub(crate) from: Offset,
-    /// The dead-letter topic's `max.message.bytes`.
-    pub(crate) max_bytes: usize,
+    pub(crate) rules: LetterRules,
     pub(crate) now: Timestamp,
 }
 
 /// The result of [`BuildLetters`].
 #[derive(Clone, Debug)]
 pub struct LetterBatch {
-    pub(crate) header: BatchHeader,
-    pub(crate) batch: Bytes,
+    /// As a producer sends it; `None` if the topic takes none of the letters.
+    pub(crate) batch: Option<(Validated, Bytes)>,
+    /// Letters that are left out, since the topic does not take them.
+    pub(crate) refused: u64,
     /// The offset behind its last source record.
     pub(crate) next: Offset,
     /// Whether a record that was to be copied has only its headers.
@@ -102,13 +107,15 @@ struct Draft<'a> {
     builder: BatchBuilder,
     next: Offset,
     lacks_copies: bool,
+    refused: u64,
 }
 
 impl BuildLetters {
     /// Takes records while they fit, and at least one. Holds one decompressed batch at a time.
     pub(crate) fn run(&self) -> LetterBatch {
-        let builder = BatchBuilder::new(Codec::None);
-        let mut draft = Draft { job: self, builder, next: self.from, lacks_copies: false };
+        let builder = BatchBuilder::new(self.rules.codec);
+        let mut draft =
+            Draft { job: self, builder, next: self.from, lacks_copies: false, refused: 0 };
         let mut offsets = self.letters.offsets(self.from).peekable();
         let source = Bytes::from(self.letters.batches.concat());
         let has_room = split(&source)
@@ -117,10 +124,12 @@ impl BuildLetters {
         if has_room {
             offsets.all(|(offset, range)| draft.add(offset, range, None));
         }
-        let Draft { builder, next, lacks_copies, .. } = draft;
+        let Draft { builder, next, lacks_copies, refused, .. } = draft;
+        let count = builder.count() as u64;
         let batch = builder.build().expect("a batch of dead letters is far below 2 GiB");
-        let header = BatchHeader::parse(&batch).expect("an offset was left for the batch");
-        LetterBatch { header, batch, next, lacks_copies }
+        let batch = validate(&batch, &self.rules.batch, self.now).ok().map(|facts| (facts, batch));
+        let refused = refused + if batch.is_none() { count } else { 0 };
+        LetterBatch { batch, refused, next, lacks_copies }
     }
 }
 
@@ -149,7 +158,8 @@ impl Draft<'_> {
 
     /// Adds one dead letter, unless the batch is full.
     fn add(&mut self, offset: Offset, range: DeadRange, record: Option<Record<'_>>) -> bool {
-        let BuildLetters { letters, source, max_bytes, now, .. } = self.job;
+        let BuildLetters { letters, source, rules, now, .. } = self.job;
+        let max_bytes = rules.batch.max_batch_bytes;
         // Readers of Kafka's dead letters may compare these texts.
         let message = match range.is_rejected {
             true => "Offset rejected by client.",
@@ -170,14 +180,20 @@ impl Draft<'_> {
             let fields = record.into_iter().flat_map(|record| [record.key, record.value]);
             RECORD_OVERHEAD + text_bytes + fields.flatten().map(<[u8]>::len).sum::<usize>()
         };
-        let record = record.filter(|record| HEADER_LEN + bytes(Some(record)) <= *max_bytes);
+        let record = record.filter(|record| {
+            !rules.validates_schemas && HEADER_LEN + bytes(Some(record)) <= max_bytes
+        });
         let total = self.builder.uncompressed_len() + bytes(record.as_ref());
-        if self.builder.count() > 0 && total > BATCH_BYTES.min(*max_bytes) {
+        if self.builder.count() > 0 && total > BATCH_BYTES.min(max_bytes) {
             return false;
         }
         let headers = headers.map(|(name, text)| (name, Some(text.as_bytes())));
         let (key, value) = record.map_or((None, None), |record| (record.key, record.value));
-        self.builder.append(NewRecord { timestamp: *now, key, value, headers: &headers });
+        if rules.batch.compacted && key.is_none() {
+            self.refused += 1;
+        } else {
+            self.builder.append(NewRecord { timestamp: *now, key, value, headers: &headers });
+        }
         self.lacks_copies |= letters.config.copies_record && record.is_none();
         self.next = offset.plus(1);
         true

@@ -1,0 +1,83 @@
+//! What a dead-letter topic demands of its batches. A broker that leads the topic appends them
+//! without a produce request, so every batch is made to meet these demands.
+
+use std::sync::Arc;
+
+use crate::metadata::group_config::dynamic_config;
+use crate::metadata::image::{Image, Topic};
+use crate::metadata::record::BrokerId;
+use crate::record::{Codec, Rules, TimestampRule};
+
+/// The broker's defaults for topics, unless dynamic configs override them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TopicDefaults {
+    /// `message.max.bytes`
+    pub max_bytes: u32,
+    /// `compression.type`
+    pub compression: Arc<str>,
+    /// `log.message.timestamp.type`
+    pub timestamp_type: Arc<str>,
+    /// `log.cleanup.policy`
+    pub cleanup_policy: Arc<str>,
+}
+
+/// How the batches for one dead-letter topic must be.
+#[derive(Clone, Debug)]
+pub struct LetterRules {
+    /// As for a producer's batch.
+    pub batch: Rules,
+    /// The topic's `compression.type`.
+    pub codec: Codec,
+    /// Whether the topic validates schema ids. The engine cannot check those, so no record is copied.
+    pub validates_schemas: bool,
+}
+
+impl TopicDefaults {
+    /// The rules of `topic` on `broker`.
+    #[must_use]
+    pub fn rules(&self, image: &Image, broker: BrokerId, topic: &Topic) -> LetterRules {
+        let own = |name: &str| topic.configs.get(name).map(|text| text.trim().to_owned());
+        let text = |name: &str, synonym: &str, default: &str| {
+            let given = own(name).or_else(|| dynamic_config(image, broker, synonym));
+            given.unwrap_or_else(|| default.to_owned())
+        };
+        let bytes = |name: &str, synonym: &str| text(name, synonym, "").parse::<usize>().ok();
+        let policy = text("cleanup.policy", "log.cleanup.policy", &self.cleanup_policy);
+        let mut batch = Rules {
+            max_batch_bytes: bytes("max.message.bytes", "message.max.bytes")
+                .unwrap_or(self.max_bytes as usize)
+                .min(bytes("segment.bytes", "log.segment.bytes").unwrap_or(usize::MAX)),
+            compacted: policy.split(',').any(|word| word.trim() == "compact"),
+            ..Rules::default()
+        };
+        let timestamps =
+            text("message.timestamp.type", "log.message.timestamp.type", &self.timestamp_type);
+        if timestamps == "LogAppendTime" {
+            batch.timestamps = TimestampRule::LogAppend;
+        }
+        let codec = match &*text("compression.type", "compression.type", &self.compression) {
+            "gzip" => Codec::Gzip,
+            "snappy" => Codec::Snappy,
+            "lz4" => Codec::Lz4,
+            "zstd" => Codec::Zstd,
+            _ => Codec::None,
+        };
+        let validates_schemas =
+            ["confluent.key.schema.validation", "confluent.value.schema.validation"]
+                .into_iter()
+                .any(|name| own(name).is_some_and(|switch| switch.eq_ignore_ascii_case("true")));
+        LetterRules { batch, codec, validates_schemas }
+    }
+}
+
+impl Default for TopicDefaults {
+    /// Kafka's defaults.
+    fn default() -> TopicDefaults {
+        TopicDefaults {
+            max_bytes: 1_048_588,
+            compression: "producer".into(),
+            timestamp_type: "CreateTime".into(),
+            cleanup_policy: "delete".into(),
+        }
+    }
+}
