@@ -7,6 +7,9 @@ use std::hash::{DefaultHasher, Hasher};
 /// Bytes of a name that are kept.
 const LONGEST: usize = 255;
 
+/// Stands for the names beyond a bound.
+pub(super) const OTHERS: &str = "(others)";
+
 /// A name that is too long is cut, and ends with a hash that tells it from others.
 pub(super) fn shortened(name: &str) -> Cow<'_, str> {
     if name.len() <= LONGEST {

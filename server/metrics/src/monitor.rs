@@ -25,7 +25,7 @@ use tokio::time::timeout;
 use super::activity::Activity;
 use super::histogram::Histogram;
 use super::report::{Check, Problem};
-use super::shares::ShareTotals;
+use super::shares::GroupTotals;
 use super::telemetry::Telemetry;
 use super::traffic::Counts;
 pub use certificates::Certificates;
@@ -86,7 +86,7 @@ pub(super) struct Totals {
     /// Connections taken over from other shards.
     pub(super) adopted: u64,
     pub(super) rebalances: u64,
-    pub(super) shares: ShareTotals,
+    pub(super) shares: GroupTotals,
     pub(super) damaged_batches: u64,
     /// Batches that name no schema of their topic's subject.
     pub(super) invalid_schema_batches: u64,

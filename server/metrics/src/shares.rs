@@ -1,8 +1,22 @@
 //! What the request handlers and the engine count of share groups.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
+use corelog_core::id::Instant;
 use corelog_core::io::followers::ClusterFacts;
+
+use crate::label::{OTHERS, shortened};
+
+/// Groups that a shard tells apart.
+const GROUPS: usize = 1_000;
+
+/// Milliseconds without a delivery or an acknowledgement after which a group makes room for another.
+const IDLE_MS: u64 = 600_000;
+
+/// Milliseconds between two searches for such groups.
+const SWEEP_MS: u64 = 1_000;
 
 /// Open share sessions, on all shards.
 pub static SESSIONS: AtomicU64 = AtomicU64::new(0);
@@ -16,12 +30,48 @@ pub(crate) const ACKNOWLEDGE_TYPES: [&str; 5] = ["gap", "accept", "release", "re
 /// Acknowledged records, indexed by acknowledge type.
 pub type Acknowledged = [u64; ACKNOWLEDGE_TYPES.len()];
 
-/// The records that one shard's connections have been sent, and have acknowledged.
+/// The records that a group's members on one shard have been sent, and have acknowledged.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ShareTotals {
     pub(crate) delivered: u64,
     pub(crate) redelivered: u64,
     pub(crate) acknowledged: Acknowledged,
+}
+
+/// A shard's counters of a bounded number of groups.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupTotals {
+    /// Each with the time of its last use.
+    groups: BTreeMap<Arc<str>, (ShareTotals, Instant)>,
+    swept: Option<Instant>,
+}
+
+impl GroupTotals {
+    /// Changes the counters of a group, or those of all groups for which there is no room.
+    pub(crate) fn count(&mut self, group: &str, now: Instant, add: impl FnOnce(&mut ShareTotals)) {
+        let group = shortened(group);
+        let (totals, used) = match self.groups.get_mut(&*group) {
+            Some(known) => known,
+            None => {
+                let name = if self.make_room(now) { &*group } else { OTHERS };
+                self.groups.entry(name.into()).or_insert((ShareTotals::default(), now))
+            }
+        };
+        *used = now;
+        add(totals);
+    }
+
+    fn make_room(&mut self, now: Instant) -> bool {
+        if self.groups.len() >= GROUPS && self.swept.is_none_or(|at| now.ms_since(at) >= SWEEP_MS) {
+            self.swept = Some(now);
+            self.groups.retain(|_, (_, used)| now.ms_since(*used) < IDLE_MS);
+        }
+        self.groups.len() < GROUPS
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &ShareTotals)> {
+        self.groups.iter().map(|(group, (totals, _))| (&**group, totals))
+    }
 }
 
 /// The share-partitions that the broker leads.
@@ -44,5 +94,23 @@ impl QueueTotals {
         self.failed_writes += facts.shares.failed_writes;
         self.dead_letters += facts.dead_letters;
         self.dropped_dead_letters += facts.dropped_dead_letters;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn groups_beyond_the_bound_share_counters_until_others_are_idle() {
+        let mut all = GroupTotals::default();
+        let mut count = |group: &str, ms| {
+            all.count(group, Instant(0).plus_ms(ms), |totals| totals.delivered += 1);
+            Vec::from_iter(all.iter().map(|(group, totals)| (group.to_owned(), totals.delivered)))
+        };
+        (0..GROUPS + 2).for_each(|group| drop(count(&group.to_string(), 0)));
+        let full = count("0", IDLE_MS - 1);
+        assert_eq!((full.len(), &full[0]), (GROUPS + 1, &(OTHERS.to_owned(), 2)));
+        assert_eq!(count("new", IDLE_MS), [("0".to_owned(), 2), ("new".to_owned(), 1)]);
     }
 }

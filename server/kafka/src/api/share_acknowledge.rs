@@ -52,7 +52,7 @@ impl Handler for ShareAcknowledgeRequest {
             }
         };
         let begun = Acknowledging::begin(&call, &image, &member, self.topics, self.is_renew_ack);
-        let results = begun.await.finish(&call).await;
+        let results = begun.await.finish(&call, &member).await;
         if epoch == FINAL_EPOCH {
             request::close(&call, &member);
         }

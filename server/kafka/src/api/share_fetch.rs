@@ -95,7 +95,7 @@ impl Handler for ShareFetchRequest {
             draft.fetch(&call, &image, &member, entries, limits(&call, &self)).await;
         }
         if let Some(acknowledging) = acknowledging {
-            draft.add_acknowledgements(&call, acknowledging.finish(&call).await).await;
+            draft.add_acknowledgements(&call, acknowledging.finish(&call, &member).await).await;
         }
         if epoch == FINAL_EPOCH {
             request::close(&call, &member);
@@ -227,7 +227,12 @@ impl Draft {
         for ((entry, partition), result) in readable.into_iter().zip(partitions).zip(results) {
             shard.yield_if_needed().await;
             match result {
-                Ok(acquired) => self.add_records(call, entry, partition, acquired),
+                Ok(acquired) => {
+                    if !acquired.ranges.is_empty() {
+                        call.meter.delivered(&member.group, &acquired.ranges);
+                    }
+                    self.add_records(call, entry, partition, acquired);
+                }
                 Err(error) => self.add_error(call, image, entry, request::error(error).code),
             }
         }
@@ -265,7 +270,6 @@ impl Draft {
         call.client.count_traffic(&call.broker.shard, at, len);
         call.meter.fetched(at.topic, len.into());
         let range = |&AcquiredRange { first, last, delivery_count }: &AcquiredRange| {
-            call.meter.delivered(last.0.abs_diff(first.0) + 1, delivery_count);
             AcquiredRecords { first_offset: first.0, last_offset: last.0, delivery_count }
         };
         let row = self.row(entry.key);

@@ -76,7 +76,7 @@ impl Acknowledging {
     }
 
     /// Waits until the acknowledgements are durable, or have failed.
-    pub(crate) async fn finish(mut self, call: &Call) -> Results {
+    pub(crate) async fn finish(mut self, call: &Call, member: &Member) -> Results {
         if let Some(reply) = self.reply {
             let Reply::Share(ShareReply::Acknowledged(stored)) = reply.await else {
                 unreachable!("acknowledgements have their own reply");
@@ -84,7 +84,7 @@ impl Acknowledging {
             for ((key, records), result) in self.submitted.into_iter().zip(stored) {
                 call.broker.shard.yield_if_needed().await;
                 match result {
-                    Ok(()) => call.meter.acknowledged(records),
+                    Ok(()) => call.meter.acknowledged(&member.group, records),
                     Err(error) => drop(self.results.insert(key, Some(request::error(error)))),
                 }
             }

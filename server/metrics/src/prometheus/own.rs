@@ -1,6 +1,7 @@
 //! Corelog's own metrics.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use corelog_drive::{MemoryUsage, deletion_backlog_bytes, peak_heap_bytes};
 use std::sync::atomic::Ordering;
@@ -11,7 +12,7 @@ use crate::collect::{NodeScrape, Scrape};
 use crate::monitor::DAMAGE_AT_START;
 use crate::report::{Check, Summary};
 use crate::services;
-use crate::shares::{ACKNOWLEDGE_TYPES, SESSION_PARTITIONS, SESSIONS};
+use crate::shares::{ACKNOWLEDGE_TYPES, SESSION_PARTITIONS, SESSIONS, ShareTotals};
 use crate::version::VERSION;
 
 const COMMIT: Labels = &["group", "topic", "partition"];
@@ -55,13 +56,13 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_share_session_partitions", &[])
         .help("Partitions in those sessions.")
         .of(|_, out| out.add(&[], SESSION_PARTITIONS.load(Ordering::Relaxed))),
-    counter("corelog_share_delivered_records_total", &[])
+    counter("corelog_share_delivered_records_total", &["group"])
         .help("Records that members of share groups have acquired.")
-        .of(|s, out| out.sum(s, |shard| shard.totals.shares.delivered)),
-    counter("corelog_share_redelivered_records_total", &[])
+        .of(|s, out| by_group(s, out, &[], |totals| totals.delivered)),
+    counter("corelog_share_redelivered_records_total", &["group"])
         .help("Those with a delivery count above 1.")
-        .of(|s, out| out.sum(s, |shard| shard.totals.shares.redelivered)),
-    counter("corelog_share_acknowledged_records_total", &["type"])
+        .of(|s, out| by_group(s, out, &[], |totals| totals.redelivered)),
+    counter("corelog_share_acknowledged_records_total", &["group", "type"])
         .help("Confirmed acknowledgements: `accept`, `release`, `reject`, `renew` or `gap`.")
         .of(acknowledged),
     gauge("corelog_share_partitions", &[])
@@ -325,8 +326,23 @@ fn durations(scrape: &Scrape, out: &mut Samples<'_>) {
 
 fn acknowledged(scrape: &Scrape, out: &mut Samples<'_>) {
     for (index, kind) in ACKNOWLEDGE_TYPES.iter().enumerate() {
-        let counts = scrape.shards.iter().map(|shard| shard.totals.shares.acknowledged[index]);
-        out.add(&[kind], counts.sum::<u64>());
+        by_group(scrape, out, &[kind], |totals| totals.acknowledged[index]);
+    }
+}
+
+/// Sums a counter of each share group over the shards. `labels` follow that of the group.
+fn by_group(
+    scrape: &Scrape,
+    out: &mut Samples<'_>,
+    labels: &[&dyn Display],
+    value: impl Fn(&ShareTotals) -> u64,
+) {
+    let mut sums: BTreeMap<&str, u64> = BTreeMap::new();
+    for (group, totals) in scrape.shards.iter().flat_map(|shard| shard.totals.shares.iter()) {
+        *sums.entry(group).or_default() += value(totals);
+    }
+    for (group, sum) in sums {
+        out.add(&[&[&group as &dyn Display], labels].concat(), sum);
     }
 }
 

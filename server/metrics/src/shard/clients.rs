@@ -5,14 +5,11 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use crate::label::shortened;
+use crate::label::{OTHERS, shortened};
 use crate::traffic::Counts;
 
 /// Client ids that a shard tells apart.
 const MOST: usize = 1_000;
-
-/// Stands for all further ones.
-const OTHERS: &str = "(others)";
 
 /// Held by each connection with the id.
 pub(super) type SharedCounts = Rc<RefCell<Counts>>;

@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use corelog_core::id::{Instant, TopicId};
 use corelog_core::io::request::Append;
+use corelog_core::io::share::AcquiredRange;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 
 use super::clients::SharedCounts;
 use super::counters::ShardCounters;
 use crate::monitor::LoginEvent;
-use crate::shares::Acknowledged;
+use crate::shares::{Acknowledged, ShareTotals};
 use crate::traffic::Counts;
 
 /// An open connection.
@@ -116,17 +117,27 @@ impl RequestMeter {
         self.add(Some(topic), Counts { bytes_out, reads: 1, ..Counts::default() });
     }
 
-    /// A member of a share group is sent so many records, each for the `delivery_count`th time.
-    pub fn delivered(&self, records: u64, delivery_count: i16) {
-        let shares = &mut self.counters.totals.borrow_mut().shares;
-        shares.delivered += records;
-        shares.redelivered += if delivery_count > 1 { records } else { 0 };
+    /// A member of a share group is sent these records of a partition.
+    pub fn delivered(&self, group: &str, ranges: &[AcquiredRange]) {
+        self.count_share(group, |totals| {
+            for range in ranges {
+                let records = range.last.0.abs_diff(range.first.0) + 1;
+                totals.delivered += records;
+                totals.redelivered += if range.delivery_count > 1 { records } else { 0 };
+            }
+        });
     }
 
     /// The acknowledgements of a partition are durable.
-    pub fn acknowledged(&self, records: Acknowledged) {
-        let shares = &mut self.counters.totals.borrow_mut().shares;
-        shares.acknowledged.iter_mut().zip(records).for_each(|(sum, more)| *sum += more);
+    pub fn acknowledged(&self, group: &str, records: Acknowledged) {
+        self.count_share(group, |totals| {
+            totals.acknowledged.iter_mut().zip(records).for_each(|(sum, more)| *sum += more);
+        });
+    }
+
+    fn count_share(&self, group: &str, add: impl FnOnce(&mut ShareTotals)) {
+        let now = self.counters.shard.instant();
+        self.counters.totals.borrow_mut().shares.count(group, now, add);
     }
 
     /// The acknowledgements of a partition are refused.
