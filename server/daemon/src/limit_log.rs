@@ -68,18 +68,9 @@ pub(crate) fn words(limit: &Limit, partition: &str) -> Refusal {
             ),
             "subscribe to fewer topics, or set group.protocol=consumer in that client",
         ),
-        Limit::ShareStates(bytes) => (
-            format!("a new share-partition is refused: {partition} has {bytes} bytes of states"),
-            "delete unused share groups",
-        ),
-        Limit::StateBatches(group, most) => (
-            format!("a share-partition of group {} exceeds {most} state batches", quoted(group)),
-            "lower share.partition.max.record.locks",
-        ),
-        Limit::ShareReleases(bytes) => (
-            format!("{bytes} bytes of released records wait for handovers, as that of {partition}"),
-            "further records of closed share sessions return when their locks expire",
-        ),
+        Limit::ShareStates(_) | Limit::StateBatches(..) | Limit::ShareReleases(_) => {
+            share_words(limit, partition)
+        }
         Limit::Backlog => (
             format!("too many requests wait for {partition} to load"),
             "clients retry; if this lasts, check that the partition is being compacted",
@@ -108,6 +99,25 @@ pub(crate) fn words(limit: &Limit, partition: &str) -> Refusal {
 
 fn quoted(group: &str) -> String {
     format!("{:?}", group.chars().take(GROUP_ID_CHARS).collect::<String>())
+}
+
+/// The same for a limit of share groups.
+fn share_words(limit: &Limit, partition: &str) -> (String, &'static str) {
+    match limit {
+        Limit::ShareStates(bytes) => (
+            format!("a new share-partition is refused: {partition} has {bytes} bytes of states"),
+            "delete unused share groups",
+        ),
+        Limit::StateBatches(group, most) => (
+            format!("a share-partition of group {} exceeds {most} state batches", quoted(group)),
+            "lower share.partition.max.record.locks",
+        ),
+        Limit::ShareReleases(bytes) => (
+            format!("{bytes} bytes of released records wait for handovers, as that of {partition}"),
+            "further records of closed share sessions return when their locks expire",
+        ),
+        _ => unreachable!("{limit:?} is no limit of share groups"),
+    }
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use crate::label::{OTHERS, shortened};
 /// Groups that a shard tells apart.
 const GROUPS: usize = 1_000;
 
-/// Milliseconds without a delivery or an acknowledgement after which a group makes room for another.
+/// Milliseconds without deliveries and acknowledgements, after which a group may be forgotten.
 const IDLE_MS: u64 = 600_000;
 
 /// Milliseconds between two searches for such groups.

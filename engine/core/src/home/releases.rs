@@ -2,7 +2,7 @@
 //! but one that is lost in a handover leaves records locked. So it is repeated for the partitions
 //! that it has missed.
 //!
-//! A late call does no harm: an `Undo` names a member and a delivery count, and a `Close` a session.
+//! A late call does no harm: `Undo` names a member and a delivery count, and `Close` a session.
 
 use std::collections::BTreeMap;
 

@@ -28,7 +28,7 @@ pub struct LetterRules {
     pub batch: Rules,
     /// The topic's `compression.type`.
     pub codec: Codec,
-    /// Whether the topic validates schema ids. The engine cannot check those, so no record is copied.
+    /// Whether the topic validates schema ids. The engine cannot, so no record is copied.
     pub validates_schemas: bool,
 }
 
