@@ -5,7 +5,7 @@
 //! - [`disk`]: the disk, and everything it may do to bytes
 //! - [`world`]: the queue of events; shards, effects, restarts
 //! - [`workload`]: the clients
-//! - `queue`: the workers of a share-partition, and their ledger
+//! - `queue`: the workers of a share-partition, their group and their ledger
 //! - [`model`]: what may be answered
 //! - [`cluster`]: several brokers under Corelog's controllers, or a model of Kafka's
 //! - [`scale`]: the cost of a million partitions for a controller

@@ -1,42 +1,61 @@
-//! The workers of one share-partition and their ledger, for a single node and for a cluster. The
-//! workers call the partition's leader directly: they are members of no group.
+//! The workers of one share-partition and their ledger, for a single node and for a cluster. A
+//! reset or deletion of their `group` leaves the workers hung, and begins a new ledger.
 //!
 //! - Q1: a record whose acceptance or rejection was confirmed is never delivered again.
 //! - Q2: the start offset passes no record before a worker has finished the record, unless the
 //!   record has reached its delivery limit or has left the log.
 
+mod group;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use corelog_core::id::{Instant, Offset, TopicPartition};
+use corelog_core::id::{Instant, Offset};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::io::share::{
-    AcknowledgeType, AcknowledgementBatch, Acquire, AcquiredRange, ShareCall, ShareError,
+    AcknowledgeType, AcknowledgementBatch, Acquire, Acquired, AcquiredRange, ShareCall, ShareError,
     ShareReply, ShareRequest,
 };
-use corelog_core::io::share_state::{StateCall, coordinator_of};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::group_config::Bounded;
 use corelog_core::share::settings::ShareSettings;
 use corelog_core::share::{ShareKey, state};
 
+use self::group::{Change, Group, Membership, Routed};
 use crate::sim::model::Check;
 use crate::sim::rng::Rng;
 
-/// The workers of a share-partition. Worker 0 also initializes the state.
+/// The workers of a share-partition. Each also acts as the operator.
 pub(crate) const WORKERS: usize = 2;
 
-/// Short locks and frequent snapshots. Lost responses cannot excuse a skip under the highest limit.
-pub(crate) fn draw_settings(rng: &mut Rng) -> ShareSettings {
-    let fixed = |value: i32| Bounded::new(value, value, value);
-    let mut settings = ShareSettings {
-        lock_ms: fixed(rng.pick(&[300, 2_000])),
-        delivery_limit: fixed(rng.pick(&[3, 10, 1_000, 1_000])),
-        max_record_locks: fixed(rng.pick(&[100, 2_000])),
-        ..ShareSettings::default()
-    };
-    settings.state.updates_per_snapshot = rng.pick(&[2, 10, 500]);
-    settings
+/// The choices of a seed for all its queues.
+#[derive(Clone, Debug)]
+pub(crate) struct QueuePlan {
+    pub(crate) settings: ShareSettings,
+    /// Whether the workers are members at the group coordinator.
+    pub(crate) has_members: bool,
+    /// One step in so many of a worker with locks begins a reset or deletion; 0 is none.
+    change_odds: u64,
+}
+
+impl QueuePlan {
+    /// Short locks and sessions, and frequent snapshots. Lost responses cannot excuse a skip under
+    /// the highest limit.
+    pub(crate) fn draw(rng: &mut Rng) -> QueuePlan {
+        let fixed = |value: i32| Bounded::new(value, value, value);
+        let mut settings = ShareSettings {
+            lock_ms: fixed(rng.pick(&[300, 2_000])),
+            delivery_limit: fixed(rng.pick(&[3, 10, 1_000, 1_000])),
+            max_record_locks: fixed(rng.pick(&[100, 2_000])),
+            session_ms: fixed(800),
+            heartbeat_ms: fixed(100),
+            assignment_interval_ms: fixed(50),
+            initialize_retry_ms: 400,
+            ..ShareSettings::default()
+        };
+        settings.state.updates_per_snapshot = rng.pick(&[2, 10, 500]);
+        QueuePlan { settings, has_members: false, change_odds: rng.pick(&[0, 0, 5, 20]) }
+    }
 }
 
 /// The circumstances of a worker's request.
@@ -55,9 +74,13 @@ pub(crate) enum Progress {
     None,
     /// Records were acquired.
     Acquired,
+    /// A heartbeat has found partitions assigned.
+    Assigned,
+    /// A reset or deletion has succeeded, after records had been delivered.
+    Changed,
     /// An acknowledgement that finishes records was confirmed.
     Finished,
-    /// The start offset has reached the end of the log, which is this offset.
+    /// The stored start offset has reached the end of the log, which is this offset.
     Drained(Offset),
 }
 
@@ -67,6 +90,7 @@ struct Entry {
     deliveries: u32,
     /// Whether an acceptance or rejection may have taken effect.
     may_be_finished: bool,
+    may_be_accepted: bool,
     /// The number of requests that had been sent at the first confirmation.
     confirmed: Option<u64>,
 }
@@ -74,30 +98,41 @@ struct Entry {
 /// A request in flight.
 #[derive(Debug)]
 enum Sent {
-    Initialize,
+    Change,
+    Heartbeat,
+    /// With the start offset that must be stored.
+    Summary(Offset),
+    /// The request of a worker that has hung since.
+    Stale,
     /// With the request's number.
     Acquire(u64),
-    /// With the offsets that are accepted or rejected.
-    Acknowledge(Vec<Offset>),
+    /// With the offsets that are accepted or rejected, and which of the two.
+    Acknowledge(Vec<(Offset, AcknowledgeType)>),
     Other,
 }
 
 #[derive(Debug, Default)]
 struct Worker {
+    /// The number of its predecessors, which have hung or died without closing their sessions.
+    lives: u32,
+    membership: Membership,
     session: u64,
     held: Vec<AcquiredRange>,
     /// Whether its last acquisition brought no records.
     is_starved: bool,
+    /// The end of the log, if the leader has just shown the start offset there.
+    end: Option<Offset>,
     sent: Option<Sent>,
 }
 
 /// One share-partition.
 #[derive(Debug)]
 pub(crate) struct Queue {
-    key: ShareKey,
+    group: Group,
     delivery_limit: u32,
-    /// Whether the workers may begin.
-    pub(crate) is_initialized: bool,
+    change_odds: u64,
+    /// Whether records were delivered, and no worker has found the queue drained since.
+    pub(crate) is_at_work: bool,
     requests: u64,
     workers: [Worker; WORKERS],
     entries: BTreeMap<Offset, Entry>,
@@ -118,12 +153,24 @@ fn draw_batch(range: &AcquiredRange, is_draining: bool, rng: &mut Rng) -> Acknow
     AcknowledgementBatch { first, last, types }
 }
 
+impl Worker {
+    fn name(&self, who: usize) -> String {
+        format!("worker-{who}.{}", self.lives)
+    }
+
+    /// The successor, which has a session of its own.
+    fn replace(&mut self) {
+        *self = Worker { lives: self.lives + 1, session: self.session + 1, ..Worker::default() };
+    }
+}
+
 impl Queue {
-    pub(crate) fn new(partition: TopicPartition, settings: &ShareSettings) -> Queue {
+    pub(crate) fn new(key: ShareKey, plan: &QueuePlan) -> Queue {
         Queue {
-            key: ShareKey { group: "workers".into(), partition },
-            delivery_limit: settings.delivery_limit.default.unsigned_abs(),
-            is_initialized: false,
+            group: Group::new(key, plan.has_members),
+            delivery_limit: plan.settings.delivery_limit.default.unsigned_abs(),
+            change_odds: plan.change_odds,
+            is_at_work: false,
             requests: 0,
             workers: Default::default(),
             entries: BTreeMap::new(),
@@ -131,20 +178,53 @@ impl Queue {
         }
     }
 
-    /// A worker's next request, and the partition whose leader is to get the request.
-    pub(crate) fn next(
-        &mut self,
-        who: usize,
-        turn: Turn<'_>,
-        rng: &mut Rng,
-    ) -> Option<(TopicPartition, Request)> {
+    /// A worker's next request.
+    pub(crate) fn next(&mut self, who: usize, turn: Turn<'_>, rng: &mut Rng) -> Option<Routed> {
         if self.workers[who].sent.is_some() {
             return None;
         }
         self.requests += 1;
-        if !self.is_initialized {
-            return if who == 0 { self.initialize(turn.image) } else { None };
+        if !turn.is_draining && !self.workers[who].held.is_empty() {
+            if self.confirmed() > 0 && rng.one_in(self.change_odds) {
+                self.begin(rng.pick(&[Change::Reset, Change::Delete]));
+            } else if rng.one_in(20) {
+                self.workers[who].replace();
+            }
         }
+        let end = self.workers[who].end.take();
+        let worker = &self.workers[who];
+        let is_beat_due = !worker.membership.is_assigned || (!turn.is_draining && rng.one_in(4));
+        let (routed, sent) = if self.group.change.is_some() {
+            if self.workers.iter().any(|one| matches!(one.sent, Some(Sent::Change))) {
+                return None;
+            }
+            (self.group.attempt(turn.image)?, Sent::Change)
+        } else if let Some(end) = end {
+            (self.group.summary(turn.image)?, Sent::Summary(end))
+        } else if self.group.has_members && is_beat_due {
+            let heartbeat = self.group.heartbeat(&worker.name(who), worker.membership, turn.image);
+            (heartbeat?, Sent::Heartbeat)
+        } else {
+            self.work(who, turn, rng)
+        };
+        self.workers[who].sent = Some(sent);
+        Some(routed)
+    }
+
+    /// All workers hang with their locks. Their successors must get every record again.
+    fn begin(&mut self, change: Change) {
+        self.group.change = Some(change);
+        self.entries.clear();
+        for who in 0..WORKERS {
+            let is_waiting = self.workers[who].sent.is_some();
+            self.abandon(who);
+            self.workers[who].replace();
+            self.workers[who].sent = is_waiting.then_some(Sent::Stale);
+        }
+    }
+
+    /// A request to the partition's leader.
+    fn work(&mut self, who: usize, turn: Turn<'_>, rng: &mut Rng) -> (Routed, Sent) {
         let worker = &mut self.workers[who];
         let (session, held) = (worker.session, std::mem::take(&mut worker.held));
         let is_starved = std::mem::take(&mut worker.is_starved);
@@ -156,8 +236,9 @@ impl Queue {
             let runs = batches.iter().flat_map(AcknowledgementBatch::runs);
             let finishing = runs
                 .filter(|run| matches!(run.2, AcknowledgeType::Accept | AcknowledgeType::Reject));
-            let finished: Vec<Offset> =
-                finishing.flat_map(|(first, end, _)| offsets(first, end.plus(-1))).collect();
+            let finished = Vec::from_iter(finishing.flat_map(|(first, end, kind)| {
+                offsets(first, end.plus(-1)).map(move |offset| (offset, kind))
+            }));
             (ShareRequest::Acknowledge(vec![batches]), Sent::Acknowledge(finished))
         } else if turn.is_draining && is_starved {
             (ShareRequest::Describe, Sent::Other)
@@ -172,21 +253,10 @@ impl Queue {
             };
             (ShareRequest::Acquire(acquire), Sent::Acquire(self.requests))
         };
-        worker.sent = Some(sent);
-        let ShareKey { group, partition } = self.key.clone();
-        let member = format!("worker-{who}").into();
+        let ShareKey { group, partition } = self.group.key.clone();
+        let member = worker.name(who).into();
         let call = ShareCall { group, member, session, partitions: vec![partition], request };
-        Some((partition, Request::Share(Box::new(call))))
-    }
-
-    /// Each attempt has a higher state epoch, which fences the earlier attempts that arrive late.
-    fn initialize(&mut self, image: &Arc<Image>) -> Option<(TopicPartition, Request)> {
-        let partition = coordinator_of(&self.key, image)?;
-        let (key, state_epoch) = (self.key.clone(), self.requests as i32);
-        let request = state::Request::Initialize { key, state_epoch, start: Offset::ZERO };
-        self.workers[0].sent = Some(Sent::Initialize);
-        let call = StateCall { partition, image: image.clone(), request };
-        Some((partition, Request::ShareCoordinator(Box::new(call))))
+        ((partition, Request::Share(Box::new(call))), sent)
     }
 
     /// A worker's request gets no response, and may or may not take effect.
@@ -194,6 +264,7 @@ impl Queue {
         match self.workers[who].sent.take() {
             Some(Sent::Acquire(_)) => self.unanswered += 1,
             Some(Sent::Acknowledge(finished)) => self.finish(&finished, false),
+            Some(Sent::Change) => self.group.has_stray_request = true,
             _ => {}
         }
     }
@@ -207,17 +278,25 @@ impl Queue {
         is_current: bool,
     ) -> Result<Progress, String> {
         match (self.workers[who].sent.take(), reply) {
-            (Some(Sent::Initialize), Reply::ShareState(result)) => {
-                self.is_initialized = result.is_ok();
+            (Some(Sent::Stale), _) => {}
+            (Some(Sent::Change), reply) => {
+                if self.group.on_reply(reply, is_current) && self.is_at_work {
+                    return Ok(Progress::Changed);
+                }
+            }
+            (Some(Sent::Heartbeat), reply) => {
+                self.workers[who].membership.on_reply(reply);
+                if self.workers[who].membership.is_assigned {
+                    return Ok(Progress::Assigned);
+                }
             }
             (Some(Sent::Acquire(number)), Reply::Share(ShareReply::Acquired(mut results))) => {
-                let ranges = results.remove(0).map(|acquired| acquired.ranges).unwrap_or_default();
-                self.deliver(&ranges, if is_current { number } else { 0 })?;
-                let worker = &mut self.workers[who];
-                (worker.is_starved, worker.held) = (ranges.is_empty(), ranges);
-                if !worker.is_starved {
-                    return Ok(Progress::Acquired);
-                }
+                let is_checked = is_current && !self.group.may_rewind();
+                return self.on_acquired(
+                    who,
+                    results.remove(0),
+                    if is_checked { number } else { 0 },
+                );
             }
             (Some(Sent::Acknowledge(finished)), Reply::Share(ShareReply::Acknowledged(all))) => {
                 use ShareError::{InvalidRecordState, InvalidRequest};
@@ -229,39 +308,69 @@ impl Queue {
                 }
             }
             (Some(Sent::Other), Reply::Share(ShareReply::Described(views))) => {
-                if let Ok(Some(view)) = &views[0]
-                    && view.start >= view.end
-                {
-                    return Ok(Progress::Drained(view.start));
+                let view = views[0].as_ref().ok().and_then(Option::as_ref);
+                let view = view.filter(|view| is_current && view.start >= view.end);
+                self.workers[who].end = view.map(|view| view.start);
+            }
+            (Some(Sent::Summary(end)), Reply::ShareState(result)) => {
+                if matches!(result, Ok(state::Reply::Summary { start, .. }) if start >= end) {
+                    self.is_at_work = false;
+                    return Ok(Progress::Drained(end));
                 }
             }
             (Some(Sent::Other), Reply::Share(ShareReply::Done)) => {}
-            (sent, reply) => return Err(format!("{}: {sent:?} gets {reply:?}", self.key)),
+            (sent, reply) => return Err(format!("{}: {sent:?} gets {reply:?}", self.group.key)),
         }
         Ok(Progress::None)
+    }
+
+    fn on_acquired(
+        &mut self,
+        who: usize,
+        result: Result<Acquired, ShareError>,
+        request: u64,
+    ) -> Result<Progress, String> {
+        // A Delete has no epoch, so a late one can remove the state of the new group.
+        if self.group.was_deleted && matches!(result, Err(ShareError::StateRefused)) {
+            self.begin(Change::Reset);
+            return Ok(Progress::None);
+        }
+        let ranges = result.map(|acquired| acquired.ranges).unwrap_or_default();
+        self.deliver(&ranges, request)?;
+        let worker = &mut self.workers[who];
+        (worker.is_starved, worker.held) = (ranges.is_empty(), ranges);
+        Ok(if worker.is_starved { Progress::None } else { Progress::Acquired })
     }
 
     /// Q1 for the response to the request with this number.
     fn deliver(&mut self, ranges: &[AcquiredRange], request: u64) -> Check {
         for range in ranges {
+            self.is_at_work = true;
             if !(1..=i64::from(self.delivery_limit)).contains(&i64::from(range.delivery_count)) {
-                return Err(format!("Q1: {} delivers {range:?}, outside its limit", self.key));
+                return Err(format!(
+                    "Q1: {} delivers {range:?}, outside its limit",
+                    self.group.key
+                ));
             }
             for offset in offsets(range.first, range.last) {
                 let entry = self.entries.entry(offset).or_default();
                 entry.deliveries += 1;
                 if entry.confirmed.is_some_and(|confirmed| confirmed < request) {
-                    return Err(format!("Q1: {} delivers the finished offset {offset}", self.key));
+                    return Err(format!(
+                        "Q1: {} delivers the finished offset {offset}",
+                        self.group.key
+                    ));
                 }
             }
         }
         Ok(())
     }
 
-    fn finish(&mut self, finished: &[Offset], is_confirmed: bool) {
-        for offset in finished {
+    fn finish(&mut self, finished: &[(Offset, AcknowledgeType)], is_confirmed: bool) {
+        for (offset, kind) in finished {
             let entry = self.entries.entry(*offset).or_default();
             entry.may_be_finished = true;
+            entry.may_be_accepted |= *kind == AcknowledgeType::Accept;
             entry.confirmed = entry.confirmed.or(is_confirmed.then_some(self.requests));
         }
     }
@@ -272,7 +381,17 @@ impl Queue {
         if entry.may_be_finished || entry.deliveries + self.unanswered >= self.delivery_limit {
             return Ok(());
         }
-        Err(format!("Q2: {} skips offset {offset}: {entry:?}", self.key))
+        Err(format!("Q2: {} skips offset {offset}: {entry:?}", self.group.key))
+    }
+
+    /// Whether a worker's acceptance of a record may have taken effect.
+    pub(crate) fn may_be_accepted(&self, offset: Offset) -> bool {
+        self.entries.get(&offset).is_some_and(|entry| entry.may_be_accepted)
+    }
+
+    /// The offsets that a worker has acquired last.
+    pub(crate) fn held(&self, who: usize) -> impl Iterator<Item = Offset> {
+        self.workers[who].held.iter().flat_map(|range| offsets(range.first, range.last))
     }
 
     /// The number of offsets whose acceptance or rejection was confirmed.

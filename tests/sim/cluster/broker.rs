@@ -11,6 +11,7 @@ use corelog_core::io::effect::{Effects, Notice, SnapshotFault};
 use corelog_core::io::event::{Event, Failure};
 use corelog_core::io::handover::HandoverStep;
 use corelog_core::io::lifecycle::ClusterFailure;
+use corelog_core::io::notice::repair::RepairNotice::{Copied, Patched, Rebuilt};
 use corelog_core::io::peer::{PeerRequest, SendToPeer};
 use corelog_core::io::request::Reply;
 use corelog_core::log::Piece;
@@ -24,7 +25,7 @@ use super::audit::metadata::check_image;
 use super::front::{Ask, Front};
 use super::network::{Caller, Packet, address};
 use super::plan::Plan;
-use super::{Action, Cluster, Path, ensure};
+use super::{Action, Cluster, Incident, Path, ensure};
 use crate::sim::disk::{Disk, Inode, Name};
 use crate::sim::rng::Rng;
 use crate::sim::scenario::Faults;
@@ -275,6 +276,9 @@ impl Cluster {
         if env.rng.crash.one_in(2) {
             broker.node.geometry = self.plan.draw_geometry(&mut env.rng.setup);
         }
+        if ending != Ending::Stopped {
+            self.audit.count_crash(id, &mut self.counters);
+        }
         self.audit.on_crash(id);
         if ending == Ending::Wipe {
             let count = env.rng.setup.within(1..=self.plan.directories);
@@ -383,6 +387,9 @@ impl Cluster {
         for (partition, step) in handover_steps(&effects) {
             self.counters.count_handover(step);
             if let HandoverStep::Log(log, ..) = step {
+                if self.audit.ledgers.get(&partition).is_some_and(|one| one.is_led_by(id)) {
+                    self.audit.count_incident(partition, Incident::Handover, &mut self.counters);
+                }
                 self.audit.on_handover((broker, shard), partition, &log.image)?;
             }
         }
@@ -437,6 +444,9 @@ impl Cluster {
     fn on_notice(&mut self, id: BrokerId, notice: &Notice) -> Step<()> {
         self.env.trace.note(self.env.now, "notice", &[], notice);
         self.counters.count_notice(notice);
+        if let Notice::Repair(partition, Patched(..) | Copied(..) | Rebuilt) = notice {
+            self.audit.count_incident(*partition, Incident::Repair, &mut self.counters);
+        }
         let has_had_disk_faults = self.broker(id).has_had_disk_faults;
         let has_defects = self.defective == Some(id) || self.broker(id).was_torn;
         let is_excused = match notice {

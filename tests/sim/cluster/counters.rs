@@ -113,6 +113,42 @@ pub enum Path {
     ShareAcknowledged,
     /// A worker has found its share-partition empty, and no record skipped.
     QueueDrained,
+    /// A worker's heartbeat has found partitions assigned.
+    ShareAssigned,
+    /// A share group with hung workers was reset or deleted.
+    ShareGroupChanged,
+    /// A `read_committed` queue has drained past an aborted record.
+    AbortedSkipped,
+    /// A record that no worker had accepted had its dead letter.
+    DeadLetter,
+    /// A worker has acquired records of a log that compaction had changed.
+    CompactedQueue,
+    /// Something has happened to a partition of a queue at work.
+    Share(ShareRole, Incident),
+}
+
+/// What the leader of a partition is to a queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ShareRole {
+    /// The leader of its records.
+    Leader,
+    /// Its share coordinator, or that of another queue.
+    Coordinator,
+}
+
+/// Something that happens to a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Incident {
+    /// Its leader was killed, or has lost power.
+    Crash,
+    /// Another replica was elected.
+    Election,
+    /// A reassignment has ended.
+    Reassignment,
+    /// The leader's log was sent to another shard.
+    Handover,
+    /// A damaged replica was repaired.
+    Repair,
 }
 
 /// How often each path was reached.

@@ -2,7 +2,7 @@
 //! controllers, a network, clients and faults. After the faults everything is healed, and the
 //! cluster must come to rest. `docs/design/simulator.md` lists the checks.
 //!
-//! - `plan`: the choices of a seed; `faults`, `rollback`, `salvage`: their execution
+//! - `plan`, `share`: the choices of a seed; `faults`, `rollback`, `salvage`: their execution
 //! - `broker`: a process and its machine; `front`, `sessions`: its request handlers
 //! - `controllers`: either `quorum`, which runs Corelog's, or `controller`, a model of Kafka's
 //! - `network`, with its half-broken `links`; `clients`
@@ -27,6 +27,7 @@ mod salvage;
 #[cfg(test)]
 mod scripted;
 mod sessions;
+mod share;
 #[cfg(test)]
 mod tests;
 
@@ -39,7 +40,7 @@ use self::audit::Audit;
 use self::broker::Broker;
 use self::clients::Clients;
 use self::controllers::Controllers;
-pub use self::counters::{Counters, Path};
+pub use self::counters::{Counters, Incident, Path, ShareRole};
 use self::front::Response;
 use self::network::{CallId, Network, Packet};
 use self::plan::Plan;

@@ -9,14 +9,14 @@ use corelog_core::log::LogConfig;
 use corelog_core::metadata::name::{SHARE_GROUP_STATE, TRANSACTION_STATE};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::settings::ControllerSettings;
-use corelog_core::share::settings::ShareSettings;
+use corelog_core::share::settings::DEAD_LETTER_TOPIC_CONFIG;
 
 use super::faults::Fault;
 use super::links::HalfBroken;
 use super::network::{Weather, address};
 use super::quorum::QuorumFault;
+use super::share::SharePlan;
 use super::{controller, quorum};
-use crate::sim::queue;
 use crate::sim::rng::Rng;
 use crate::sim::scenario::{BatchSizes, Geometry};
 
@@ -30,6 +30,8 @@ pub(super) const EXPIRING: &str = "expiring";
 pub(super) const UNCLEAN: &str = "unclean";
 /// Is deleted and created again.
 pub(super) const TRANSIENT: &str = "transient";
+/// Takes the dead letters of all share groups.
+pub(super) const DEAD_LETTERS: &str = "dlq.workers";
 
 /// One run.
 #[derive(Debug)]
@@ -53,7 +55,7 @@ pub(super) struct Plan {
     /// The time at which everything is healed.
     pub(super) heal_at: u64,
     /// `None` without the share workload.
-    pub(super) share: Option<ShareSettings>,
+    pub(super) share: Option<SharePlan>,
 }
 
 /// A topic.
@@ -155,12 +157,6 @@ impl Plan {
         }
     }
 
-    /// Adds the share workload. Runs end before the first pruning of the share state.
-    pub(super) fn with_queues(mut self, rng: &mut Rng) -> Plan {
-        self.topics.push(TopicPlan::draw(SHARE_GROUP_STATE, rng));
-        Plan { share: Some(queue::draw_settings(rng)), ..self }
-    }
-
     /// Whether a controller is on this host.
     pub(super) fn is_voter(&self, host: BrokerId) -> bool {
         self.controller.voters.contains(&host)
@@ -176,7 +172,7 @@ impl Plan {
         limits.cluster = Some(self.settings.clone());
         limits.metadata.snapshot_bytes = rng.pick(&[1_500, 5_000, 1 << 20]);
         if let Some(share) = &self.share {
-            limits.groups.share = share.clone();
+            limits.groups.share = share.queues.settings.clone();
         }
         limits.retention_check_ms = 700;
         limits.cleaner.backoff_ms = 300;
@@ -223,7 +219,7 @@ fn draw_settings(voters: &[BrokerId], rng: &mut Rng) -> ClusterSettings {
 impl TopicPlan {
     pub(super) fn draw(name: &'static str, rng: &mut Rng) -> TopicPlan {
         let (replicas, min_isr) = match name {
-            CONSUMER_OFFSETS | TRANSACTION_STATE | SHARE_GROUP_STATE => (3, 2),
+            CONSUMER_OFFSETS | TRANSACTION_STATE | SHARE_GROUP_STATE | DEAD_LETTERS => (3, 2),
             _ => rng.pick(&[(3, 2), (3, 2), (3, 2), (3, 1), (3, 3), (2, 1), (2, 2), (1, 1)]),
         };
         let mut configs = vec![("min.insync.replicas", min_isr.to_string())];
@@ -240,6 +236,7 @@ impl TopicPlan {
                 ("segment.ms", "300".to_owned()),
             ]),
             UNCLEAN => configs.push(("unclean.leader.election.enable", "true".to_owned())),
+            DEAD_LETTERS => configs.push((DEAD_LETTER_TOPIC_CONFIG, "true".to_owned())),
             _ => {}
         }
         let configs = configs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
@@ -254,7 +251,8 @@ impl TopicPlan {
         matches!(self.name, COMPACTED | CONSUMER_OFFSETS | TRANSACTION_STATE)
     }
 
+    /// Whether only brokers write to the topic.
     pub(super) fn is_internal(&self) -> bool {
-        matches!(self.name, CONSUMER_OFFSETS | TRANSACTION_STATE | SHARE_GROUP_STATE)
+        matches!(self.name, CONSUMER_OFFSETS | TRANSACTION_STATE | SHARE_GROUP_STATE | DEAD_LETTERS)
     }
 }

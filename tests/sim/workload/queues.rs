@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use corelog_core::id::{TopicId, TopicPartition};
 use corelog_core::metadata::name::SHARE_GROUP_STATE;
-use corelog_core::share::settings::ShareSettings;
+use corelog_core::share::ShareKey;
 
 use super::{Asking, Setting, Wish, Workload, deadline};
 use crate::sim::model::{Model, Topic, TopicState};
-use crate::sim::queue::{Queue, Turn, WORKERS, draw_settings};
+use crate::sim::queue::{Queue, QueuePlan, Turn, WORKERS};
 use crate::sim::rng::Rng;
 
 /// The share workload.
 #[derive(Debug)]
 pub(crate) struct Queues {
-    pub(crate) settings: ShareSettings,
+    pub(crate) plan: QueuePlan,
     pub(crate) all: BTreeMap<TopicPartition, Queue>,
     state_topic: Option<TopicId>,
     rng: Rng,
@@ -23,10 +23,10 @@ pub(crate) struct Queues {
 impl Queues {
     pub(crate) fn new(seed: u64) -> Queues {
         let mut rng = Rng::stream(seed, "queues");
-        let mut settings = draw_settings(&mut rng);
-        settings.state.prune_interval_ms = 2_000;
-        settings.state.cold_snapshot_interval_ms = 5_000;
-        Queues { settings, all: BTreeMap::new(), state_topic: None, rng }
+        let mut plan = QueuePlan::draw(&mut rng);
+        plan.settings.state.prune_interval_ms = 2_000;
+        plan.settings.state.cold_snapshot_interval_ms = 5_000;
+        Queues { plan, all: BTreeMap::new(), state_topic: None, rng }
     }
 
     pub(super) fn has_turn(&mut self) -> bool {
@@ -65,9 +65,10 @@ impl Workload {
         if partitions.is_empty() || queues.state(model) != TopicState::Live {
             return None;
         }
-        let Queues { settings, all, rng, .. } = queues;
+        let Queues { plan, all, rng, .. } = queues;
         let (partition, who) = (rng.pick(&partitions), rng.below(WORKERS as u64) as usize);
-        let queue = all.entry(partition).or_insert_with(|| Queue::new(partition, settings));
+        let key = ShareKey { group: "workers".into(), partition };
+        let queue = all.entry(partition).or_insert_with(|| Queue::new(key, plan));
         let deadline = deadline(setting.now, 100);
         let turn = Turn { image: &self.groups.image, deadline, is_draining: false };
         let (_, request) = queue.next(who, turn, rng)?;

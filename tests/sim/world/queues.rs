@@ -47,7 +47,7 @@ impl World {
             match self.workload.queue(partition).on_reply(0, *reply, true).map_err(Halt::Broken)? {
                 Progress::Drained(end) => return Ok(end),
                 Progress::None => self.pass(50_000)?,
-                Progress::Acquired | Progress::Finished => {}
+                _ => {}
             }
         }
         broken(format!("Q2: the queue of {partition:?} does not drain"))

@@ -201,7 +201,7 @@ impl World {
     /// Starts the broker; whether it runs.
     fn start(&mut self) -> Step<bool> {
         if let Some(queues) = &self.workload.queues {
-            self.node.geometry.limits.groups.share = queues.settings.clone();
+            self.node.geometry.limits.groups.share = queues.plan.settings.clone();
         }
         let Some(recovered) = self.node.boot(&mut self.env)? else { return Ok(false) };
         self.model.start = self.node.start;

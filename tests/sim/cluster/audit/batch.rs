@@ -15,6 +15,8 @@ pub(crate) struct Batch {
     pub(crate) marker: Option<TransactionEnd>,
     /// Empty in a marker.
     pub(crate) records: Vec<Record>,
+    /// The group and source offset of each record that is a dead letter.
+    pub(crate) letters: Vec<(String, Offset)>,
 }
 
 /// One record, with fingerprints of its key and value.
@@ -37,6 +39,16 @@ pub(crate) fn fingerprint(bytes: &[u8]) -> u64 {
     u64::from(crc32c::crc32c(bytes)) << 32 | u64::from(serial)
 }
 
+fn letter(record: &corelog_core::record::Record<'_>) -> Option<(String, Offset)> {
+    let text = |name: &str| {
+        let mut headers = record.headers;
+        let (_, value) = headers.find(|(key, _)| *key == name.as_bytes())?;
+        std::str::from_utf8(value?).ok()
+    };
+    let group = text("__dlq.errors.group")?.to_owned();
+    Some((group, Offset(text("__dlq.errors.offset")?.parse().ok()?)))
+}
+
 impl Batch {
     /// Whole, intact batches.
     pub(crate) fn parse_all(bytes: &Bytes) -> Result<Vec<Batch>, String> {
@@ -53,7 +65,8 @@ impl Batch {
                 value: of(one.value),
             });
             let marker = Marker::of(&header, &batch).map(|marker| marker.end);
-            Ok(Batch { header, marker, records: records.collect() })
+            let letters = all.iter().flatten().filter_map(|one| letter(&one)).collect();
+            Ok(Batch { header, marker, records: records.collect(), letters })
         };
         split(bytes).map(|frame| parse(frame.map_err(|error| error.to_string())?)).collect()
     }

@@ -3,6 +3,7 @@
 pub(super) mod batch;
 mod ledger;
 pub(super) mod metadata;
+mod queues;
 mod replica;
 pub(super) mod transactions;
 
@@ -23,7 +24,7 @@ use self::replica::View;
 use self::transactions::Transactions;
 use super::broker::Broker;
 use super::controller::{self, Partition, Source, State};
-use super::counters::{Counters, Path};
+use super::counters::{Counters, Incident, Path};
 use super::ensure;
 use super::plan::{CONSUMER_OFFSETS, EXPIRING, Plan, TopicPlan};
 use crate::sim::queue::Queue;
@@ -86,6 +87,7 @@ impl Audit {
                 registration.is_some_and(|one| one.request.directories.contains(disk))
             })
         };
+        let mut incidents = Vec::new();
         for (id, new) in &state.partitions {
             let ledger = self.ledgers.entry(*id).or_insert_with(|| {
                 let mut ledger = Ledger::new(state.topics[&id.topic].clone(), new.clone());
@@ -98,14 +100,17 @@ impl Audit {
                     Source::Eligible => Path::EligibleElection,
                     Source::LastLeader | Source::AnyReplica => Path::UncleanElection,
                 });
+                incidents.push((*id, Incident::Election));
                 check_election(&ledger.topic, new, &self.doubted)?;
             }
             if ledger.state.is_reassigning() && !new.is_reassigning() {
                 counters.count(Path::ReassignmentEnded);
+                incidents.push((*id, Incident::Reassignment));
             }
             ledger.on_change(new, is_registered);
             within(|| format!("{id:?} of {}", ledger.topic.name), ledger.check_candidates())?;
         }
+        incidents.into_iter().for_each(|(id, what)| self.count_incident(id, what, counters));
         Ok(())
     }
 
@@ -206,8 +211,8 @@ impl Audit {
             let name = ledger.topic.name;
             within(|| format!("{partition:?} of {name} at rest"), ledger.check_equal_logs())?;
             let records = resolve(&ledger.committed).0.into_iter();
-            // A coordinator's value may equal a client's serial number.
-            let records = records.filter(|one| !name.starts_with("__") && !one.is_tombstone());
+            // A coordinator's value may equal a client's serial number, and a dead letter's does.
+            let records = records.filter(|one| !ledger.topic.is_internal() && !one.is_tombstone());
             visible.extend(records.map(|record| (record.value, (*partition, record.offset))));
             for broker in brokers {
                 let id = broker.node.id;

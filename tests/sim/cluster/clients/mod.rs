@@ -25,7 +25,7 @@ use super::controllers::Controllers;
 use super::counters::Counters;
 use super::front::{Ask, Response};
 use super::network::Caller;
-use super::plan::{COMPACTED, CONSUMER_OFFSETS, EXPIRING, PLAIN, Plan};
+use super::plan::{COMPACTED, CONSUMER_OFFSETS, Plan};
 use super::{Action, Cluster};
 use crate::sim::queue::WORKERS;
 use crate::sim::rng::Rng;
@@ -92,12 +92,9 @@ impl Clients {
                 all.push(Box::new(writer::Writer::new(number, rng.one_in(2))));
             }
         }
-        let queued = [PLAIN, COMPACTED, EXPIRING].into_iter().filter_map(|name| plan.topic(name));
-        for topic in queued.filter(|_| plan.share.is_some()) {
-            for index in 0..topic.partitions {
-                for who in 0..WORKERS {
-                    all.push(Box::new(worker::Worker::new(topic.name, index, who)));
-                }
+        for (topic, index) in plan.queues().into_iter().filter(|_| plan.share.is_some()) {
+            for who in 0..WORKERS {
+                all.push(Box::new(worker::Worker::new(topic, index, who)));
             }
         }
         let slots = all.into_iter().map(|client| Slot {

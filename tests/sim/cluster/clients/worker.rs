@@ -1,12 +1,13 @@
 //! The workers of share-partitions. After the healing each works until its queue is empty.
 
 use corelog_core::id::{Instant, PartitionIndex, TopicPartition};
-use corelog_core::metadata::name::SHARE_GROUP_STATE;
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::share::ShareKey;
 
 use super::{Client, Context};
 use crate::sim::cluster::Path;
 use crate::sim::cluster::front::{Ask, Response};
+use crate::sim::cluster::share::group_of;
 use crate::sim::queue::{Progress, Queue, Turn};
 use crate::sim::world::{Halt, Step};
 
@@ -25,20 +26,13 @@ impl Worker {
     }
 }
 
-/// Whether neither the partition nor the share state may have lost records.
-fn is_safe(partition: TopicPartition, cx: &Context<'_>) -> bool {
-    let mut ledgers = cx.audit.ledgers.iter();
-    ledgers.all(|(id, one)| {
-        one.is_clean() || (*id != partition && one.topic.name != SHARE_GROUP_STATE)
-    })
-}
-
 impl Client for Worker {
     fn next(&mut self, cx: &mut Context<'_>) -> Option<(BrokerId, Ask)> {
         let partition = TopicPartition { topic: cx.image.topic(self.topic)?.id, index: self.index };
-        let settings = cx.plan.share.as_ref()?;
+        let plan = &cx.plan.share.as_ref()?.queues;
+        let key = ShareKey { group: group_of(self.topic, self.index.0).into(), partition };
         let queue = cx.audit.queues.entry(partition);
-        let queue = queue.or_insert_with(|| Queue::new(partition, settings));
+        let queue = queue.or_insert_with(|| Queue::new(key, plan));
         let turn = Turn { image: cx.image, deadline: Instant(100_000), is_draining: cx.is_healed };
         let (target, request) = queue.next(self.who, turn, cx.rng)?;
         let broker = cx.leader(target).unwrap_or_else(|| cx.any_broker());
@@ -48,7 +42,8 @@ impl Client for Worker {
 
     fn on_response(&mut self, response: Option<Response>, cx: &mut Context<'_>) -> Step<bool> {
         let (partition, is_current) = self.sent.take().expect("a request is in flight");
-        let is_safe = is_safe(partition, cx);
+        let is_safe = cx.audit.is_queue_safe(partition);
+        let plan = cx.plan.share.as_ref().expect("the run has workers");
         let queue = cx.audit.queues.get_mut(&partition).expect("the request came from the queue");
         let Some(Response::Core(reply)) = response else {
             queue.abandon(self.who);
@@ -56,14 +51,16 @@ impl Client for Worker {
         };
         match queue.on_reply(self.who, reply, is_current && is_safe).map_err(Halt::Broken)? {
             // The state may be gone, or may lie beyond the log's end.
-            _ if !is_safe => return Ok(queue.is_initialized),
+            _ if !is_safe => return Ok(true),
             Progress::Drained(end) if is_current => {
-                let records = cx.audit.ledgers[&partition].lasting_records();
-                let mut passed = records.into_iter().filter(|offset| *offset < end);
-                passed.try_for_each(|offset| queue.check_passed(offset)).map_err(Halt::Broken)?;
-                cx.counters.count(Path::QueueDrained);
+                cx.audit.check_drained((partition, end), plan, cx.counters)?;
                 return Ok(true);
             }
+            Progress::Acquired => {
+                cx.audit.check_acquired((partition, self.who), plan, cx.counters)?
+            }
+            Progress::Assigned => cx.counters.count(Path::ShareAssigned),
+            Progress::Changed => cx.counters.count(Path::ShareGroupChanged),
             Progress::Finished => cx.counters.count(Path::ShareAcknowledged),
             _ => {}
         }

@@ -198,6 +198,8 @@ fn change_partition(state: &mut Partition, change: PartitionChange) {
 fn configure(state: &mut State, record: &ConfigRecord) -> Option<()> {
     let configs = match (record.resource, record.resource_name.as_str()) {
         (ConfigResource::Broker, "") => &mut state.configs,
+        // Those of share groups never change, and the workers' checks depend on them.
+        (ConfigResource::Group, _) => return Some(()),
         (ConfigResource::Topic, name) => {
             &mut state.topics.values_mut().find(|topic| topic.name == name)?.configs
         }

@@ -1,0 +1,83 @@
+//! The choices of a seed for the share workload. Each queue has a group of its own, whose configs
+//! are among the first metadata of Corelog's controllers.
+
+use corelog_core::metadata::Record;
+use corelog_core::metadata::name::{SHARE_GROUP_STATE, TRANSACTION_STATE};
+use corelog_core::metadata::record::{ConfigRecord, ConfigResource};
+
+use super::faults::Fault;
+use super::plan::{COMPACTED, CONSUMER_OFFSETS, DEAD_LETTERS, EXPIRING, PLAIN, Plan, TopicPlan};
+use crate::sim::queue::QueuePlan;
+use crate::sim::rng::Rng;
+
+/// The share workload of a run.
+#[derive(Debug)]
+pub(super) struct SharePlan {
+    pub(super) queues: QueuePlan,
+    pub(super) is_read_committed: bool,
+    pub(super) has_dead_letters: bool,
+}
+
+/// The group of a queue.
+pub(super) fn group_of(topic: &str, index: u32) -> String {
+    format!("workers-{topic}-{index}")
+}
+
+impl Plan {
+    /// Adds the share workload. Runs end before the first pruning of the share state.
+    pub(super) fn with_queues(mut self, rng: &mut Rng) -> Plan {
+        self.topics.push(TopicPlan::draw(SHARE_GROUP_STATE, rng));
+        if self.topic(COMPACTED).is_none() && rng.one_in(3) {
+            self.topics.push(TopicPlan::draw(COMPACTED, rng));
+        }
+        self.faults.extend(rng.one_in(2).then_some(Fault::Kill));
+        // The workers begin only when the topics exist and have records.
+        self.heal_at += 1_000_000;
+        let mut share = SharePlan {
+            queues: QueuePlan::draw(rng),
+            is_read_committed: false,
+            has_dead_letters: false,
+        };
+        if self.quorum.is_some() {
+            self.configure_groups(&mut share, rng);
+        }
+        Plan { share: Some(share), ..self }
+    }
+
+    /// The topic and index of each partition that has workers.
+    pub(super) fn queues(&self) -> Vec<(&'static str, u32)> {
+        let topics = [PLAIN, COMPACTED, EXPIRING].into_iter().filter_map(|name| self.topic(name));
+        topics.flat_map(|one| (0..one.partitions).map(|index| (one.name, index))).collect()
+    }
+
+    fn configure_groups(&mut self, share: &mut SharePlan, rng: &mut Rng) {
+        share.queues.has_members = self.topic(CONSUMER_OFFSETS).is_some() && !rng.one_in(3);
+        share.is_read_committed = self.topic(TRANSACTION_STATE).is_some() && !rng.one_in(4);
+        let mut configs = vec![("share.auto.offset.reset", "earliest")];
+        if share.is_read_committed {
+            configs.push(("share.isolation.level", "read_committed"));
+        }
+        share.has_dead_letters = rng.one_in(2);
+        if share.has_dead_letters {
+            self.topics.push(TopicPlan::draw(DEAD_LETTERS, rng));
+            // So letters wait for their topic, which the operator creates.
+            share.queues.settings.creates_dead_letter_topics = true;
+            share.queues.settings.message_max_bytes = 2_000;
+            configs.push(("errors.deadletterqueue.topic.name", DEAD_LETTERS));
+            let copies = rng.pick(&["true", "false"]);
+            configs.push(("errors.deadletterqueue.copy.record.enable", copies));
+        }
+        let mut records = Vec::new();
+        for (topic, index) in self.queues() {
+            records.extend(configs.iter().map(|&(name, value)| {
+                Record::Config(ConfigRecord {
+                    resource: ConfigResource::Group,
+                    resource_name: group_of(topic, index),
+                    name: name.to_owned(),
+                    value: Some(value.to_owned()),
+                })
+            }));
+        }
+        self.quorum.as_mut().expect("Corelog's controllers").machine.bootstrap = records;
+    }
+}
