@@ -138,7 +138,7 @@ pub(crate) const GROUP: &[Setting] = &[
         &[same("group.streams.num.warmup.replicas")],
     )
     .default("2")
-    .doc("The most warm-up tasks. As in Kafka, the `sticky` assignor makes none."),
+    .doc("The most warm-up tasks. No effect: as in Kafka 4.4, no group gets any."),
     group_row(
         "streams.rack.aware.assignment.tags",
         Kind::List(Form::Any),

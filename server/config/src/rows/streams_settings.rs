@@ -50,10 +50,10 @@ pub(crate) const STREAMS: &[Setting] = &[
         .doc("The most standby tasks for each stateful task that a group may ask for."),
     count("group.streams.num.warmup.replicas", 0, INT_MAX)
         .default("2")
-        .doc("The most warm-up tasks of a group. As in Kafka, the `sticky` assignor makes none."),
+        .doc("The most warm-up tasks. No effect: as in Kafka 4.4, no group gets any."),
     count("group.streams.max.warmup.replicas", 0, INT_MAX)
         .default("20")
-        .doc("The most warm-up tasks that a group may ask for."),
+        .doc("The largest `streams.num.warmup.replicas` that a group may have."),
     row("group.streams.acceptable.recovery.lag", long(0, LONG_MAX).of(Unit::Count))
         .default("10000")
         .doc("The lag in records up to which members count a task as caught up."),

@@ -24,7 +24,7 @@ pub struct StreamsSettings {
     pub task_offset_interval_ms: Bounded,
     /// `group.streams.num.standby.replicas`
     pub standby_replicas: Bounded,
-    /// `group.streams.num.warmup.replicas`
+    /// `group.streams.num.warmup.replicas`; only its bounds are used, as in Kafka 4.4.
     pub warmup_replicas: Bounded,
     /// `group.streams.acceptable.recovery.lag`
     pub acceptable_recovery_lag: i64,
@@ -51,8 +51,6 @@ pub struct StreamsGroupConfig {
     pub task_offset_interval_ms: i32,
     /// The standby tasks for each stateful task.
     pub standby_replicas: i32,
-    /// The most warm-up tasks of the group.
-    pub warmup_replicas: i32,
     /// The lag in records up to which a task counts as caught up.
     pub acceptable_recovery_lag: i64,
     /// The client tags that members should have, for the placement of standby tasks.
@@ -82,7 +80,6 @@ impl StreamsSettings {
             task_offset_interval_ms: own
                 .number("streams.task.offset.interval.ms", self.task_offset_interval_ms),
             standby_replicas: own.number("streams.num.standby.replicas", self.standby_replicas),
-            warmup_replicas: own.number("streams.num.warmup.replicas", self.warmup_replicas),
             acceptable_recovery_lag: lag.unwrap_or(self.acceptable_recovery_lag),
             rack_aware_tags: tags.unwrap_or_else(|| self.rack_aware_tags.clone()),
         }
