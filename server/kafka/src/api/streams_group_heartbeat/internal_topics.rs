@@ -14,11 +14,19 @@ use crate::call::Call;
 use crate::forwarding::Origin;
 use crate::quotas::mutations::Mutations;
 
+/// The partitions that one heartbeat creates: as many as a controller takes in one request.
+const MAX_PARTITIONS: i64 = 10_000;
+
 /// Creates the topics, or the first of very many. Returns the reason if one was refused.
 pub(super) async fn create(call: &Call, missing: &[InternalTopic]) -> Option<String> {
     let (access, mut topics) = (call.access(), Vec::new());
     let default_factor = auto_creation::replication_factor(&call.broker);
+    let mut partitions = 0;
     for topic in missing.iter().take(AT_ONCE) {
+        partitions += i64::from(topic.partitions);
+        if partitions > MAX_PARTITIONS && !topics.is_empty() {
+            break;
+        }
         call.broker.shard.yield_if_needed().await;
         if access.check_topic_creation(&topic.name).is_err() {
             return Some(format!("the client lacks the right Create on topic {}", topic.name));
