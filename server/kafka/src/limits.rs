@@ -38,6 +38,7 @@ pub(crate) enum Limit {
     ResponseMemory,
     SecurityMetadata,
     StreamsGraph,
+    StreamsHeartbeat,
     StreamsTasks,
     ShareSessions,
     TelemetrySize,
@@ -70,6 +71,7 @@ impl Limit {
             Limit::SecurityMetadata => "security-metadata",
             Limit::ShareSessions => "share-sessions",
             Limit::StreamsGraph => "streams-graph",
+            Limit::StreamsHeartbeat => "streams-heartbeat",
             Limit::StreamsTasks => "streams-tasks",
             Limit::TelemetrySize => "telemetry-size",
         }

@@ -22,6 +22,7 @@ use crate::group::lookup::{Lookup, Matched};
 use crate::group::name::{GroupId, MemberId};
 use crate::group::pending::PendingOffsets;
 use crate::group::protocol::consumer;
+use crate::group::protocol::streams::job::AssignTasks;
 use crate::group::protocol::{Before, Kind, Then, Turn};
 use crate::group::record::{Committed, OffsetKey, Record};
 use crate::group::request::{Asker, GroupError, Reply, Within};
@@ -47,6 +48,8 @@ pub struct Output {
     pub rebalances: Vec<(GroupId, Rebalance)>,
     /// Patterns to be looked up, for [`GroupCoordinator::matched`].
     pub lookups: Vec<Lookup>,
+    /// Assignments to be computed, for [`GroupCoordinator::tasks_assigned`].
+    pub assignments: Vec<AssignTasks>,
     /// Limits that have refused a request.
     pub limits: Vec<Limit>,
     /// The transaction that the batch is part of.
@@ -243,18 +246,20 @@ impl GroupCoordinator {
             replies: Vec::new(),
             before: Vec::new(),
             lookups: Vec::new(),
+            assignments: Vec::new(),
             events: Vec::new(),
             limits: Vec::new(),
             within: None,
         };
         step(&mut self.groups, &mut turn);
+        let assignments = std::mem::take(&mut turn.assignments);
         let Turn { records, then, replies, before, lookups, events, limits, within, .. } = turn;
         let rebalances = self.note(now, events, &before);
         let output = self.submit(records, then, replies, Undo { before, forgotten: Vec::new() });
         if let Some(last) = self.in_flight.back_mut().filter(|_| output.batch.is_some()) {
             last.producer = within.as_ref().map(|within| within.producer);
         }
-        Output { rebalances, lookups, limits, within, ..output }
+        Output { rebalances, lookups, assignments, limits, within, ..output }
     }
 
     /// Takes note of what has happened to groups; the rebalances that have ended with that.

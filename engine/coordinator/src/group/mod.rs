@@ -45,4 +45,5 @@ mod timers;
 mod tests;
 
 pub use coordinator::GroupCoordinator;
+pub use protocol::streams::job::{AssignTasks, AssignedTasks};
 pub use settings::GroupSettings;

@@ -1,6 +1,7 @@
 //! The tasks of streams groups (KIP-1071), and the topology that they come from.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map};
+use std::iter::Peekable;
 use std::sync::Arc;
 
 use crate::group::name::Epoch;
@@ -58,6 +59,21 @@ pub fn by_subtopology<'a>(tasks: impl Iterator<Item = &'a Task>) -> Vec<(Arc<str
         }
     }
     grouped
+}
+
+/// Looks up tasks in ascending order, in one pass over a map.
+pub(crate) struct Cursor<'a, V>(Peekable<btree_map::Iter<'a, Task, V>>);
+
+impl<'a, V> Cursor<'a, V> {
+    pub(crate) fn new(map: &'a BTreeMap<Task, V>) -> Cursor<'a, V> {
+        Cursor(map.iter().peekable())
+    }
+
+    /// The value of a task that is not below the one of the previous call.
+    pub(crate) fn get(&mut self, task: &Task) -> Option<&'a V> {
+        while self.0.next_if(|(key, _)| *key < task).is_some() {}
+        self.0.peek().filter(|(key, _)| *key == task).map(|(_, value)| *value)
+    }
 }
 
 /// The topics of an application.

@@ -94,6 +94,7 @@ impl Coordinator for GroupCoordinator {
     fn finished(&mut self, now: Now, finished: Finished) -> Output {
         match finished {
             Finished::Matched(matched) => self.matched(now, matched).into(),
+            Finished::Assigned(assigned) => self.tasks_assigned(now, *assigned).into(),
             _ => Output::default(),
         }
     }
@@ -117,8 +118,17 @@ impl Coordinator for GroupCoordinator {
 
 impl From<group::Output> for Output {
     fn from(output: group::Output) -> Output {
-        let group::Output { batch, replies, rebalances, lookups, within, limits, persists } =
-            output;
+        let group::Output {
+            batch,
+            replies,
+            rebalances,
+            lookups,
+            assignments,
+            within,
+            limits,
+            persists,
+        } = output;
+        let assignments = assignments.into_iter().map(|job| Job::Assign(Box::new(job)));
         let answer = |(asker, reply)| (asker, Answer::Group(Ok(reply)));
         let rebalanced = |(group, rebalance)| Notice::Rebalanced(group, Box::new(rebalance));
         let stored = |records: Vec<Record>| records.iter().map(Record::encode).collect();
@@ -129,7 +139,7 @@ impl From<group::Output> for Output {
                 records: stored(records),
                 within,
             }),
-            jobs: lookups.into_iter().map(Job::Match).collect(),
+            jobs: lookups.into_iter().map(Job::Match).chain(assignments).collect(),
             limits,
             persists,
             notices: rebalances.into_iter().map(rebalanced).collect(),

@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use crate::cleaner::{Uncleanable, Work, Worked};
 use crate::group::lookup::{Lookup, Matched};
+use crate::group::{AssignTasks, AssignedTasks};
 use crate::id::{EffectId, Offset, Timestamp};
 use crate::io::dead_letters::{BuildLetters, LetterBatch};
 use crate::log::{CopiedBatch, CopyBatch};
@@ -47,6 +48,8 @@ pub enum Job {
     Find(Find),
     /// Which topics a pattern matches.
     Match(Lookup),
+    /// The target assignment of a large streams group.
+    Assign(Box<AssignTasks>),
     /// A piece of a log that is being compacted.
     Clean(Box<Work>, Priority),
     /// A large batch, to be copied into slabs.
@@ -74,6 +77,8 @@ pub enum Finished {
     Found(Match),
     /// To [`Job::Match`].
     Matched(Matched),
+    /// To [`Job::Assign`].
+    Assigned(Box<AssignedTasks>),
     /// To [`Job::Clean`].
     Cleaned(Box<Result<Worked, Uncleanable>>),
     /// To [`Job::Copy`].
@@ -98,6 +103,7 @@ impl Job {
             Job::Decide(undecided) => Finished::Decided(Arc::new(undecided.decide())),
             Job::Find(find) => Finished::Found(find.run()),
             Job::Match(lookup) => Finished::Matched(lookup.run()),
+            Job::Assign(job) => Finished::Assigned(Box::new(job.run())),
             Job::Clean(work, _) => Finished::Cleaned(Box::new(work.run())),
             Job::Copy(batch) => Finished::Copied(batch.run()),
             Job::Rewrite(rewrite, input) => Finished::Rewritten(Box::new(rewrite.run(input))),

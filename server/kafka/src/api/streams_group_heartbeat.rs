@@ -89,32 +89,31 @@ async fn ask(
         weight: call.charge.bytes() as usize,
         ..StreamsHeartbeat::default()
     };
-    let convert = move || checked(&access, &request, client);
-    let beat = match call.elements <= AT_ONCE {
+    let convert = move || {
+        let beat = Box::new(from_wire::heartbeat(&request, client));
+        beat.check_size().map(|()| check(&access, &request.group_id, &beat).map(|()| beat))
+    };
+    let sized = match call.elements <= AT_ONCE && call.is_quick() {
         true => convert(),
         false => call.broker.shard.offload(convert).await,
     };
-    match streams::ask(&call.broker, &group, StreamsRequest::Heartbeat(beat?)).await? {
+    let too_large = |why| call.refuse(Limit::StreamsHeartbeat, ErrorCode::InvalidRequest, why);
+    let beat = sized.map_err(too_large)??;
+    match streams::ask(&call.broker, &group, StreamsRequest::Heartbeat(beat)).await? {
         StreamsReply::Standing(standing) => Ok(standing),
         _ => Err(ErrorCode::UnknownServerError.into()),
     }
 }
 
 /// Errors of the request come before those of finding the coordinator.
-fn checked(
-    access: &Access,
-    request: &StreamsGroupHeartbeatRequest,
-    client: StreamsHeartbeat,
-) -> Result<Box<StreamsHeartbeat>, ApiError> {
-    let beat = Box::new(from_wire::heartbeat(request, client));
+fn check(access: &Access, group: &str, beat: &StreamsHeartbeat) -> Result<(), ApiError> {
     if let Some(topology) = &beat.topology {
         topology.check_names().map_err(streams::refusal)?;
         for topic in topology.topics() {
             access.require(Operation::Describe, ResourceType::Topic, topic)?;
         }
     }
-    beat.check(&(*request.group_id).into()).map_err(streams::refusal)?;
-    Ok(beat)
+    beat.check(&group.into()).map_err(streams::refusal)
 }
 
 fn accepted(

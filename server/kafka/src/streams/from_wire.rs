@@ -1,5 +1,6 @@
 //! Converts a StreamsGroupHeartbeat request to the coordinator's types.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use corelog_core::group::name::Epoch;
@@ -63,11 +64,14 @@ fn owned(lists: [&Option<Vec<wire::TaskIds>>; 3]) -> Option<Tasks> {
     Some(tasks)
 }
 
+/// The coordinator keeps the result, so the tasks of a subtopology share one id.
 fn offsets(offsets: &[wire::TaskOffset]) -> Arc<TaskOffsets> {
-    let entry = |one: &wire::TaskOffset| {
-        (Task { subtopology: shared(&one.subtopology_id), partition: one.partition }, one.offset)
-    };
-    Arc::new(offsets.iter().map(entry).collect())
+    let mut ids: BTreeMap<&str, Arc<str>> = BTreeMap::new();
+    let entries = offsets.iter().map(|one| {
+        let id = ids.entry(&*one.subtopology_id).or_insert_with(|| shared(&one.subtopology_id));
+        (Task { subtopology: id.clone(), partition: one.partition }, one.offset)
+    });
+    Arc::new(entries.collect())
 }
 
 fn topology(topology: &wire::Topology) -> Arc<Topology> {

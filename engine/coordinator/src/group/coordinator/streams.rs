@@ -4,6 +4,7 @@ use crate::group::coordinator::outcome::attempt;
 use crate::group::coordinator::{Group, GroupCoordinator, Groups, Output, end_kind};
 use crate::group::name::{Epoch, GroupId};
 use crate::group::protocol::streams::StreamsGroup;
+use crate::group::protocol::streams::job::AssignedTasks;
 use crate::group::protocol::{Kind, Turn};
 use crate::group::record::Record;
 use crate::group::record::streams::StreamsRecord;
@@ -25,6 +26,15 @@ impl GroupCoordinator {
         if let Ok(group) = find(&mut self.groups, id) {
             group.apply(record);
         }
+    }
+
+    /// A job has computed a streams group's target assignment.
+    pub fn tasks_assigned(&mut self, now: Now, assigned: AssignedTasks) -> Output {
+        self.turn(now, |groups, turn| {
+            if let Ok(group) = find(groups, &assigned.group) {
+                group.finish_job(assigned, turn);
+            }
+        })
     }
 
     pub(super) fn streams(

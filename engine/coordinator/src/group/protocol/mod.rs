@@ -78,6 +78,8 @@ pub(crate) struct Turn<'a> {
     pub(crate) before: Vec<Before>,
     /// Patterns to be looked up.
     pub(crate) lookups: Vec<Lookup>,
+    /// Assignments of streams groups that are too large for a step.
+    pub(crate) assignments: Vec<streams::job::AssignTasks>,
     /// What happens to groups, for those who ask later.
     pub(crate) events: Vec<(GroupId, Event)>,
     /// Limits that have refused the request.

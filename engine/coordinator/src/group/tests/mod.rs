@@ -52,6 +52,8 @@ struct World {
     quick: bool,
     replies: BTreeMap<Asker, Reply>,
     limits: Vec<Limit>,
+    /// Assignments of streams groups that have not run yet.
+    assignments: Vec<crate::group::AssignTasks>,
     /// Requests to share coordinators that have no answer.
     persists: Vec<crate::share::state::Request>,
     askers: u64,
@@ -73,6 +75,7 @@ impl World {
             quick: true,
             replies: BTreeMap::new(),
             limits: Vec::new(),
+            assignments: Vec::new(),
             persists: Vec::new(),
             askers: 0,
         };
@@ -108,6 +111,7 @@ impl World {
         }
         self.waiting.extend(output.batch);
         self.limits.extend(output.limits);
+        self.assignments.extend(output.assignments);
         self.persists.extend(output.persists);
         for lookup in output.lookups {
             let output = self.coordinator.matched(self.now, lookup.run());

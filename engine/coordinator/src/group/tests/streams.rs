@@ -1,5 +1,7 @@
 //! Streams groups from outside, with members that behave like Kafka Streams.
 
+mod large;
+
 use super::*;
 use crate::group::name::Epoch;
 use crate::group::record::streams::UserEndpoint;
@@ -333,6 +335,50 @@ fn a_shutdown_reaches_every_member_and_ends_with_the_last() {
     assert_eq!(world.step(&mut threads[1]).map(is_told), Ok(true));
     world.send(leave(&threads[1])).expect("it leaves");
     assert_eq!(world.step(&mut Thread::new("c", "p")).map(is_told), Ok(false));
+}
+
+#[test]
+fn a_shutdown_does_not_outlive_the_running_members() {
+    for is_static in [true, false] {
+        let (mut world, mut thread) = (World::for_streams(1, "0"), Thread::new("a", "p"));
+        thread.join.instance = Some("i".into());
+        world.step(&mut thread).expect("it joins");
+        let epoch = if is_static { Epoch::AWAY } else { Epoch::LEFT };
+        world.send(StreamsHeartbeat { epoch, shutdown: true, ..thread.request() }).expect("left");
+        if !is_static {
+            world.quick = false;
+            world.ask(request(StreamsHeartbeat { shutdown: true, ..thread.join.clone() }));
+            world.fail(GroupError::CoordinatorNotAvailable);
+            world.quick = true;
+        }
+        let standing = world.send(StreamsHeartbeat { member: "b".into(), ..thread.join });
+        let statuses = standing.expect("it joins").statuses;
+        assert!(statuses.iter().all(|one| one.0 != Obstacle::Shutdown), "{is_static}");
+    }
+}
+
+#[test]
+fn tasks_follow_a_source_topic_that_changes_between_heartbeats() {
+    // Whether the topic is deleted, its partitions afterwards, and the resulting tasks.
+    for (is_deleted, partitions, tasks) in
+        [(false, Some(6), 6), (true, None, 0), (true, Some(2), 2), (true, Some(4), 4)]
+    {
+        let mut world = World::for_streams(4, "0");
+        let mut threads = [Thread::new("a", "p"), Thread::new("b", "q")];
+        let topology = Arc::new(Topology::new(0, vec![part("0", &["in"], &[], &[])]));
+        threads.iter_mut().for_each(|one| one.join.topology = Some(topology.clone()));
+        world.converge(&mut threads);
+        if is_deleted {
+            world.topics.delete("in");
+            partitions.into_iter().for_each(|count| world.topics.create("in", count));
+        } else {
+            partitions.into_iter().for_each(|count| world.topics.grow("in", count));
+        }
+        for at in [0, 1].repeat(3) {
+            world.step(&mut threads[at]).expect("a member");
+        }
+        assert_eq!(threads.iter().map(|one| one.tasks.len()).sum::<usize>(), tasks);
+    }
 }
 
 /// With offsets before the group's records, as after a compaction (KAFKA-20254).

@@ -3,12 +3,63 @@
 use std::collections::BTreeSet;
 
 use crate::group::name::{Epoch, GroupId};
+use crate::group::protocol::streams::layout::MAX_TASKS;
 use crate::group::request::streams::StreamsHeartbeat;
 use crate::group::request::{GroupError, Refused};
-use crate::group::tasks::{Subtopology, Topology};
+use crate::group::tasks::{Pairs, Subtopology, Topology};
 use crate::metadata::name;
 
+/// The most subtopologies, topic names and copartition indexes of a topology, together.
+const MAX_ENTRIES: usize = 5_000;
+/// The most bytes of a topology's topic names and topic configs.
+const MAX_TOPOLOGY: usize = 1 << 20;
+/// The most bytes of a subtopology's id, which assignments repeat. Kafka Streams uses numbers.
+const MAX_ID: usize = 64;
+/// The most bytes of a member's client tags.
+const MAX_TAGS: usize = 16 << 10;
+/// Bytes that a topic config or a tag counts beside its text.
+const PAIR: usize = 32;
+
 impl StreamsHeartbeat {
+    /// Checks the sizes that bound the coordinator's work for a heartbeat.
+    ///
+    /// # Errors
+    /// The limit that the heartbeat exceeds, without any text of the client.
+    pub fn check_size(&self) -> Result<(), String> {
+        let parts = || self.topology.iter().flat_map(|topology| topology.subtopologies());
+        let topics = || self.topology.iter().flat_map(|topology| topology.topics());
+        let groups = parts().flat_map(|one| &one.copartitions);
+        let indexes = groups.map(|group| {
+            1 + group.sources.len() + group.source_patterns.len() + group.repartition_sources.len()
+        });
+        let entries = parts().count() + topics().count() + indexes.sum::<usize>();
+        let internal =
+            parts().flat_map(|one| one.changelogs.iter().chain(&one.repartition_sources));
+        let configs: usize = internal.map(|topic| size(&topic.configs)).sum();
+        let bytes = configs + topics().map(|name| name.len()).sum::<usize>();
+        let reports = || self.offsets.iter().chain(&self.end_offsets);
+        let tasks = reports().map(|it| it.len()).chain(self.owned.iter().map(|it| it.len())).max();
+        let named =
+            reports().flat_map(|it| it.keys()).chain(self.owned.iter().flat_map(|it| it.keys()));
+        let ids = named.map(|task| &task.subtopology).chain(parts().map(|one| &one.id));
+        let longest_id = ids.map(|id| id.len()).max();
+        for (found, most, what) in [
+            (entries, MAX_ENTRIES, "subtopologies, topics and copartition indexes"),
+            (bytes, MAX_TOPOLOGY, "bytes of topic names and topic configs"),
+            (longest_id.unwrap_or(0), MAX_ID, "bytes in a subtopology's id"),
+            (tasks.unwrap_or(0), MAX_TASKS, "owned tasks or task offsets"),
+            (self.tags.as_ref().map_or(0, size), MAX_TAGS, "bytes of client tags"),
+        ] {
+            if found > most {
+                return Err(format!(
+                    "The heartbeat has {found} {what}, and the limit is {most}; use \
+                     group.protocol=classic."
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// Checks the fields against each other.
     ///
     /// # Errors
@@ -61,6 +112,10 @@ impl Topology {
             None => Ok(()),
         }
     }
+}
+
+fn size(pairs: &Pairs) -> usize {
+    pairs.iter().map(|(key, value)| PAIR + key.len() + value.len()).sum()
 }
 
 fn check_shape(topology: &Topology) -> Result<(), Refused> {

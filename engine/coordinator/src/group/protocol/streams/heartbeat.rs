@@ -8,13 +8,15 @@ use crate::group::protocol::Turn;
 use crate::group::protocol::streams::StreamsGroup;
 use crate::group::protocol::streams::layout::Layout;
 use crate::group::protocol::streams::target::assignment_configs;
-use crate::group::record::streams::{NO_TOPOLOGY, StreamsEpoch, StreamsMetadata, StreamsRecord};
+use crate::group::record::streams::{
+    CurrentTasks, NO_TOPOLOGY, StreamsEpoch, StreamsMetadata, StreamsRecord,
+};
 use crate::group::request::streams::{
     Endpoints, Obstacle, Status, StreamsHeartbeat, StreamsMember, StreamsStanding,
 };
 use crate::group::request::{GroupError, Refused};
 use crate::group::settings::StreamsGroupConfig;
-use crate::group::tasks::{Task, TaskOffsets, Tasks, Topology, roles};
+use crate::group::tasks::{Task, Tasks, roles};
 use crate::group::timers::Timer;
 
 impl StreamsGroup {
@@ -36,7 +38,7 @@ impl StreamsGroup {
         let before = self.members.get(id).cloned().unwrap_or_default();
         self.adopt_topology(request, turn)?;
         let layout = self.lay_out(turn.image)?;
-        check_owned(&layout, request.owned.as_ref())?;
+        check_owned(&layout, &before.current, request.owned.as_ref())?;
         let cause = self.update_member(request, turn);
         self.raise_epoch(cause, &layout, &config, turn);
         if is_first && config.initial_delay_ms > 0 {
@@ -115,15 +117,8 @@ impl StreamsGroup {
         }
         let member = self.members.get_mut(id)?;
         member.software = request.client_software.clone();
-        let reports = [
-            (&request.offsets, &mut member.offsets),
-            (&request.end_offsets, &mut member.end_offsets),
-        ];
-        for (sent, kept) in reports {
-            if let (Some(sent), Some(topology)) = (sent, &self.topology) {
-                *kept = Arc::new(within(topology, sent));
-            }
-        }
+        member.offsets = request.offsets.as_ref().unwrap_or(&member.offsets).clone();
+        member.end_offsets = request.end_offsets.as_ref().unwrap_or(&member.end_offsets).clone();
         let cause = if known.is_none() { Cause::Joined } else { Cause::Changed };
         matters.then(|| self.who(id)).flatten().map(cause)
     }
@@ -183,15 +178,6 @@ impl StreamsGroup {
     }
 }
 
-/// The offsets of a topology's tasks. They share its ids, so a report keeps none of its own text.
-fn within(topology: &Topology, offsets: &TaskOffsets) -> TaskOffsets {
-    let known = offsets.iter().filter_map(|(task, offset)| {
-        let subtopology = topology.subtopology(&task.subtopology)?.id.clone();
-        Some((Task { subtopology, partition: task.partition }, *offset))
-    });
-    known.collect()
-}
-
 fn missing_tags(member: &StreamsMember, config: &StreamsGroupConfig) -> Option<Status> {
     let tags = config.rack_aware_tags.iter().map(|tag| &**tag);
     let missing: Vec<&str> = tags.filter(|tag| !member.metadata.tags.contains_key(*tag)).collect();
@@ -202,11 +188,18 @@ fn missing_tags(member: &StreamsMember, config: &StreamsGroupConfig) -> Option<S
     })
 }
 
-/// Refuses tasks that a ready topology does not have.
-fn check_owned(layout: &Layout, owned: Option<&Tasks>) -> Result<(), Refused> {
+/// Refuses tasks that a ready topology does not have. A member may report such a task that it was
+/// given: a source topic may have been deleted and created again with fewer partitions.
+fn check_owned(
+    layout: &Layout,
+    current: &CurrentTasks,
+    owned: Option<&Tasks>,
+) -> Result<(), Refused> {
     let exists = |task: &Task| {
         let count = layout.tasks.get(&task.subtopology);
         count.is_some_and(|count| (0..*count).contains(&task.partition))
+            || current.assigned.contains_key(task)
+            || current.revoking.contains_key(task)
     };
     let owned = owned.filter(|_| layout.obstacle.is_none());
     match owned.and_then(|owned| owned.keys().find(|task| !exists(task))) {

@@ -11,8 +11,9 @@ use crate::group::request::streams::{Obstacle, Status};
 use crate::group::tasks::{Copartition, InternalTopic, Subtopology, Topology};
 use crate::metadata::Image;
 
-/// The most tasks of a group. Subtopologies may share a source, so partitions do not bound them.
-const MAX_TASKS: i64 = 50_000;
+/// The most tasks of a group. One member may hold them all, and reconciles them in one step.
+/// Subtopologies may share a source, so partitions do not bound the tasks.
+pub(super) const MAX_TASKS: usize = 20_000;
 /// Topics that a status names.
 const NAMED: usize = 3;
 
@@ -52,9 +53,17 @@ impl Layout {
             Err(Fault::Obstacle(status)) => Layout { obstacle: Some(status), ..Layout::default() },
             Err(Fault::Invalid(refused)) => return Err(refused),
         };
-        let hash = hash_of(topology.topics().filter_map(|name| image.topic(name)));
-        Ok(Layout { hash, ..layout })
+        Ok(Layout { hash: hash(topology, image), ..layout })
     }
+
+    /// Whether the topology's topics are as they were when the layout was derived.
+    pub(super) fn holds_for(&self, topology: &Topology, image: &Image) -> bool {
+        self.hash == hash(topology, image)
+    }
+}
+
+fn hash(topology: &Topology, image: &Image) -> u64 {
+    hash_of(topology.topics().filter_map(|name| image.topic(name)))
 }
 
 struct Planner<'a> {
@@ -87,7 +96,7 @@ impl Planner<'_> {
             self.decided.extend(one.changelogs.iter().map(|topic| (topic.name.clone(), count)));
         }
         let total: i64 = tasks.values().map(|count| i64::from(*count)).sum();
-        if total > MAX_TASKS {
+        if total > MAX_TASKS as i64 {
             let why = format!(
                 "The topology has {total} tasks, and a streams group may have {MAX_TASKS}; use \
                  fewer partitions or subtopologies."

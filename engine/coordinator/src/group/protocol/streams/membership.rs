@@ -11,7 +11,7 @@ use crate::group::record::streams::{CurrentTasks, StreamsEpoch, StreamsRecord};
 use crate::group::record::{MemberState, TargetEpoch};
 use crate::group::request::streams::{StreamsHeartbeat, StreamsMember, StreamsStanding};
 use crate::group::request::{GroupError, Refused};
-use crate::group::tasks::{Role, Tasks};
+use crate::group::tasks::{Cursor, Role, Tasks};
 use crate::group::timers::Timer;
 use crate::id::Timestamp;
 
@@ -96,6 +96,9 @@ impl StreamsGroup {
         self.write(StreamsRecord::Member(new.clone(), Some(member.metadata)), turn);
         self.write(StreamsRecord::Target(new.clone(), Some(target)), turn);
         self.write(StreamsRecord::Current(new.clone(), Some(current)), turn);
+        if old != new {
+            self.outdate_job();
+        }
         Ok(())
     }
 
@@ -131,7 +134,15 @@ impl StreamsGroup {
         } else {
             self.remove(&[id.clone()].into(), Cause::Left, turn);
         }
+        self.end_shutdown();
         Ok(StreamsStanding { epoch: request.epoch, ..StreamsStanding::default() })
+    }
+
+    /// A request to shut down ends when no member runs. Static members that have left do not
+    /// count, or each restart within the session timeout would be shut down again.
+    pub(super) fn end_shutdown(&mut self) {
+        let is_away = |member: &StreamsMember| member.current.epoch == Epoch::AWAY;
+        self.shutdown.take_if(|_| self.members.values().all(is_away));
     }
 
     /// Removes members, and raises the group epoch.
@@ -151,8 +162,9 @@ impl StreamsGroup {
             let value = TargetEpoch { epoch, time: Timestamp(0) };
             self.write(StreamsRecord::TargetEpoch(Some(value)), turn);
             turn.timers.cancel(&Timer::Join(self.id.clone()));
-            self.shutdown = None;
+            self.job = None;
         }
+        self.end_shutdown();
     }
 
     /// One of the group's timers has expired.
@@ -180,9 +192,10 @@ impl StreamsGroup {
 /// A member that has missed a response may be one epoch behind, if it runs only assigned tasks.
 fn check_epoch(current: &CurrentTasks, request: &StreamsHeartbeat) -> Result<(), Refused> {
     let is_assigned = |owned: &Tasks| {
+        let mut assigned = Cursor::new(&current.assigned);
         owned.iter().all(|(task, role)| {
             // A replica may have been promoted by the response that was lost.
-            let held = current.assigned.get(task).map(|(held, _)| *held);
+            let held = assigned.get(task).map(|(held, _)| *held);
             held.is_some_and(|held| held == *role || *role != Role::Active)
         })
     };

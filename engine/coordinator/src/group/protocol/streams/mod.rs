@@ -6,14 +6,16 @@
 //!
 //! - `checks`: what is wrong with a heartbeat, whatever the group
 //! - `layout`: the partition counts of internal topics, and the number of tasks
-//! - `sticky`: the assignor; `target`: when it runs
-//! - `reconcile`: one member's step towards its target
+//! - `sticky`: the assignor; `job`: one run of the assignor; `target`: when the assignor runs
+//! - `holders`: who holds a task; `reconcile`: one member's step towards its target
 //! - `heartbeat`, `membership`: a heartbeat; joining and leaving
 //! - `offsets`: who may commit and fetch; `describe`: descriptions and the processor graph
 
 mod checks;
 mod describe;
 mod heartbeat;
+mod holders;
+pub(crate) mod job;
 mod layout;
 mod membership;
 mod offsets;
@@ -21,16 +23,16 @@ mod reconcile;
 mod sticky;
 mod target;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::group::name::{Epoch, GroupId, InstanceId, MemberId};
 use crate::group::protocol::{Before, Turn};
-use crate::group::record::streams::{CurrentTasks, StreamsEpoch, StreamsRecord};
+use crate::group::record::streams::{CurrentTasks, StreamsEpoch, StreamsMetadata, StreamsRecord};
 use crate::group::record::{MemberState, Record, TargetEpoch};
 use crate::group::request::GroupState;
 use crate::group::request::streams::StreamsMember;
-use crate::group::tasks::{Role, Tasks, Topology, roles};
+use crate::group::tasks::{Tasks, Topology};
 use crate::group::timers::{Timer, Timers};
 use crate::id::Timestamp;
 
@@ -45,10 +47,16 @@ pub(crate) struct StreamsGroup {
     targets: BTreeMap<MemberId, Arc<Tasks>>,
     /// An index of `members`.
     instances: BTreeMap<InstanceId, MemberId>,
+    /// An index of `members`, by process.
+    processes: BTreeSet<(Arc<str>, MemberId)>,
+    /// An index of `members`: how many have each task as an active one.
+    active: holders::Holders,
     /// An index of `topology`: the subtopology that reads each topic.
     readers: BTreeMap<Arc<str>, Arc<str>>,
     /// The topology's layout, and the version of the topics for which it holds.
     layout: Option<(u64, Arc<layout::Layout>)>,
+    /// The job that computes the next target assignment.
+    job: Option<target::Running>,
     /// Changes whenever the endpoints or their tasks do.
     endpoint_epoch: i32,
     /// The member that has asked all to shut down.
@@ -67,8 +75,11 @@ impl StreamsGroup {
             members: BTreeMap::new(),
             targets: BTreeMap::new(),
             instances: BTreeMap::new(),
+            processes: BTreeSet::new(),
+            active: holders::Holders::default(),
             readers: BTreeMap::new(),
             layout: None,
+            job: None,
             endpoint_epoch: 0,
             shutdown: None,
             graph: describe::Graph::Missing,
@@ -88,19 +99,7 @@ impl StreamsGroup {
                 StreamsRecord::TargetEpoch(Some(before))
             }
             StreamsRecord::Member(id, metadata) => {
-                let before = self.members.get(id).map(|member| member.metadata.clone());
-                let instance = before.as_ref().and_then(|before| before.instance.as_ref());
-                if let Some(name) = instance.filter(|name| self.instances.get(*name) == Some(id)) {
-                    self.instances.remove(name);
-                }
-                match metadata {
-                    Some(metadata) => {
-                        self.members.entry(id.clone()).or_default().metadata = metadata.clone();
-                        self.instances.extend(metadata.instance.clone().zip(Some(id.clone())));
-                    }
-                    None => _ = self.members.remove(id),
-                }
-                StreamsRecord::Member(id.clone(), before)
+                StreamsRecord::Member(id.clone(), self.set_metadata(id, metadata.as_ref()))
             }
             StreamsRecord::Target(id, Some(target)) => {
                 StreamsRecord::Target(id.clone(), self.targets.insert(id.clone(), target.clone()))
@@ -109,14 +108,12 @@ impl StreamsGroup {
                 StreamsRecord::Target(id.clone(), self.targets.remove(id))
             }
             StreamsRecord::Current(id, Some(current)) => {
-                let member = self.members.entry(id.clone()).or_default();
-                let before = replace(&mut member.current, current.clone());
-                StreamsRecord::Current(id.clone(), Some(before))
+                self.members.entry(id.clone()).or_default();
+                StreamsRecord::Current(id.clone(), self.set_current(id, current.clone()))
             }
             StreamsRecord::Current(id, None) => {
                 let gone = Arc::new(CurrentTasks { epoch: Epoch::LEFT, ..Default::default() });
-                let before = replace(&mut self.members.get_mut(id)?.current, gone);
-                StreamsRecord::Current(id.clone(), Some(before))
+                StreamsRecord::Current(id.clone(), Some(self.set_current(id, gone)?))
             }
             StreamsRecord::Topology(topology) => {
                 let parts = topology.iter().flat_map(|topology| topology.subtopologies());
@@ -126,6 +123,42 @@ impl StreamsGroup {
                 StreamsRecord::Topology(replace(&mut self.topology, topology.clone()))
             }
         })
+    }
+
+    /// Stores or removes a member, and returns its previous metadata.
+    fn set_metadata(
+        &mut self,
+        id: &MemberId,
+        metadata: Option<&Arc<StreamsMetadata>>,
+    ) -> Option<Arc<StreamsMetadata>> {
+        let before = self.members.get(id).map(|member| member.metadata.clone());
+        if let Some(before) = &before {
+            self.processes.remove(&(before.process.clone(), id.clone()));
+            let instance = before.instance.as_ref();
+            if let Some(name) = instance.filter(|name| self.instances.get(*name) == Some(id)) {
+                self.instances.remove(name);
+            }
+        }
+        if let Some(metadata) = metadata {
+            self.members.entry(id.clone()).or_default().metadata = metadata.clone();
+            self.instances.extend(metadata.instance.clone().zip(Some(id.clone())));
+            self.processes.insert((metadata.process.clone(), id.clone()));
+        } else if let Some(member) = self.members.remove(id) {
+            self.active.remove(holders::active(&member.current));
+        }
+        before
+    }
+
+    /// Replaces a member's current assignment, and returns the previous one.
+    fn set_current(
+        &mut self,
+        id: &MemberId,
+        current: Arc<CurrentTasks>,
+    ) -> Option<Arc<CurrentTasks>> {
+        let member = self.members.get_mut(id)?;
+        self.active.remove(holders::active(&member.current));
+        self.active.add(holders::active(&current));
+        Some(std::mem::replace(&mut member.current, current))
     }
 
     /// Applies a record and has it written. A failed write undoes the record.
@@ -184,6 +217,8 @@ impl StreamsGroup {
                 self.time_revocation(id, member, turn);
             }
         }
+        self.outdate_job();
+        self.end_shutdown();
         // Members keep the epoch of an earlier coordinator, so counting from 0 could repeat it.
         if self.members.values().any(|member| member.metadata.endpoint.is_some()) {
             self.endpoint_epoch = turn.now.wall.0.rem_euclid(1 << 30) as i32;
@@ -213,10 +248,12 @@ impl StreamsGroup {
             let session = Timer::Session(self.id.clone(), id.clone());
             assert!(timers.is_set(&session), "member {id} never expires: {self:?}");
             assert!(member.current.epoch <= self.target_epoch.epoch, "{self:?}");
-            let held = roles(&member.current.assigned).chain(roles(&member.current.revoking));
-            for (task, _) in held.filter(|(_, role)| *role == Role::Active) {
+            assert!(self.processes.contains(&(member.metadata.process.clone(), id.clone())));
+            for task in holders::active(&member.current) {
                 assert_eq!(active.insert(task, id), None, "{task:?} is also active on {id}");
+                assert_eq!(self.active.of(task), 1, "{task:?}");
             }
         }
+        assert_eq!((self.processes.len(), self.active.total()), (self.members.len(), active.len()));
     }
 }

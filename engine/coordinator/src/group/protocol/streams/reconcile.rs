@@ -2,16 +2,16 @@
 //! the others as they become free.
 
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::group::name::{Epoch, MemberId};
 use crate::group::protocol::Turn;
 use crate::group::protocol::streams::StreamsGroup;
+use crate::group::protocol::streams::holders::{self, Holders};
 use crate::group::record::MemberState;
 use crate::group::record::streams::{CurrentTasks, StreamsRecord};
 use crate::group::request::{GroupError, Refused};
-use crate::group::tasks::{HeldTasks, Role, Task, Tasks, roles};
+use crate::group::tasks::{Cursor, HeldTasks, Role, Task, Tasks, roles};
 
 impl StreamsGroup {
     /// Takes one step for a member that says it runs the tasks `owned`.
@@ -26,11 +26,16 @@ impl StreamsGroup {
             return Ok(());
         }
         let target = self.targets.get(id).cloned().unwrap_or_default();
-        let blocked = OnceCell::new();
-        let is_free = |task: &Task| {
-            !blocked
-                .get_or_init(|| self.blocked(id, &member.metadata.process, &target))
-                .contains(task)
+        let (siblings, revoking) = (OnceCell::new(), &member.current.revoking);
+        // A process's state directory has room for one replica of a task.
+        let is_free = |task: &Task, wanted: Role| {
+            let is_active_elsewhere = || match self.active.of(task) {
+                0 => false,
+                1 => revoking.get(task).is_none_or(|(role, _)| *role != Role::Active),
+                _ => true,
+            };
+            let local = || siblings.get_or_init(|| self.siblings(id, &member.metadata.process));
+            (wanted != Role::Active || !is_active_elsewhere()) && local().of(task) == 0
         };
         let next = step(&member.current, (self.target_epoch.epoch, &target), owned, &is_free)?;
         if let Some(next) = next.filter(|next| *next != *member.current) {
@@ -40,21 +45,15 @@ impl StreamsGroup {
         Ok(())
     }
 
-    /// The tasks of a target that other members hold: as active tasks, or in the same process,
-    /// whose state directory has room for one replica.
-    fn blocked(&self, id: &MemberId, process: &str, target: &Tasks) -> BTreeSet<Task> {
-        let mut blocked = BTreeSet::new();
-        for (_, other) in self.members.iter().filter(|(other, _)| *other != id) {
-            let is_local = *other.metadata.process == *process;
-            for (task, role) in roles(&other.current.assigned).chain(roles(&other.current.revoking))
-            {
-                let Some(wanted) = target.get(task) else { continue };
-                if is_local || (role == Role::Active && *wanted == Role::Active) {
-                    blocked.insert(task.clone());
-                }
-            }
+    /// The tasks of the other members of a process.
+    fn siblings(&self, id: &MemberId, process: &Arc<str>) -> Holders {
+        let ids = self.processes.range((process.clone(), MemberId::default())..);
+        let ids = ids.take_while(|(of, _)| of == process).filter(|(_, other)| other != id);
+        let mut tasks = Holders::default();
+        for (_, other) in ids {
+            tasks.add(holders::held(&self.members[other].current).map(|(task, _)| task));
         }
-        blocked
+        tasks
     }
 }
 
@@ -63,11 +62,11 @@ fn step(
     current: &CurrentTasks,
     (target_epoch, target): (Epoch, &Tasks),
     owned: Option<&Tasks>,
-    is_free: &dyn Fn(&Task) -> bool,
+    is_free: &dyn Fn(&Task, Role) -> bool,
 ) -> Result<Option<CurrentTasks>, Refused> {
     let runs_any = |tasks: &HeldTasks| {
-        let runs = |(task, role)| owned.is_none_or(|owned| owned.get(task) == Some(&role));
-        roles(tasks).any(runs)
+        let mut owned = owned.map(Cursor::new);
+        roles(tasks).any(|(task, role)| owned.as_mut().is_none_or(|it| it.get(task) == Some(&role)))
     };
     let epoch = match current.state {
         MemberState::Unrevoked if runs_any(&current.revoking) => return Ok(None),
@@ -79,24 +78,27 @@ fn step(
             return Err(Refused::new(GroupError::FencedMemberEpoch, why.to_owned()));
         }
     };
-    let (mut assigned, revoking) = split(&current.assigned, target, is_free);
+    let (kept, revoking) = split(&current.assigned, target, is_free);
     let previous = current.epoch;
     if runs_any(&revoking) {
         let state = MemberState::Unrevoked;
-        return Ok(Some(CurrentTasks { epoch, previous, state, assigned, revoking }));
+        return Ok(Some(CurrentTasks { epoch, previous, state, assigned: kept, revoking }));
     }
-    let mut state = MemberState::Stable;
-    for (task, role) in target {
-        if assigned.get(task).is_some_and(|(held, _)| held == role) {
-            continue;
-        }
-        if is_free(task) {
-            let since = if *role == Role::Active { target_epoch } else { Epoch(0) };
-            assigned.insert(task.clone(), (*role, since));
-        } else {
-            state = MemberState::Unreleased;
-        }
-    }
+    let (mut state, mut kept) = (MemberState::Stable, Cursor::new(&kept));
+    let assigned = target.iter().filter_map(|(task, role)| {
+        let held = match kept.get(task).copied() {
+            Some(held) if held.0 == *role => held,
+            _ if is_free(task, *role) => {
+                (*role, if *role == Role::Active { target_epoch } else { Epoch(0) })
+            }
+            held => {
+                state = MemberState::Unreleased;
+                held?
+            }
+        };
+        Some((task.clone(), held))
+    });
+    let assigned: HeldTasks = assigned.collect();
     let next =
         CurrentTasks { epoch: target_epoch, previous, state, assigned, ..Default::default() };
     // A member that only waits keeps its previous epoch, and writes no record.
@@ -109,13 +111,13 @@ fn step(
 fn split(
     assigned: &HeldTasks,
     target: &Tasks,
-    is_free: &dyn Fn(&Task) -> bool,
+    is_free: &dyn Fn(&Task, Role) -> bool,
 ) -> (HeldTasks, HeldTasks) {
-    let (mut kept, mut revoking) = (HeldTasks::new(), HeldTasks::new());
+    let (mut kept, mut revoking, mut target) = (Vec::new(), Vec::new(), Cursor::new(target));
     for (task, held) in assigned {
         let (keeps, revokes) = match (held.0, target.get(task).copied()) {
             (_, Some(Role::Active)) => (Some(*held), false),
-            (Role::Active, Some(Role::Standby)) if is_free(task) => {
+            (Role::Active, Some(Role::Standby)) if is_free(task, Role::Standby) => {
                 (Some((Role::Standby, Epoch(0))), true)
             }
             (Role::Active, Some(_)) | (_, None) => (None, true),
@@ -124,5 +126,5 @@ fn split(
         kept.extend(keeps.map(|keeps| (task.clone(), keeps)));
         revoking.extend(revokes.then(|| (task.clone(), *held)));
     }
-    (kept, revoking)
+    (HeldTasks::from_iter(kept), HeldTasks::from_iter(revoking))
 }

@@ -4,16 +4,24 @@ use std::sync::Arc;
 
 use crate::group::protocol::Turn;
 use crate::group::protocol::streams::StreamsGroup;
+use crate::group::protocol::streams::job::{AssignTasks, AssignedTasks, Candidate, Ticket};
 use crate::group::protocol::streams::layout::Layout;
-use crate::group::protocol::streams::sticky::{self, Work, Worker};
 use crate::group::record::TargetEpoch;
 use crate::group::record::streams::StreamsRecord;
 use crate::group::request::Refused;
 use crate::group::request::streams::{Obstacle, Status};
 use crate::group::settings::StreamsGroupConfig;
-use crate::group::tasks::{Pairs, Role, Task, Tasks};
+use crate::group::tasks::Pairs;
 use crate::group::timers::Timer;
 use crate::metadata::Image;
+
+/// A job whose result has yet to arrive. A group has one at a time.
+#[derive(Clone, Debug)]
+pub(super) struct Running {
+    ticket: Ticket,
+    /// The members have changed without a new group epoch, so the result is of no use.
+    is_outdated: bool,
+}
 
 /// The configs whose change needs a new assignment, as Kafka stores them.
 pub(super) fn assignment_configs(config: &StreamsGroupConfig) -> Pairs {
@@ -35,16 +43,21 @@ impl StreamsGroup {
     }
 
     pub(super) fn layout_for(&self, image: &Image) -> Result<Arc<Layout>, Refused> {
+        let topology = self.topology.clone().unwrap_or_default();
         match &self.layout {
-            Some((version, layout)) if *version == image.topics_version() => Ok(layout.clone()),
-            _ => Layout::of(&self.topology.clone().unwrap_or_default(), image).map(Arc::new),
+            Some((version, layout))
+                if *version == image.topics_version() || layout.holds_for(&topology, image) =>
+            {
+                Ok(layout.clone())
+            }
+            _ => Layout::of(&topology, image).map(Arc::new),
         }
     }
 
     /// Computes the targets if the group has changed. Returns why the assignment must wait.
     pub(super) fn retarget(
         &mut self,
-        layout: &Layout,
+        layout: &Arc<Layout>,
         config: &StreamsGroupConfig,
         turn: &mut Turn<'_>,
     ) -> Option<Status> {
@@ -61,51 +74,77 @@ impl StreamsGroup {
         if time.0 != 0 && interval.contains(&turn.now.wall.ms_since(time)) {
             return delayed("streams.assignment.interval.ms");
         }
-        let ids: Vec<_> = self.members.keys().cloned().collect();
-        let mut moved = 0;
-        for (id, target) in ids.into_iter().zip(self.assign(layout, config)) {
-            let before = self.targets.get(&id);
-            let active = target.iter().filter(|(_, role)| **role == Role::Active);
-            let had = |task: &Task| before.and_then(|it| it.get(task)) == Some(&Role::Active);
-            moved += active.filter(|(task, _)| !had(task)).count();
-            if before.is_none_or(|before| **before != target) {
-                self.write(StreamsRecord::Target(id, Some(Arc::new(target))), turn);
+        if self.job.is_none() {
+            let job = self.new_job(layout, config);
+            if job.is_small() {
+                self.adopt_targets(job.run(), turn);
+                return None;
+            }
+            self.job = Some(Running { ticket: job.ticket.clone(), is_outdated: false });
+            turn.assignments.push(job);
+        }
+        delayed("the assignor")
+    }
+
+    /// Takes a job's result. The result for an earlier group epoch counts too, so that members
+    /// that come and go cannot keep the others from their tasks.
+    pub(crate) fn finish_job(&mut self, assigned: AssignedTasks, turn: &mut Turn<'_>) {
+        let running = self.job.take_if(|running| running.ticket.is(&assigned.ticket));
+        if running.is_some_and(|running| !running.is_outdated) {
+            self.adopt_targets(assigned, turn);
+        }
+    }
+
+    /// Has the running job's result dropped; the next heartbeat after that starts another job.
+    pub(super) fn outdate_job(&mut self) {
+        if self.is_empty() {
+            self.job = None;
+        } else if let Some(running) = &mut self.job {
+            running.is_outdated = true;
+        }
+    }
+
+    fn adopt_targets(&mut self, assigned: AssignedTasks, turn: &mut Turn<'_>) {
+        assert!(self.target_epoch.epoch < assigned.epoch && assigned.epoch <= self.value.epoch);
+        for (id, target) in assigned.targets {
+            let is_new = self.targets.get(&id).is_none_or(|old| !Arc::ptr_eq(old, &target));
+            if is_new && self.members.contains_key(&id) {
+                self.write(StreamsRecord::Target(id, Some(target)), turn);
             }
         }
-        turn.moved(&self.id, moved);
-        let value = TargetEpoch { epoch: self.value.epoch, time: turn.now.wall };
+        turn.moved(&self.id, assigned.moved);
+        let value = TargetEpoch { epoch: assigned.epoch, time: turn.now.wall };
         self.write(StreamsRecord::TargetEpoch(Some(value)), turn);
-        None
     }
 
     /// The initial rebalance delay has passed.
     pub(super) fn end_delay(&mut self, turn: &mut Turn<'_>) {
         let config = turn.settings.streams.of(turn.image, self.id.as_str());
         // If the topics have changed, the next heartbeat raises the epoch and assigns.
-        if let Ok(layout) = self.lay_out(turn.image)
+        if !self.is_empty()
+            && let Ok(layout) = self.lay_out(turn.image)
             && layout.hash == self.value.hash
         {
             self.retarget(&layout, &config, turn);
         }
     }
 
-    fn assign(&self, layout: &Layout, config: &StreamsGroupConfig) -> Vec<Tasks> {
-        let mut tasks = Vec::new();
-        for (id, count) in &layout.tasks {
-            let subtopology = self.topology.as_ref().and_then(|all| all.subtopology(id));
-            let is_stateful = subtopology.is_some_and(|one| !one.changelogs.is_empty());
-            let task = |partition| (Task { subtopology: id.clone(), partition }, is_stateful);
-            tasks.extend((0..*count).map(task));
-        }
-        let none = Tasks::new();
-        let workers = self.members.iter().map(|(id, member)| Worker {
-            process: &member.metadata.process,
-            tags: &member.metadata.tags,
-            before: self.targets.get(id).map_or(&none, |target| &**target),
-            offsets: &member.offsets,
+    fn new_job(&self, layout: &Arc<Layout>, config: &StreamsGroupConfig) -> AssignTasks {
+        let members = self.members.iter().map(|(id, member)| Candidate {
+            id: id.clone(),
+            metadata: member.metadata.clone(),
+            target: self.targets.get(id).cloned().unwrap_or_default(),
+            offsets: member.offsets.clone(),
         });
-        let tags: Vec<&str> = config.rack_aware_tags.iter().map(|tag| &**tag).collect();
-        let standbys = usize::try_from(config.standby_replicas).unwrap_or(0);
-        sticky::assign(&Work { tasks: &tasks, standbys, tags: &tags }, &workers.collect::<Vec<_>>())
+        AssignTasks {
+            group: self.id.clone(),
+            ticket: Ticket::default(),
+            epoch: self.value.epoch,
+            topology: self.topology.clone().unwrap_or_default(),
+            layout: layout.clone(),
+            members: members.collect(),
+            standbys: usize::try_from(config.standby_replicas).unwrap_or(0),
+            tags: config.rack_aware_tags.clone(),
+        }
     }
 }
