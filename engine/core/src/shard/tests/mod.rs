@@ -15,6 +15,7 @@ mod leaks;
 mod lifecycle;
 mod memory;
 mod new_partitions;
+mod persister;
 mod preconditions;
 mod registration;
 mod replicas;
