@@ -32,6 +32,12 @@ use crate::{share_state, translate};
 /// Share-partitions of a request that wait for their coordinators at the same time.
 const TOGETHER: usize = 1_000;
 
+/// The same for Reads, whose replies are charged only once they have arrived.
+const READS_TOGETHER: usize = 32;
+
+/// Bytes of a state batch in a response: as a value, and encoded.
+const BATCH_BYTES: usize = 48;
+
 /// A reply, or an error with its message.
 type Outcome = Result<Reply, (ErrorCode, &'static str)>;
 
@@ -39,7 +45,7 @@ type Asked = Result<Request, StateError>;
 
 /// Implements the handler of an API from its translations of one share-partition.
 macro_rules! state_api {
-    ($request:ident => $response:ident, $topic:ident, $ask:ident, $result:ident) => {
+    ($request:ident => $response:ident, $topic:ident, $ask:ident, $result:ident, $most:ident) => {
         impl Handler for $request {
             const DENIAL: Option<Denial<Self>> = Denial::of_cluster(|request, _, error| {
                 let denied = |index| $result(index, Err((error.code, error.code.message())));
@@ -50,11 +56,12 @@ macro_rules! state_api {
                 $response { results: results.collect() }
             });
 
-            async fn handle(self, call: Call) -> Result<Answer, Close> {
-                let shard = &call.broker.shard;
+            async fn handle(self, mut call: Call) -> Result<Answer, Close> {
+                let broker = call.broker.clone();
+                let shard = &broker.shard;
                 let topics = shard.map(self.topics, |one| (one.topic_id, one.partitions)).await;
                 let asked = (&*self.group_id, topics);
-                let found = ask_all(&call.broker, asked, |one| one.partition, $ask).await;
+                let found = ask_all(&mut call, asked, |one| one.partition, $ask, $most).await;
                 let mut results = Vec::new();
                 for (topic_id, outcomes) in found {
                     let mut partitions = Vec::with_capacity(outcomes.len());
@@ -71,24 +78,26 @@ macro_rules! state_api {
 }
 
 state_api!(InitializeShareGroupStateRequest => InitializeShareGroupStateResponse,
-    StateTopicResult, initialize, plain_result);
+    StateTopicResult, initialize, plain_result, TOGETHER);
 state_api!(ReadShareGroupStateRequest => ReadShareGroupStateResponse,
-    ReadStateTopicResult, read, read_result);
+    ReadStateTopicResult, read, read_result, READS_TOGETHER);
 state_api!(WriteShareGroupStateRequest => WriteShareGroupStateResponse,
-    StateTopicResult, write, plain_result);
+    StateTopicResult, write, plain_result, TOGETHER);
 state_api!(DeleteShareGroupStateRequest => DeleteShareGroupStateResponse,
-    StateTopicResult, delete, plain_result);
+    StateTopicResult, delete, plain_result, TOGETHER);
 state_api!(ReadShareGroupStateSummaryRequest => ReadShareGroupStateSummaryResponse,
-    SummaryTopicResult, summary, summary_result);
+    SummaryTopicResult, summary, summary_result, TOGETHER);
 
 /// The outcomes by topic and partition. As in Kafka there are none if the group id or a list of
 /// partitions is empty, and a repeated partition has that of its last mention.
 async fn ask_all<P>(
-    broker: &Broker,
+    call: &mut Call,
     (group, topics): (&str, Vec<(Uuid, Vec<P>)>),
     index_of: fn(&P) -> i32,
     ask: fn(ShareKey, &P) -> Asked,
+    together: usize,
 ) -> BTreeMap<Uuid, BTreeMap<i32, Outcome>> {
+    let broker = call.broker.clone();
     let mut found = BTreeMap::<Uuid, BTreeMap<i32, Outcome>>::new();
     if group.is_empty() || topics.iter().any(|(_, parts)| parts.is_empty()) {
         broker.shard.free(topics).await;
@@ -100,17 +109,21 @@ async fn ask_all<P>(
             broker.shard.yield_if_needed().await;
             let index = index_of(&part);
             let key = key_of(&group, topic, index);
-            open.push_back((topic, index, key.and_then(|key| submit(broker, ask(key, &part)?))));
-            if open.len() > TOGETHER
+            let pending = match call.may_grow() {
+                true => key.and_then(|key| submit(&broker, ask(key, &part)?)),
+                false => Err(StateError::LoadInProgress),
+            };
+            open.push_back((topic, index, pending));
+            if open.len() > together
                 && let Some((topic, index, pending)) = open.pop_front()
             {
-                let outcome = outcome_of(pending).await;
+                let outcome = outcome_of(call, pending).await;
                 found.entry(topic).or_default().insert(index, outcome);
             }
         }
     }
     for (topic, index, pending) in open {
-        let outcome = outcome_of(pending).await;
+        let outcome = outcome_of(call, pending).await;
         found.entry(topic).or_default().insert(index, outcome);
     }
     found
@@ -130,7 +143,8 @@ fn submit(broker: &Broker, request: Request) -> Result<PendingReply, StateError>
     Ok(broker.shard.submit(engine::Request::ShareCoordinator(call)))
 }
 
-async fn outcome_of(pending: Result<PendingReply, StateError>) -> Outcome {
+/// Waits for a reply, and charges for its state batches.
+async fn outcome_of(call: &mut Call, pending: Result<PendingReply, StateError>) -> Outcome {
     let result = match pending {
         Ok(pending) => match pending.await {
             engine::Reply::ShareState(result) => result,
@@ -138,6 +152,9 @@ async fn outcome_of(pending: Result<PendingReply, StateError>) -> Outcome {
         },
         Err(error) => Err(error),
     };
+    if let Ok(Reply::State { batches, .. }) = &result {
+        call.grow((BATCH_BYTES * batches.len()) as u64).await;
+    }
     result.map_err(translate::share_state::described)
 }
 
