@@ -52,7 +52,8 @@ impl<'a> Decider<'a> {
                 require(leader_epoch.0 >= 0, NEGATIVE_LEADER_EPOCH)?;
                 require(state_epoch >= 0, NEGATIVE_STATE_EPOCH)?;
                 let state = self.led(&key, leader_epoch)?;
-                require(state.current.state_epoch <= state_epoch, StateError::FencedStateEpoch)?;
+                // Kafka admits a higher epoch, but a leader can have one only from a deleted state.
+                require(state.current.state_epoch == state_epoch, StateError::FencedStateEpoch)?;
                 self.require_partition(&key)?;
                 self.write(key, state, (start, delivery_complete_count), &batches)
             }

@@ -166,7 +166,7 @@ pub enum StateError {
     NotAvailable,
     /// A leader with a later epoch has read the state.
     FencedLeaderEpoch,
-    /// The state has been initialized with a later epoch.
+    /// The state has been initialized with a later epoch, or for a Write with any other epoch.
     FencedStateEpoch,
     /// The coordinator's metadata lack the partition.
     UnknownPartition,

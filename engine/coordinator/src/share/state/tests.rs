@@ -190,6 +190,7 @@ fn requests_get_kafkas_replies_with_and_without_reloads() {
             (Request::Delete { key: key(0) }, done()),
             (read(0, 6), Err(Uninitialized)),
             (initialize(0, 1, 0), done()),
+            (write(0, (3, 6), (20, 0), &[]), Err(FencedStateEpoch)),
             (read(0, 0), state(1, 0, &[])),
         ] {
             assert_eq!(world.ask(request.clone()), expected, "{request:?}");
