@@ -15,37 +15,62 @@ pub(crate) const NAME: &str = "simple";
 pub(crate) fn assign(readers: &[Reader<'_>], partitions: &Partitions) -> Vec<Partitions> {
     let mut given = vec![Partitions::default(); readers.len()];
     let mut totals = vec![0; readers.len()];
-    // Topics with the same subscribers are balanced together.
-    let mut pools: BTreeMap<Vec<usize>, Vec<(TopicId, i32)>> = BTreeMap::new();
-    let is_uniform = readers.windows(2).all(|pair| pair[0].topics == pair[1].topics);
-    if is_uniform {
-        pools.insert((0..readers.len()).collect(), partitions.iter().collect());
-    } else {
-        for (topic, indexes) in partitions.topics() {
-            let subscribers = (0..readers.len()).filter(|at| readers[*at].topics.contains(&topic));
-            let pool = pools.entry(subscribers.collect()).or_default();
-            pool.extend(indexes.iter().map(|index| (topic, *index)));
+    let mut pools = pools(readers, partitions);
+    // Each partition's pool, and its place in that pool.
+    let places = pools.iter().enumerate().flat_map(|(at, pool)| {
+        pool.partitions.iter().enumerate().map(move |(place, one)| (*one, (at, place)))
+    });
+    let places: BTreeMap<(TopicId, i32), (usize, usize)> = places.collect();
+    for (member, reader) in readers.iter().enumerate() {
+        for &(at, place) in reader.before.iter().filter_map(|one| places.get(&one)) {
+            let members = &mut pools[at].members;
+            if let Ok(found) = members.binary_search_by_key(&member, |(member, _)| *member) {
+                members[found].1.push(place);
+            }
         }
     }
-    for (mut members, pool) in pools {
-        if members.is_empty() || pool.is_empty() {
-            continue;
-        }
+    for Pool { mut members, partitions } in pools {
         // What cannot be divided evenly goes to the members that have least.
-        members.sort_by_key(|member| totals[*member]);
-        let place = |partition| pool.binary_search(&partition).ok();
-        let before = |member: &usize| -> Vec<usize> {
-            readers[*member].before.iter().filter_map(place).collect()
-        };
-        let before: Vec<Vec<usize>> = members.iter().map(before).collect();
-        for (member, places) in members.into_iter().zip(spread(&before, pool.len())) {
+        members.sort_by_key(|(member, _)| totals[*member]);
+        let (members, before): (Vec<usize>, Vec<Vec<usize>>) = members.into_iter().unzip();
+        for (member, places) in members.into_iter().zip(spread(&before, partitions.len())) {
             totals[member] += places.len();
-            for (topic, index) in places.into_iter().map(|place| pool[place]) {
+            for (topic, index) in places.into_iter().map(|place| partitions[place]) {
                 given[member].insert(topic, index);
             }
         }
     }
     given
+}
+
+/// Topics with the same subscribers, which are balanced together.
+struct Pool {
+    /// The subscribers, each with the places of the partitions that it had before.
+    members: Vec<(usize, Vec<usize>)>,
+    partitions: Vec<(TopicId, i32)>,
+}
+
+/// The pools that have members and partitions.
+fn pools(readers: &[Reader<'_>], partitions: &Partitions) -> Vec<Pool> {
+    let mut pools: BTreeMap<Vec<usize>, Vec<(TopicId, i32)>> = BTreeMap::new();
+    if readers.windows(2).all(|pair| pair[0].topics == pair[1].topics) {
+        pools.insert((0..readers.len()).collect(), partitions.iter().collect());
+    } else {
+        let mut subscribers: BTreeMap<TopicId, Vec<usize>> = BTreeMap::new();
+        for (member, reader) in readers.iter().enumerate() {
+            reader.topics.iter().for_each(|id| subscribers.entry(*id).or_default().push(member));
+        }
+        for (topic, members) in subscribers {
+            let pool = pools.entry(members).or_default();
+            pool.extend(partitions.of(topic).map(|index| (topic, index)));
+        }
+    }
+    pools.retain(|members, partitions| !members.is_empty() && !partitions.is_empty());
+    let pool = |(members, partitions): (Vec<usize>, _)| Pool {
+        members: members.into_iter().map(|member| (member, Vec::new())).collect(),
+        partitions,
+    };
+    pools.into_iter().map(pool).collect()
 }
 
 /// Spreads partitions, numbered below `count`, over members that had these before.
@@ -105,6 +130,27 @@ mod tests {
             assert!(*least > 0 && most - least <= 1, "{case}");
             assert_eq!(spread(&given, count), given, "{case}");
         }
+    }
+
+    #[test]
+    fn members_with_different_subscriptions_keep_their_partitions_in_each_pool() {
+        let (a, b, c) = (TopicId([1; 16]), TopicId([2; 16]), TopicId([3; 16]));
+        let set = |all: &[(TopicId, i32)]| all.iter().copied().collect::<Partitions>();
+        let partitions = set(&[(a, 0), (a, 1), (b, 0), (b, 1)]);
+        // The topics, and the partitions before and after. Topic `c` has no assignable partition.
+        let members = [
+            (vec![a], set(&[(a, 1), (b, 0)]), set(&[(a, 1)])),
+            (vec![a, b], set(&[(b, 1)]), set(&[(a, 0), (b, 1)])),
+            (vec![b, c], set(&[]), set(&[(b, 0)])),
+            (vec![c], set(&[(c, 0)]), set(&[])),
+        ];
+        let member = "m".into();
+        let readers = Vec::from_iter(members.iter().map(|(topics, before, _)| {
+            let topics = BTreeSet::from_iter(topics.iter().copied()).into();
+            Reader { member: &member, instance: None, topics, before }
+        }));
+        let after = Vec::from_iter(members.iter().map(|(.., after)| after.clone()));
+        assert_eq!(assign(&readers, &partitions), after);
     }
 
     #[test]
