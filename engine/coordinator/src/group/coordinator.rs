@@ -82,6 +82,7 @@ pub struct GroupCoordinator {
     groups: Groups,
     legacy: legacy::PartitionMetadata,
     operations: share::Operations,
+    ended_epochs: share::EndedEpochs,
     orphans: orphans::Orphans,
     pending: PendingOffsets,
     timers: Timers,
@@ -101,6 +102,7 @@ impl GroupCoordinator {
             groups: BTreeMap::new(),
             legacy: legacy::PartitionMetadata::default(),
             operations: share::Operations::default(),
+            ended_epochs: share::EndedEpochs::default(),
             orphans: orphans::Orphans::default(),
             pending: PendingOffsets::default(),
             timers: Timers::default(),
@@ -127,7 +129,12 @@ impl GroupCoordinator {
             self.topics_deleted(now);
         }
         self.turn(now, |groups, turn| {
-            groups.values_mut().for_each(|group| group.resume(turn));
+            for group in groups.values_mut() {
+                group.resume(turn);
+                if let Kind::Share(group) = &mut group.kind {
+                    group.loaded(now.instant);
+                }
+            }
         })
     }
 

@@ -71,6 +71,8 @@ pub enum Cause {
     TopicsChanged,
     /// A config of a streams group's assignment has changed.
     ConfigsChanged,
+    /// So many partitions of a share group had no state, and start over.
+    StateLost(usize),
     /// More members than are allowed were found at the start.
     TooMany,
     /// What the group had decided could not be written.
@@ -101,6 +103,11 @@ impl fmt::Display for Cause {
             Cause::TooSlow(who) => write!(f, "{who} was slower than its rebalance timeout"),
             Cause::TopicsChanged => write!(f, "topics have come, gone or grown"),
             Cause::ConfigsChanged => write!(f, "the configs of the assignment have changed"),
+            Cause::StateLost(count) => write!(
+                f,
+                "{count} partitions had lost their share state, and are delivered again from the \
+                 start of their logs"
+            ),
             Cause::TooMany => write!(f, "the group has more members than are allowed"),
             Cause::NotWritten => write!(f, "what the group had decided could not be written"),
         }

@@ -13,13 +13,14 @@ use crate::io::effect::Notice;
 use crate::io::job::{Finished, Job};
 use crate::io::message::Answer;
 use crate::io::request::{Append, AppendError};
+use crate::io::share_state::StateResult;
 use crate::limits::Limit;
 use crate::metadata::Image;
 use crate::metadata::command::ProducerIdBlock;
 use crate::producer::{Decision, Verification};
 use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence, TransactionEnd};
 use crate::share::ShareKey;
-use crate::share::state::{self, StateError};
+use crate::share::state;
 use crate::transaction::coordinator::{EndingNumber, Marked, Markers};
 use crate::transaction::state::TransactionalId;
 
@@ -88,7 +89,7 @@ pub(crate) trait Coordinator: fmt::Debug {
         Output::default()
     }
     /// A share coordinator has answered one of [`Output::persists`].
-    fn persisted(&mut self, _: Now, _: ShareKey, _: Result<(), StateError>) -> Output {
+    fn persisted(&mut self, _: Now, _: ShareKey, _: StateResult) -> Output {
         Output::default()
     }
     /// Time has passed. One thing happens; there may be more.

@@ -68,8 +68,7 @@ impl<C: Coordinator> Coordinators<C> {
         }
         let asked = self.asked.remove(&id).filter(|_| !self.is_over);
         if let (Some(Asked::Persist(slot, key)), Answer::ShareState(result)) = (&asked, &answer) {
-            let result = result.as_ref().map(drop).map_err(|error| *error);
-            let output = self.with(*slot, |one| one.persisted(cx.now, key.clone(), result));
+            let output = self.with(*slot, |one| one.persisted(cx.now, key.clone(), result.clone()));
             return self.follow(*slot, output, partitions, cx);
         }
         let (Some(Asked::Ids(slot)), Answer::Metadata(result)) = (asked, answer) else { return };

@@ -13,10 +13,10 @@ use crate::io::effect::Notice;
 use crate::io::job::{Finished, Job};
 use crate::io::message::Answer;
 use crate::io::request::AppendError;
+use crate::io::share_state::StateResult;
 use crate::metadata::Image;
 use crate::record::{BatchHeader, TransactionEnd};
 use crate::share::ShareKey;
-use crate::share::state::StateError;
 
 impl Coordinator for GroupCoordinator {
     type Settings = GroupSettings;
@@ -99,7 +99,7 @@ impl Coordinator for GroupCoordinator {
         }
     }
 
-    fn persisted(&mut self, now: Now, key: ShareKey, result: Result<(), StateError>) -> Output {
+    fn persisted(&mut self, now: Now, key: ShareKey, result: StateResult) -> Output {
         self.persisted(now, key, result).into()
     }
 

@@ -1,7 +1,7 @@
 //! Applies durable records: those of a partition that loads, offsets, and transaction markers.
 
 use crate::group::coordinator::{Group, GroupCoordinator, end_kind, outcome};
-use crate::group::name::GroupId;
+use crate::group::name::{Epoch, GroupId};
 use crate::group::protocol::Kind;
 use crate::group::protocol::classic::ClassicGroup;
 use crate::group::protocol::consumer::ConsumerGroup;
@@ -52,13 +52,14 @@ impl GroupCoordinator {
     /// A share group, too, begins with whichever of its records comes first.
     fn replay_share(&mut self, id: &GroupId, record: &ShareRecord, now: Now) {
         match self.groups.get_mut(id).map(|group| &mut group.kind) {
-            Some(Kind::Share(_)) if *record == ShareRecord::Epoch(None) => {
+            Some(Kind::Share(group)) if *record == ShareRecord::Epoch(None) => {
+                self.ended_epochs.note(id, group.epoch());
                 end_kind(&mut self.groups, id, now);
             }
             Some(Kind::Share(group)) => drop(group.apply(record)),
             _ if record.is_tombstone() => {}
             _ => {
-                let mut group = ShareGroup::new(id.clone());
+                let mut group = ShareGroup::new(id.clone(), Epoch::FIRST);
                 group.apply(record);
                 self.set_kind(id, Kind::Share(group));
             }

@@ -1,10 +1,13 @@
 //! Share groups, with a share coordinator that answers when the test says so.
 
 use super::*;
+use crate::group::history::Cause;
 use crate::group::name::Epoch;
 use crate::group::record::share::ShareRecord;
-use crate::group::request::{ConsumerStanding, ShareHeartbeat, ShareReply, ShareRequest};
-use crate::id::{PartitionIndex, TopicPartition};
+use crate::group::request::{
+    ConsumerStanding, DeleteOffsetsRequest, ShareHeartbeat, ShareReply, ShareRequest,
+};
+use crate::id::{LeaderEpoch, PartitionIndex, TopicPartition};
 use crate::metadata::name::SHARE_GROUP_STATE;
 use crate::share::state::{self, StateError};
 
@@ -59,9 +62,28 @@ fn error(reply: Reply) -> Option<GroupError> {
 }
 
 impl World {
+    /// Answers the pending Summaries, each with its partition's state epoch or without a state.
+    fn summarize(&mut self, state_epoch: impl Fn(u32) -> Option<i32>) -> usize {
+        let is_summary = |one: &mut state::Request| matches!(one, state::Request::Summary { .. });
+        let asked: Vec<_> = self.persists.extract_if(.., is_summary).collect();
+        for request in &asked {
+            let found = state_epoch(request.key().partition.index.0);
+            let reply = state::Reply::Summary {
+                state_epoch: found.unwrap_or(0),
+                leader_epoch: LeaderEpoch(0),
+                start: Offset(found.map_or(-1, |_| 9)),
+                delivery_complete_count: -1,
+            };
+            let output = self.coordinator.persisted(self.now, request.key().clone(), Ok(reply));
+            self.take(output);
+        }
+        asked.len()
+    }
+
     /// Answers the pending requests to share coordinators, with an error for the `failing`
     /// partitions. Returns each one's partition, with the start offset of an initialization.
     fn persist(&mut self, failing: &[u32], error: StateError) -> Vec<(u32, Option<i64>)> {
+        self.summarize(|_| None);
         let mut seen = Vec::new();
         for request in std::mem::take(&mut self.persists) {
             let index = request.key().partition.index.0;
@@ -69,7 +91,7 @@ impl World {
                 state::Request::Initialize { start, .. } => (index, Some(start.0)),
                 _ => (index, None),
             });
-            let result = if failing.contains(&index) { Err(error) } else { Ok(()) };
+            let result = if failing.contains(&index) { Err(error) } else { Ok(state::Reply::Done) };
             let output = self.coordinator.persisted(self.now, request.key().clone(), result);
             self.take(output);
         }
@@ -80,7 +102,8 @@ impl World {
         self.persist(&[], StateError::Unknown)
     }
 
-    fn state_epoch(&self) -> i32 {
+    fn state_epoch(&mut self) -> i32 {
+        self.summarize(|_| None);
         match self.persists.first() {
             Some(state::Request::Initialize { state_epoch, .. }) => *state_epoch,
             other => panic!("{other:?}"),
@@ -256,6 +279,14 @@ fn a_deletion_of_offsets_continues_after_a_failure_or_a_restart() {
             true => world.restart(),
             false => drop(world.persist(&[0], StateError::NotAvailable)),
         }
+        let unfinished = Some(GroupError::LoadInProgress);
+        assert_eq!(error(world.answer(world.alter(0, 1))), unfinished, "a reset must wait");
+        if restarts {
+            // The last coordinator's Deletes may still arrive.
+            world.pass(14_000);
+            assert_eq!(error(world.answer(Request::Delete(GROUP.into()))), unfinished);
+            assert!(world.persists.is_empty());
+        }
         world.pass(1_000);
         let joining = world.ask(join("a"));
         assert_eq!(world.confirm(), DELETED, "the deletion comes first");
@@ -287,13 +318,125 @@ fn a_group_ends_only_after_its_state_and_without_members() {
 }
 
 #[test]
-fn state_that_an_earlier_group_has_left_is_deleted() {
+fn leftover_state_that_fences_an_initialization_is_deleted() {
     let mut world = world();
     let joining = world.ask(join("a"));
     world.persist(&[0], StateError::FencedStateEpoch);
     world.pass(100);
     assert_eq!((world.confirm(), world.confirm()), (DELETED.into(), NEW.into()));
     assert_eq!(assigned(&standing(world.told(joining))), [0, 1]);
+}
+
+#[test]
+fn leftover_state_is_replaced_in_a_higher_epoch() {
+    for (leftover, resets) in [(2, false), (50, false), (2, true), (50, true)] {
+        let mut world = world();
+        let asker = world.ask(if resets { world.alter(0, 7) } else { join("a") });
+        for _ in ["the first attempt", "the second"] {
+            assert!(world.summarize(|_| Some(leftover)) > 0);
+        }
+        assert_eq!(world.state_epoch(), leftover + 1);
+        let (initialized, reply) = (world.confirm(), world.told(asker));
+        if resets {
+            assert_eq!(initialized, [(0, Some(7))]);
+            assert_eq!(reply, Some(Reply::Share(Ok(ShareReply::AlterOffsets([].into())))));
+        } else {
+            assert_eq!((initialized, assigned(&standing(reply))), (NEW.into(), vec![0, 1]));
+        }
+    }
+}
+
+#[test]
+fn a_group_that_is_created_again_has_higher_state_epochs() {
+    for restarts in [false, true] {
+        let mut world = world();
+        let old = world.first("a").epoch.0;
+        world.answer(beat("a", -1, None));
+        world.ask(Request::Delete(GROUP.into()));
+        assert_eq!(world.confirm(), DELETED);
+        if restarts {
+            world.restart();
+        }
+        world.ask(join("a"));
+        assert!(world.state_epoch() > old);
+    }
+}
+
+#[test]
+fn lost_state_is_replaced_from_offset_0_unless_it_exists_after_all() {
+    for (restarts, fenced) in [(false, &[][..]), (true, &[]), (false, &[1])] {
+        let mut world = world();
+        let epoch = world.first("a").epoch.0;
+        if restarts {
+            world.restart();
+        }
+        // The pause doubles. The first audit finds all state.
+        for (ms, asked) in [(14_999, 0), (1, 2), (29_999, 0)] {
+            world.pass(ms);
+            world.answer(beat("a", epoch, None));
+            assert_eq!(world.summarize(|_| Some(2)), asked);
+            assert!(world.persists.is_empty());
+        }
+        world.pass(1);
+        world.answer(beat("a", epoch, None));
+        world.summarize(|index| (index == 0).then_some(2));
+        assert_eq!(world.state_epoch(), 0, "existing state must fence the repair");
+        assert_eq!(world.persist(fenced, StateError::FencedStateEpoch), [(1, Some(0))]);
+        world.pass(1_000);
+        world.answer(beat("a", epoch, None));
+        assert!(world.persists.is_empty());
+        let is_told = world.history().iter().any(|one| one.cause == Cause::StateLost(1));
+        assert_eq!(is_told, fenced.is_empty());
+    }
+}
+
+#[test]
+fn a_classic_tombstone_separates_deleted_offsets_from_a_share_group() {
+    for request in [join("a"), world().alter(0, 1)] {
+        let mut world = world();
+        world.commit(commit("t", 0, 1)).expect("committed");
+        let topics = vec![("t".into(), vec![0])];
+        world.answer(Request::DeleteOffsets(DeleteOffsetsRequest { group: GROUP.into(), topics }));
+        world.ask(request);
+        let [Record::Offset(..), Record::Offset(_, None), tombstone, Record::Share(..), ..] =
+            &world.log[..]
+        else {
+            panic!("{:?}", world.log)
+        };
+        assert_eq!(*tombstone, Record::ClassicGroup(GROUP.into(), None));
+        world.restart();
+        assert_eq!(error(world.answer(share(ShareRequest::Describe))), None);
+    }
+}
+
+#[test]
+fn a_thousand_joins_cause_one_assignment_an_interval_and_steady_heartbeats_write_nothing() {
+    let mut world = world();
+    world.topics.grow("t", 10_000);
+    world.settings.share.max_size = 1_000;
+    world.restart();
+    // Above this count the world no longer checks all members at each step.
+    world.askers = 200;
+    world.ask(join("0"));
+    while !world.persists.is_empty() {
+        while world.summarize(|_| None) > 0 {}
+        world.confirm();
+    }
+    let members = Vec::from_iter((0..1_000).map(|member| member.to_string()));
+    for member in &members {
+        world.pass(2);
+        world.answer(join(member));
+    }
+    let assigns = |one: &&Record| matches!(one, Record::Share(_, ShareRecord::TargetEpoch(_)));
+    assert_eq!(world.log.iter().filter(assigns).count(), 3);
+    let last = Vec::from_iter(members.iter().map(|one| standing(Some(world.answer(join(one))))));
+    assert!(last.iter().all(|standing| assigned(standing).len() == 10));
+    let written = world.log.len();
+    for one in last {
+        world.answer(beat(one.member.as_str(), one.epoch.0, None));
+    }
+    assert_eq!(world.log.len(), written);
+    world.coordinator.check_all();
 }
 
 #[test]
@@ -318,7 +461,7 @@ fn records_have_the_layout_of_kafkas_schemas() {
     let mut world = world();
     world.first("a");
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let latest: BTreeMap<String, String> = (world.log.iter().map(Record::encode))
+    let latest: BTreeMap<String, String> = (world.log[1..].iter().map(Record::encode))
         .map(|stored| (hex(&stored.key), hex(&stored.value.expect("a value"))))
         .collect();
     let (topic, both) = ("02".repeat(16), "03 00000000 00000001 00");

@@ -7,16 +7,37 @@ mod progress;
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::group::coordinator::{BatchNumber, Group, GroupCoordinator, Groups, Output};
-use crate::group::name::{Epoch, GroupId};
+use crate::group::name::{Epoch, GroupId, partition_of};
 use crate::group::protocol::share::{Changes, ShareGroup};
 use crate::group::protocol::{Kind, Turn};
+use crate::group::record::Record;
 use crate::group::request::{Asker, GroupError, Refused, Reply, ShareReply, ShareRequest};
 use crate::group::timers::Timer;
 use crate::id::Now;
 use crate::share::ShareKey;
-use crate::share::state::StateError;
+use crate::share::state::{self, StateError};
 use operation::{Operation, Purpose};
 use progress::Progress;
+
+/// The number of buckets of [`EndedEpochs`]; a prime, since the ids' hashes choose the coordinator.
+const BUCKETS: u32 = 1_021;
+
+/// The last epochs of deleted share groups. A new group of the same name continues above them, so
+/// that the old group's late requests and a leader's old state are fenced. Ids share buckets, which
+/// bounds the memory and can only raise a first epoch.
+#[derive(Debug, Default)]
+pub(super) struct EndedEpochs(BTreeMap<u32, Epoch>);
+
+impl EndedEpochs {
+    pub(super) fn note(&mut self, id: &GroupId, epoch: Epoch) {
+        let highest = self.of(id).max(epoch);
+        self.0.insert(partition_of(id.as_str(), BUCKETS), highest);
+    }
+
+    fn of(&self, id: &GroupId) -> Epoch {
+        self.0.get(&partition_of(id.as_str(), BUCKETS)).copied().unwrap_or(Epoch::FIRST)
+    }
+}
 
 /// What the share groups of a coordinator have under way. A failover loses it.
 #[derive(Debug, Default)]
@@ -38,9 +59,10 @@ impl GroupCoordinator {
         // load a share group's records behind offsets.
         let is_taken =
             !self.groups.contains_key(id) && !self.on_their_way(|key| key.group == *id).is_empty();
+        let first = (!is_taken).then(|| self.ended_epochs.of(id));
         self.share_turn(now, id, |groups, progress, turn| {
             let was_idle = progress.operation.is_none();
-            let decided = decide(groups, progress, (id, asker), (request, is_taken), turn);
+            let decided = decide(groups, progress, (id, asker), (request, first), turn);
             if let Some(reply) = decided.transpose() {
                 turn.reply_when_durable(asker, Reply::Share(reply));
             }
@@ -51,7 +73,7 @@ impl GroupCoordinator {
     /// Deletes the state of an empty share group, and then the group.
     pub(super) fn delete_share_group(&mut self, now: Now, asker: Asker, id: &GroupId) -> Output {
         self.share_turn(now, id, |groups, progress, turn| {
-            match find(groups, id).and_then(|group| idle(group, progress)) {
+            match find(groups, id).and_then(|group| idle(group, progress, turn)) {
                 Ok(group) => {
                     let changes = Changes { deletions: group.state_topics(), ..Changes::default() };
                     let purpose = Purpose::DeleteGroup(asker);
@@ -67,7 +89,12 @@ impl GroupCoordinator {
     }
 
     /// A share coordinator has answered a request of [`Output::persists`].
-    pub fn persisted(&mut self, now: Now, key: ShareKey, result: Result<(), StateError>) -> Output {
+    pub fn persisted(
+        &mut self,
+        now: Now,
+        key: ShareKey,
+        result: Result<state::Reply, StateError>,
+    ) -> Output {
         let id = GroupId(key.group);
         let progress = self.operations.groups.get_mut(&id);
         let operation = progress.and_then(|progress| progress.operation.as_mut());
@@ -84,8 +111,10 @@ impl GroupCoordinator {
         let operation = self.operations.groups.get(id).and_then(|one| one.operation.as_ref());
         if let Some(operation) = operation.filter(|one| one.is_done() && !one.has_failed())
             && let Purpose::DeleteGroup(asker) = operation.purpose
-            && self.groups.get(id).is_some_and(Group::is_empty)
+            && let Some(Group { kind: Kind::Share(group), .. }) = self.groups.get(id)
+            && group.is_empty()
         {
+            self.ended_epochs.note(id, group.epoch());
             let progress = self.operations.groups.remove(id);
             self.timers.cancel(&Timer::ShareState(id.clone()));
             let mut output = self.end_group(asker, id);
@@ -164,13 +193,13 @@ impl GroupCoordinator {
     }
 }
 
-/// The reply to a request; `None` if the reply has been arranged for. `is_taken` forbids creating
-/// the group.
+/// The reply to a request; `None` if the reply has been arranged for. A new group's epochs
+/// are above `first`; without one, no group is created.
 fn decide(
     groups: &mut Groups,
     progress: &mut Progress,
     (id, asker): (&GroupId, Asker),
-    (request, is_taken): (ShareRequest, bool),
+    (request, first): (ShareRequest, Option<Epoch>),
     turn: &mut Turn<'_>,
 ) -> Result<Option<ShareReply>, Refused> {
     let (purpose, changes, group) = match request {
@@ -178,8 +207,8 @@ fn decide(
             return Ok(Some(ShareReply::Heartbeat(find(groups, id)?.leave(&beat.member, turn)?)));
         }
         ShareRequest::Heartbeat(beat) => {
-            if beat.epoch == Epoch::JOINING && !is_taken {
-                create(groups, id, turn)?;
+            if beat.epoch == Epoch::JOINING {
+                create(groups, id, first, turn)?;
             }
             return progress.heartbeat(find(groups, id)?, (id, asker), &beat, turn).map(|()| None);
         }
@@ -191,14 +220,18 @@ fn decide(
             return Ok(Some(ShareReply::Partitions(partitions.unwrap_or_default())));
         }
         ShareRequest::AlterOffsets(starts) => {
-            if !is_taken {
-                create(groups, id, turn)?;
+            create(groups, id, first, turn)?;
+            let group = idle(find(groups, id)?, progress, turn)?;
+            // The deletion covers the topic's other partitions too, so it must finish.
+            if starts.keys().any(|partition| group.is_deleting(partition.topic)) {
+                progress.want_upkeep(turn.now);
+                let why = "A deletion of the group's offsets is unfinished.";
+                return Err(Refused { error: GroupError::LoadInProgress, why: Some(why.into()) });
             }
-            let changes = Changes { starts, ..Changes::default() };
-            (Purpose::AlterOffsets(asker), changes, idle(find(groups, id)?, progress)?)
+            (Purpose::AlterOffsets(asker), Changes { starts, ..Changes::default() }, group)
         }
         ShareRequest::DeleteOffsets(mut deletions) => {
-            let group = idle(find(groups, id)?, progress)?;
+            let group = idle(find(groups, id)?, progress, turn)?;
             deletions.retain(|topic| group.has_offsets(*topic));
             (Purpose::DeleteOffsets(asker), Changes { deletions, ..Changes::default() }, group)
         }
@@ -208,13 +241,21 @@ fn decide(
 }
 
 /// Creates a share group unless the id is taken. The caller writes the group's first record.
-fn create(groups: &mut Groups, id: &GroupId, turn: &mut Turn<'_>) -> Result<(), Refused> {
-    if !groups.contains_key(id) {
+fn create(
+    groups: &mut Groups,
+    id: &GroupId,
+    first: Option<Epoch>,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refused> {
+    if let Some(epoch) = first.filter(|_| !groups.contains_key(id)) {
         if groups.len() >= turn.settings.max_groups {
             return Err(turn.too_many_groups().into());
         }
         turn.remember(id, None);
-        groups.insert(id.clone(), Group::of(Kind::Share(ShareGroup::new(id.clone()))));
+        // For deleted offsets of this id, Kafka's replay keeps a classic group until its tombstone,
+        // and fails at a share group's record.
+        turn.records.push(Record::ClassicGroup(id.clone(), None));
+        groups.insert(id.clone(), Group::of(Kind::Share(ShareGroup::new(id.clone(), epoch))));
     }
     Ok(())
 }
@@ -229,10 +270,14 @@ fn find<'a>(groups: &'a mut Groups, id: &GroupId) -> Result<&'a mut ShareGroup, 
 }
 
 /// The group, if an administrator may change its state now.
-fn idle<'a>(group: &'a mut ShareGroup, progress: &Progress) -> Result<&'a mut ShareGroup, Refused> {
+fn idle<'a>(
+    group: &'a mut ShareGroup,
+    progress: &Progress,
+    turn: &Turn<'_>,
+) -> Result<&'a mut ShareGroup, Refused> {
     let (error, why) = match () {
         () if !group.is_empty() => (GroupError::NonEmpty, "The group has members; stop them."),
-        () if progress.operation.is_some() => {
+        () if progress.operation.is_some() || group.blocked_until(turn.now.instant).is_some() => {
             (GroupError::LoadInProgress, "Another change of the group's offsets is under way.")
         }
         () => return Ok(group),

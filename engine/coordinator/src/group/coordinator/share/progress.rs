@@ -64,20 +64,27 @@ impl Progress {
 
     /// A member that joins during a reset must not fetch from the old start offsets.
     fn retarget(&self, group: &mut ShareGroup, config: &ShareGroupConfig, turn: &mut Turn<'_>) {
-        if self.operation.as_ref().is_none_or(|one| one.purpose == Purpose::Upkeep) {
+        let purpose = self.operation.as_ref().map(|operation| operation.purpose);
+        if matches!(purpose, None | Some(Purpose::Upkeep | Purpose::Audit)) {
             group.retarget(config, turn);
         }
     }
 
-    /// Begins the changes that are due, and returns whether there were any.
+    /// Begins the changes or else the audit that is due, and returns whether there was one.
     fn begin_upkeep(&mut self, group: &mut ShareGroup, turn: &mut Turn<'_>) -> bool {
         if self.operation.is_some() || self.retry_at.is_some_and(|at| at > turn.now.instant) {
             return false;
         }
-        self.retry_at = None;
-        let changes = group.due_changes(turn.image);
+        self.retry_at = group.blocked_until(turn.now.instant);
+        if self.retry_at.is_some() {
+            return false;
+        }
+        let (purpose, changes) = match group.due_changes(turn.image) {
+            changes if changes.is_empty() => (Purpose::Audit, group.due_audit(turn)),
+            changes => (Purpose::Upkeep, changes),
+        };
         if !changes.is_empty() {
-            self.operation = Some(Operation::begin(Purpose::Upkeep, changes, group, turn));
+            self.operation = Some(Operation::begin(purpose, changes, group, turn));
         }
         self.operation.is_some()
     }
@@ -90,17 +97,19 @@ impl Progress {
         id: &GroupId,
         turn: &mut Turn<'_>,
     ) -> bool {
+        let mut has_begun = false;
         if let Some(operation) = self.operation.take_if(|operation| operation.is_done()) {
             match operation.has_failed() {
                 true => self.back_off(turn.now, turn.settings.share.initialize_retry_ms),
                 false => (self.retry_at, self.backoff_ms) = (None, 0),
             }
-            operation.end(group, turn);
+            self.operation = operation.end(group, turn);
+            has_begun = self.operation.is_some();
         }
         if !group.is_empty() {
             group.refresh(None, turn);
         }
-        let has_begun = self.begin_upkeep(group, turn);
+        has_begun |= self.begin_upkeep(group, turn);
         let is_pending = self.operation.is_some() || self.retry_at.is_some();
         if !self.held.is_empty() && (!is_pending || self.held_until <= turn.now.instant) {
             let config = turn.settings.share.of(turn.image, id.as_str());
@@ -111,6 +120,11 @@ impl Progress {
             }
         }
         has_begun
+    }
+
+    /// Has upkeep run now, unless it is scheduled.
+    pub(super) fn want_upkeep(&mut self, now: Now) {
+        self.retry_at.get_or_insert(now.instant);
     }
 
     pub(super) fn back_off(&mut self, now: Now, most_ms: u64) {

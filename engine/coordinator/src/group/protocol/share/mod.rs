@@ -3,11 +3,12 @@
 //!
 //! As a consumer group does, a share group changes only by applying its records.
 
+mod audits;
 mod heartbeat;
 mod state;
 mod target;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub(crate) use state::Changes;
@@ -23,13 +24,18 @@ use crate::group::record::share::{
 use crate::group::record::{Record, TargetEpoch};
 use crate::group::request::{ConsumerDescription, ConsumerMember, GroupState, GroupType, Listing};
 use crate::group::timers::{Timer, Timers};
-use crate::id::Timestamp;
+use crate::id::{Instant, Timestamp};
+use audits::Audits;
 
 /// The protocol type of every share group.
 const PROTOCOL_TYPE: &str = "share";
 
-/// Milliseconds after a load or a rollback until an interrupted deletion of state continues.
+/// Milliseconds after a rollback until an interrupted deletion of state continues.
 const RESUME_MS: i32 = 1_000;
+
+/// Milliseconds for which a deposed coordinator may still send the requests of a deletion: the
+/// persister's deadline, and a margin.
+const LATE_DELETES_MS: u64 = 15_000;
 
 #[derive(Clone, Debug, Default)]
 struct Member {
@@ -44,26 +50,34 @@ pub(crate) struct ShareGroup {
     epoch: ShareEpoch,
     target_epoch: TargetEpoch,
     members: BTreeMap<MemberId, Member>,
+    /// The number of members that subscribe to each topic.
+    subscribers: BTreeMap<Arc<str>, usize>,
     targets: BTreeMap<MemberId, Partitions>,
     state: StatePartitions,
     /// The version of the topics at the last refresh, unless the group has changed since.
     compared: Option<u64>,
     /// Whether the last refresh found subscribed partitions without state.
     lacks_state: bool,
+    audits: Audits,
+    /// No operation begins before this time.
+    blocked_until: Instant,
 }
 
 impl ShareGroup {
-    /// A group without records.
-    pub(crate) fn new(id: GroupId) -> ShareGroup {
+    /// A group without records, whose epochs will be above this one.
+    pub(crate) fn new(id: GroupId, epoch: Epoch) -> ShareGroup {
         ShareGroup {
             id,
-            epoch: ShareEpoch { epoch: Epoch::FIRST, hash: 0 },
+            epoch: ShareEpoch { epoch, hash: 0 },
             target_epoch: TargetEpoch { epoch: Epoch::FIRST, time: Timestamp(0) },
             members: BTreeMap::new(),
+            subscribers: BTreeMap::new(),
             targets: BTreeMap::new(),
             state: StatePartitions::default(),
             compared: None,
             lacks_state: false,
+            audits: Audits::default(),
+            blocked_until: Instant(0),
         }
     }
 
@@ -80,10 +94,13 @@ impl ShareGroup {
                 let is_known = self.members.contains_key(id);
                 let member = self.members.entry(id.clone()).or_default();
                 let before = swap(&mut member.metadata, metadata.clone());
+                self.count_subscriber(&before.topics, &metadata.topics);
                 ShareRecord::Member(id.clone(), is_known.then_some(before))
             }
             ShareRecord::Member(id, None) => {
-                ShareRecord::Member(id.clone(), Some(self.members.remove(id)?.metadata))
+                let before = self.members.remove(id)?.metadata;
+                self.count_subscriber(&before.topics, &BTreeSet::new());
+                ShareRecord::Member(id.clone(), Some(before))
             }
             ShareRecord::Target(id, target) => {
                 ShareRecord::Target(id.clone(), replace(&mut self.targets, id, target.clone()))
@@ -105,6 +122,19 @@ impl ShareGroup {
         })
     }
 
+    fn count_subscriber(&mut self, before: &BTreeSet<Arc<str>>, after: &BTreeSet<Arc<str>>) {
+        for name in after.difference(before) {
+            *self.subscribers.entry(name.clone()).or_default() += 1;
+        }
+        for name in before.difference(after) {
+            let count = self.subscribers.get_mut(name).expect("the subscriber is counted");
+            *count -= 1;
+            if *count == 0 {
+                self.subscribers.remove(name);
+            }
+        }
+    }
+
     /// Applies a record that undoes one that could not be written.
     pub(crate) fn take_back(&mut self, record: &ShareRecord) {
         self.apply(record);
@@ -123,6 +153,10 @@ impl ShareGroup {
         self.members.is_empty()
     }
 
+    pub(crate) fn epoch(&self) -> Epoch {
+        self.epoch.epoch
+    }
+
     /// The tombstones of an empty group, in the order that Kafka's coordinator requires.
     pub(crate) fn endings(&self) -> Vec<Record> {
         assert!(self.is_empty(), "share group {} ends with members", self.id);
@@ -130,6 +164,20 @@ impl ShareGroup {
         let own =
             [ShareRecord::TargetEpoch(None), ShareRecord::State(None), ShareRecord::Epoch(None)];
         targets.chain(own).map(|record| Record::Share(self.id.clone(), record)).collect()
+    }
+
+    /// The coordinator has read its log. If the last coordinator was deleting state, its requests
+    /// must arrive or expire before that state is initialized again.
+    pub(crate) fn loaded(&mut self, now: Instant) {
+        self.audits = Audits::starting(now);
+        if !self.state.deleting.is_empty() {
+            self.blocked_until = now.plus_ms(LATE_DELETES_MS);
+        }
+    }
+
+    /// The time before which no operation may begin, unless that time has passed.
+    pub(crate) fn blocked_until(&self, now: Instant) -> Option<Instant> {
+        (self.blocked_until > now).then_some(self.blocked_until)
     }
 
     /// Starts the timers that are missing after a load or a rollback.
@@ -181,10 +229,15 @@ impl ShareGroup {
         }
     }
 
-    /// Panics unless the epochs are in order, and every member has a session timer.
+    /// Panics unless the epochs and counts are right, and every member has a session timer.
     pub(crate) fn check_all(&self, timers: &Timers) {
         assert!(self.target_epoch.epoch <= self.epoch.epoch, "{self:?}");
         assert!(self.targets.keys().all(|id| self.members.contains_key(id)), "{self:?}");
+        let mut subscribers = BTreeMap::new();
+        for name in self.members.values().flat_map(|member| &member.metadata.topics) {
+            *subscribers.entry(name.clone()).or_default() += 1;
+        }
+        assert_eq!(subscribers, self.subscribers);
         for (id, member) in &self.members {
             assert!(member.current.epoch <= self.target_epoch.epoch, "{self:?}");
             let session = Timer::Session(self.id.clone(), id.clone());

@@ -4,12 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::group::name::Epoch;
 use crate::group::partitions::Partitions;
 use crate::group::protocol::Turn;
 use crate::group::protocol::share::ShareGroup;
+use crate::group::protocol::share::audits::Audits;
 use crate::group::record::Record;
 use crate::group::record::share::{NamedPartitions, ShareEpoch, ShareRecord, StatePartitions};
-use crate::id::{Offset, TopicId, TopicPartition};
+use crate::id::{Offset, PartitionIndex, TopicId, TopicPartition};
 use crate::metadata::{Image, Topic};
 use crate::share::state::{NO_START, StateError};
 
@@ -41,7 +43,11 @@ impl ShareGroup {
 
     /// Whether the group has offsets in a topic, or their deletion is unfinished.
     pub(crate) fn has_offsets(&self, topic: TopicId) -> bool {
-        self.state.initialized.contains_key(&topic) || self.state.deleting.contains_key(&topic)
+        self.state.initialized.contains_key(&topic) || self.is_deleting(topic)
+    }
+
+    pub(crate) fn is_deleting(&self, topic: TopicId) -> bool {
+        self.state.deleting.contains_key(&topic)
     }
 
     /// The topics in which the group may have state.
@@ -68,6 +74,25 @@ impl ShareGroup {
         Changes { starts, deletions }
     }
 
+    /// The partitions to audit now, if any. Where lost state had got to is unknown, so its
+    /// replacement starts at offset 0 and skips no record.
+    pub(crate) fn due_audit(&mut self, turn: &Turn<'_>) -> Changes {
+        let mut changes = Changes::default();
+        if !self.is_empty() && self.audits.take_due(turn.now.instant) {
+            for (topic, index) in self.initialized().iter() {
+                let one = TopicPartition { topic, index: PartitionIndex(index.cast_unsigned()) };
+                changes.starts.extend(turn.image.has(one).then_some((one, Offset::ZERO)));
+            }
+        }
+        changes
+    }
+
+    /// Raises the group's epoch above a state epoch that an earlier group of this name has left.
+    pub(crate) fn pass_epoch(&mut self, state_epoch: i32, turn: &mut Turn<'_>) {
+        let epoch = self.epoch.epoch.max(Epoch(state_epoch)).next();
+        self.write(ShareRecord::Epoch(Some(ShareEpoch { epoch, ..self.epoch })), turn);
+    }
+
     /// Raises the group's epoch, unless this turn has done so. The result is a state epoch that
     /// fences every earlier initialization, also one that is still on its way.
     pub(crate) fn fresh_epoch(&mut self, turn: &mut Turn<'_>) -> i32 {
@@ -83,7 +108,7 @@ impl ShareGroup {
     pub(crate) fn begin(&mut self, changes: &Changes, turn: &mut Turn<'_>) {
         let mut state = self.state.clone();
         for partition in changes.starts.keys() {
-            state.deleting.remove(&partition.topic);
+            assert!(!self.is_deleting(partition.topic), "{partition:?} is being deleted");
             add(&mut state.initializing, *partition, turn.image);
         }
         for topic in &changes.deletions {
@@ -117,13 +142,14 @@ impl ShareGroup {
         }
         state.initializing.retain(|_, own| !own.indexes.is_empty());
         state.deleting.retain(|id, _| !changes.deletions.contains(id) || failed.contains(id));
-        // A deleted group of the same name has left this state behind.
+        // An earlier group of this name has left state whose epoch this group has not passed.
         for (TopicPartition { topic, .. }, error) in failures {
             if *error == StateError::FencedStateEpoch && !state.initialized.contains_key(topic) {
                 begin_deletion(&mut state, *topic, turn.image);
             }
         }
         self.write_state(state, turn);
+        self.audits = Audits::starting(turn.now.instant);
     }
 
     /// Leaves out the topics that have been deleted, whose state the share coordinator drops.

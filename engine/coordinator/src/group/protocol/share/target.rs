@@ -19,12 +19,7 @@ use crate::share::settings::ShareGroupConfig;
 impl ShareGroup {
     /// The subscribed topics that exist, by name.
     pub(super) fn subscribed<'a>(&self, image: &'a Image) -> Vec<&'a Arc<Topic>> {
-        let mut subscriptions: Vec<_> =
-            self.members.values().map(|member| &member.metadata.topics).collect();
-        // Most members subscribe to the same topics.
-        subscriptions.dedup();
-        let names: BTreeSet<&Arc<str>> = subscriptions.into_iter().flatten().collect();
-        names.into_iter().filter_map(|name| image.topic(name)).collect()
+        self.subscribers.keys().filter_map(|name| image.topic(name)).collect()
     }
 
     /// The initialized partitions of these topics.
@@ -94,6 +89,11 @@ impl ShareGroup {
 
     fn assign(&self, image: &Image) -> Vec<(MemberId, Partitions)> {
         let none = Partitions::default();
+        let assignable = self.assignable(&self.subscribed(image));
+        // Until the first state exists, every join comes here, whatever the assignment interval.
+        if assignable.is_empty() {
+            return self.members.keys().map(|id| (id.clone(), none.clone())).collect();
+        }
         let mut resolved: BTreeMap<_, Arc<BTreeSet<TopicId>>> = BTreeMap::new();
         let mut readers = Vec::with_capacity(self.members.len());
         for (id, member) in &self.members {
@@ -103,7 +103,7 @@ impl ShareGroup {
             let before = self.targets.get(id).unwrap_or(&none);
             readers.push(Reader { member: id, instance: None, topics, before });
         }
-        let given = simple::assign(&readers, &self.assignable(&self.subscribed(image)));
+        let given = simple::assign(&readers, &assignable);
         self.members.keys().cloned().zip(given).collect()
     }
 }
