@@ -13,10 +13,6 @@ use crate::log::Piece;
 use crate::partition::Partitions;
 use crate::share::partition::{Demand, Lock};
 
-/// Milliseconds after which a load or a validation no longer holds back the records of a fetch's
-/// other partitions.
-const LOAD_MS: u64 = 100;
-
 /// An `Acquire` that is not answered.
 #[derive(Debug)]
 pub(super) struct Fetch {
@@ -54,11 +50,11 @@ impl Delivery {
         let (serial, now) = (self.serial, cx.now.instant);
         let part = |(index, opened): (u32, &Result<QueueId, ShareError>)| {
             let queue = opened.ok().and_then(|id| self.queues.get_mut(&id));
-            let is_examined = queue.is_none_or(|queue| {
+            let is_examined = queue.is_none();
+            if let Some(queue) = queue {
                 queue.note_member(asked, serial, now);
                 queue.waiters.insert(serial, (call, index));
-                queue.held_since(serial).is_some_and(|since| now.ms_since(since) >= LOAD_MS)
-            });
+            }
             Part { queue: opened.ok(), is_examined, result: opened.map(|_| Acquired::default()) }
         };
         let parts: Vec<_> = (0..).zip(&opened).map(part).collect();
@@ -91,14 +87,15 @@ impl Delivery {
 
     /// Serves a share-partition's waiters in order, as long as it has records.
     pub(super) fn serve(&mut self, id: QueueId, cx: &mut Context<'_>) {
+        let now = cx.now.instant;
         while let Some((_, &waiter)) = self.queues[&id].waiters.first_key_value() {
             if self.spent > FUEL {
                 return self.mark_ready(id);
             }
             match self.serve_first(id, waiter, cx) {
                 Supply::Cached => self.spent += 1,
-                Supply::Coming => return,
-                Supply::Dry => return self.examine_waiters(id, cx),
+                Supply::Coming if self.queues[&id].overdue().is_none_or(|at| now < at) => return,
+                Supply::Coming | Supply::Dry => return self.examine_waiters(id, cx),
                 Supply::Failed(error) => return self.fail_waiters(id, ShareError::Log(error), cx),
             }
         }

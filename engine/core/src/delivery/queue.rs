@@ -24,6 +24,10 @@ const SILENCE_MS: u64 = 60_000;
 /// Milliseconds between two calls of a member in which it may have left and joined again.
 const ABSENCE_MS: u64 = 1_000;
 
+/// Milliseconds after which a wait for the share coordinator no longer holds back the records of a
+/// fetch's other partitions.
+const OVERDUE_MS: u64 = 100;
+
 /// Milliseconds for which unused batches stay cached.
 const CACHE_MS: u64 = 2_000;
 
@@ -215,12 +219,19 @@ impl Queue {
         }
     }
 
-    /// Since when the fetch with this number would have waited for the share coordinator.
-    pub(super) fn held_since(&self, serial: u64) -> Option<Instant> {
-        match self.state {
-            Some(_) => self.validations.hold_on(serial).map(|hold| hold.since),
-            None => Some(self.created),
+    /// Since when fetches have waited for the share coordinator, if the last in line does.
+    fn held_since(&self) -> Option<Instant> {
+        let (last, _) = self.waiters.last_key_value()?;
+        match self.state.as_ref().is_some_and(SharePartition::has_stored_start) {
+            true => self.validations.hold_on(*last).map(|hold| hold.since),
+            false => Some(self.created),
         }
+    }
+
+    /// When the fetches that wait for the share coordinator count as having found nothing.
+    pub(super) fn overdue(&self) -> Option<Instant> {
+        self.waiters.last_key_value().filter(|(last, _)| **last >= self.examined)?;
+        self.held_since().map(|since| since.plus_ms(OVERDUE_MS))
     }
 
     /// Ends what has lasted long enough. Returns the offsets whose locks have expired.
@@ -246,6 +257,7 @@ impl Queue {
             self.reads.stall.map(|stall| stall.until),
             self.writes.pause,
             self.letters_pause,
+            self.overdue(),
         ];
         times.into_iter().flatten().fold(self.next_sweep, Instant::min)
     }
@@ -255,11 +267,9 @@ impl Queue {
     pub(super) fn wants_write(&self) -> bool {
         self.state.as_ref().is_some_and(|state| {
             let is_paused = self.writes.pause.is_some();
-            let last = self.waiters.last_key_value();
-            let is_awaited = || last.is_some_and(|(serial, _)| self.held_since(*serial).is_some());
             let has_work = !self.writes.next.is_empty()
                 || (!is_paused && state.has_changes())
-                || (self.validations.is_requested() && (!is_paused || is_awaited()));
+                || (self.validations.is_requested() && (!is_paused || self.held_since().is_some()));
             has_work && !state.is_writing() && !self.validations.is_in_flight()
         })
     }
