@@ -18,7 +18,7 @@ use crate::share::settings::{ShareGroupConfig, ShareSettings};
 use crate::storage::LogSlot;
 
 /// Milliseconds after which a silent member no longer keeps the state in memory. The end of its
-/// session does that at once, but may have missed a handover.
+/// session does that at once, but only for the partitions that the session still has.
 const SILENCE_MS: u64 = 60_000;
 
 /// Milliseconds between two calls of a member in which it may have left and joined again.
