@@ -39,7 +39,8 @@ class QueueStage(Stage):
         super().open()
         assert self.running is not None
         kinds = ["librdkafka", "librdkafka"] + ["java"] * self.options.is_long
-        self.queue = Queue(self.admin, kinds=kinds)
+        # A Java leader gives a dead letter up after a few attempts.
+        self.queue = Queue(self.admin, kinds=kinds, has_letters=not self.cluster.admits_java)
         self.running.callback(self.queue.close)
         self.queue.start()
         self.queue.await_progress()
@@ -48,6 +49,7 @@ class QueueStage(Stage):
     def check(self) -> None:
         super().check()
         self.queue.await_progress()
+        self.queue.check_letters()
         self.check_logs()
 
     def finish(self) -> None:

@@ -10,10 +10,10 @@ from typing import Any
 
 from peer import Peer
 
-from . import CLIENTS, checks
-from .admin import PATIENCE_S, Admin, ask, require, until
+from . import CLIENTS, checks, replicas
+from .admin import PATIENCE_S, Admin, ask, partitions, require, until
 from .checks import Delivery
-from .client import LEDGER_REPLICAS, Client
+from .client import LEDGER_REPLICAS, SPREAD_REPLICAS, Client
 from .nodes import Node, java
 from .security import CLIENT
 from .workload import Ledger
@@ -22,7 +22,7 @@ GROUP_RESOURCE, SHARE_KEY = 32, 2
 # The limit is above what the faults of one test can use up.
 GROUP_CONFIGS = {"share.auto.offset.reset": "earliest", "share.delivery.count.limit": "10",
                  "share.record.lock.duration.ms": "15000"}
-RELEASE_EVERY, REJECT_EVERY = 7, 50
+RELEASE_EVERY, REJECT_EVERY, REJECTED = 7, 50, 10
 POLL_MS = 200
 # A client may return a record two polls after the one that has fetched it.
 BUFFERED_POLLS = 2
@@ -31,7 +31,7 @@ BUFFERED_POLLS = 2
 def judge(number: int, count: int) -> str:
     if number % RELEASE_EVERY == 3 and count == 1:
         return "release"
-    return "reject" if number % REJECT_EVERY == 10 else "accept"
+    return "reject" if number % REJECT_EVERY == REJECTED else "accept"
 
 
 class Worker(Client):
@@ -82,6 +82,9 @@ class Worker(Client):
         for one in finishing:
             if one.partition in confirmed:
                 self.queue.confirmed.setdefault((one.partition, one.offset), time.monotonic())
+        self.queue.rejected.update(
+            (one.partition, one.number) for one, it in zip(held, types, strict=True)
+            if it == "reject" and one.partition in confirmed)
         self.progress += bool(confirmed)
 
     def recover(self) -> None:
@@ -102,13 +105,14 @@ class Queue:
     """A topic and a share group of one name, a writer, and a worker of each of `kinds`.
 
     `settings` go to the librdkafka workers. `writer` replaces the ledger that writes to the
-    topic, and `configs` are the topic's.
+    topic, and `configs` are the topic's. With `has_letters` there is a dead-letter topic, of which
+    the queue's leader leads only one partition.
     """
 
     def __init__(self, admin: Admin, name: str = "queue",
                  kinds: Sequence[str] = ("librdkafka",) * 2,
                  settings: dict[str, Any] | None = None, writer: Ledger | None = None,
-                 **configs: object) -> None:
+                 has_letters: bool = False, **configs: object) -> None:
         self.admin, self.name, self.settings = admin, name, settings or {}
         self.deliveries: list[Delivery] = []
         # By number, the records that a worker has tried to accept or reject.
@@ -116,6 +120,15 @@ class Queue:
         # By offset, when that was first confirmed.
         self.confirmed: dict[tuple[int, int], float] = {}
         admin.create(name, LEDGER_REPLICAS, min_insync_replicas=2, **configs)
+        # By number, the records whose rejection was confirmed.
+        self.rejected: set[tuple[int, int]] = set()
+        self.letters, self.group_configs = f"dlq.{name}" if has_letters else None, GROUP_CONFIGS
+        if self.letters:
+            admin.create(self.letters, SPREAD_REPLICAS, min_insync_replicas=2,
+                         errors_deadletterqueue_group_enable="true")
+            self.group_configs = GROUP_CONFIGS | {
+                "errors.deadletterqueue.topic.name": self.letters,
+                "errors.deadletterqueue.copy.record.enable": "true"}
         until(self.configure_group)
         self.writer = writer or Ledger(admin.cluster, name, len(LEDGER_REPLICAS))
         self.workers = [Worker(self, f"{name}-{kind}-{number}", kind)
@@ -124,15 +137,15 @@ class Queue:
     def configure_group(self) -> None:
         resource = {"resource_type": GROUP_RESOURCE, "resource_name": self.name}
         configs = [{"name": name, "config_operation": 0, "value": value}
-                   for name, value in GROUP_CONFIGS.items()]
+                   for name, value in self.group_configs.items()]
         result, = ask(self.admin.any_broker(), "IncrementalAlterConfigs", 1,
                       resources=[resource | {"configs": configs}]).responses
         require(result.error_code == 0, f"configuring the group {self.name}: {result}")
         for broker in self.admin.running():
             result, = ask(broker, "DescribeConfigs", 4, resources=[
-                resource | {"configuration_keys": list(GROUP_CONFIGS)}]).results
+                resource | {"configuration_keys": list(self.group_configs)}]).results
             found = {one.name: one.value for one in result.configs}
-            require(found == GROUP_CONFIGS, f"{broker} has the group configs {found}")
+            require(found == self.group_configs, f"{broker} has the group configs {found}")
 
     def start(self) -> None:
         for client in (self.writer, *self.workers):
@@ -187,6 +200,25 @@ class Queue:
             delivered = [(one.offset, one.number) for one in deliveries if one.offset in numbers]
             checks.check_present(f"{self.name}-{index}", written[index], delivered, "delivered")
 
+    def check_letters(self) -> None:
+        """Waits until each record whose rejection is confirmed by now has a dead letter."""
+        rejected = set(self.rejected)
+
+        def attempt() -> None:
+            found = set()
+            for partition in partitions(self.admin.any_broker(), self.letters):
+                require(partition.leader >= 0, f"{partition} has no leader")
+                leader = self.admin.cluster.broker(partition.leader)
+                log = replicas.read(leader, partition, replicas.high_watermark(leader, partition))
+                found |= {(partition.index, number)
+                          for batch in log.batches for _, number in batch.records}
+            require(rejected <= found, f"{self.letters} lacks {sorted(rejected - found)}")
+            wrong = [one for one in found if one[1] % REJECT_EVERY != REJECTED]
+            assert not wrong, f"{self.letters} has records that nobody has rejected: {wrong}"
+
+        if self.letters:
+            until(attempt)
+
     def await_progress(self) -> None:
         """Until a record that is written from now on is finished in each partition."""
         self.writer.await_progress()
@@ -195,7 +227,9 @@ class Queue:
     def finish(self) -> str:
         self.writer.finish()
         self.check()
-        return f"{len(self.confirmed)} confirmed records in {len(self.deliveries)} deliveries"
+        self.check_letters()
+        return (f"{len(self.confirmed)} confirmed records in {len(self.deliveries)} deliveries, "
+                f"{len(self.rejected)} of them rejected")
 
     def close(self) -> None:
         for client in (self.writer, *self.workers):

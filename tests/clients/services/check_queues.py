@@ -192,6 +192,17 @@ def check_a_worker_that_cannot_work_accepts_nothing(site):
         expect(node.attempt("consume", name, *flags.split()).returncode, 2, flags)
 
 
+def check_an_idle_worker_ends_after_its_topic_is_deleted(site):
+    node = site.plain
+    name = queue(node, "queue-deleted")
+    fill(node, name, "a")
+    script = f"cat; {shlex.join(node.command('topic', 'delete', name))} >&2"
+    done = node.attempt("consume", name, "--share-group", name, "--idle", "1s", "--exec", script)
+    expect((done.returncode, done.stdout), (0, "a\n"), f"the end, with {done.stderr!r}")
+    done = node.attempt("consume", name, "--share-group", name, "--idle", "1s")
+    assert done.returncode == 1 and name in done.stderr, done
+
+
 def check_reset_makes_and_moves_a_share_group(site):
     node, name = site.plain, "queue-reset"
     node.cli("topic", "create", name, "--partitions", "1")
@@ -218,6 +229,16 @@ def check_dead_letters_go_back_once_with_their_headers(site):
     fill(node, name, ["k1:0", "k2:65", "k3:1"], "-K", ":", "-H", "trace=7", "--partition", "1")
     expect(work(node, name, "-n", "4", "--exec", "read code; exit $code"), [], "the output")
     await_letters(node, name, 2)
+    lines = node.metrics.get("/metrics").body.decode().splitlines()
+    for metric, labels, count in (
+        ("delivered", "", 4),
+        ("redelivered", "", 1),
+        ("acknowledged", ',type="accept"', 1),
+        ("acknowledged", ',type="release"', 2),
+        ("acknowledged", ',type="reject"', 1),
+    ):
+        line = f'corelog_share_{metric}_records_total{{group="{name}"{labels}}} {count}'
+        assert line in lines, line
     for flags, sent in (("--dry-run", 2), ("-n 1", 1), ("", 1), ("", None)):
         done = ask(node, "group", "redrive", name, *flags.split())
         expect(done["sent"].get(name), sent, f"the records sent by `{flags}`")
