@@ -236,7 +236,10 @@ impl TopicPlan {
                 ("segment.ms", "300".to_owned()),
             ]),
             UNCLEAN => configs.push(("unclean.leader.election.enable", "true".to_owned())),
-            DEAD_LETTERS => configs.push((DEAD_LETTER_TOPIC_CONFIG, "true".to_owned())),
+            DEAD_LETTERS => configs.extend([
+                (DEAD_LETTER_TOPIC_CONFIG, "true".to_owned()),
+                ("max.message.bytes", "2000".to_owned()),
+            ]),
             _ => {}
         }
         let configs = configs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();

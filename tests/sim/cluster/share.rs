@@ -62,7 +62,6 @@ impl Plan {
             self.topics.push(TopicPlan::draw(DEAD_LETTERS, rng));
             // So letters wait for their topic, which the operator creates.
             share.queues.settings.creates_dead_letter_topics = true;
-            share.queues.settings.topic_defaults.max_bytes = 2_000;
             configs.push(("errors.deadletterqueue.topic.name", DEAD_LETTERS));
             let copies = rng.pick(&["true", "false"]);
             configs.push(("errors.deadletterqueue.copy.record.enable", copies));
