@@ -422,13 +422,14 @@ fn a_thousand_joins_cause_one_assignment_an_interval_and_steady_heartbeats_write
         while world.summarize(|_| None) > 0 {}
         world.confirm();
     }
+    let ready = world.log.len();
     let members = Vec::from_iter((0..1_000).map(|member| member.to_string()));
     for member in &members {
         world.pass(2);
         world.answer(join(member));
     }
     let assigns = |one: &&Record| matches!(one, Record::Share(_, ShareRecord::TargetEpoch(_)));
-    assert_eq!(world.log.iter().filter(assigns).count(), 3);
+    assert_eq!(world.log[ready..].iter().filter(assigns).count(), 2);
     let last = Vec::from_iter(members.iter().map(|one| standing(Some(world.answer(join(one))))));
     assert!(last.iter().all(|standing| assigned(standing).len() == 10));
     let written = world.log.len();
