@@ -44,6 +44,9 @@ pub(crate) struct QueueArgs {
     /// Do not round --max-records up (share.acquire.mode=record_limit)
     #[arg(long)]
     exact: bool,
+    /// Bytes of a poll (fetch.max.bytes)
+    #[arg(long, default_value_t = ShareOptions::MAX_BYTES)]
+    max_bytes: i32,
     /// New groups whose first record is timed
     #[arg(long, default_value_t = 0)]
     new_groups: u32,
@@ -129,7 +132,7 @@ impl<'a> Backlog<'a> {
 
     /// The members of a new group, which have not joined yet.
     fn new_group(&mut self, workers: u32) -> Result<Vec<ShareConsumer>, ClientError> {
-        let QueueArgs { topic, max_records, exact, .. } = self.args;
+        let QueueArgs { topic, max_records, exact, max_bytes, .. } = self.args;
         self.groups += 1;
         let group = format!("bench-queue-{}-{}", now_ms(), self.groups);
         let mut connection = connect(&topic.bootstrap)?;
@@ -139,6 +142,7 @@ impl<'a> Backlog<'a> {
             topics: vec![topic.topic.clone()],
             max_records: *max_records,
             is_exact: *exact,
+            max_bytes: *max_bytes,
             max_wait: MAX_WAIT,
         };
         let address = topic.bootstrap.to_string();

@@ -81,6 +81,7 @@ impl<'a, W: Write> Worker<'a, W> {
             max_records: 1,
             // A record that is acquired and not taken would lose one of its deliveries.
             is_exact: arguments.exec.is_some() || count.is_some(),
+            max_bytes: ShareOptions::MAX_BYTES,
             max_wait: arguments.idle.map_or(MAX_WAIT, |idle| idle.min(MAX_WAIT)),
         };
         Worker {

@@ -37,8 +37,15 @@ pub struct ShareOptions {
     /// Whether `max_records` is a strict limit. Otherwise, and before Kafka 4.2, brokers round it
     /// up to the end of a batch.
     pub is_exact: bool,
+    /// Bytes of batches in one poll (`fetch.max.bytes`). The first batch may be larger.
+    pub max_bytes: i32,
     /// How long a poll waits for records.
     pub max_wait: Duration,
+}
+
+impl ShareOptions {
+    /// Kafka's default for `max_bytes`.
+    pub const MAX_BYTES: i32 = 50 << 20;
 }
 
 /// One member of a share group.
@@ -111,7 +118,7 @@ impl<E: Fault> ShareConsumer<E> {
             stays
         });
         let Some((&leader, wanted)) = next else { return Ok(false) };
-        let ShareOptions { max_records, is_exact, max_wait, .. } = self.options;
+        let ShareOptions { max_records, is_exact, max_bytes, max_wait, .. } = self.options;
         let max_wait = match leaders.len() {
             1 => max_wait,
             count if self.empty_polls < count => Duration::ZERO,
@@ -119,7 +126,7 @@ impl<E: Fault> ShareConsumer<E> {
         };
         let identity = self.membership.identity();
         let session = self.sessions.entry(leader).or_insert_with(|| Session::new(leader, identity));
-        let limits = Limits { max_records, is_exact, max_wait };
+        let limits = Limits { max_records, is_exact, max_bytes, max_wait };
         let fetched = session.fetch(&mut self.cluster, wanted, limits, &mut self.receipts)?;
         self.lock_duration = fetched.lock_duration.unwrap_or(self.lock_duration);
         *deliveries = fetched.deliveries;

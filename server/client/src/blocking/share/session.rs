@@ -24,14 +24,13 @@ const OPENING: i32 = 0;
 const CLOSING: i32 = -1;
 /// The type of acknowledgement that restarts a lock.
 const RENEW: i8 = 4;
-/// Kafka's `fetch.max.bytes`.
-const MAX_BYTES: i32 = 50 << 20;
 
 /// What a fetch asks for.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
     pub(super) max_records: i32,
     pub(super) is_exact: bool,
+    pub(super) max_bytes: i32,
     pub(super) max_wait: Duration,
 }
 
@@ -117,7 +116,7 @@ impl Session {
             share_session_epoch: self.epoch,
             max_wait_ms: i32::try_from(limits.max_wait.as_millis()).unwrap_or(i32::MAX),
             min_bytes: 1,
-            max_bytes: MAX_BYTES,
+            max_bytes: limits.max_bytes,
             max_records: limits.max_records,
             batch_size: limits.max_records,
             share_acquire_mode: i8::from(limits.is_exact),
