@@ -145,6 +145,8 @@ class Applications:
         settings = site.security.java() | {
             "statestore.cache.max.bytes": 0, "commit.interval.ms": 1000,
             "state.dir": site.directory / "streams",
+            # A Java coordinator on a busy machine can take longer than the default 10 s to move.
+            "producer.transaction.timeout.ms": 60_000,
             # Each protocol gets some of the rounds. Kafka 3.9 is in a static one.
             "group.protocol": "classic" if site.is_static else "streams"}
         # Kafka 3.9 has no share groups.
