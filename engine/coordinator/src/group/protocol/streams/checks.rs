@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 
 use crate::group::name::{Epoch, GroupId};
-use crate::group::protocol::streams::layout::MAX_TASKS;
 use crate::group::request::streams::StreamsHeartbeat;
 use crate::group::request::{GroupError, Refused};
 use crate::group::tasks::{Pairs, Subtopology, Topology};
 use crate::metadata::name;
 
+/// The most tasks of a group. One member may hold them all, and reconciles them in one step.
+/// Subtopologies may share a source, so partitions do not bound the tasks.
+pub(super) const MAX_TASKS: usize = 20_000;
 /// The most subtopologies, topic names and copartition indexes of a topology, together.
 const MAX_ENTRIES: usize = 5_000;
 /// The most bytes of a topology's topic names and topic configs.

@@ -5,15 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::group::protocol::consumer::subscription::hash_of;
-use crate::group::protocol::streams::checks::invalid;
+use crate::group::protocol::streams::checks::{MAX_TASKS, invalid};
 use crate::group::request::Refused;
 use crate::group::request::streams::{Obstacle, Status};
 use crate::group::tasks::{Copartition, InternalTopic, Subtopology, Topology};
 use crate::metadata::Image;
 
-/// The most tasks of a group. One member may hold them all, and reconciles them in one step.
-/// Subtopologies may share a source, so partitions do not bound the tasks.
-pub(super) const MAX_TASKS: usize = 20_000;
 /// Topics that a status names.
 const NAMED: usize = 3;
 
