@@ -2,18 +2,17 @@
 coordinator that is offline, and a shortage of memory. No stock client can be told to do that."""
 
 import base64
+import collections
 import concurrent.futures
 import contextlib
 import functools
 import itertools
 import os
 import pathlib
-import re
 import socket
 import struct
 import sys
 import time
-import urllib.request
 
 from broker import logged
 from report import eventually, expect, side_by_side
@@ -26,11 +25,11 @@ from connection import WAIT_S, Connection, until
 
 PREFIX = "share-leader"
 SETTINGS = ("share.coordinator.state.topic.num.partitions=2", "offsets.topic.num.partitions=1",
-            "group.share.record.lock.duration.ms=60000", "http.listener=127.0.0.1:0")
+            "group.share.record.lock.duration.ms=60000")
 STATE_TOPIC = "__share_group_state"
 GROUP_RESOURCE = 32
 ACCEPT, RENEW = 1, 4
-NOT_LEADER = 6
+NOT_LEADER, COORDINATOR_NOT_AVAILABLE = 6, 15
 WINDOW, OVERRUN, LOADS = 2_000, 4_096, 16_384
 FOREVER_MS = 600_000
 
@@ -297,14 +296,16 @@ def too_many_loads(queue):
     for index in range(32):  # a segment for each coordinator that is online
         queue.state("InitializeShareGroupState", 0, index)
     restart_without(queue, "*", "--cores", str(min(os.sched_getaffinity(0))))
-    groups = (f"group-{number}" for number in itertools.count())
-    until(lambda: Worker(queue, next(groups), "worker").poll(0)
-          and 'limit="coordinator-backlog"' in logged(queue.broker.log), "a refusal")
-    url = re.findall(r"metrics and health are at (\S+)", logged(queue.broker.log))[-1]
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with opener.open(f"{url}/metrics", timeout=WAIT_S) as page:
-        [loaded] = re.findall(r"^corelog_share_partitions\S* (\d+)$", page.read().decode(), re.M)
-    assert 0 < int(loaded) <= LOADS, f"{loaded} share-partitions are in memory"
+    codes, groups = collections.Counter(), itertools.count()
+
+    def is_refused():
+        rows = Worker(queue, f"group-{next(groups)}", "worker").poll(0)
+        codes.update(row["ErrorCode"] for row in rows)
+        return 'limit="coordinator-backlog"' in logged(queue.broker.log) and len(codes) > 1
+
+    until(is_refused, "a refusal")
+    expect(set(codes), {0, COORDINATOR_NOT_AVAILABLE}, "error codes")
+    assert codes[0] >= LOADS, f"only {codes[0]} loads were admitted"
 
 
 def tests():
