@@ -14,6 +14,7 @@ from console_support import Console
 from report import eventually, expect
 
 HOUR_S = 3600
+INVALID_REQUEST = 42
 WAIT_S = 60
 
 
@@ -328,4 +329,26 @@ def check_a_streams_group_shows_tasks_and_their_lag(site):
     heartbeat(MemberEpoch=-1)
     node.cli("group", "reset", name, "--topic", name, "--to", "end")
     expect([row["lag"] for row in describe(node, name)["partitions"]], [0, 0], "the lags")
+    node.cli("group", "delete", name)
+
+
+def check_a_large_streams_group_is_assigned_and_a_larger_one_refused(site):
+    node, name = site.plain, "queue-streams-large"
+    node.cli("topic", "create", name, "--partitions", "4")
+    node.cli("group", "reset", name, "--topic", name, "--to", "0")
+    connection = Connection(("127.0.0.1", node.ports["client"]))
+
+    def join(subtopologies):
+        parts = [{"SubtopologyId": str(at), "SourceTopics": [name]} for at in range(subtopologies)]
+        response = connection.send(
+            "StreamsGroupHeartbeat", 0, GroupId=name, MemberId="m", MemberEpoch=0, ProcessId="p",
+            RebalanceTimeoutMs=60_000, Topology={"Epoch": 0, "Subtopologies": parts},
+            ActiveTasks=[], StandbyTasks=[], WarmupTasks=[])
+        tasks = sum(len(one["Partitions"]) for one in response["ActiveTasks"] or [])
+        return response["ErrorCode"], tasks
+
+    expect(join(2_501), (INVALID_REQUEST, 0), "the response above the limit")
+    node.await_log('limit="streams-heartbeat"')
+    eventually(lambda: join(1_250), (0, 5_000), "the active tasks")
+    connection.send("StreamsGroupHeartbeat", 0, GroupId=name, MemberId="m", MemberEpoch=-1)
     node.cli("group", "delete", name)
