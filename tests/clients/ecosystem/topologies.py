@@ -38,19 +38,39 @@ def latest(cluster, topic, decode):
     return {record.key.decode(): decode(record.value) for record in cluster.read(topic)}
 
 
+def kill_broker(cluster):
+    if cluster.broker.name == "Corelog":  # as in copying.killed
+        cluster.broker.kill()
+        cluster.broker.start()
+
+
 def word_count(cluster, protocol="classic"):
-    """Its second life has lost its disk, and counts on from the changelog."""
+    """Its second life has lost its disk, counts on from the changelog, and loses the broker."""
     helper, written, chance = cluster.helper, collections.Counter(), random.Random(1)
     shuffled = "words-KSTREAM-AGGREGATE-STATE-STORE-0000000003-repartition"
     for topic in (LINES, COUNTS):
         make(helper, topic, 2)
-    for life in (1, 2):
+    sent = []
+
+    def count_more(words, what):
         lines = [[f"w{chance.randrange(50)}" for _ in range(5)] for _ in range(200)]
+        sent.extend(lines)
         written.update(word for line in lines for word in line)
         helper.produce(LINES, [Record(" ".join(line).encode()) for line in lines])
+        words.until(lambda: latest(cluster, COUNTS, int.from_bytes), written, f"counts {what}")
+
+    def committed():
+        return [sum(max(at, 0) for at in cluster.positions("words", topic, 2))
+                for topic in (LINES, shuffled)]
+
+    for life in (1, 2):
         with application(cluster, "words", WORD_COUNT, protocol) as words:
-            words.until(lambda: latest(cluster, COUNTS, int.from_bytes), written,
-                        f"counts of life {life}")
+            count_more(words, f"of life {life}")
+            if life == 2:
+                # At least once: what is not committed may count twice.
+                words.until(committed, [len(sent), written.total()], "committed lines and words")
+                kill_broker(cluster)
+                count_more(words, "after the broker's restart")
             words.stop()
         expect(sum(cluster.positions("words", shuffled, 2)), written.total(), "words committed")
         shutil.rmtree(cluster.files / "words")
@@ -83,3 +103,8 @@ def joins(cluster, protocol="classic"):
         for other, joined in wanted.items():
             joining.until(lambda: latest(cluster, f"with-{other}", bytes.decode), joined,
                           f"orders with {other}")
+        kill_broker(cluster)
+        write("customers", [(who, f"renamed-{who}") for who in set(orders.values())], 70_000)
+        joining.until(lambda: latest(cluster, "with-customers", bytes.decode),
+                      {order: f"{who}+renamed-{who}" for order, who in orders.items()},
+                      "orders with customers after the broker's restart")
