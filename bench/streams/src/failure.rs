@@ -17,6 +17,8 @@ pub(crate) enum Failure {
     Broker(String),
     #[error("the broker does not answer any more")]
     Silent,
+    #[error("no message was accepted: the backlog is too small, or the broker delivers none")]
+    NothingAccepted,
     #[error("a task or a thread panicked")]
     Panicked,
     #[error("no runtime: {0}")]

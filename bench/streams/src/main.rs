@@ -2,9 +2,10 @@
 //!
 //! From the top: [`scenario`] reads what `corelog-bench` would do, as far as it translates;
 //! [`tail`] adds a consumer to a [`load`], which goes through a [`system`]: [`nats`] or
-//! [`rabbitmq`]; [`report`] tells what `corelog-bench` tells. What the numbers are is said in
-//! `bench/METHOD.md`.
+//! [`rabbitmq`]; [`report`] tells what `corelog-bench` tells. [`queue`] goes through [`queues`]:
+//! [`nats::pull`] or [`quorum`]. What the numbers are is said in `bench/METHOD.md`.
 
+mod queue;
 mod tail;
 
 mod report;
@@ -14,6 +15,8 @@ mod load;
 mod scenario;
 
 mod nats;
+mod queues;
+mod quorum;
 mod rabbitmq;
 mod system;
 
@@ -35,6 +38,8 @@ use crate::content::Content;
 use crate::failure::Failure;
 use crate::load::Run;
 use crate::nats::Nats;
+use crate::nats::pull::PullConsumers;
+use crate::quorum::QuorumQueues;
 use crate::rabbitmq::RabbitMq;
 use crate::scenario::{Plan, Test};
 use crate::system::System;
@@ -42,7 +47,7 @@ use crate::system::System;
 /// What does not translate ends with this code.
 const UNTRANSLATABLE: u8 = 3;
 
-/// Runs the load of a scenario against NATS JetStream or RabbitMQ streams.
+/// Runs the load of a scenario against NATS JetStream or RabbitMQ.
 #[derive(Debug, Parser)]
 #[command(name = "corelog-bench-streams", version)]
 struct Cli {
@@ -93,29 +98,39 @@ fn run(cli: &Cli) -> Result<(), Failure> {
     let plan = Plan::read(&cli.scenario)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(Failure::Runtime)?;
-    let address = cli.address.clone();
-    runtime.block_on(async {
-        match cli.protocol {
-            Protocol::Nats => measure(cli, &plan, Nats::new(address, &plan.shape)).await,
-            Protocol::RabbitMq => measure(cli, &plan, RabbitMq::new(address, &plan.shape)).await,
-        }
-    })
-}
-
-async fn measure(cli: &Cli, plan: &Plan, system: impl System) -> Result<(), Failure> {
+    let (address, shape) = (cli.address.clone(), &plan.shape);
+    let run = Run { plan: &plan, broker: cli.broker_pid.map(Pid) };
     let mut report = Report::new(plan.test.name(), &plan.words, cli.labels());
-    system.prepare().await?;
-    let run = Run { plan, broker: cli.broker_pid.map(Pid) };
-    match plan.test {
-        Test::Tail => tail::run(&run, &system, &mut report).await?,
-        Test::Produce | Test::Open => {
-            let content = Content::fixed(plan.shape.messages, plan.shape.message_bytes);
-            report::tell(&mut report, plan, &run.drive(&system, &content).await?);
+    runtime.block_on(async {
+        match (cli.protocol, plan.test) {
+            (Protocol::Nats, Test::Queue(work)) => {
+                let queues = PullConsumers::new(Nats::new(address, shape), work);
+                queue::run(&run, work, &queues, &mut report).await
+            }
+            (Protocol::RabbitMq, Test::Queue(work)) => {
+                queue::run(&run, work, &QuorumQueues::new(address, shape, work), &mut report).await
+            }
+            (Protocol::Nats, _) => measure(&run, Nats::new(address, shape), &mut report).await,
+            (Protocol::RabbitMq, _) => {
+                measure(&run, RabbitMq::new(address, shape), &mut report).await
+            }
         }
-    }
-    report.setting("translation", &system.translation());
+    })?;
     let title = format!("{} of {}", plan.test.name(), cli.system);
     report.publish(&title, cli.json.as_deref()).map_err(Failure::Output)
+}
+
+async fn measure(run: &Run<'_>, system: impl System, report: &mut Report) -> Result<(), Failure> {
+    let plan = run.plan;
+    system.prepare().await?;
+    if plan.test == Test::Tail {
+        tail::run(run, &system, report).await?;
+    } else {
+        let content = Content::fixed(plan.shape.messages, plan.shape.message_bytes);
+        report::tell(report, plan, &run.drive(&system, &content).await?);
+    }
+    report.setting("translation", &system.translation());
+    Ok(())
 }
 
 impl Cli {

@@ -4,6 +4,8 @@
 //! whole, or so many messages that are each acknowledged. Where the server syncs before it answers
 //! the former is several times as fast, and elsewhere the latter; so both are tried first.
 
+pub(crate) mod pull;
+
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 

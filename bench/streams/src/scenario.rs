@@ -35,6 +35,19 @@ pub(crate) enum Test {
     Produce,
     Open,
     Tail,
+    Queue(Work),
+}
+
+/// Who works on a backlog, and how.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Work {
+    pub(crate) workers: usize,
+    /// Messages of a poll.
+    pub(crate) max_records: u16,
+    /// New groups whose first record is timed.
+    pub(crate) new_groups: u32,
+    /// The most bytes to publish first.
+    pub(crate) fill: u64,
 }
 
 /// What is sent over what.
@@ -77,6 +90,7 @@ impl Test {
             Test::Produce => "produce",
             Test::Open => "open",
             Test::Tail => "tail",
+            Test::Queue(_) => "queue",
         }
     }
 }
@@ -111,6 +125,7 @@ impl Plan {
             Some("produce") => Test::Produce,
             Some("open") => Test::Open,
             Some("tail") => Test::Tail,
+            Some("queue") => Test::Queue(flags.work()?),
             other => return Err(untranslatable(&format!("`{}`", other.unwrap_or("nothing")))),
         };
         let steady = flags.take("steady").map_or(Duration::ZERO, |_| STEADY);
@@ -123,6 +138,9 @@ impl Plan {
             words: load.clone(),
         };
         flags.rest()?;
+        if matches!(test, Test::Queue(work) if work.workers < plan.shape.partitions as usize) {
+            return Err(untranslatable("a worker with several partitions"));
+        }
         Ok(plan)
     }
 }
@@ -153,10 +171,21 @@ impl Flags {
         parsed.map_err(|message| Failure::Untranslatable(format!("{name}: {message}")))
     }
 
+    fn work(&mut self) -> Result<Work, Failure> {
+        // These brokers never round a poll up to whole batches.
+        self.take("exact");
+        Ok(Work {
+            workers: self.or("workers", 8, number)?,
+            max_records: self.or("max-records", 500, number)?.max(1),
+            new_groups: self.or("new-groups", 0, number)?,
+            fill: self.or("fill", 100_000_000, units::bytes)?,
+        })
+    }
+
     fn shape(&mut self, test: Test) -> Result<Shape, Failure> {
         let message_bytes = self.or("record-size", 1024, size)?;
         let default = match test {
-            Test::Produce => 100 << 10,
+            Test::Produce | Test::Queue(_) => 100 << 10,
             Test::Open | Test::Tail => message_bytes,
         };
         let batch_bytes = self.or("batch-bytes", default, size)?;
@@ -170,7 +199,7 @@ impl Flags {
     }
 
     fn pacing(&mut self, test: Test) -> Result<Pacing, Failure> {
-        if test == Test::Produce {
+        if matches!(test, Test::Produce | Test::Queue(_)) {
             return Ok(Pacing::Closed { in_flight: self.or("in-flight", 5, number)?.max(1) });
         }
         Ok(Pacing::Open {
@@ -250,6 +279,12 @@ mod tests {
                 [1, 1, 1, 100],
                 open(10, Order::InTurn, usize::MAX),
             ),
+            (
+                "command = 'queue'\nworkers = 9\nmax-records = 1\nexact = true\nfill = '2MB'",
+                Test::Queue(Work { workers: 9, max_records: 1, new_groups: 0, fill: 2_000_000 }),
+                [1, 1, 100, 1024],
+                closed(5),
+            ),
         ] {
             let plan = translate(load).expect(load);
             let shape = Shape {
@@ -274,6 +309,8 @@ mod tests {
             ("command = 'produce'\nidempotent = true", "`idempotent = true`"),
             ("command = 'produce'\ntopic-config = ['a=b']", "`topic-config`"),
             ("command = 'produce'\nrate = 1", "`rate`"),
+            ("command = 'queue'\nbaseline-workers = 1", "`baseline-workers`"),
+            ("command = 'queue'\nworkers = 1\npartitions = 2", "a worker with several"),
             ("command = 'open'\nrate = 'x'", "rate: `x`"),
             ("command = 'open'\norder = 'x'", "order: `x`"),
         ] {
