@@ -19,7 +19,7 @@ GROUP_AUTHORIZATION_FAILED = 30
 GZIP, LOG_APPEND_TIME = 1, 8
 # The tagged field of DescribeLogDirs that asks for queues: 10,005 as a varint.
 QUEUES_TAG = b"\x95\x4e"
-HOLDERS, HANDOVERS = 100, 9
+HOLDERS, HANDOVERS = 100, 4
 
 
 def connect(node, user="admin"):
