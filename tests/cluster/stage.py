@@ -75,7 +75,7 @@ class Stage:
 
     def __exit__(self, kind: object, *_: object) -> None:
         if self.running is not None and kind is None:
-            self.run(f"{self.name}/final-checks", Stage.finish)
+            self.run(f"{self.name}/final-checks", type(self).finish)
         self.close(keeps_files=self.options.keeps_files)
 
     def test(self, name: str, body: Callable[["Stage"], None], is_checked: bool = True) -> None:
