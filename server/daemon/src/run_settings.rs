@@ -387,8 +387,8 @@ mod tests {
     #[test]
     fn every_live_setting_has_the_effect_that_it_has_at_a_start() {
         let of_engine = |mut limits: ShardLimits, logs: LogConfig| {
-            // Only the fallback: dead letters look up the dynamic value in the metadata.
-            limits.groups.share.message_max_bytes = 0;
+            // Only the fallbacks: dead letters look up the dynamic values in the metadata.
+            limits.groups.share.topic_defaults = Default::default();
             format!("{limits:?} {logs:?}")
         };
         let started = |config: &Config| of_engine(limits(config), log_defaults(config));
