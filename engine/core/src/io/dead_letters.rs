@@ -159,7 +159,7 @@ impl Draft<'_> {
     /// Adds one dead letter, unless the batch is full.
     fn add(&mut self, offset: Offset, range: DeadRange, record: Option<Record<'_>>) -> bool {
         let BuildLetters { letters, source, rules, now, .. } = self.job;
-        let max_bytes = rules.batch.max_batch_bytes;
+        let max_bytes = rules.max_uncompressed_bytes();
         // Readers of Kafka's dead letters may compare these texts.
         let message = match range.is_rejected {
             true => "Offset rejected by client.",

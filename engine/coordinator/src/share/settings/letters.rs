@@ -32,6 +32,18 @@ pub struct LetterRules {
     pub validates_schemas: bool,
 }
 
+impl LetterRules {
+    /// The most bytes of a batch before compression. A codec enlarges what it cannot compress.
+    #[must_use]
+    pub fn max_uncompressed_bytes(&self) -> usize {
+        let most = self.batch.max_batch_bytes;
+        match self.codec {
+            Codec::None => most,
+            _ => most.saturating_sub(64 + most / 256),
+        }
+    }
+}
+
 impl TopicDefaults {
     /// The rules of `topic` on `broker`.
     #[must_use]
@@ -78,6 +90,37 @@ impl Default for TopicDefaults {
             compression: "producer".into(),
             timestamp_type: "CreateTime".into(),
             cleanup_policy: "delete".into(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::Timestamp;
+    use crate::record::batch::HEADER_LEN;
+    use crate::record::{BatchBuilder, NewRecord};
+
+    #[test]
+    fn a_full_batch_of_incompressible_bytes_fits_after_compression() {
+        let mut seed = 1_u64;
+        let mut noise = |_: usize| {
+            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            seed.to_be_bytes()[0]
+        };
+        for codec in [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
+            for max_batch_bytes in [1_000, 200_000] {
+                let batch = Rules { max_batch_bytes, ..Rules::default() };
+                let rules = LetterRules { batch, codec, validates_schemas: false };
+                // The record's other fields take at most 11 bytes.
+                let len = rules.max_uncompressed_bytes() - HEADER_LEN - 11;
+                let bytes: Vec<u8> = (0..len).map(&mut noise).collect();
+                let (timestamp, value) = (Timestamp(0), Some(&bytes[..]));
+                let mut builder = BatchBuilder::new(codec);
+                builder.append(NewRecord { timestamp, key: None, value, headers: &[] });
+                let built = builder.build().expect("the batch is small");
+                assert!(built.len() <= max_batch_bytes, "{codec:?} makes {} bytes", built.len());
+            }
         }
     }
 }
