@@ -4,6 +4,8 @@ use std::path::{self, Path};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use corelog_core::file::SegmentId;
+use corelog_core::group::history::{Cause, Rebalance};
+use corelog_core::group::name::GroupId;
 use corelog_core::id::{DirectoryIndex, ShardId, TopicId, TopicPartition};
 use corelog_core::io::disk::{DiskFull, Evidence, Shortage};
 use corelog_core::io::effect::{LateTransaction, Notice, SnapshotFault};
@@ -101,11 +103,20 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         Notice::Repair(partition, notice) => repair_notice::words(names.image, *partition, notice),
         Notice::DeadLetters(notice) => crate::dead_letter_notice::words(notice),
         Notice::Cluster(notice) => cluster_notice::words(names.image, notice),
-        Notice::Rebalanced(group, rebalance) => {
-            let found = format!("group {group} has rebalanced: {rebalance}");
-            (Severity::Info, Refusal::new(found, "nothing to do, unless it happens all the time"))
-        }
+        Notice::Rebalanced(group, rebalance) => rebalanced(group, rebalance),
     }
+}
+
+fn rebalanced(group: &GroupId, rebalance: &Rebalance) -> (Severity, Refusal) {
+    let (severity, advice) = match rebalance.cause {
+        Cause::StateLost(_) => (
+            Severity::Warn,
+            "accepted records are among them; to skip those, stop the workers and run \
+             `corelog group reset`",
+        ),
+        _ => (Severity::Info, "nothing to do, unless it happens all the time"),
+    };
+    (severity, Refusal::new(format!("group {group} has rebalanced: {rebalance}"), advice))
 }
 
 /// Finds the names of directories, topics and partitions.

@@ -182,7 +182,13 @@ impl History {
     /// Takes note; the rebalance that has ended with that.
     pub(crate) fn note(&mut self, event: Event, now: Now) -> Option<Rebalance> {
         match (event, self.since, self.past.back_mut()) {
-            (Event::Began(_), Some(_), Some(last)) => last.more = last.more.saturating_add(1),
+            (Event::Began(cause), Some(_), Some(last)) => {
+                last.more = last.more.saturating_add(1);
+                // The operator must learn of this cause.
+                if matches!(cause, Cause::StateLost(_)) {
+                    last.cause = cause;
+                }
+            }
             (Event::Began(cause), ..) => self.begin(cause, now),
             (Event::Moved(count), Some(_), Some(last)) => {
                 last.moved = last.moved.saturating_add(count);
@@ -232,6 +238,15 @@ mod tests {
         assert_eq!((ended.time, ended.took_ms, ended.number), (Timestamp(5), 10, Some(4)));
         assert!(!history.is_open());
         assert_eq!(history.list(), [ended]);
+    }
+
+    #[test]
+    fn lost_state_replaces_the_cause_of_an_open_rebalance() {
+        let mut history = History::default();
+        for cause in [Cause::TopicsChanged, Cause::StateLost(2), Cause::TooMany] {
+            history.note(Event::Began(cause), at(5));
+        }
+        assert_eq!((&history.past[0].cause, history.past[0].more), (&Cause::StateLost(2), 2));
     }
 
     /// Members that change their minds keep a rebalance open, and may do so for days.
