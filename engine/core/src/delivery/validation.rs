@@ -56,8 +56,9 @@ impl Delivery {
             {
                 queue.state.as_mut().expect("it is loaded").note_summary(start, count);
                 queue.validations.pass(cx.now.instant);
-                if let Some(write) = write {
-                    self.send_write(id, write, cx);
+                match write {
+                    Some(write) => self.send_write(id, write, cx),
+                    None => queue.writes.failures = 0,
                 }
                 return;
             }
