@@ -2,7 +2,8 @@
 //! but one that is lost in a handover leaves records locked. So it is repeated for the partitions
 //! that it has missed.
 //!
-//! A late call does no harm: `Undo` names a member and a delivery count, and `Close` a session.
+//! A late call finishes no record: `Undo` names a member and a delivery count, and `Close` a
+//! session. After a reload of the state, `Undo` can release that member's next delivery.
 
 use std::collections::BTreeMap;
 
