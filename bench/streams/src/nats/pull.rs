@@ -1,6 +1,6 @@
 //! JetStream as a work queue: the workers of a stream share a durable pull consumer.
 //!
-//! Workers send the pull requests themselves. The client library's fetch would subscribe anew for
+//! Workers send the pull requests themselves. The client library's fetch would subscribe again for
 //! each request, at the server's cost.
 
 use std::sync::Arc;
