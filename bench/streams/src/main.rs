@@ -2,8 +2,8 @@
 //!
 //! From the top: [`scenario`] reads what `corelog-bench` would do, as far as it translates;
 //! [`tail`] adds a consumer to a [`load`], which goes through a [`system`]: [`nats`] or
-//! [`rabbitmq`]; [`report`] tells what `corelog-bench` tells. [`queue`] goes through [`queues`]:
-//! [`nats::pull`] or [`quorum`]. What the numbers are is said in `bench/METHOD.md`.
+//! [`rabbitmq`]; [`report`] tells what `corelog-bench` tells. [`queue`] goes through
+//! [`queue_system`]: [`nats::pull`] or [`quorum_queues`]. `bench/METHOD.md` defines the numbers.
 
 mod queue;
 mod tail;
@@ -15,8 +15,8 @@ mod load;
 mod scenario;
 
 mod nats;
-mod queues;
-mod quorum;
+mod queue_system;
+mod quorum_queues;
 mod rabbitmq;
 mod system;
 
@@ -39,7 +39,7 @@ use crate::failure::Failure;
 use crate::load::Run;
 use crate::nats::Nats;
 use crate::nats::pull::PullConsumers;
-use crate::quorum::QuorumQueues;
+use crate::quorum_queues::QuorumQueues;
 use crate::rabbitmq::RabbitMq;
 use crate::scenario::{Plan, Test};
 use crate::system::System;

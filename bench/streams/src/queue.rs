@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use crate::content::Content;
 use crate::failure::Failure;
 use crate::load::Run;
-use crate::queues::{Fill, Queues};
+use crate::queue_system::{Fill, Queues};
 use crate::scenario::{Plan, Work};
 
 /// The longest fill, in multiples of the measured time.

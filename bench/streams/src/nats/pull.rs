@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::{Nats, PATIENCE, stream};
 use crate::failure::Failure;
-use crate::queues::{Fill, Queues};
+use crate::queue_system::{Fill, Queues};
 use crate::scenario::Work;
 use crate::system::{Publisher, System};
 

@@ -16,7 +16,7 @@ use amqprs::{BasicProperties, FieldTable};
 use corelog_measure::address::Address;
 
 use crate::failure::Failure;
-use crate::queues::{Fill, Queues};
+use crate::queue_system::{Fill, Queues};
 use crate::scenario::{Shape, Work};
 
 /// User and password that a server has when it is new, for clients on its machine.
