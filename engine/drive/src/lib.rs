@@ -31,7 +31,7 @@ pub use connection::close::Close;
 pub use connection::context::{ConnectionContext, Listener, Liveness};
 pub use connection::local::{LocalAcceptor, LocalConnection};
 pub use connection::service::{Answer, Execution, Response, Service, Session};
-pub use corelog_os::allocations::peak_heap_bytes;
+pub use corelog_os::allocations::{heap_bytes, peak_heap_bytes};
 pub use corelog_os::cpu::CoreId;
 pub use corelog_os::memory::Memory as MachineMemory;
 pub use corelog_os::preflight::Obstacle;

@@ -23,6 +23,13 @@ pub fn peak_heap_bytes() -> Option<u64> {
     cfg!(debug_assertions).then(|| ALLOCATOR.peak.load(Relaxed) as u64)
 }
 
+/// The bytes that are allocated now, counted as for [`peak_heap_bytes`].
+#[must_use]
+pub fn heap_bytes() -> Option<u64> {
+    cfg!(debug_assertions)
+        .then(|| (ALLOCATOR.live.load(Relaxed) + corelog_mem::pooled_bytes()) as u64)
+}
+
 /// The allocator with counters.
 struct Counting {
     live: AtomicUsize,

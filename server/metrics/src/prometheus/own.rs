@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use corelog_drive::{MemoryUsage, deletion_backlog_bytes, peak_heap_bytes};
+use corelog_drive::{MemoryUsage, deletion_backlog_bytes, heap_bytes, peak_heap_bytes};
 use std::sync::atomic::Ordering;
 
 use super::family::{Family, Labels, Samples, counter, gauge, histogram};
@@ -122,6 +122,9 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_memory_limit_bytes", &["shard", "class"])
         .help("The budget of that class.")
         .of(|s, out| memory(s, out, |class| class.limit)),
+    gauge("corelog_heap_bytes", &[])
+        .help("The memory that is allocated. Only debug builds count it.")
+        .of(|_, out| out.add_known(&[], heap_bytes())),
     gauge("corelog_heap_peak_bytes", &[])
         .help("The most memory that was allocated at one time. Only debug builds count it.")
         .of(|_, out| out.add_known(&[], peak_heap_bytes())),
