@@ -16,7 +16,7 @@ use crate::io::context::Context;
 use crate::io::effect::Notice;
 use crate::io::fitness::Fitness;
 use crate::io::notice::ClusterNotice;
-use crate::io::notice::lane::{LINK_REMEDY, LaneNotice};
+use crate::io::notice::lane::{LINK_REMEDY, LaneNotice, NEW_LINK_REMEDY};
 use crate::io::peer::{
     Channel, PeerFailure, PeerRequest, PeerResponse, ReplicaFetch, ReplicaFetchPart,
 };
@@ -34,6 +34,9 @@ const MAX_DOUBLINGS: u32 = 6;
 
 /// A link that breaks within so many sessions of its recovery has relapsed.
 const RELAPSE_SESSIONS: u64 = 200;
+
+/// A dead broker is fenced within so many sessions, also if it was the active controller.
+const FAILOVER_SESSIONS: u64 = 4;
 
 /// The links on which a fetch has been overdue in this run.
 #[derive(Debug)]
@@ -53,6 +56,9 @@ struct Link {
     state: State,
     relapses: u32,
     recovered_at: Option<Instant>,
+    /// When the link last broke, and whether that fault has outlasted a failover.
+    broken_at: Instant,
+    is_lasting: bool,
 }
 
 #[derive(Debug, Default)]
@@ -97,6 +103,8 @@ impl Link {
     fn on_failed(&mut self, (sent, now): (Instant, Instant), broken: State, session_ms: u64) {
         let since = if let State::Suspect(since) = self.state { since } else { sent };
         self.state = if self.is_reported() {
+            self.is_lasting |=
+                now.ms_since(self.broken_at) >= session_ms.saturating_mul(FAILOVER_SESSIONS);
             broken
         } else if self.overdue.is_empty() {
             State::Sound
@@ -106,6 +114,7 @@ impl Link {
             let recent_ms = session_ms.saturating_mul(RELAPSE_SESSIONS);
             let is_relapse = self.recovered_at.is_some_and(|at| now.ms_since(at) < recent_ms);
             self.relapses = if is_relapse { MAX_DOUBLINGS.min(self.relapses + 1) } else { 0 };
+            (self.broken_at, self.is_lasting) = (now, false);
             broken
         };
     }
@@ -175,6 +184,7 @@ impl Links {
         let (peer, (_, sent, address), link) = found.expect("the probe is awaited");
         let (now, image, was_reported) = (cx.now.instant, cx.placement.image(), link.is_reported());
         let session_ms = self.settings.pace(image).session_ms;
+        let was_lasting = link.is_lasting;
         self.due = Some(now);
         match result {
             _ if !image.broker(peer).is_some_and(|one| one.is_active()) => {}
@@ -186,6 +196,9 @@ impl Links {
         let notice = match (&link.state, was_reported) {
             (State::Broken(address, failure), false) => {
                 LaneNotice::LinkBroken(peer, address.clone(), failure.clone())
+            }
+            (State::Broken(address, failure), true) if link.is_lasting && !was_lasting => {
+                LaneNotice::LinkStaysBroken(peer, address.clone(), failure.clone())
             }
             (State::Sound, true) => LaneNotice::Reachable(peer),
             _ => return,
@@ -210,7 +223,8 @@ impl Links {
                 State::Broken(address, failure) => {
                     let problem =
                         format!("cannot fetch from unfenced broker {peer} at {address}: {failure}");
-                    findings.add(Finding::fault("link_broken", problem, LINK_REMEDY));
+                    let remedy = if link.is_lasting { LINK_REMEDY } else { NEW_LINK_REMEDY };
+                    findings.add(Finding::fault("link_broken", problem, remedy));
                 }
                 State::Probation(_) => {
                     let problem = format!("the link to broker {peer} was broken and works again");
@@ -254,6 +268,7 @@ mod tests {
             ("slow fetches", "PPPP", "...."),
             ("fetches work", "ffff", "...."),
             ("single failures", "FPFP", "...."),
+            ("lasting", "FFFFFFFFFFFFFFF", ".rrrrrrrrrrrrLL"),
             ("recovery", "FFfppppppp", ".rrrrrrrr."),
             ("failed probation", "FFppfppppppp", ".rrrrrrrrrr."),
             ("blocked lane", "FFPPPPPPPPp", ".rrrrrrrrr."),
@@ -269,7 +284,11 @@ mod tests {
                     'P' | 'p' => link.on_passed(now, 3_000),
                     _ => link.on_failed((now, now), broken, 3_000),
                 }
-                if link.is_reported() { 'r' } else { '.' }
+                match (link.is_reported(), link.is_lasting) {
+                    (false, _) => '.',
+                    (true, false) => 'r',
+                    (true, true) => 'L',
+                }
             });
             assert_eq!(String::from_iter(found), expected, "{name}");
         }

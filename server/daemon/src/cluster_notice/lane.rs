@@ -4,7 +4,9 @@ use std::ops::Range;
 
 use corelog_core::id::{Offset, TopicPartition};
 use corelog_core::io::event::Failure;
-use corelog_core::io::notice::lane::{FollowerEvent, FollowerFault, LINK_REMEDY, LaneNotice};
+use corelog_core::io::notice::lane::{
+    FollowerEvent, FollowerFault, LINK_REMEDY, LaneNotice, NEW_LINK_REMEDY,
+};
 use corelog_core::io::peer::{PeerError, PeerFailure};
 use corelog_core::io::request::AppendError;
 use corelog_core::metadata::Image;
@@ -33,6 +35,11 @@ pub(super) fn words(image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
         LaneNotice::LinkBroken(peer, address, failure) => (
             Severity::Warn,
             format!("cannot fetch from unfenced broker {} at {address}: {failure}", peer.0),
+            rights::remedy(failure, NEW_LINK_REMEDY),
+        ),
+        LaneNotice::LinkStaysBroken(peer, address, failure) => (
+            Severity::Warn,
+            format!("still cannot fetch from unfenced broker {} at {address}: {failure}", peer.0),
             rights::remedy(failure, LINK_REMEDY),
         ),
         LaneNotice::NoAddress(leader, listener) => (

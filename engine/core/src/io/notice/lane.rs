@@ -12,8 +12,12 @@ use crate::metadata::record::BrokerId;
 use crate::record::FrameError;
 
 /// What an operator should do about [`LaneNotice::LinkBroken`].
-pub const LINK_REMEDY: &str = "check the firewall, the routes and the MTU between the two brokers, \
-    and advertised.listeners; writes with acks=all fail where too few replicas reach any leader";
+pub const NEW_LINK_REMEDY: &str = "wait: if that broker has just failed, it is fenced soon";
+
+/// What an operator should do about [`LaneNotice::LinkStaysBroken`].
+pub const LINK_REMEDY: &str = "if that broker runs, check the firewall, the routes and the MTU \
+    between the two brokers, and advertised.listeners; writes with acks=all fail where too few \
+    replicas reach any leader";
 
 /// A notice about followers. The core bounds their rate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +32,8 @@ pub enum LaneNotice {
     Unreachable(BrokerId, Address, PeerFailure),
     /// An unfenced broker responds neither to fetches nor to probes.
     LinkBroken(BrokerId, Address, PeerFailure),
+    /// The link is still broken after the time in which a dead broker is fenced.
+    LinkStaysBroken(BrokerId, Address, PeerFailure),
     /// The metadata have no address of a leader for the inter-broker listener.
     NoAddress(BrokerId, String),
     /// A leader responds again.
