@@ -35,6 +35,10 @@ const CAMPAIGN_MS: u64 = 40;
 const QUIET_MS: u64 = 1_000;
 const REPEAT_MS: u64 = 60_000;
 
+/// A quorum that has had no leader for so many milliseconds is not just failing over. Only then is
+/// `corelog cluster recover` advised, which can lose metadata.
+pub const LASTING_OUTAGE_MS: u64 = 30_000;
+
 /// The most callers that are asked in return.
 const MAX_CALLERS: usize = 8;
 
@@ -45,6 +49,8 @@ pub struct Forming {
     /// The last members of a quorum that have asked this node.
     callers: VecDeque<Address>,
     since: Instant,
+    /// The last time at which no majority was known to be missing.
+    had_majority: Instant,
     responses: Responses,
     /// When each address is asked next; `None` while a request is in flight.
     due: BTreeMap<Address, Option<Instant>>,
@@ -73,6 +79,7 @@ impl Forming {
             configured,
             callers: VecDeque::new(),
             since: now,
+            had_majority: now,
             responses,
             due,
             campaigned: None,
@@ -120,6 +127,11 @@ impl Forming {
                 true => verdict.action = None,
                 false => self.campaigned = Some(now),
             }
+        }
+        if !verdict.notices.iter().any(FormingNotice::lacks_majority) {
+            self.had_majority = now;
+        } else if now.ms_since(self.had_majority) >= LASTING_OUTAGE_MS {
+            verdict.notices.push(FormingNotice::LastingOutage);
         }
         self.keep_due_notices(now, &mut verdict.notices);
         let latest = now.plus_ms(self.interval_ms(now));

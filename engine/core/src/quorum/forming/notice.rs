@@ -45,6 +45,8 @@ pub enum FormingNotice {
     NoMetadata,
     /// The quorum has no leader, so many voters, and these do not respond.
     NoMajority(usize, Vec<Asked>),
+    /// A majority has been missing for longer than a failover or a restart takes.
+    LastingOutage,
 }
 
 impl FormingNotice {
@@ -59,10 +61,17 @@ impl FormingNotice {
             | NotVoter(..)
             | NotVoterWithoutLeader
             | NoMetadata
+            | LastingOutage
             | NoMajority(..) => Severity::Warning,
             WrongNode(..) | OtherVoters(..) | OtherCluster(..) | OtherQuorum(_) | OnlyJoins(_)
             | UnusedSeed(_) | SeveralSeeds(_) => Severity::Error,
         }
+    }
+
+    /// Whether too few voters may be left for an election.
+    pub(super) fn lacks_majority(&self) -> bool {
+        use FormingNotice::*;
+        matches!(self, NoMajority(..) | NotVoterWithoutLeader | VoterLost(_))
     }
 
     /// Whether it is normal for a moment during a start or an election.
@@ -118,17 +127,19 @@ impl FormingNotice {
                  `corelog cluster add-voter {} --address {address} --controller {leader}`",
                 id.0
             ),
-            NotVoterWithoutLeader => format!(
+            NotVoterWithoutLeader => {
                 "this node is not a voter of the controller quorum, and cannot become one while \
-                 the quorum has no leader. Start a majority of its voters. {RECOVER}"
-            ),
+                 the quorum has no leader. Start a majority of its voters"
+                    .to_owned()
+            }
+            LastingOutage => format!("the controller quorum still has no leader. {RECOVER}"),
             NoMetadata => "this node has joined a controller quorum, but no node that responds \
                  has its metadata. Start the other voters. If the cluster is new and the node that \
                  formed it has lost its disk, start all nodes with empty data directories"
                 .to_owned(),
             NoMajority(voters, missing) => format!(
                 "the controller quorum has no leader: it needs {} of its {voters} voters, and is \
-                 waiting for {}. {RECOVER}",
+                 waiting for {}",
                 voters / 2 + 1,
                 missing.iter().map(node).collect::<Vec<_>>().join(", ")
             ),
@@ -176,7 +187,7 @@ impl FormingNotice {
             ),
             VoterLost(asked) => format!(
                 "{NOT_FORMED}: {} has lost its quorum directory, so the cluster has had a quorum \
-                 before. Start the other voters. {RECOVER}",
+                 before. Start the other voters",
                 node(asked)
             ),
             SeveralSeeds(nodes) => format!(

@@ -263,3 +263,21 @@ fn a_caller_is_asked_in_return_only_by_a_node_that_knows_its_cluster() {
         assert_eq!(forming.step(Instant(0), &own).ask.contains(&address(7)), is_asked);
     }
 }
+
+#[test]
+fn a_recovery_is_advised_only_after_a_majority_has_been_missing_for_long() {
+    for (returns_at_s, expected) in [(2, &[][..]), (29, &[]), (100, &[30, 90])] {
+        let mut forming = Forming::new(Instant(0), Vec::new());
+        let mut advised = Vec::new();
+        for second in 0..130 {
+            let now = Instant(0).plus_ms(second * 1_000);
+            let status = if second < returns_at_s { Err("refused".into()) } else { Ok(idle(2)) };
+            forming.responded(now, address(2), status);
+            let notices = forming.step(now, &idle(1)).verdict.notices;
+            if notices.iter().any(|notice| notice.to_string().contains("cluster recover")) {
+                advised.push(second);
+            }
+        }
+        assert_eq!(advised, expected, "a second voter returns after {returns_at_s} s");
+    }
+}
