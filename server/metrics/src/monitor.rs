@@ -29,7 +29,7 @@ use super::shares::GroupTotals;
 use super::telemetry::Telemetry;
 use super::traffic::Counts;
 pub use certificates::Certificates;
-pub use findings::FindingSource;
+pub use findings::{FindingSource, ShardFindings};
 pub use ping::Pings;
 
 /// Questions that wait for one shard.

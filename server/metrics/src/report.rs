@@ -1,5 +1,6 @@
 //! How the broker is at one moment: the bodies of `/readyz` and `/status`.
 
+use corelog_core::finding::INTERNAL_TOPICS;
 use serde::{Deserialize, Serialize};
 
 /// What is checked.
@@ -146,7 +147,21 @@ pub struct Affected {
 impl Affected {
     pub(super) fn add(&mut self, topic: &str, partition: u32) {
         self.count += 1;
-        self.example.get_or_insert_with(|| format!("{topic}-{partition}"));
+        keep_example(&mut self.example, topic, partition);
+    }
+}
+
+/// Whether `TOPIC-PARTITION` names a partition of an internal topic.
+#[must_use]
+pub fn is_internal_partition(name: &str) -> bool {
+    name.rsplit_once('-').is_some_and(|(topic, _)| INTERNAL_TOPICS.contains(&topic))
+}
+
+/// Keeps the first partition of a user's topic, or else the first partition.
+pub(super) fn keep_example(example: &mut Option<String>, topic: &str, partition: u32) {
+    let gives_way = |kept: &str| is_internal_partition(kept) && !INTERNAL_TOPICS.contains(&topic);
+    if example.as_deref().is_none_or(gives_way) {
+        *example = Some(format!("{topic}-{partition}"));
     }
 }
 

@@ -78,6 +78,7 @@ const OURS: &[&str] = &[
     "replica_memory_bytes",
     "purged_offset",
     "include_findings",
+    "reserved_bytes",
     "core",
     "oldest_offset",
     "oldest_bytes",

@@ -1,15 +1,18 @@
 //! Facts about the followers of a shard, for metrics.
 
 use crate::finding::Findings;
-use crate::id::Offset;
+use crate::id::{DirectoryIndex, Offset};
+use crate::io::disk::Intake;
 use crate::io::share::ShareCounts;
 use crate::metadata::image::Address;
 
 /// The part of one shard in a cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterFacts {
     /// The findings of the shard, also on a single node.
     pub findings: Findings,
+    /// Its disk, also on a single node.
+    pub disk: DiskFacts,
     /// Its followers.
     pub followers: FollowerFacts,
     /// Its share-partitions, also on a single node.
@@ -41,4 +44,15 @@ pub struct FollowerFacts {
     pub fetched_bytes: u64,
     /// Logs truncated, or restarted at the leader's log start offset.
     pub truncations: u64,
+}
+
+/// What a shard knows of the space in its data directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DiskFacts {
+    /// The shard's directory.
+    pub directory: DirectoryIndex,
+    /// Whether producers are refused.
+    pub intake: Intake,
+    /// Producers are refused while fewer bytes than these are free.
+    pub reserved_bytes: u64,
 }

@@ -94,6 +94,9 @@ impl QuorumController {
             event => notify(leadership.as_mut(), event, cx),
         }
         leadership.iter_mut().for_each(|leadership| leadership.release_held(cx));
+        let is_leaderless = leadership.is_none() && cx.node.leader.voter.is_none();
+        let since = cx.node.leaderless_since.unwrap_or(now.instant);
+        cx.node.leaderless_since = is_leaderless.then_some(since);
     }
 
     /// When [`Event::Timer`] is due.
@@ -159,6 +162,7 @@ fn serve(
                 id: cx.node.own.id,
                 is_active,
                 leader: if is_active { cx.node.as_leader() } else { cx.node.leader.clone() },
+                leaderless_ms: cx.node.leaderless_since.map_or(0, |at| cx.now.instant.ms_since(at)),
                 voters: cx.node.voters.clone(),
                 image: cx.node.image.clone(),
                 counters: cx.node.counters,

@@ -229,6 +229,8 @@ pub struct ControllerStatus {
     pub is_active: bool,
     /// The leader that it knows.
     pub leader: Leader,
+    /// For how many milliseconds it has known no leader; 0 while it knows one.
+    pub leaderless_ms: u64,
     /// The committed voters; empty until this node has joined a quorum.
     pub voters: VoterSet,
     /// The committed metadata; empty until then.

@@ -1,17 +1,18 @@
 //! Collects the findings of a shard's machines.
 
-use crate::finding::{Finding, Findings};
+use crate::finding::{Finding, Findings, INTERNAL_TOPICS};
 use crate::io::context::Context;
 use crate::lifecycle::Lifecycle;
 use crate::shard::Shard;
-use crate::storage::{add_backlog_findings, tombstones};
+use crate::storage::{self, tombstones};
 
 impl Shard {
     pub(super) fn findings(&self, cx: &Context<'_>) -> Findings {
-        let mut findings = Findings::default();
+        let internal = INTERNAL_TOPICS.iter().filter_map(|name| cx.placement.image().topic(name));
+        let mut findings = Findings::new(internal.map(|topic| topic.id).collect());
         self.lifecycle.iter().for_each(|one| one.links().add_findings(&mut findings));
         tombstones::add_findings(self.partitions.storage(), &cx.placement, &mut findings);
-        add_backlog_findings(self.partitions.storage(), &mut findings);
+        storage::add_findings(self.partitions.storage(), &cx.placement, &mut findings);
         self.watch.iter().for_each(|watch| watch.findings(&mut findings));
         self.repairs.add_findings(&mut findings, cx);
         self.lanes.revival().add_findings(&mut findings);

@@ -2,7 +2,7 @@
 
 use crate::id::{EffectId, Offset, Ticket};
 use crate::io::context::Context;
-use crate::io::followers::ClusterFacts;
+use crate::io::followers::{ClusterFacts, DiskFacts};
 use crate::io::notice::observer::ObserverFailure;
 use crate::io::peer::{PeerFailure, PeerResponse};
 use crate::io::request::Reply;
@@ -37,7 +37,12 @@ impl Shard {
     pub(super) fn report_facts(&self, ticket: Ticket, cx: &mut Context<'_>) {
         let observer = self.observer_status();
         let (dead_letters, dropped_dead_letters) = self.dead_letters.counts();
+        let directory = cx.placement.directory_of(cx.shard);
+        let shards = cx.placement.shards_of(directory).len() as u16;
+        let reserved_bytes = self.applying.limits().reserved_disk_bytes(shards);
+        let intake = self.partitions.storage().intake();
         let facts = ClusterFacts {
+            disk: DiskFacts { directory, intake, reserved_bytes },
             shares: self.delivery.counts(),
             dead_letters,
             dropped_dead_letters,

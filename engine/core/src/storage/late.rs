@@ -3,8 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use crate::finding::{Finding, Findings};
 use crate::id::{Instant, Offset, ProducerId, TopicPartition};
 use crate::io::effect::{LateTransaction, Notice};
+use crate::log::Log;
 use crate::storage::LogSlot;
 
 /// Milliseconds more than the longest timeout (Kafka's `LATE_TRANSACTION_BUFFER_MS`).
@@ -53,6 +55,31 @@ impl OpenTransactions {
         }
         found.is_told = true;
         Some(Notice::LateTransaction(LateTransaction { partition, producer, first, ms }))
+    }
+
+    /// Names the late transactions that are still open in the logs that this broker leads.
+    pub(super) fn add_findings<'a>(
+        &self,
+        led: impl Fn(LogSlot) -> Option<&'a Log>,
+        findings: &mut Findings,
+    ) {
+        let late = self.found.iter().filter(|(_, found)| found.is_told);
+        let open = late.filter_map(|(slot, found)| {
+            let log = led(*slot)?;
+            let (first, open) = log.producers().oldest_open()?;
+            (first == found.first).then_some((log.partition(), first, open.producer.0))
+        });
+        findings.add_all(Vec::from_iter(open).into_iter().map(|(partition, first, producer)| {
+            let problem = format!(
+                "a transaction has outlived transaction.max.timeout.ms, and read_committed \
+                 consumers wait at offset {first}"
+            );
+            let remedy = format!(
+                "find its transactional id, if any, with `corelog transaction list --producer \
+                 {producer}`, and end the transaction with `corelog transaction abort`"
+            );
+            Finding::fault("transaction_hanging", problem, remedy).of(partition)
+        }));
     }
 
     /// A log is no more.

@@ -101,7 +101,7 @@ use suspects::Suspects;
 pub(crate) use append::{Admission, Appending, Source};
 pub(crate) use commit::headroom::headroom;
 pub(crate) use index::awaits_index;
-pub(crate) use machines::add_backlog_findings;
+pub(crate) use machines::add_findings;
 pub(crate) use memory::{CACHING_STEPS, Share, caching_step};
 pub(crate) use repair::RepairView;
 pub(crate) use suspects::{next_suspect, suspect};

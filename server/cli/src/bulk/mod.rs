@@ -20,7 +20,7 @@ use crate::failure::Failure;
 /// Partitions in one request: far fewer than a broker has the memory to answer.
 pub(crate) const PARTITIONS_PER_REQUEST: usize = 10_000;
 /// Groups or transactional ids in one request. Each may have thousands of partitions.
-const NAMES_PER_REQUEST: usize = 250;
+pub(crate) const NAMES_PER_REQUEST: usize = 250;
 
 /// A partition: its topic's position in the list of topics, and its index.
 pub(crate) type PartitionKey = (usize, i32);

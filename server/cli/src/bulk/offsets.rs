@@ -51,7 +51,11 @@ pub(crate) fn find(
     found
 }
 
-fn request(topics: &[Topic], partitions: &[PartitionKey], end: End) -> ListOffsetsRequest {
+pub(crate) fn request(
+    topics: &[Topic],
+    partitions: &[PartitionKey],
+    end: End,
+) -> ListOffsetsRequest {
     let timestamp = if end == End::Earliest { EARLIEST } else { LATEST };
     let partition =
         |partition_index| ListOffsetsPartition { partition_index, timestamp, ..Default::default() };

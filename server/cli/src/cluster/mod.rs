@@ -23,6 +23,7 @@ use std::fmt::Display;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use corelog_metrics::report::is_internal_partition;
 use serde::Serialize;
 
 use crate::client::ClientArguments;
@@ -104,11 +105,13 @@ fn ids(nodes: impl IntoIterator<Item = i32>) -> String {
     if words.is_empty() { "-".to_owned() } else { words.join(",") }
 }
 
-/// `2 partitions (t-0, t-1)`, with the first few names.
+/// `2 partitions (t-0, t-1)`, with the first few names, and users' topics first.
 fn some_partitions(names: &[String]) -> String {
     const NAMED: usize = 5;
     let more = if names.len() > NAMED { ", ..." } else { "" };
     let count = crate::output::counted(names.len(), "partition");
+    let mut names = Vec::from_iter(names.iter().map(String::as_str));
+    names.sort_by_key(|name| is_internal_partition(name));
     format!("{count} ({}{more})", names[..names.len().min(NAMED)].join(", "))
 }
 

@@ -93,16 +93,19 @@ pub(crate) struct Disks {
 }
 
 /// One data directory, with the logs that were described.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub(super) struct Directory {
-    path: String,
+    pub(super) path: String,
     online: bool,
     cordoned: bool,
     replicas: usize,
-    bytes: u64,
+    pub(super) bytes: u64,
     /// Of its file system; null if the broker does not say.
-    free_bytes: Option<u64>,
-    total_bytes: Option<u64>,
+    pub(super) free_bytes: Option<u64>,
+    pub(super) total_bytes: Option<u64>,
+    /// Producers are refused while fewer bytes are free; 0 if the broker does not say.
+    #[serde(skip)]
+    pub(super) reserved_bytes: u64,
 }
 
 impl Directory {
@@ -117,6 +120,7 @@ impl Directory {
             bytes: sizes.fold(0, u64::saturating_add),
             free_bytes: u64::try_from(described.usable_bytes).ok(),
             total_bytes: u64::try_from(described.total_bytes).ok(),
+            reserved_bytes: u64::try_from(described.reserved_bytes).unwrap_or(0),
         }
     }
 }
@@ -235,6 +239,8 @@ pub(super) struct View {
     /// The nodes with which it waits to form a quorum.
     pub(super) initial_voters: BTreeMap<i32, String>,
     pub(super) defaults: Option<Configs>,
+    /// Whether it has known no leader for longer than a failover takes.
+    pub(super) has_lasting_outage: bool,
 }
 
 impl View {
@@ -265,7 +271,7 @@ impl View {
             leader: (response.controller_id >= 0).then_some(response.controller_id),
             voters: voters.map(|one| (one.broker_id, address(&one.host, one.port))).collect(),
             initial_voters,
-            defaults: None,
+            ..View::default()
         })
     }
 }

@@ -3,6 +3,7 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use corelog_core::finding::LEADERLESS;
 use corelog_wire::messages::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, PartitionRequest, ReplicaState, TopicRequest,
 };
@@ -74,11 +75,7 @@ impl Replica {
 impl Quorum {
     /// Asks the leader, or a broker that forwards to it.
     pub(crate) fn describe(node: &mut Connection) -> Result<Quorum, Failure> {
-        let topics = vec![TopicRequest {
-            topic_name: Str::from_static("__cluster_metadata"),
-            partitions: vec![PartitionRequest { partition_index: 0 }],
-        }];
-        Quorum::new(node.call(&DescribeQuorumRequest { topics })?)
+        Quorum::new(node.call(&request())?)
     }
 
     /// The same, where a voter is silent unless the leader hears from it from now on. A recent
@@ -168,6 +165,20 @@ impl Quorum {
     pub(super) fn healthy_without(&self, id: i32) -> usize {
         self.voters.iter().filter(|voter| voter.id != id && voter.is_healthy()).count()
     }
+}
+
+fn request() -> DescribeQuorumRequest {
+    let topics = vec![TopicRequest {
+        topic_name: Str::from_static("__cluster_metadata"),
+        partitions: vec![PartitionRequest { partition_index: 0 }],
+    }];
+    DescribeQuorumRequest { topics }
+}
+
+/// Whether this controller has known no leader for longer than a failover takes.
+pub(super) fn has_lasting_outage(controller: &mut Connection) -> bool {
+    let response = controller.call(&request());
+    response.is_ok_and(|response| response.findings.iter().any(|one| one.kind == LEADERLESS))
 }
 
 pub(super) fn majority(voters: usize) -> usize {

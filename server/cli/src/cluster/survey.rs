@@ -12,7 +12,7 @@ use corelog_wire::messages::describe_cluster::{DescribeClusterRequest, DescribeC
 
 use super::configs::{self, Configs, Kind, MIN_ISR, THROTTLED_REPLICAS};
 use super::nodes::{self, BULK, Report, View, symptom};
-use super::quorum::{Quorum, State};
+use super::quorum::{Quorum, State, has_lasting_outage};
 use super::reassignments::Open;
 use crate::client::{Cluster, Connection, Partition, Topic, address, topics_at};
 use crate::embedded::inherit;
@@ -414,6 +414,12 @@ fn view_at(address: &str, cluster_id: Option<&str>) -> Result<View, Failure> {
         Some((found, expected)) if found != expected => {
             Err(Failure::Declined(format!("{address} belongs to cluster {found}")))
         }
-        _ => Ok(View { defaults: nodes::defaults(&mut controller).ok(), ..view }),
+        _ => Ok(View {
+            has_lasting_outage: view.is_corelog
+                && view.leader.is_none()
+                && has_lasting_outage(&mut controller),
+            defaults: nodes::defaults(&mut controller).ok(),
+            ..view
+        }),
     }
 }

@@ -19,13 +19,13 @@ use crate::failure::{Failure, check};
 const SEVERAL_FROM: i16 = 8;
 
 /// The offset of the next record to read, by topic and partition.
-pub(super) type Committed = BTreeMap<(String, i32), i64>;
+pub(crate) type Committed = BTreeMap<(String, i32), i64>;
 
 /// The names of topics by their ids.
-pub(super) struct TopicNames<'a>(BTreeMap<[u8; 16], &'a str>);
+pub(crate) struct TopicNames<'a>(BTreeMap<[u8; 16], &'a str>);
 
 impl TopicNames<'_> {
-    pub(super) fn new(topics: &[Topic]) -> TopicNames<'_> {
+    pub(crate) fn new(topics: &[Topic]) -> TopicNames<'_> {
         TopicNames(topics.iter().map(|topic| (topic.id.0, &*topic.name)).collect())
     }
 }
@@ -52,7 +52,7 @@ pub(super) fn find(
 }
 
 /// The same for each of these groups, from their coordinator, in one request if it can.
-pub(super) fn find_all(
+pub(crate) fn find_all(
     broker: &mut Connection,
     groups: &[&str],
     names: &TopicNames<'_>,

@@ -9,7 +9,7 @@
 //! - [`dead_letters`]: the records that a share group has given up
 
 mod assignment;
-mod committed;
+pub(crate) mod committed;
 mod dead_letters;
 mod members;
 mod rebalances;

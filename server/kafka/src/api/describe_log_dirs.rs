@@ -7,7 +7,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use corelog_core::acl::Operation;
-use corelog_core::finding::Findings;
 use corelog_core::id::{DirectoryIndex, TopicPartition};
 use corelog_core::io::request::{Described, FutureLog};
 use corelog_core::log::ReadError;
@@ -15,6 +14,7 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
 use corelog_drive::{Answer, Close};
 use corelog_metrics::activity::signed;
+use corelog_metrics::monitor::ShardFindings;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsRequest,
@@ -87,11 +87,12 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
         let failed = |error_code| VerifiedRange { error_code, ..VerifiedRange::default() };
         verified = Some(verification::verify(&call, range).await.unwrap_or_else(failed));
     }
-    let mut found = Findings::default();
+    let mut found = ShardFindings::default();
     if request.include_findings {
         let monitor = broker.monitor.clone();
         found = monitor.shard_findings().await;
-        found.merge(broker.shard.offload(move || monitor.file_findings()).await);
+        let of_shards = found.findings;
+        found.findings = broker.shard.offload(move || monitor.with_file_findings(of_shards)).await;
     }
     let report = match request.activity {
         Some(query) => Some(activity::prepare(&mut call, query).await),
@@ -108,12 +109,13 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
         let result = |Directory { path, online, is_cordoned }| match online {
             Some(index) => DescribeLogDirsResult {
                 is_cordoned,
+                reserved_bytes: found.reserved_bytes.get(&index).copied().map_or(0, signed),
                 ..described(&path, topics.remove(&index).unwrap_or_default())
             },
             None => offline(&path),
         };
         let results = directories.into_iter().map(result).collect();
-        let findings = findings::rows(&found);
+        let findings = findings::rows(&found.findings);
         DescribeLogDirsResponse {
             results,
             findings,

@@ -1,6 +1,8 @@
 //! DescribeQuorum, and DescribeCluster for controllers (KIP-919).
 
+use corelog_core::finding::{Finding, Findings, LEADERLESS};
 use corelog_core::metadata::name::CLUSTER_METADATA;
+use corelog_core::quorum::forming::LASTING_OUTAGE_MS;
 use corelog_core::quorum::request::{
     ControllerStatus, Leader, QuorumDescription, ReplicaProgress, Request, Response,
 };
@@ -40,7 +42,9 @@ impl ControllerHandler for DescribeQuorumRequest {
             Ok(Response::DescribeQuorum(quorum)) => Ok(described(&quorum)),
             Ok(other) => unreachable!("DescribeQuorum has the response {other:?}"),
             Err(error) if error.code == ErrorCode::NotController => {
-                Ok(not_leader(Some(&call.status().await?.leader)))
+                let status = call.status().await?;
+                let findings = findings::rows(&lasting_outage(&status));
+                Ok(DescribeQuorumResponse { findings, ..not_leader(Some(&status.leader)) })
             }
             Err(error) => Err(error),
         }
@@ -84,6 +88,16 @@ fn described(quorum: &QuorumDescription) -> DescribeQuorumResponse {
     };
     let response = of_metadata(part, quorum.voters.iter().map(|(voter, _)| voter));
     DescribeQuorumResponse { findings: findings::rows(&quorum.findings), ..response }
+}
+
+/// Lets `corelog cluster status` tell an outage from a failover.
+fn lasting_outage(status: &ControllerStatus) -> Findings {
+    let mut found = Findings::default();
+    if status.leaderless_ms >= LASTING_OUTAGE_MS {
+        let problem = format!("no leader has been known for {} s", status.leaderless_ms / 1_000);
+        found.add(Finding::fault(LEADERLESS, problem, "start the missing voters"));
+    }
+    found
 }
 
 /// Unlike Kafka's, it names the leader, if this node knows one.

@@ -1,7 +1,7 @@
 //! Lag in seconds: the age of the first committed batch that a group has not read, by the batch's
 //! header. Aborted batches, markers and batches that compaction has emptied are skipped.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::iter;
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ use tokio::time::timeout;
 use super::disk;
 use super::groups::{Lag, PartitionLag};
 use super::leaders::Leaders;
+use super::rotation::Rotation;
 use crate::monitor::Shards;
 
 /// How long a scrape reads headers. The next one need not read the same ones again.
@@ -65,16 +66,25 @@ enum Progress {
 pub(super) struct Ages(HashMap<(TopicPartition, Offset), Progress>);
 
 impl Ages {
-    /// Fills in the seconds of partitions and groups.
+    /// Fills in the seconds of partitions and groups. A rotation limits the reads.
     pub(super) async fn fill(
         &mut self,
         shards: &Shards,
         leaders: Option<(&mut Leaders, &Image)>,
         now: Timestamp,
         lag: &mut Lag,
+        rotation: Option<&mut Rotation>,
     ) {
-        let searches = self.resume(now, &mut lag.partitions).into_iter();
-        let (remote, local) = searches.partition(|search| search.lag.is_remote);
+        let position = |lag: &PartitionLag| (lag.partition, lag.next);
+        let all = Vec::from_iter(lag.partitions.iter().map(position));
+        let mut searches = self.resume(now, &mut lag.partitions);
+        if let Some(rotation) = rotation {
+            let unknown: HashSet<_> = searches.iter().map(|search| position(search.lag)).collect();
+            let behind = Vec::from_iter(all.into_iter().map(|one| (one, unknown.contains(&one))));
+            let mut chosen = rotation.choose(&behind);
+            searches.retain(|search| chosen.remove(&position(search.lag)));
+        }
+        let (remote, local) = searches.into_iter().partition(|search| search.lag.is_remote);
         let filled = timeout(PATIENCE, async {
             let mut is_complete = self.search_here(shards, now, local).await;
             if let Some((leaders, image)) = leaders {
@@ -83,6 +93,13 @@ impl Ages {
             is_complete
         });
         lag.is_complete &= filled.await == Ok(true);
+        // Groups at the same position share one read.
+        let read = lag.partitions.iter().filter(|one| one.records > 0);
+        let read: HashMap<_, _> =
+            read.filter_map(|one| Some((position(one), one.seconds?))).collect();
+        for partition in &mut lag.partitions {
+            partition.seconds = partition.seconds.or(read.get(&position(partition)).copied());
+        }
         let mut oldest: HashMap<&str, f64> = HashMap::new();
         for partition in lag.partitions.iter().filter(|partition| partition.records > 0) {
             if let Some(seconds) = partition.seconds {

@@ -11,11 +11,12 @@ use tokio::time::timeout;
 use super::ages::Ages;
 use super::averages::Averages;
 use super::controller::{self, ControllerScrape};
-use super::groups::{self, Lag};
+use super::groups::{self, Lag, Listed};
 use super::leaders::Leaders;
 use super::logs::{self, Logs};
 use super::process::Process;
 use super::request_times::RequestTimes;
+use super::rotation::Rotation;
 use super::{counters, disk, health, replication};
 use crate::monitor::{Certificates, Monitor, PATIENCE, Question, Shards, Snapshot};
 use crate::report::{Check, Health, Problem, Status, Summary};
@@ -141,13 +142,13 @@ impl Collector {
         counters::with_clients(shards, traffic).await
     }
 
-    /// The lag of groups, with the seconds of so many partitions, and the bytes of all logs.
-    pub(super) async fn backlog(&self, aged: usize) -> Result<(Lag, u64), Problem> {
+    /// The lag of groups, with the seconds that the rotation reads, and the bytes of all logs.
+    pub(super) async fn backlog(&self, rotation: &mut Rotation) -> Result<(Lag, u64), Problem> {
         let shards = self.monitor.shards()?;
         let mut previous = self.previous.lock().await;
         let first = shards.ask(0, Question::Snapshot).await?;
         let logs = logs::survey(shards, &first.image, self.is_clustered, 0).await?;
-        Ok((self.lag(shards, &first, &logs, &mut previous, aged).await?, logs.bytes))
+        Ok((self.lag(shards, &first, &logs, &mut previous, Some(rotation)).await?, logs.bytes))
     }
 
     /// The health, and the summary of a broker whose shards can be asked.
@@ -188,7 +189,7 @@ impl Collector {
         let mut logs = logs::survey(shards, image, self.is_clustered, self.max_series).await?;
         counters::count_partitions(&mut traffic, &logs, image);
         logs.queues = replication::complete(shards, &snapshots, &mut logs.replication).await?;
-        let lag = self.lag(shards, &snapshots[0], &logs, &mut previous, usize::MAX).await?;
+        let lag = self.lag(shards, &snapshots[0], &logs, &mut previous, None).await?;
         let mut directories = health::directories(shards).await?;
         for directory in &mut directories {
             if directory.online {
@@ -239,9 +240,9 @@ impl Collector {
     /// Without those of shards or disks that do not respond.
     async fn findings(&self) -> Findings {
         let monitor = self.monitor.clone();
-        let mut findings = timeout(PATIENCE, monitor.shard_findings()).await.unwrap_or_default();
-        findings.merge(disk::call(move || Some(monitor.file_findings())).await.unwrap_or_default());
-        findings
+        let found = timeout(PATIENCE, monitor.shard_findings()).await.unwrap_or_default().findings;
+        let of_shards = found.clone();
+        disk::call(move || Some(monitor.with_file_findings(found))).await.unwrap_or(of_shards)
     }
 
     async fn lag(
@@ -250,15 +251,16 @@ impl Collector {
         Snapshot { image, now, .. }: &Snapshot,
         logs: &Logs,
         Previous { ages, leaders, .. }: &mut Previous,
-        aged: usize,
+        rotation: Option<&mut Rotation>,
     ) -> Result<Lag, Problem> {
         if let Some(leaders) = leaders {
             leaders.forget_failures();
         }
         let (topic, most) = (self.offsets_topic, self.max_series);
-        let mut lag = groups::survey(shards, image, logs, leaders.as_mut(), topic, most).await?;
-        lag.partitions.truncate(aged);
-        ages.fill(shards, leaders.as_mut().zip(Some(&**image)), now.wall, &mut lag).await;
+        let listed = if rotation.is_some() { Listed::Behind } else { Listed::Largest };
+        let mut lag =
+            groups::survey(shards, image, logs, leaders.as_mut(), topic, most, listed).await?;
+        ages.fill(shards, leaders.as_mut().zip(Some(&**image)), now.wall, &mut lag, rotation).await;
         Ok(lag)
     }
 }

@@ -31,6 +31,18 @@ const GROUPS_AT_ONCE: usize = 8;
 /// Share-partitions whose start offsets are asked for at a time.
 const SUMMARIES_AT_ONCE: usize = 250;
 
+/// The most partitions of [`Listed::Behind`].
+const MOST_BEHIND: usize = 50_000;
+
+/// The partitions that a survey lists.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Listed {
+    /// As many as groups, with or without a lag.
+    Largest,
+    /// All in which a group is behind.
+    Behind,
+}
+
 /// How far a group is behind in a partition.
 pub struct PartitionLag {
     pub group: Arc<str>,
@@ -91,11 +103,12 @@ struct Survey<'a> {
     topics: Largest<u64, TopicLag>,
     /// The worst partition of each group comes before all others, so that each group has an age.
     partitions: Largest<(bool, u64), PartitionLag>,
+    listed: Listed,
     records: u64,
     is_complete: bool,
 }
 
-/// Asks this broker's coordinators, and lists at most so many groups, topics and partitions.
+/// Asks this broker's coordinators, and lists at most so many groups and topics.
 pub(super) async fn survey(
     shards: &Shards,
     image: &Arc<Image>,
@@ -103,8 +116,10 @@ pub(super) async fn survey(
     leaders: Option<&mut Leaders>,
     offsets_topic: &str,
     most: usize,
+    listed: Listed,
 ) -> Result<Lag, Problem> {
-    let (groups, topics, partitions) = (Largest::new(most), Largest::new(most), Largest::new(most));
+    let (groups, topics) = (Largest::new(most), Largest::new(most));
+    let partitions = Largest::new(if listed == Listed::Behind { MOST_BEHIND } else { most });
     let (remote, records, is_complete) = (Ranges::new(), 0, true);
     let mut survey = Survey {
         shards,
@@ -116,6 +131,7 @@ pub(super) async fn survey(
         groups,
         topics,
         partitions,
+        listed,
         records,
         is_complete,
     };
@@ -314,6 +330,7 @@ impl Survey<'_> {
         let (group, has_members) = (group.to_string(), of.state != GroupState::Empty);
         let members = of.members as u64;
         self.groups.add(records, GroupLag { group, has_members, members, records, seconds });
+        lags.retain(|lag| lag.records > 0 || self.listed == Listed::Largest);
         lags.sort_by_key(|lag| Reverse(lag.records));
         for (rank, lag) in lags.into_iter().enumerate() {
             self.partitions.add((rank == 0 && lag.records > 0, lag.records), lag);

@@ -13,7 +13,7 @@ use super::largest::Largest;
 use super::leaders::Ranges;
 use super::replication::Leadership;
 use crate::monitor::Shards;
-use crate::report::{Problem, Replication};
+use crate::report::{Problem, Replication, keep_example};
 use crate::shares::QueueTotals;
 
 /// Partitions of one request to the engine: a fraction of a millisecond.
@@ -130,7 +130,7 @@ async fn count_offline(
         for ((topic, partition), result) in some.iter().zip(all) {
             if matches!(result, Err(ReadError::Offline)) {
                 logs.offline += 1;
-                logs.first_offline.get_or_insert_with(|| format!("{topic}-{}", partition.index.0));
+                keep_example(&mut logs.first_offline, topic, partition.index.0);
             }
         }
     }

@@ -15,6 +15,7 @@ mod process;
 mod recorder;
 mod replication;
 mod request_times;
+mod rotation;
 
 pub(super) use averages::Average;
 pub use collector::{Collector, NodeScrape, Scrape};

@@ -19,11 +19,12 @@ use tokio::time::sleep;
 use super::collector::Collector;
 use super::disk;
 use super::groups::Lag;
+use super::rotation::Rotation;
 use crate::activity::{Activity, Backlog, Lifetime, Measured, PERIOD_MS, signed};
 use crate::histogram::Histogram;
 use crate::label::is_shortened;
 use crate::monitor::{Monitor, Snapshot};
-use crate::report::{GroupLag, Problem};
+use crate::report::Problem;
 use crate::traffic::Counts;
 
 const PERIOD: Duration = Duration::from_millis(PERIOD_MS.unsigned_abs());
@@ -39,9 +40,6 @@ const WATCHED: Duration = Duration::from_secs(60);
 
 /// Groups that a survey ranks.
 pub const RANKED_GROUPS: usize = 1_000;
-
-/// Partitions whose lag in seconds a survey reads, each group's worst first. Each costs a read.
-const AGED_PARTITIONS: usize = 20;
 
 /// The most that the duration of an incomplete survey counts for. Such a survey may have waited
 /// for a node that hangs, and samples repeat its lag until the next survey.
@@ -180,8 +178,9 @@ impl Recorder {
         // The first survey precedes the second sample.
         sleep(PERIOD / 2).await;
         let (mut unwatched, mut incomplete) = (WATCHED, 0_u32);
+        let mut rotation = Rotation::default();
         loop {
-            let found = self.timed(Box::pin(self.collector.backlog(AGED_PARTITIONS))).await.ok();
+            let found = self.timed(Box::pin(self.collector.backlog(&mut rotation))).await.ok();
             let took = found.as_ref().map_or(Duration::ZERO, |(_, took)| *took);
             let is_complete = found.as_ref().is_some_and(|((lag, _), _)| lag.is_complete);
             incomplete = if is_complete { 0 } else { incomplete.saturating_add(1) };
@@ -217,19 +216,19 @@ impl Recorder {
 }
 
 fn backlog(lag: &Lag, log_bytes: u64) -> Backlog {
-    let lag_ms = |group: &GroupLag| group.seconds.map_or(-1, |seconds| (seconds * 1e3) as i64);
-    let behind = || lag.groups.iter().filter(|group| group.records > 0);
+    let lag_ms = |seconds: Option<f64>| seconds.map_or(-1, |seconds| (seconds * 1e3) as i64);
+    let behind = lag.groups.iter().filter(|group| group.records > 0);
     // The ACLs of a group cannot be found by a shortened name.
-    let groups = behind().filter(|group| !is_shortened(&group.group)).map(|group| LaggingGroup {
+    let groups = behind.filter(|group| !is_shortened(&group.group)).map(|group| LaggingGroup {
         name: group.group.as_str().into(),
         members: i32::try_from(group.members).unwrap_or(i32::MAX),
         records: signed(group.records),
-        lag_ms: lag_ms(group),
+        lag_ms: lag_ms(group.seconds),
     });
     Backlog {
         log_bytes: signed(log_bytes),
         records: signed(lag.records),
-        lag_ms: behind().map(lag_ms).max().unwrap_or(0),
+        lag_ms: lag.partitions.iter().map(|partition| lag_ms(partition.seconds)).max().unwrap_or(0),
         groups: groups.collect(),
         is_complete: lag.is_complete,
     }

@@ -53,6 +53,7 @@ fn active() -> ControllerStatus {
     ControllerStatus {
         id: voter(1, 1).id,
         is_active: true,
+        leaderless_ms: 0,
         leader: Leader { epoch: LeaderEpoch(9), voter: Some(voter(1, 1)) },
         voters: [voter(1, 1), voter(2, 2), voter(3, 3)].into(),
         image: image(&[1, 2, 2, -1]),

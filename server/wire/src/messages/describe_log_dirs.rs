@@ -67,6 +67,8 @@ messages! {
         total_bytes: i64 [4..] = -1,
         usable_bytes: i64 [4..] = -1,
         is_cordoned: bool [5..],
+        // Corelog's own, with the findings: producers are refused while fewer bytes are usable.
+        10_002 => reserved_bytes: i64 [2..],
     }
 
     /// The logs of one topic.

@@ -28,6 +28,8 @@ pub(super) struct Node {
     pub(super) voters: VoterSet,
     /// It never names this node.
     pub(super) leader: Leader,
+    /// Since when this node neither leads nor knows a leader.
+    pub(super) leaderless_since: Option<Instant>,
     /// The latest leader that this node has known, which may be itself.
     last_leader: Option<(LeaderEpoch, BrokerId)>,
     pub(super) last_commit: Instant,
@@ -60,6 +62,7 @@ impl Node {
             probes: Probes::default(),
             is_changing_voters: false,
             counters: ControllerCounters::default(),
+            leaderless_since: None,
             has_failed: false,
         }
     }

@@ -1,5 +1,6 @@
 //! The HTTP listener, and the commands that read it.
 
+mod cluster_status;
 mod commands;
 mod core_settings;
 mod cores;

@@ -2,17 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use super::Finding;
+use super::{Finding, disks};
 use crate::cluster::ids;
 use crate::cluster::survey::{Broker, Survey};
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
-    let mut findings: Vec<_> = survey.brokers.iter().filter_map(of_broker).collect();
+    let mut findings: Vec<_> =
+        survey.brokers.iter().filter_map(|one| of_broker(survey, one)).collect();
     for (id, _, report) in survey.reports() {
         findings.extend(report.disks.failed.iter().map(|path| {
             let problem = format!("directory {path} of broker {id} has failed");
-            Finding::fault("directory_failed", problem, "replace its disk, and restart the broker")
-                .about(id)
+            let remedy = "repair or replace its disk, and restart the broker; a new disk first \
+                          needs `corelog format --ignore-formatted`";
+            Finding::fault("directory_failed", problem, remedy).about(id)
         }));
     }
     let placed = survey.partitions().flat_map(|(_, partition)| &partition.replicas);
@@ -37,14 +39,16 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     findings
 }
 
-fn of_broker((id, broker): (&i32, &Broker)) -> Option<Finding> {
+fn of_broker(survey: &Survey, (id, broker): (&i32, &Broker)) -> Option<Finding> {
     let finding = match (&broker.report, broker.is_fenced) {
         (Ok(_), false) => return None,
         (Ok(_), true) => Finding::fault(
             "broker_fenced",
             format!("broker {id} runs, but is fenced"),
-            "wait if it is starting; else read its log, and check its disk and its way to the \
-             controllers",
+            disks::remedy(survey, [*id]).as_deref().unwrap_or(
+                "wait if it is starting; else read its log, and check its disk and its way to the \
+                 controllers",
+            ),
         ),
         (Err(why), true) => Finding::fault(
             "broker_fenced",

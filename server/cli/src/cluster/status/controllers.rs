@@ -1,6 +1,6 @@
 //! Findings about the quorum.
 
-use super::Finding;
+use super::{Finding, disks};
 use crate::cluster::quorum::{Quorum, Replica, State, majority};
 use crate::cluster::survey::Survey;
 use crate::cluster::voters::newcomer;
@@ -21,9 +21,12 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let count = quorum.voters.len();
     let heard = quorum.voters.iter().filter(|voter| voter.state != State::Silent).count();
     if heard < majority(count) {
-        findings.push(no_majority(format!("its leader hears {heard} of {count} voters")));
+        findings.push(no_majority(survey, format!("its leader hears {heard} of {count} voters")));
     }
-    findings.extend(quorum.voters.iter().filter_map(|voter| of_voter(survey, quorum, voter)));
+    findings.extend(quorum.voters.iter().filter_map(|voter| {
+        let found = of_voter(survey, quorum, voter)?;
+        Some(Finding { remedy: disks::remedy(survey, [voter.id]).unwrap_or(found.remedy), ..found })
+    }));
     if !survey.is_single_node() {
         findings.extend(non_voters(survey, quorum));
     }
@@ -72,15 +75,17 @@ fn no_leader(survey: &Survey) -> Finding {
         return Finding::fault(
             "no_controller",
             format!("a majority of the voters runs, but none is the active controller; {EFFECT}"),
-            "an election takes a second, or controller.quorum.restart.wait.ms after a restart \
-             while a voter is down; if this lasts, check the network between the voters",
+            disks::remedy(survey, voters.into_keys()).as_deref().unwrap_or(
+                "an election takes a second, or controller.quorum.restart.wait.ms after a restart \
+                 while a voter is down; if this lasts, check the network between the voters",
+            ),
         );
     }
     let count = match voters.len() {
         0 => "no voter responds".to_owned(),
         all => format!("{running} of {} can vote", counted(all, "voter")),
     };
-    no_majority(format!("{count} ({})", missing.join("; ")))
+    no_majority(survey, format!("{count} ({})", missing.join("; ")))
 }
 
 /// A new cluster: every controller that responds waits to form the quorum.
@@ -103,13 +108,23 @@ fn not_formed(survey: &Survey) -> Option<Finding> {
     Some(Finding::fault("no_majority", format!("the quorum has not formed, {cause}"), remedy))
 }
 
-fn no_majority(evidence: String) -> Finding {
-    Finding::fault(
-        "no_majority",
-        format!("the quorum has no majority: {evidence}; {EFFECT}"),
-        "start the missing voters; if they are lost for good, `corelog cluster recover` restarts a \
-         Corelog quorum from a survivor",
-    )
+/// A recovery can lose metadata, so only a survivor's report of a lasting outage advises one.
+fn no_majority(survey: &Survey, evidence: String) -> Finding {
+    let control = &survey.control;
+    let voters = control.voters();
+    let runs = |at: &Option<String>| control.view_of(at.as_ref()).is_some_and(Result::is_ok);
+    let remedy = if control.quorum.is_some() && voters.values().all(runs) {
+        let wait = "all voters run; if this lasts, check the network between the voters";
+        disks::remedy(survey, voters.into_keys()).unwrap_or_else(|| wait.to_owned())
+    } else if control.views().any(|view| view.has_lasting_outage && !view.voters.is_empty()) {
+        "start the missing voters; if they are lost for good, `corelog cluster recover` restarts \
+         the quorum from a survivor"
+            .to_owned()
+    } else {
+        "start the missing voters".to_owned()
+    };
+    let problem = format!("the quorum has no majority: {evidence}; {EFFECT}");
+    Finding::fault("no_majority", problem, remedy)
 }
 
 fn of_voter(survey: &Survey, quorum: &Quorum, voter: &Replica) -> Option<Finding> {

@@ -2,6 +2,8 @@
 
 mod brokers;
 mod controllers;
+mod disks;
+mod groups;
 mod page;
 mod partitions;
 mod reported;
@@ -12,6 +14,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use corelog_client::{ClientError, ClientSettings};
+use corelog_core::finding::DISK_FULL;
 use serde::Serialize;
 
 use super::nodes::is_broker;
@@ -77,7 +80,9 @@ pub(super) fn run(arguments: &StatusArguments) -> Result<ExitCode, Failure> {
         }
         node => Survey::take(node?)?,
     };
-    let page = Page::new(&survey, findings(&survey));
+    let mut found = findings(&survey);
+    found.extend(groups::findings(&survey));
+    let page = Page::new(&survey, found);
     print_verdict(if *json { OutputFormat::Json } else { client.output }, &page, page.healthy)
 }
 
@@ -108,7 +113,8 @@ fn findings(survey: &Survey) -> Vec<Finding> {
     let mut findings = controllers::findings(survey);
     findings.extend(brokers::findings(survey));
     findings.extend(reported::findings(survey));
+    findings.extend(disks::findings(survey));
     findings.extend(partitions::findings(survey));
-    findings.sort_by_key(|finding| !finding.is_fault);
+    findings.sort_by_key(|finding| (!finding.is_fault, finding.kind != DISK_FULL));
     findings
 }

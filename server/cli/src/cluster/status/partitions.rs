@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::Finding;
+use super::{Finding, disks};
 use crate::cluster::configs::THROTTLED_RATES;
 use crate::cluster::moves::plan::{Goal, Plan, Share};
 use crate::cluster::moves::throttle::Throttle;
 use crate::cluster::reassignments::Move;
 use crate::cluster::survey::Survey;
-use crate::cluster::{size, some_partitions};
+use crate::cluster::{ids, size, some_partitions};
 use crate::output::counted;
 
 /// The replication factor that internal topics should have.
@@ -37,6 +37,7 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
 /// Each partition counts under its worst state.
 fn replication(survey: &Survey) -> Vec<Finding> {
     let mut names: [Vec<String>; 3] = Default::default();
+    let mut missing: [BTreeSet<i32>; 3] = Default::default();
     for (topic, partition) in survey.partitions() {
         let open =
             survey.reassignments.as_ref().and_then(|all| all.get(&topic.name, partition.index));
@@ -48,31 +49,46 @@ fn replication(survey: &Survey) -> Vec<Finding> {
             _ => continue,
         };
         names[state].push(format!("{}-{}", topic.name, partition.index));
+        let is_missing = |id: &&i32| partition.leader.is_none() || !partition.in_sync.contains(id);
+        missing[state].extend(partition.replicas.iter().filter(is_missing));
     }
     let states = [
         (
             "offline",
             "without a leader",
-            "start the brokers of the replicas; if none is eligible, `corelog cluster elect \
-             --unclean` elects one that may lack records",
+            "; if no replica is eligible, `corelog cluster elect --unclean` elects one that may \
+             lack records",
         ),
-        (
-            "under_min_isr",
-            "under min.insync.replicas, refusing acks=all",
-            "start or repair the brokers of the missing replicas",
-        ),
-        (
-            "under_replicated",
-            "under-replicated",
-            "`corelog topic describe` shows the missing replicas; stop no other broker meanwhile",
-        ),
+        ("under_min_isr", "under min.insync.replicas, refusing acks=all", ""),
+        ("under_replicated", "under-replicated", "; stop no other broker meanwhile"),
     ];
-    let found = states.into_iter().zip(names).filter(|(_, names)| !names.is_empty());
+    let found = states.into_iter().zip(names).zip(missing);
     found
-        .map(|((kind, state, remedy), names)| {
-            Finding::fault(kind, format!("{} {state}", some_partitions(&names)), remedy)
+        .filter(|((_, names), _)| !names.is_empty())
+        .map(|(((kind, state, more), names), missing)| {
+            let problem = format!("{} {state}", some_partitions(&names));
+            Finding::fault(kind, problem, restore(survey, &missing) + more)
         })
         .collect()
+}
+
+/// How the replicas on these brokers return. Only a broker that is down needs a start.
+fn restore(survey: &Survey, brokers: &BTreeSet<i32>) -> String {
+    let responds = |id: &i32| survey.brokers.get(id).is_some_and(|one| one.report.is_ok());
+    let others = brokers.iter().copied().filter(|id| !disks::is_full(survey, *id));
+    let (running, down): (Vec<i32>, Vec<i32>) = others.partition(responds);
+    let mut steps = Vec::from_iter(disks::remedy(survey, brokers.iter().copied()));
+    if !down.is_empty() {
+        steps.push(format!("start broker {}", ids(down)));
+    }
+    if !running.is_empty() {
+        steps.push(format!(
+            "wait for the replicas on broker {} to catch up, or else see the other findings and \
+             the log there",
+            ids(running)
+        ));
+    }
+    steps.join("; ")
 }
 
 fn internal_topics(survey: &Survey) -> impl Iterator<Item = Finding> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use corelog_core::finding::INTERNAL_TOPICS;
 use corelog_wire::messages::shared::NodeFinding;
 
 use super::Finding;
@@ -25,10 +26,13 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     };
     let mut all = Vec::new();
     if let Some(quorum) = &survey.control.quorum {
-        all.extend(quorum.findings.iter().map(|one| finding("controller", quorum.leader, one)));
+        all.extend(quorum.findings.iter().map(|one| ("controller", quorum.leader, one)));
     }
     for (id, _, report) in survey.reports() {
-        all.extend(report.disks.findings.iter().map(|one| finding("broker", id, one)));
+        all.extend(report.disks.findings.iter().map(|one| ("broker", id, one)));
     }
-    all
+    all.sort_by_key(|(.., one)| {
+        names.get(&one.topic_id).is_some_and(|name| INTERNAL_TOPICS.contains(&name.as_str()))
+    });
+    all.into_iter().map(|(role, id, one)| finding(role, id, one)).collect()
 }

@@ -1,5 +1,6 @@
 //! Each state of a cluster has its finding, and no other.
 
+use corelog_wire::messages::shared::NodeFinding;
 use corelog_wire::uuid::Uuid;
 
 use super::findings;
@@ -169,4 +170,66 @@ fn notes_leave_a_cluster_healthy() {
         (|s| s.add_topic("u", &[&[1][..]; 9]), "imbalance", "12 replicas, where its share is 6"),
     ];
     check(&cases, false);
+}
+
+fn report(survey: &mut Survey, broker: i32, kind: &str, topic_id: Uuid) {
+    let finding = NodeFinding { kind: kind.into(), is_fault: true, topic_id, ..Default::default() };
+    survey.report_mut(broker).disks.findings.push(finding);
+}
+
+#[test]
+fn a_full_disk_comes_first_and_is_the_remedy_of_its_effects() {
+    let effects: [fn(&mut Survey); 6] = [
+        |s| s.partition_mut().in_sync = vec![1],
+        |s| s.partition_mut().in_sync = vec![1, 2],
+        |s| s.partition_mut().leader = None,
+        |s| s.broker_mut(2).is_fenced = true,
+        |s| s.quorum_mut().voters[1..].iter_mut().for_each(|one| one.state = State::Silent),
+        |s| lose_leader(s, &[]),
+    ];
+    for effect in effects {
+        let mut survey = Survey::healthy();
+        (1..=3).for_each(|id| report(&mut survey, id, "disk_full", Uuid::ZERO));
+        effect(&mut survey);
+        let found = findings(&survey);
+        assert!(found.len() > 3 && found[0].kind == "disk_full", "{found:?}");
+        for remedy in found[3..].iter().map(|one| &one.remedy) {
+            assert!(remedy.starts_with("free disk space") && !remedy.contains("start"), "{remedy}");
+        }
+    }
+}
+
+#[test]
+fn only_a_broker_that_is_down_is_to_be_started() {
+    let mut survey = Survey::healthy();
+    survey.partition_mut().in_sync = vec![1];
+    survey.broker_mut(3).report = Err(String::new());
+    let remedy = &findings(&survey)[1].remedy;
+    assert!(remedy.starts_with("start broker 3; wait for the replicas on broker 2 "), "{remedy}");
+}
+
+#[test]
+fn only_a_lasting_outage_calls_for_a_recovery() {
+    for is_lasting in [false, true] {
+        let mut survey = Survey::healthy();
+        lose_leader(&mut survey, &[2, 3]);
+        survey.view_mut(1).as_mut().expect("a view").has_lasting_outage = is_lasting;
+        assert_eq!(findings(&survey)[0].remedy.contains("cluster recover"), is_lasting);
+    }
+}
+
+#[test]
+fn users_topics_are_named_before_internal_ones() {
+    let mut survey = Survey::healthy();
+    survey.add_topic("__consumer_offsets", &[&[1, 2, 3][..]; 6]);
+    survey.add_topic("_schemas", &[&[1, 2, 3]]);
+    for at in 0..3_u8 {
+        let topic = &mut survey.topics[usize::from(at)];
+        topic.id = Uuid([at; 16]);
+        topic.partitions.iter_mut().for_each(|partition| partition.leader = None);
+        report(&mut survey, 1, "segment_damaged", Uuid([at; 16]));
+    }
+    let found = findings(&survey);
+    assert!(found[0].problem.starts_with("broker 1, t"), "{found:?}");
+    assert!(found[3].problem.contains("(t-0, t-1, t-2, __consumer_offsets-0"), "{found:?}");
 }

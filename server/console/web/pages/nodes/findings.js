@@ -2,14 +2,19 @@
 
 import { html, useState } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
-import { bytes, plural } from "../../lib/format.js";
+import { plural } from "../../lib/format.js";
 import { Button, Card, Icon } from "../../ui/index.js";
-import { capitalised, FULL, usedShare } from "./status.js";
+import { capitalised } from "./status.js";
 
 /** @typedef {import("./status.js").Finding} Finding */
 
 const FIRST_SHOWN = 6;
-const TABS = new Map([["hot_core", "cores"], ["disk_low", "disks"], ["directory_failed", "disks"]]);
+const TABS = new Map([
+  ["hot_core", "cores"],
+  ["disk_full", "disks"],
+  ["disk_low", "disks"],
+  ["directory_failed", "disks"],
+]);
 const OF_TOPICS = ["offline", "under_min_isr", "under_replicated", "internal_topic_factor"];
 const OF_NODES = /^(no_|voter_|even_voters|not_a_voter|reassigning|imbalance|rack_|.*throttle)/;
 
@@ -36,30 +41,13 @@ export function hotCores({ id, advice }) {
 }
 
 /**
- * The findings of the status, and notes on disks that are nearly full.
- * @param {import("./status.js").Status} status
- * @returns {Finding[]}
- */
-export function findingsOf({ findings, nodes }) {
-  const remedy = "`corelog topic retention TOPIC` shows what holds records, or add disk space";
-  const disks = nodes.flatMap(({ id, directories }) =>
-    directories
-      .filter((directory) => (usedShare(directory) ?? 0) > FULL)
-      .map(({ path, free_bytes: free }) => {
-        const problem = `broker ${id} has only ${bytes(free)} free on the disk of ${path}`;
-        return { kind: "disk_low", is_fault: false, node: id, problem, remedy };
-      }),
-  );
-  return [...findings, ...disks];
-}
-
-/**
  * @param {Finding} finding
  * @returns {[string, string] | null} A label and a URL.
  */
 function destination({ kind, node }) {
   const tab = TABS.get(kind);
   if (node !== null) return [`Node ${node}`, paths.node(node, tab)];
+  if (kind === "group_past_end") return ["Groups", paths.groups()];
   if (OF_TOPICS.includes(kind)) return ["Topics", paths.topics()];
   return OF_NODES.test(kind) ? ["Nodes", paths.nodes()] : null;
 }

@@ -6,7 +6,7 @@ import { Loaded, Page, Table } from "../../ui/index.js";
 import { LoadMeter } from "./cores.js";
 import { DrainAction } from "./drain.js";
 import { figure } from "./figure.js";
-import { FindingsCard, findingsOf } from "./findings.js";
+import { FindingsCard } from "./findings.js";
 import { BalanceAction, CancelAction, Reassignments } from "./moves.js";
 import { QuorumCard } from "./quorum.js";
 import { highest, latest, total } from "./series.js";
@@ -88,7 +88,7 @@ function row(node, activity) {
 function Nodes({ status, activity }) {
   const { nodes, is_single_node: isAlone } = status;
   return html`
-    <${FindingsCard} findings=${findingsOf(status)} />
+    <${FindingsCard} findings=${status.findings} />
     <${Table}
       label="Nodes"
       rows=${nodes.map((node) => row(node, activity))}

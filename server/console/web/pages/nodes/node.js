@@ -8,7 +8,7 @@ import { Charts } from "./charts.js";
 import { Cores } from "./cores.js";
 import { Disks } from "./disks.js";
 import { DrainAction } from "./drain.js";
-import { FindingsCard, findingsOf } from "./findings.js";
+import { FindingsCard } from "./findings.js";
 import { Settings } from "./settings.js";
 import { StateBadges } from "./status.js";
 
@@ -56,7 +56,7 @@ function Details({ status, node, activity }) {
       <${Button} href=${paths.nodes()}>All nodes<//>
     <//>`;
   }
-  const findings = findingsOf(status).filter((finding) => finding.node === node.id);
+  const findings = status.findings.filter((finding) => finding.node === node.id);
   return html`
     <${FindingsCard} findings=${findings} />
     ${node.roles.includes("broker")

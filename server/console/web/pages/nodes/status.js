@@ -32,7 +32,7 @@ import { bytes } from "../../lib/format.js";
 const REFRESH_MS = 10_000;
 const SLOWEST_REFRESH_MS = 30_000;
 // Where `corelog status` begins to warn of a disk.
-export const FULL = 0.9;
+const FULL = 0.9;
 
 /** @returns {StatusQuery} */
 export function useStatus() {

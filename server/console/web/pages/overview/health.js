@@ -3,14 +3,14 @@
 import { clock, plural } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { Icon } from "../../ui/index.js";
-import { Findings, findingsOf, hotCores } from "../nodes/findings.js";
+import { Findings, hotCores } from "../nodes/findings.js";
 
 /**
  * @param {{status: import("../nodes/status.js").Status, updatedAt: number,
  *   activity?: import("../nodes/activity.js").Activity}} props
  */
 export function Health({ status, activity, updatedAt }) {
-  const findings = [...findingsOf(status), ...(activity?.brokers.flatMap(hotCores) ?? [])];
+  const findings = [...status.findings, ...(activity?.brokers.flatMap(hotCores) ?? [])];
   const faults = findings.filter((finding) => finding.is_fault).length;
   const notes = findings.length - faults;
   const tone = status.healthy ? "ok" : "bad";

@@ -112,6 +112,7 @@ fn status() -> ControllerStatus {
     ControllerStatus {
         id: voter(1).id,
         is_active: false,
+        leaderless_ms: 0,
         leader: leader(),
         voters: [voter(1), voter(2)].into(),
         image: image(),
