@@ -26,11 +26,13 @@ from . import (
     machine,
     manual,
     operating,
+    outages,
     parking,
     power,
     queue_faults,
     quorum,
     registry,
+    remedies,
     scale,
     scenarios,
     secured,
@@ -178,6 +180,8 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
     if "combined" in chosen.arrangement:
         growing.run(report, options)
         half_broken.run(report, options)
+        outages.run(report, options)
+        remedies.run(report, options)
         if options.is_long:
             scale.run(report, options)
     joining.run_static(report, options)

@@ -39,6 +39,8 @@ class TopicChanges(Client):
     def step(self) -> None:
         if brokers := [node for node in self.cluster.brokers if node.is_running]:
             broker = self.chance.choice(brokers)
+            # A test that holds the lock pauses the changes.
+            self.is_idle = self.changing.locked()
             with self.changing, connect(broker, seconds=CHANGE_S) as connection:
                 self.change(broker, connection)
 

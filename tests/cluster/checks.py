@@ -39,6 +39,8 @@ LOST_SCHEMAS = "lost schemas"
 # Two of share groups.
 REDELIVERED = "finished records delivered again"
 SKIPPED = "skipped records"
+# One of `corelog cluster status`.
+UNEXPLAINED = "failures that status does not explain"
 
 
 class Fate(enum.Enum):
@@ -64,6 +66,14 @@ class Delivery(NamedTuple):
     offset: int
     number: int
     since: float  # it was acquired after this time
+
+
+class Verdict(NamedTuple):
+    """One run of `corelog cluster status`."""
+
+    time: float  # when it began
+    exit_code: int
+    faults: frozenset[str]  # their kinds
 
 
 class Anomaly(AssertionError):
@@ -225,6 +235,26 @@ def check_offset(name: str, acknowledged: int, fetched: int) -> None:
 def check_progress(name: str, successes: int, wanted: int) -> None:
     """For a client whose time is up."""
     expect(successes >= wanted, STUCK, f"{name} makes no progress")
+
+
+def check_explained(client: str, since: float, limit_s: float, verdicts: Sequence[Verdict],
+                    causes: frozenset[str] | None) -> None:
+    """The client has failed from `since` until after the last verdict. For at most `limit_s` of
+    that time in a row, status may fail to name one of `causes`, or without these any cause."""
+    silent = []
+    for verdict in verdicts:
+        # Missing replicas alone fail no client.
+        named = verdict.faults & causes if causes else verdict.faults - {"under_replicated"}
+        if verdict.exit_code != 0 and named:
+            since, silent = max(since, verdict.time), []
+        elif verdict.time >= since:
+            silent.append(verdict)
+    # A single verdict may follow a pause of the whole machine.
+    if len(silent) > 1:
+        last = silent[-1]
+        expect(last.time - since < limit_s, UNEXPLAINED,
+               f"{client} has failed for {last.time - since:.0f} s, and status exits with "
+               f"{last.exit_code} and the faults {sorted(last.faults)}")
 
 
 def check_topics(permitted: Mapping[str, set[int | None]],

@@ -29,6 +29,8 @@ INDEXES = range(len(LEDGER_REPLICAS))
 CALL_S = 15
 TRANSACTION_TIMEOUT_MS = 10_000
 TRANSACTION_RECORDS = 300
+# A call times out, and then a group or a transaction waits for the client's former session.
+REJOIN_S = 2 * CALL_S
 # No fault excuses these errors.
 FORBIDDEN = re.compile(
     "UnknownServer|OutOfOrder|InvalidRecord|CorruptRecord|OffsetOutOfRange|LogTruncation|"
@@ -65,12 +67,15 @@ class Client(threading.Thread):
     """Calls `step` until it is stopped. `progress` counts its successes."""
 
     pause_s = 0.3
+    # How long its own timeouts and rebalances may keep it from a cluster that works again.
+    recovery_s = 0
 
     def __init__(self, cluster: Cluster, name: str) -> None:
         super().__init__(name=name, daemon=True)
         self.cluster, self.settings = cluster, client_settings(cluster, name)
         self.over = threading.Event()
         self.progress = 0
+        self.is_idle = False
         self.failure: Exception | None = None
 
     def run(self) -> None:
@@ -95,6 +100,10 @@ class Client(threading.Thread):
 
     def close(self) -> None:
         """Runs last, in the client's thread."""
+
+    def successes(self) -> int | None:
+        """A count that rises while the client works; None while it has nothing to do."""
+        return None if self.is_idle else self.progress
 
     def check_health(self) -> None:
         if isinstance(self.failure, checks.Anomaly):

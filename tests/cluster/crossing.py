@@ -3,7 +3,7 @@
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 
 from .checks import Transaction
-from .client import INDEXES, Client, bounded, coordinated_by, poll, transactional
+from .client import INDEXES, REJOIN_S, Client, bounded, coordinated_by, poll, transactional
 from .launch import Cluster
 
 # Odd, so that the first and the second of a pair are aborted in turn.
@@ -15,6 +15,7 @@ EXPOSED_S = 0.1
 class Crossing(Client):
     """Both transactions write to every partition, and read with `read_committed` until they end."""
 
+    recovery_s = REJOIN_S
     topic = "crossed"
 
     def __init__(self, cluster: Cluster) -> None:

@@ -12,8 +12,9 @@ from protocol import Unsupported
 from . import checks, voters
 from .launch import APACHE, ARRANGEMENTS, LAG_S, SESSION_S
 from .machine import ALL, CLIENT_HOST, Disk, Link
-from .nodes import ApacheController, CorelogNode, Node, kill_together
+from .nodes import ApacheController, CorelogBroker, CorelogNode, Node, kill_together
 from .stage import Stage
+from .watch import NO_BROKER
 
 LONG_PAUSE_S = 20
 # Long enough for a session to expire and for an ISR to shrink.
@@ -180,6 +181,10 @@ FAULTS: dict[str, Callable[[Stage, Node], None]] = {
     "deaf": functools.partial(one_way, is_deaf=True),
     "mute": functools.partial(one_way, is_deaf=False),
     "damage": damage, "kill-all": kill_all}
+# The findings that name a node which is down or cut off, as opposed to the effects on partitions.
+ABSENT = frozenset({
+    "broker_fenced", "broker_unreachable", "broker_cut_off", "link_broken", "directory_failed",
+    "voter_silent", "voter_lagging", "voter_wiped", "no_majority", "no_controller", NO_BROKER})
 EVERYWHERE = list(itertools.product(
     ("kill", "stop", "pause", "wipe", "full", "partition"),
     ("leader", "follower", "coordinator", "controller")))
@@ -202,6 +207,8 @@ def inflict(fault: str, target: str, stage: Stage) -> None:
     stage.note(f"{fault}: {node}")
     assert stage.workload.reader is not None
     stage.workload.reader.may_read_stale = fault in ("pause", "partition", "deaf", "mute")
+    is_full = fault == "full" and isinstance(node, CorelogBroker)
+    stage.watch.causes = frozenset({"disk_full"}) if is_full else ABSENT
     FAULTS[fault](stage, node)
 
 

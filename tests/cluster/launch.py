@@ -27,7 +27,7 @@ from .nodes import (
     java,
     random_id,
 )
-from .security import AUTHORIZER, Security
+from .security import ADMIN, AUTHORIZER, Security
 
 
 class Arrangement(TypedDict):
@@ -166,6 +166,11 @@ class Cluster:
     @property
     def quorum(self) -> str:
         return ",".join(controller.controller_address for controller in self.controllers)
+
+    def operator_flags(self) -> list[str]:
+        """For Corelog's commands: `--bootstrap` first, and a super user's login."""
+        login = ["--command-config", str(self.security.properties(ADMIN))] if self.security else []
+        return ["--bootstrap", self.bootstrap, *login]
 
     def broker(self, node_id: int) -> Node:
         return next(broker for broker in self.brokers if broker.id == node_id)

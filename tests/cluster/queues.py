@@ -13,7 +13,7 @@ from peer import Peer
 from . import CLIENTS, checks, replicas
 from .admin import PATIENCE_S, Admin, ask, partitions, require, until
 from .checks import Delivery
-from .client import LEDGER_REPLICAS, SPREAD_REPLICAS, Client
+from .client import LEDGER_REPLICAS, REJOIN_S, SPREAD_REPLICAS, Client
 from .nodes import Node, java
 from .security import CLIENT
 from .workload import Ledger
@@ -38,6 +38,7 @@ class Worker(Client):
     """A share consumer in a process of its own, which starts again when it is killed."""
 
     pause_s = 0.02
+    recovery_s = REJOIN_S
 
     def __init__(self, queue: "Queue", name: str, kind: str) -> None:
         cluster = queue.admin.cluster
@@ -86,6 +87,11 @@ class Worker(Client):
             (one.partition, one.number) for one, it in zip(held, types, strict=True)
             if it == "reject" and one.partition in confirmed)
         self.progress += bool(confirmed)
+
+    def successes(self) -> int | None:
+        """Those of all workers, since one worker may get all records."""
+        has_work = self.queue.writer.is_alive() and not self.is_paused
+        return len(self.queue.confirmed) if has_work else None
 
     def recover(self) -> None:
         """SIGKILL."""

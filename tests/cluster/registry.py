@@ -169,6 +169,7 @@ class Reader(Client):
                 _, found = request(self.node, "GET", f"/schemas/ids/{version.id}")
                 checks.expect(found.get("schema") == version.schema, checks.LOST_SCHEMAS,
                               f"{self.node} responds to a read of {version} with {found}")
+                self.progress += 1
 
 
 Writers = dict[Node, Writer]

@@ -15,6 +15,7 @@ from .checks import (
     Fate,
     Replica,
     Transaction,
+    Verdict,
     Version,
     check_acknowledged,
     check_claims,
@@ -22,6 +23,7 @@ from .checks import (
     check_delivered,
     check_elections,
     check_exit,
+    check_explained,
     check_finished,
     check_ids,
     check_log,
@@ -95,6 +97,15 @@ def provoked(loss: str, check: Callable[[], None]) -> None:
 
 LOSSES = (checks.HEALTHY_LOSS, checks.LONE_LEADER_LOSS, checks.LATE_SYNC_LOSS,
           checks.MINORITY_DAMAGE_LOSS)
+
+
+def explained(*kinds: str, exit_code: int = 10, cause: str | None = "disk_full") -> None:
+    """A client fails from time 0. Status runs every 10 s, and names one kind of fault or none."""
+    verdicts = [Verdict(10 * number, exit_code if kind else 0, frozenset(kind.split()))
+                for number, kind in enumerate(kinds, 1)]
+    check_explained("c", 0, 30, verdicts, frozenset([cause]) if cause else None)
+
+
 # The name, the check, and the start of its message or None if it must pass.
 CASES: list[tuple[str, Callable[[], None], str | None]] = [
     ("whole-ledger", lambda: ledger(0, 1, 2, 3), None),
@@ -157,6 +168,14 @@ CASES: list[tuple[str, Callable[[], None], str | None]] = [
     ("redelivered", lambda: check_redeliveries("q", [DELIVERY], {(0, 5): 1.0}), checks.REDELIVERED),
     ("finished", lambda: check_finished("q", [[(5, 0), (-1, 1)]], {(0, 0), (0, 1)}), None),
     ("skipped", lambda: check_finished("q", [[(4, 0), (5, 1)]], {(0, 1), (1, 0)}), checks.SKIPPED),
+    ("short-failure", lambda: explained("", ""), None),
+    ("named-cause", lambda: explained("", "", "disk_full", "", ""), None),
+    ("any-cause", lambda: explained("", "", "offline", cause=None), None),
+    ("healthy-status", lambda: explained("", "", ""), checks.UNEXPLAINED),
+    ("exit-code-0", lambda: explained("", "", "disk_full", exit_code=0), checks.UNEXPLAINED),
+    ("other-cause", lambda: explained("", "", "under_min_isr"), checks.UNEXPLAINED),
+    ("no-cause", lambda: explained("", "", "under_replicated", cause=None), checks.UNEXPLAINED),
+    ("named-once", lambda: explained("disk_full", "", "", ""), checks.UNEXPLAINED),
     ("expected-error", lambda: check_log("b", "INFO up\nERROR disk is full", ["full"]), None),
     ("other-error", lambda: check_log("b", "ERROR damaged", ["full"]), "b logged"),
     ("panic", lambda: check_log("b", "thread panicked: full", ["full"]), checks.CRASHES),

@@ -19,6 +19,7 @@ from .admin import Admin
 from .launch import Cluster
 from .nodes import CorelogNode, Node
 from .security import CLIENT
+from .watch import StatusWatch
 from .workload import Workload
 
 SETTINGS = {
@@ -54,6 +55,7 @@ class Stage:
     cluster: Cluster
     admin: Admin
     workload: Workload
+    watch: StatusWatch
 
     def __init__(self, report: Report, options: Options, name: str, *, is_loaded: bool = True,
                  is_light: bool = False, make: Callable[..., Cluster] = Cluster,
@@ -80,12 +82,15 @@ class Stage:
 
     def test(self, name: str, body: Callable[["Stage"], None], is_checked: bool = True) -> None:
         """Runs `body`. If `is_checked`, the cluster must then recover and pass all checks."""
-        def checked(stage: Stage) -> None:
-            body(stage)
-            stage.check()
+        def watched(stage: Stage) -> None:
+            with StatusWatch(stage.cluster, stage.note) as stage.watch:
+                body(stage)
+                stage.watch.causes = None
+                if is_checked:
+                    stage.check()
 
         if self.report.wants(f"{self.name}/{name}"):
-            self.run(f"{self.name}/{name}", checked if is_checked else body)
+            self.run(f"{self.name}/{name}", watched)
 
     def run(self, name: str, body: Callable[["Stage"], None]) -> None:
         def attempt() -> None:

@@ -38,6 +38,7 @@ from .client import (
     INDEXES,
     LEDGER,
     LEDGER_REPLICAS,
+    REJOIN_S,
     SPREAD_REPLICAS,
     TRANSACTION_RECORDS,
     TRANSACTION_TIMEOUT_MS,
@@ -103,9 +104,12 @@ class Ledger(Client):
             self.acknowledged[message.partition()].append(
                 (-1 if offset is None else offset, int(message.key())))
 
+    def successes(self) -> int:
+        return min(map(len, self.acknowledged))
+
     def await_progress(self) -> None:
         """Until each partition has acknowledged a record that is sent from now on."""
-        self.await_count(lambda: min(map(len, self.acknowledged)), self.sent + 2)
+        self.await_count(self.successes, self.sent + 2)
 
     def finish(self) -> None:
         """Stops sending, and waits for all acknowledgements."""
@@ -142,6 +146,8 @@ class Reader(Client):
     A deposed coordinator, Kafka's too, serves old offsets until it learns of its successor. While
     `may_read_stale` the reader asks again without committing, so a lost commit stops its progress.
     """
+
+    recovery_s = REJOIN_S
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster, "reader")
@@ -185,6 +191,8 @@ class Copier(Client):
     in Apache Kafka, a coordinator that is cut off serves old offsets to the consumer, while the
     producer may already commit to its successor.
     """
+
+    recovery_s = REJOIN_S
 
     def __init__(self, cluster: Cluster, name: str, group_coordinator: int) -> None:
         super().__init__(cluster, name)
@@ -391,6 +399,8 @@ class Workload:
     def finish(self) -> None:
         """Ends the ledger. Every other client must then reach its end, exactly."""
         self.ledger.finish()
+        for consumer in filter(None, (self.reader, *self.copiers)):
+            consumer.is_idle = True
         ends = [self.ledger.sent for _ in INDEXES]
 
         def attempt(client: Reader | Copier) -> None:

@@ -21,6 +21,8 @@ KEYS = 20
 
 
 class Application(Client):
+    recovery_s = 60
+
     def __init__(self, site: Site, name: str) -> None:
         super().__init__(site, name)
         # librdkafka's default.
@@ -177,6 +179,7 @@ class Applications:
         self.ledger.finish()
         self.transactions.stop()
         self.table.stop()
+        self.group.is_idle = True
         sent, committed = self.ledger.sent, self.transactions.progress
         ends = {f"{name}-{index}": count for index in INDEXES
                 for name, count in ((LEDGER, sent), (WORDS, committed), ("word", committed))}

@@ -1,0 +1,325 @@
+"""Provokes findings of `corelog cluster status`, and does what their remedies say.
+
+After each test the finding must be gone, and the clients must work. outages.py has the faults that
+stop the clients for long.
+"""
+
+import contextlib
+import re
+import shutil
+import subprocess
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from confluent_kafka import Producer
+from report import Report
+
+from . import machine
+from .admin import PATIENCE_S, require, until
+from .client import client_settings
+from .faults import hosts
+from .growing import SingleNode
+from .half_broken import link
+from .launch import ARRANGEMENTS
+from .machine import Disk
+from .nodes import CorelogNode, Node, kill_together
+from .operating import ask, corelog
+from .quorum import CLUSTER, UNHEALTHY, await_health
+from .scenarios import expect_numbers, send, send_all
+from .stage import Options, Stage
+from .voters import standby
+from .watch import ask_status
+
+SETTINGS = {"log.cleaner.backoff.ms": 200, "log.retention.check.interval.ms": 1000}
+# How long a transaction may outlive the longest timeout.
+LATE_TRANSACTION_S = 300
+THROTTLE = "leader.replication.throttled.rate=1000000"
+
+
+def await_finding(stage: Stage, kind: str, problem: str = "", remedy: str = "") -> Any:
+    """A finding of this kind that has these words."""
+    def attempt() -> Any:
+        exit_code, findings = ask_status(stage.cluster)
+        found = [one for one in findings
+                 if one["kind"] == kind and problem in one["problem"] and remedy in one["remedy"]]
+        require(found, f"no {kind} with {problem!r} and {remedy!r} in {findings}")
+        assert exit_code == (UNHEALTHY if any(one["is_fault"] for one in findings) else 0), findings
+        stage.note(f"status has {findings}")
+        return found[0]
+
+    return until(attempt, pause_s=1)
+
+
+def await_none(stage: Stage, kind: str) -> None:
+    """Until the cluster is healthy, and has no note of this kind."""
+    def attempt() -> None:
+        exit_code, findings = ask_status(stage.cluster)
+        require(exit_code == 0 and all(one["kind"] != kind for one in findings), str(findings))
+
+    until(attempt, pause_s=1)
+
+
+def printed_command(finding: Any) -> str:
+    """The arguments of the first command in a remedy."""
+    return str(re.findall("`corelog (.*?)`", finding["remedy"])[0])
+
+
+def await_write(stage: Stage, topic: str, number: int) -> None:
+    until(lambda: require(send(stage, topic, range(number, number + 1)) == [0], "no write"))
+
+
+def disk(node: Node) -> Disk:
+    if not isinstance(node.disk, Disk):
+        raise node.disk
+    return node.disk
+
+
+@contextlib.contextmanager
+def misconfigured(node: Node, name: str, value: object) -> Iterator[None]:
+    """Restarts the node with this value, or without any, and afterwards with its own."""
+    own = node.settings
+    node.stop()
+    node.settings = {key: it for key, it in (own | {name: value}).items() if it is not None}
+    node.start()
+    yield
+    node.stop()
+    node.settings = own
+    node.start()
+
+
+@contextlib.contextmanager
+def unwritable(stage: Stage, node: Node, path: Path) -> Iterator[None]:
+    """Writes to these files fail, also through open descriptors."""
+    assert path.is_relative_to(disk(node).point)
+    stage.expect_errors(node, "offline", "not permitted", "asks to be fenced")
+    machine.run("chattr", "-R", "+i", path)
+    try:
+        yield
+    finally:
+        machine.run("chattr", "-R", "-i", path)
+
+
+def failed_journal(stage: Stage) -> None:
+    node = stage.cluster.broker(1)
+    with unwritable(stage, node, node.data / "journal"):
+        await_finding(stage, "shard_offline", "broker 1", "repair the disk, and restart")
+    node.kill()
+    node.start()
+    await_health(stage)
+
+
+def failed_directory(stage: Stage) -> None:
+    """The second directory of a broker is lost."""
+    node, topic = stage.cluster.broker(2), "spread"
+    second = node.data.with_name("second")
+    stage.expect_errors(node, "second", "offline")
+    node.stop()
+    node.settings["log.dirs"] = f"{node.data},{second}"
+    node.start()
+    stage.admin.create(topic, [(2, 1, 3)] * 4)
+    send_all(stage, topic, range(3))
+    node.stop()
+    shutil.rmtree(second)
+    node.start()
+    await_finding(stage, "directory_failed", str(second), "`corelog format --ignore-formatted`")
+    node.stop()
+    assert isinstance(node, CorelogNode)
+    node.format(stage.cluster.id, "--ignore-formatted")
+    node.start()
+    await_health(stage)
+    await_write(stage, topic, 3)
+    stage.admin.delete(topic)
+
+
+def offline_replica(stage: Stage) -> None:
+    """The only replica loses its files, and gets them back."""
+    node, topic = stage.cluster.broker(3), "sole"
+    stage.expect_errors(node, "offline")
+    stage.expect_unclean_election(topic)
+    stage.admin.create(topic, [(3,)])
+    send_all(stage, topic, range(3))
+    files = node.data / "topics" / ask(stage, f"topic describe {topic}")["id"]
+    node.stop()
+    kept = files.rename(node.data.with_name("kept"))
+    node.start()
+    await_finding(stage, "replica_offline", f"{topic}-0", "restore its files and restart")
+    node.stop()
+    shutil.rmtree(files, ignore_errors=True)
+    kept.rename(files)
+    node.start()
+    await_write(stage, topic, 3)
+    expect_numbers(stage, topic, list(range(4)))
+    await_health(stage)
+    stage.admin.delete(topic)
+
+
+def hung_disk(stage: Stage) -> None:
+    node = standby(stage)
+    stage.expect_errors(node, "asks to be fenced")
+    machine.run("fsfreeze", "--freeze", disk(node).point)
+    try:
+        await_finding(stage, "broker_fenced", f"broker {node.id}", "check its disk")
+    finally:
+        machine.run("fsfreeze", "--unfreeze", disk(node).point)
+    await_health(stage)
+
+
+def unclean_election(stage: Stage) -> None:
+    """Only a stale replica runs."""
+    first, second, topic = stage.cluster.broker(1), stage.cluster.broker(2), "stale"
+    stage.admin.create(topic, [(1, 2)], min_insync_replicas=1)
+    send_all(stage, topic, range(3))
+    second.stop()
+    stage.admin.await_partitions(topic, lambda one: one.isr == {1})
+    first.kill()
+    second.start()
+    finding = await_finding(stage, "offline", f"{topic}-0", "start broker 1")
+    stage.expect_unclean_election(topic)
+    corelog(stage, f"{printed_command(finding)} --yes", second)
+    await_write(stage, topic, 3)
+    first.start()
+    expect_numbers(stage, topic, list(range(4)))
+    await_health(stage)
+    stage.admin.delete(topic)
+
+
+def waiting_election(stage: Stage) -> None:
+    """All nodes crash, and only one of two replicas returns."""
+    *others, late = stage.cluster.brokers
+    stage.admin.create("pair", [(1, late.id)], min_insync_replicas=2)
+    send_all(stage, "pair", range(3))
+    kill_together(stage.cluster.nodes)
+    stage.cluster.start_all(others)
+    await_finding(stage, "election_waiting", "pair-0", "start the missing brokers")
+    late.start()
+    await_health(stage)
+    await_write(stage, "pair", 3)
+    expect_numbers(stage, "pair", list(range(4)))
+    stage.admin.delete("pair")
+
+
+def cut_off_broker(stage: Stage) -> None:
+    """The operator asks a broker that reaches no other node."""
+    node = standby(stage)
+    link(node).cut(hosts(stage.cluster.nodes, node))
+
+    def attempt() -> None:
+        page = subprocess.run(
+            [stage.cluster.binary, "cluster", "status", "--bootstrap", node.address], text=True,
+            capture_output=True, check=False, timeout=PATIENCE_S).stdout
+        require("check its network, and ask another broker" in page, page)
+
+    until(attempt)
+    link(node).heal()
+    await_health(stage)
+
+
+def unregistered_broker(stage: Stage) -> None:
+    node = stage.cluster.broker(3)
+    node.stop()
+    await_finding(stage, "broker_fenced", "broker 3", "start it")
+    stage.cluster.tool(CLUSTER, "unregister", "--bootstrap-server", stage.cluster.bootstrap,
+                       "--id", "3")
+    await_finding(stage, "broker_unregistered", "broker 3", "start it")
+    node.start()
+    await_health(stage)
+
+
+def kept_tombstones(stage: Stage) -> None:
+    node, topic = stage.cluster.broker(3), "table"
+    stage.admin.create(topic, [(1, 2, 3)], cleanup_policy="compact", segment_ms=200,
+                       delete_retention_ms=1, min_cleanable_dirty_ratio=0.001)
+    node.stop()
+    producer = Producer(client_settings(stage.cluster, topic))
+    producer.produce(topic, None, b"deleted")
+
+    def attempt() -> None:
+        producer.produce(topic, b"value", b"filler")
+        producer.flush(PATIENCE_S)
+        require("bring that replica back" in str(ask_status(stage.cluster)), "no tombstone is kept")
+
+    until(attempt, pause_s=1)
+    node.start()
+    await_none(stage, "tombstones_kept")
+    stage.admin.delete(topic)
+
+
+def fetch_sessions(stage: Stage) -> None:
+    slots = "max.incremental.fetch.session.cache.slots"
+    stage.admin.create("followed", [(1, 2, 3)])
+    with misconfigured(stage.cluster.broker(1), slots, 0):
+        stage.admin.settle()
+        await_finding(stage, "fetch_session_refused", "broker 1 has no room", slots)
+    stage.admin.settle()
+    await_write(stage, "followed", 0)
+    await_health(stage)
+
+
+def replica_memory(stage: Stage) -> None:
+    stage.admin.create("held", [(3,)])
+    with misconfigured(stage.cluster.broker(3), "replica.memory.bytes", "1KiB"):
+        await_finding(stage, "replica_memory_exceeded", "broker 3", "raise replica.memory.bytes")
+    await_none(stage, "replica_memory_exceeded")
+    stage.admin.create("further", [(3,)])
+    await_write(stage, "further", 0)
+
+
+def racks(stage: Stage) -> None:
+    node = stage.cluster.broker(2)
+    stage.admin.create("crowded", [(1, 2)])
+    with misconfigured(node, "broker.rack", None):
+        await_finding(stage, "rack_missing", "broker 2", "set broker.rack")
+    await_none(stage, "rack_missing")
+    with misconfigured(node, "broker.rack", "rack-1"):
+        corelog(stage, printed_command(await_finding(stage, "rack_violation", "crowded-0")))
+        await_none(stage, "rack_violation")
+    await_write(stage, "crowded", 0)
+
+
+def hanging_transaction(stage: Stage) -> None:
+    """The limit falls below the timeout of an open transaction, which nobody ends."""
+    topic, name = "blocked", "forgotten"
+    stage.admin.create(topic, [(1,)])
+    producer = Producer(client_settings(stage.cluster, name) | {
+        "transactional.id": name, "transaction.timeout.ms": 900_000})
+    producer.init_transactions(PATIENCE_S)
+    producer.begin_transaction()
+    producer.produce(topic, b"", b"0")
+    assert producer.flush(PATIENCE_S) == 0
+    send_all(stage, topic, range(1, 2))
+    with misconfigured(stage.cluster.broker(1), "transaction.max.timeout.ms", 1000):
+        time.sleep(LATE_TRANSACTION_S)
+        finding = await_finding(stage, "transaction_hanging", f"{topic}-0", "transaction abort")
+        assert name in corelog(stage, printed_command(finding))
+        corelog(stage, f"transaction abort --id {name}")
+        await_health(stage)
+        expect_numbers(stage, topic, [1])
+
+
+def throttles(stage: Stage) -> None:
+    corelog(stage, f"config set broker all {THROTTLE}")
+    corelog(stage, printed_command(await_finding(stage, "throttle")).replace("ID|", ""))
+    await_none(stage, "throttle")
+    corelog(stage, f"config set broker all {THROTTLE} replication.throttle.temporary=1000000")
+    corelog(stage, printed_command(await_finding(stage, "leftover_throttle")))
+    await_none(stage, "leftover_throttle")
+
+
+def run(report: Report, options: Options) -> None:
+    loaded = (failed_journal, hung_disk, offline_replica, waiting_election, unregistered_broker,
+              cut_off_broker, kept_tombstones, throttles, failed_directory)
+    # The workload's topics would be moved or elected too, or find no room.
+    idle = (unclean_election, racks, replica_memory)
+    for name, bodies in (("combined/remedies", loaded), ("combined/remedies/idle", idle)):
+        with Stage(report, options, name, is_loaded=bodies is loaded, is_light=True,
+                   settings=SETTINGS, **ARRANGEMENTS["combined"]) as stage:
+            for body in bodies:
+                stage.test(body.__name__.replace("_", "-"), body)
+    with Stage(report, options, "combined/remedies/single", is_loaded=False, make=SingleNode,
+               settings=SETTINGS, **ARRANGEMENTS["combined"]) as stage:
+        stage.test("hanging-transaction", hanging_transaction, is_checked=False)
+    with Stage(report, options, "java-leads/remedies", is_loaded=False,
+               **ARRANGEMENTS["java-leads"]) as stage:
+        stage.test("fetch-sessions", fetch_sessions)
