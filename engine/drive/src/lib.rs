@@ -56,6 +56,7 @@ pub use shard::handle::{PendingReply, ShardHandle};
 pub use shard::stop::Stop;
 pub use shard::usage::{MemoryUsage, Usage};
 pub use storage::directory::needs_buffering;
+pub use storage::file_system::{sync_directory, sync_new_directory};
 pub use storage::format::{Formatted, format, replace_metadata_directory};
 pub use storage::identity::{Identity, LogDirectory, random_id};
 pub use storage::kept::find_kept;

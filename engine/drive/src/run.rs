@@ -277,7 +277,14 @@ fn limits(
         limits.direct = DirectLimits::NOTHING;
         limits.journal_file_bytes = unscaled.take().unwrap_or(limits.journal_file_bytes);
     }
-    if directory.layout.is_buffered() {
+    if directory.layout.syncs_each_file() {
+        let path = directory.layout.root().display();
+        tracing::info!(
+            "{path} is not on a single ext4, XFS or btrfs volume, so each file and directory is \
+             synced separately, which is slower"
+        );
+    }
+    if directory.layout.is_buffered() || directory.layout.syncs_each_file() {
         // A failed writeback is reported to one sync of a descriptor, which may be the wrong one.
         limits.commits_in_flight = 1;
     }

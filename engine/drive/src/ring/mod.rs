@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use corelog_core::id::EffectId;
 use corelog_core::io::effect::{ReadFile, WriteJournal};
-use corelog_core::io::event::Event;
+use corelog_core::io::event::{Event, Outcome};
 use corelog_os::SharedFd;
 use corelog_os::cpu::CoreId;
 use corelog_os::ring::{Backend, Completion, Op, Readiness, Ring, WorkerLimits};
@@ -23,7 +23,7 @@ use corelog_os::timestamp::Timestamp;
 use crate::removed::Removals;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::oneshot::{Receiver, Sender, channel};
-use crate::storage::failure::journal_outcome;
+use crate::storage::failure::{journal_outcome, sync_outcome};
 use crate::storage::layout::{Layout, Layouts, SegmentFile};
 use crate::storage::shared_flush::{SharedCommit, UnsyncedJournal};
 use reads::{FileKind, ReadError};
@@ -39,6 +39,7 @@ const WORKERS: WorkerLimits = WorkerLimits { bounded: 4, unbounded: 2 };
 /// What an operation in flight is for.
 enum RingOp {
     Journal { id: EffectId, len: usize },
+    JournalSync(EffectId),
     Open(Opening),
     Read(SegmentRead),
     Ready(Sender<io::Result<()>>),
@@ -212,9 +213,13 @@ impl ShardRing {
         while let Some(completion) = self.completed.pop_front() {
             let Completion { payload, op, result, opened, .. } = completion;
             match payload {
-                RingOp::Journal { id, len } => {
-                    events.push(Event::Done(id, journal_outcome(result, len)));
-                }
+                RingOp::Journal { id, len } => match (journal_outcome(result, len), op) {
+                    (Outcome::Done, Op::Write { file, .. }) if self.layout.syncs_each_file() => {
+                        self.submit(Op::SyncData { file }, RingOp::JournalSync(id));
+                    }
+                    (outcome, _) => events.push(Event::Done(id, outcome)),
+                },
+                RingOp::JournalSync(id) => events.push(Event::Done(id, sync_outcome(&result))),
                 RingOp::Open(opening) => {
                     let opened = result.map(|_| opened);
                     let reads = self.reads.opened(opening, opened, events);

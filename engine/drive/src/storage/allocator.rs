@@ -11,6 +11,7 @@ use crossbeam_queue::SegQueue;
 
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::storage::failure::outcome;
+use crate::storage::file_system::sync_directory;
 use crate::storage::layout::Layout;
 use crate::storage::segment_file;
 use crate::storage::spares::Spares;
@@ -46,7 +47,8 @@ impl Allocator {
         let _running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
         for (id, allocation) in (0..self.pending.len()).map_while(|_| self.pending.pop()) {
             // A failure may leave a name that is not durable, and that a flush then writes to.
-            let done = self.allocate(allocation).inspect_err(|_| self.unsynced.add_names());
+            let segment = allocation.segment;
+            let done = self.allocate(allocation).inspect_err(|_| self.unsynced.add_name(segment));
             self.mailbox.send(MailboxMessage::EffectDone(id, outcome(done)));
         }
     }
@@ -56,7 +58,7 @@ impl Allocator {
         let layout = &self.layout;
         if reach == 0 && !is_named && self.spares.reuse(segment, full_len) {
             // A start frees whatever has a name there.
-            file::sync_directory(&layout.removed())?;
+            sync_directory(&layout.removed())?;
         }
         let file = segment_file::open(layout, segment, reach).0?;
         if self.spares.synced_len(segment).min(file::status(&file)?.size) < until {
@@ -73,6 +75,6 @@ impl Allocator {
         let SegmentId { partition, .. } = segment;
         let names = [layout.partition(partition), layout.topic(partition.topic), layout.topics()];
         let unsynced = if has_directory { &names[..1] } else { &names[..] };
-        unsynced.iter().try_for_each(|directory| file::sync_directory(directory))
+        unsynced.iter().try_for_each(|directory| sync_directory(directory))
     }
 }

@@ -17,6 +17,7 @@ use corelog_os::process::is_alive;
 
 use crate::error::{IoContext, RunError};
 use crate::settings::{DirectIo, Roles, Settings};
+use crate::storage::file_system::{needs_each_sync, sync_directory, sync_new_directory};
 use crate::storage::identity::random_id;
 use crate::storage::layout::{Layout, parse_manifest};
 use crate::storage::meta_file::{self, Found};
@@ -62,6 +63,8 @@ impl DataDirectory {
         fs::create_dir_all(layout.root()).context("creating", layout.root())?;
         let layout = layout.buffered(needs_buffering(path, settings.direct_io)?);
         let layout = layout.recycling_pages(settings.recycles_segments && is_tmpfs(path));
+        let syncs_each_file = needs_each_sync(&layout);
+        let layout = layout.syncing_each_file(syncs_each_file);
         let lock = lock(&layout)?;
         let NextMeta { meta, is_fresh, may_salvage, is_restored, is_stale } =
             next_meta(&layout, settings)?;
@@ -72,7 +75,8 @@ impl DataDirectory {
         for directory in layout.directories() {
             fs::create_dir_all(&directory).context("creating", directory)?;
         }
-        file::sync_directory(layout.root()).context("syncing", layout.root())?;
+        let sync = if is_fresh { sync_new_directory } else { sync_directory };
+        sync(layout.root()).context("syncing", layout.root())?;
         let scarce = scarce_bytes(&settings.limits, settings.dirty_bytes_at(path));
         let sweeper =
             Sweeper::start(&layout, meta.start, scarce).context("reading", layout.removed())?;

@@ -45,6 +45,14 @@ pub(crate) fn outcome(result: io::Result<()>) -> Outcome {
     }
 }
 
+/// A failed sync is an I/O error even on a full disk: see [`SyncFailed`].
+pub(crate) fn sync_outcome(result: &io::Result<u32>) -> Outcome {
+    match result {
+        Ok(_) => Outcome::Done,
+        Err(error) => Outcome::Failed(Failure::Io(error.raw_os_error().unwrap_or(EIO))),
+    }
+}
+
 /// Anything but a whole write of a commit is a failure.
 pub(crate) fn journal_outcome(result: io::Result<u32>, len: usize) -> Outcome {
     match result {

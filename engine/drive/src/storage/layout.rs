@@ -36,11 +36,17 @@ pub(crate) struct Layout {
     root: PathBuf,
     is_buffered: bool,
     recycles_pages: bool,
+    syncs_each_file: bool,
 }
 
 impl Layout {
     pub(crate) fn new(root: &Path) -> Layout {
-        Layout { root: root.to_path_buf(), is_buffered: false, recycles_pages: false }
+        Layout {
+            root: root.to_path_buf(),
+            is_buffered: false,
+            recycles_pages: false,
+            syncs_each_file: false,
+        }
     }
 
     pub(crate) fn buffered(self, is_buffered: bool) -> Layout {
@@ -50,6 +56,15 @@ impl Layout {
     /// Whether the directory's files are opened without O_DIRECT.
     pub(crate) fn is_buffered(&self) -> bool {
         self.is_buffered
+    }
+
+    pub(crate) fn syncing_each_file(self, syncs_each_file: bool) -> Layout {
+        Layout { syncs_each_file, ..self }
+    }
+
+    /// Whether `fsync` and `fdatasync` replace `syncfs`, O_DSYNC, RWF_DSYNC and the shared flush.
+    pub(crate) fn syncs_each_file(&self) -> bool {
+        self.syncs_each_file
     }
 
     pub(crate) fn recycling_pages(self, recycles_pages: bool) -> Layout {

@@ -2,11 +2,14 @@
 
 pub(crate) mod aligned;
 pub(crate) mod allocator;
+mod boot_barrier;
+mod changed_paths;
 pub(crate) mod detached;
 pub(crate) mod directories;
 pub(crate) mod directory;
 pub(crate) mod failure;
 pub(crate) mod fd_cache;
+pub(crate) mod file_system;
 pub(crate) mod format;
 pub(crate) mod identity;
 pub(crate) mod journal_size;

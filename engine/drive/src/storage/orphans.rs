@@ -18,6 +18,7 @@ use corelog_core::record::batch::HEADER_LEN;
 use corelog_os::file;
 
 use crate::storage::directory::DataDirectory;
+use crate::storage::file_system::sync_directory;
 use crate::storage::layout::{Layout, parse_orphan, parse_segment};
 
 /// An empty file that keeps its orphan, as any unknown file does.
@@ -64,7 +65,7 @@ pub(super) fn remove_copies(directories: &[DataDirectory], recovered: &Recovered
 }
 
 fn mark_to_keep(orphan: &Path) -> io::Result<()> {
-    File::create(orphan.join(KEEP_MARKER)).and_then(|_| file::sync_directory(orphan))
+    File::create(orphan.join(KEEP_MARKER)).and_then(|_| sync_directory(orphan))
 }
 
 fn served_log<'a>(

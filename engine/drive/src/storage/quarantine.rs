@@ -11,6 +11,7 @@ use corelog_core::io::effect::Quarantine;
 use corelog_core::log::Outline;
 use corelog_os::file;
 
+use crate::storage::file_system::sync_directory;
 use crate::storage::kept::{DAMAGED, TRUNCATED, create, filled, name_of};
 use crate::storage::layout::{Layout, parse_orphan, parse_rescue, parse_segment};
 use crate::storage::replace::{replace_file, sync_parent};
@@ -145,7 +146,7 @@ fn link_all(from: &Path, to: &Path, is_wanted: impl Fn(&str) -> bool) -> io::Res
     for name in names(from)?.iter().filter(|name| is_wanted(name)) {
         if_present(fs::hard_link(from.join(name), to.join(name)))?;
     }
-    file::sync_directory(to)
+    sync_directory(to)
 }
 
 /// A path that is not taken, in a directory that this creates.

@@ -22,6 +22,7 @@ use corelog_os::pagecache;
 
 use crate::error::{IoContext, RunError};
 use crate::storage::aligned::{aligned_len, into_bytes};
+use crate::storage::boot_barrier::BootBarrier;
 use crate::storage::directory::{DataDirectory, WRITE_PATIENCE};
 use crate::storage::failure::failure;
 use crate::storage::kept::Damaged;
@@ -45,14 +46,13 @@ pub(crate) fn recover(
     outwait_dead_writers(layout)?;
     remove_drafts(&layout.manifests())?;
     remove_drafts(&layout.partition(TopicPartition::METADATA))?;
-    let root = file::open_directory(layout.root()).context("opening", layout.root())?;
-    file::sync_filesystem(&root).context("syncing", layout.root())?;
+    let barrier = BootBarrier::begin(layout).context("syncing", layout.root())?;
     // What the directory's shards will have for their logs.
     let shards = plan.shards_in_directory() as u64;
     let read = ReadFiles::new(plan.limits.tail_bytes.saturating_mul(shards));
     let (kept, may_salvage) =
         (Damaged::new(layout, plan.start), matches!(plan.salvage, Salvage::Possible));
-    let files = RecoveryFiles { layout, kept, sweeper, root, read, is_new: Mutex::default() };
+    let files = RecoveryFiles { layout, kept, sweeper, barrier, read, is_new: Mutex::default() };
     let mut boot = Boot::new(plan);
     let mut answers = Vec::new();
     let mut begun = false;
@@ -111,8 +111,7 @@ struct RecoveryFiles<'a> {
     layout: &'a Layout,
     sweeper: &'a Sweeper,
     kept: Damaged<'a>,
-    /// Open from before the first write, so that a barrier hears of all that have failed.
-    root: OwnedFd,
+    barrier: BootBarrier<'a>,
     read: ReadFiles,
     /// Of the segments that were written to, whether this start has made their files.
     is_new: Mutex<HashMap<SegmentId, bool>>,
@@ -166,7 +165,9 @@ impl RecoveryFiles<'_> {
             BootEffect::ReadSegment(segment, at, len) => {
                 self.read_segment(*segment, *at, *len).map(BootAnswer::Bytes)
             }
-            other => self.change(other).map(|()| BootAnswer::Done),
+            other => {
+                self.change(other).inspect(|()| self.barrier.add(other)).map(|()| BootAnswer::Done)
+            }
         };
         answer.unwrap_or_else(|error| match failure(&error) {
             Failure::Full => BootAnswer::Full(error.to_string()),
@@ -193,7 +194,7 @@ impl RecoveryFiles<'_> {
             BootEffect::OrphanSegment(segment) => self.orphan_segment(*segment),
             BootEffect::Keep(kept) => self.kept.keep(kept),
             BootEffect::WriteSnapshot(id, bytes) => write_snapshot(self.layout, *id, bytes),
-            BootEffect::Barrier => file::sync_filesystem(&self.root),
+            BootEffect::Barrier => self.barrier.sync(),
             BootEffect::DraftManifest(name, at, bytes) => {
                 write_draft(&self.layout.manifest(*name), *at, bytes).map(drop)
             }

@@ -9,6 +9,7 @@ use corelog_core::file::SnapshotId;
 use corelog_core::id::TopicPartition;
 use corelog_os::file::{self, Access, Existence};
 
+use crate::storage::file_system::sync_directory;
 use crate::storage::layout::{Layout, temporary};
 
 /// Replaces a file whole and durably: after a crash it is the old one or the new one.
@@ -39,7 +40,7 @@ pub(crate) fn publish_draft(path: &Path, draft: &OwnedFd) -> io::Result<()> {
 
 /// Makes a file's name durable.
 pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
-    file::sync_directory(path.parent().unwrap_or(Path::new("/")))
+    sync_directory(path.parent().unwrap_or(Path::new("/")))
 }
 
 /// A broker that joins a cluster may fetch a snapshot before its metadata log has a file.

@@ -24,6 +24,7 @@ pub(crate) type SharedCommit = (WriteJournal, UnsyncedJournal);
 /// The device of a file, if a shared flush is safe there and saves any.
 fn sharing_device(layout: &Layout, file: &SharedFd) -> Option<Device> {
     Device::of_direct_writes(file)
+        .filter(|_| !layout.syncs_each_file())
         .filter(|device| !layout.is_buffered() && device.flushes_for_each_write())
 }
 

@@ -24,6 +24,7 @@ use rustix::fs::{CWD, RenameFlags, renameat_with};
 use crate::clock::Clock;
 use crate::removed::{Removals, Removed};
 use crate::settings::Settings;
+use crate::storage::file_system::sync_directory;
 use crate::storage::layout::Layout;
 use crate::storage::prewrite::{Draft, IdleDisk};
 use crate::storage::spliced;
@@ -195,7 +196,7 @@ impl Spares {
         }
         if was.generation.cleaning > 0 {
             // Under its old name, a rescan would take the filler for damage.
-            file::sync_directory(&self.layout.partition(was.partition))?;
+            sync_directory(&self.layout.partition(was.partition))?;
         }
         let file = file::open(path, Access::Write, Existence::Present)?;
         let (old_len, mut end) = (file::size(&file)?, None);

@@ -158,7 +158,9 @@ impl FilesThread {
 /// Opens a journal file for the shard's ring and locks it.
 pub(crate) fn open_journal(layout: &Layout, journal: JournalFile) -> io::Result<SharedFd> {
     let path = layout.journal(journal);
-    let file = file::open(&path, layout.access(Access::WriteDurable), Existence::Present)?;
+    // Without O_DSYNC, the ring syncs the file after each commit.
+    let access = if layout.syncs_each_file() { Access::WriteDirect } else { Access::WriteDurable };
+    let file = file::open(&path, layout.access(access), Existence::Present)?;
     lock(&file)?;
     Ok(Arc::new(file))
 }
@@ -235,7 +237,7 @@ impl FilesWorker {
             FileAction::DetachSegment(segment, lease) => self.remove_segment(segment, Some(lease)),
             FileAction::RemovePartition(partition) => self.remove_partition(partition),
             FileAction::Quarantine(change) => {
-                self.setup.unsynced.add_names();
+                self.setup.unsynced.add_quarantine(&change);
                 quarantine::perform(change, &self.setup.layout, &self.setup.sweeper)
             }
             FileAction::WriteSnapshot(snapshot, bytes) => {
@@ -285,7 +287,7 @@ impl FilesWorker {
         let path = self.setup.layout.index(segment);
         let file = match file::open(&path, Access::Write, Existence::Present) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                self.setup.unsynced.add_names();
+                self.setup.unsynced.add_name(segment);
                 file::open(&path, Access::Write, Existence::Either)?
             }
             file => file?,
@@ -308,6 +310,7 @@ impl FilesWorker {
     /// `lease` is that of a file that is still being read.
     fn remove_segment(&mut self, segment: SegmentId, lease: Option<FileLease>) -> io::Result<()> {
         self.setup.bulk.forget(Removed::Segment(segment));
+        self.setup.unsynced.add_removal(segment.partition);
         self.truncations.forget(Removed::Segment(segment));
         self.setup.spares.note_closed(segment);
         if let Some(lease) = lease {
@@ -321,6 +324,7 @@ impl FilesWorker {
 
     fn remove_partition(&mut self, partition: TopicPartition) -> io::Result<()> {
         self.setup.bulk.forget(Removed::Partition(partition));
+        self.setup.unsynced.add_removal(partition);
         self.truncations.forget(Removed::Partition(partition));
         self.setup.spares.forget(partition);
         let FilesSetup { layout, sweeper, .. } = &self.setup;

@@ -120,7 +120,7 @@ impl HelperThreads {
         shard: ShardId,
         mailbox: &Arc<Mailbox>,
     ) -> Result<HelperHandles, RunError> {
-        let unsynced = Arc::new(UnsyncedFiles::default());
+        let unsynced = Arc::new(UnsyncedFiles::new(setup.layouts.own()));
         let (bulk, thread) = BulkThread::start(BulkSetup {
             backend: setup.backend,
             shard,

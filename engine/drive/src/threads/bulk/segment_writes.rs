@@ -206,7 +206,10 @@ impl SegmentWrites {
                 let then = match durability {
                     _ if overwrite.is_some() => Then::Share,
                     _ if self.overwrites.awaits(id, segment) => Then::Sync,
+                    // A descriptor that the barrier opens may miss a failed writeback.
+                    _ if self.layout.syncs_each_file() && self.layout.is_buffered() => Then::Sync,
                     Durability::AtBarrier => Then::Report,
+                    Durability::Durable(_) if self.layout.syncs_each_file() => Then::Sync,
                     Durability::Durable(_) => match self.syncing.entry(segment) {
                         Entry::Vacant(free) if end <= size => {
                             free.insert(VecDeque::new());
@@ -356,7 +359,7 @@ impl SegmentWrites {
             }
         };
         if names == Names::Changed {
-            self.unsynced.add_names();
+            self.unsynced.add_name(segment);
         }
         let file = Arc::new(file?);
         self.files.insert(segment, file.clone());
