@@ -1,7 +1,7 @@
 //! `bootstrap.checkpoint`: the SCRAM credentials with which new metadata begin, as a snapshot in a
 //! data directory. It has no effect once a single node has started, or a quorum has formed.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
@@ -15,6 +15,7 @@ use corelog_core::metadata::security::check_credential;
 use corelog_core::metadata::snapshot::{self, Snapshot};
 use corelog_core::metadata::{Image, Record};
 use corelog_drive::Formatted;
+use corelog_drive::{sync_directory, sync_new_directory};
 use corelog_security::sasl::scram::{self, ScramCredential, ScramMechanism};
 
 use crate::refusal::Refusal;
@@ -39,7 +40,7 @@ pub(crate) fn write(config: &Config, credentials: &[StoredCredential]) -> Result
     let path = directory.join(FILE);
     let result = match credentials {
         [] if !path.exists() => Ok(()),
-        [] => fs::remove_file(&path),
+        [] => fs::remove_file(&path).and_then(|()| sync_directory(directory)),
         _ => encode(credentials).and_then(|bytes| replace(directory, &bytes)),
     };
     result.map_err(|error| {
@@ -64,7 +65,7 @@ fn replace(directory: &Path, bytes: &[u8]) -> io::Result<()> {
     file.write_all(bytes)?;
     file.sync_all()?;
     fs::rename(part, directory.join(FILE))?;
-    File::open(directory)?.sync_all()
+    sync_new_directory(directory)
 }
 
 /// The records of the credentials: those of an image's variables, then those of the file.

@@ -279,6 +279,7 @@ pub(crate) fn write_private(path: &Path, text: &str) -> io::Result<()> {
     let mut file =
         File::options().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
     file.write_all(text.as_bytes())?;
+    file.sync_all()?;
     fs::rename(new, path)
 }
 

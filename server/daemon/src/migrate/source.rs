@@ -136,7 +136,11 @@ impl Source {
                 file.write_all(format!("\nversion={APACHE_FENCE}{founder}\n").as_bytes())
             }),
         };
-        written.and_then(|()| File::open(&path)?.sync_all()).map_err(unwritable(&path))?;
+        let sync = |()| match self.quorum {
+            Some(_) => corelog_drive::sync_directory(&path),
+            None => File::open(&path)?.sync_all(),
+        };
+        written.and_then(sync).map_err(unwritable(&path))?;
         // Apache's directory is not locked, and its controller may have stopped only just now.
         if self.quorum.is_none()
             && Source::of_apache(&self.path)?.log.last_entry != self.log.last_entry

@@ -257,6 +257,8 @@ fn replace(path: &Path, bytes: &[u8]) -> Result<(), Refusal> {
         file.write_all(bytes)?;
         file.sync_all()?;
         fs::rename(part, path)?;
+        // FUSE may ignore the sync of a directory, but the rename has changed this inode too.
+        file.sync_all()?;
         parents.take(created + 1).try_for_each(|parent| File::open(parent)?.sync_all())
     };
     write().map_err(unwritable(path))

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use rustix::fs::{Timespec, Timestamps, UTIME_NOW, futimens};
 use rustix::io::Errno;
 
 use crate::error::QuorumError;
@@ -75,6 +76,17 @@ fn create_parents(path: &Path) -> io::Result<()> {
     File::open(parent(path))?.sync_all()
 }
 
+/// Makes the new name of a directory durable. FUSE may ignore the sync of the parent, but a
+/// journaling file system behind FUSE commits the rename with a later change of any inode.
+fn sync_rename(path: &Path) -> io::Result<()> {
+    File::open(parent(path))?.sync_all()?;
+    let entry = fs::read_dir(path)?.next().ok_or(io::ErrorKind::NotFound)??;
+    let file = File::options().write(true).open(entry.path())?;
+    let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
+    futimens(&file, &Timestamps { last_access: now, last_modification: now })?;
+    file.sync_all()
+}
+
 impl Directory {
     pub(super) async fn lock(path: &Path) -> Result<Directory, QuorumError> {
         let handle = File::open(path).map_err(failed(path))?;
@@ -116,7 +128,7 @@ impl Directory {
             fs::rename(path, set_aside).map_err(failed(path))?;
         }
         fs::rename(&unfinished, path).map_err(failed(path))?;
-        File::open(parent(path)).and_then(|it| it.sync_all()).map_err(failed(parent(path)))?;
+        sync_rename(path).map_err(failed(parent(path)))?;
         Ok(Directory::of(path, directory.0.handle.try_clone().map_err(failed(path))?))
     }
 
