@@ -160,6 +160,7 @@ def run_faults(report: Report, options: Options, chosen: argparse.Namespace) -> 
 
 def run_power(report: Report, options: Options, chosen: argparse.Namespace) -> None:
     power.run(report, options, chosen.rounds)
+    power.run(report, options, chosen.rounds, is_shared=True)
     power.run_planted(report, options)
 
 

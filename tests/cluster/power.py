@@ -83,7 +83,8 @@ def survivors(cached: Sequence[Write], chance: random.Random) -> Iterator[Write]
 
 
 class RecordedDisk:
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, is_shared: bool) -> None:
+        """With `is_shared`, nodes reach the disk through bindfs, which ignores `syncfs`."""
         machine.need_private_namespaces()
         self.directory, self.point = directory, directory / "disk"
         self.durable, self.export = directory / "durable.img", directory / "export"
@@ -91,6 +92,8 @@ class RecordedDisk:
         # A planted fault: a cut loses the entries from this position on, flushed or not.
         self.lies_from: int | None = None
         self.point.mkdir(parents=True)
+        self.folder = directory / "folder" if is_shared else self.point
+        self.folder.mkdir(exist_ok=True)
         with open(self.durable, "wb") as file:
             file.truncate(DISK_BYTES)
         machine.run("mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_journal_init=1", self.durable)
@@ -111,6 +114,8 @@ class RecordedDisk:
 
         until(is_exported, pause_s=0.02)
         machine.run("mount", "-o", "loop,noinit_itable", self.export, self.point)
+        if self.folder != self.point:
+            machine.run("bindfs", self.point, self.folder)
 
     def entries(self, start: int = 0) -> memoryview:
         with open(self.directory / "writes.log", "rb") as recording:
@@ -157,8 +162,9 @@ class RecordedDisk:
         return len(cached)
 
     def close(self) -> None:
-        with contextlib.suppress(Unsupported):
-            machine.run("umount", "--lazy", "--no-canonicalize", self.point)
+        for point in dict.fromkeys((self.folder, self.point)):
+            with contextlib.suppress(Unsupported):
+                machine.run("umount", "--lazy", "--no-canonicalize", point)
         if self.recorder is not None:
             self.recorder.kill()
             self.recorder.wait()
@@ -170,15 +176,16 @@ class PoweredCluster(Cluster):
     """Its nodes read the boot id from a file, which is mounted only in the tests' namespace."""
 
     disk: RecordedDisk | None = None
+    is_shared = False
 
     def prepare(self) -> None:
-        self.disk = RecordedDisk(self.directory / "recorded")
+        self.disk = RecordedDisk(self.directory / "recorded", self.is_shared)
         self.disk.switch_on()
         self.reboot()
         machine.run("mount", "--bind", self.directory / "boot_id", BOOT_ID)
         super().prepare()
         for node in self.nodes:
-            node.data = node.settings["log.dirs"] = self.disk.point / f"node-{node.id}"
+            node.data = node.settings["log.dirs"] = self.disk.folder / f"node-{node.id}"
 
     def reboot(self) -> None:
         (self.directory / "boot_id").write_text(f"{uuid.uuid4()}\n")
@@ -189,6 +196,10 @@ class PoweredCluster(Cluster):
             self.disk.close()
             with contextlib.suppress(Unsupported):
                 machine.run("umount", "--lazy", BOOT_ID)
+
+
+class FolderCluster(PoweredCluster):
+    is_shared = True
 
 
 def cut_power(stage: Stage) -> None:
@@ -246,13 +257,15 @@ def fail(plant: Callable[[Stage], str], stage: Stage) -> None:
         raise AssertionError(f"the round has not found {expected}")
 
 
-def powered(report: Report, options: Options, name: str, is_light: bool) -> Stage:
-    return Stage(report, options, name, is_light=is_light, make=PoweredCluster, is_isolated=False,
+def powered(report: Report, options: Options, name: str, is_light: bool,
+            make: type[Cluster] = PoweredCluster) -> Stage:
+    return Stage(report, options, name, is_light=is_light, make=make, is_isolated=False,
                  controller_settings=SNAPSHOTS, **ARRANGEMENTS["combined"])
 
 
-def run(report: Report, options: Options, rounds: int) -> None:
-    with powered(report, options, "power", is_light=not options.is_long) as stage:
+def run(report: Report, options: Options, rounds: int, is_shared: bool = False) -> None:
+    name, make = ("power/folder", FolderCluster) if is_shared else ("power", PoweredCluster)
+    with powered(report, options, name, is_light=not options.is_long, make=make) as stage:
         for number in range(1, rounds + 1):
             stage.test(f"round-{number}", cut_power, is_checked=False)
 

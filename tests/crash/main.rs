@@ -22,9 +22,11 @@ mod writer;
 mod commits;
 mod cores;
 mod directories;
+mod folder;
 mod full;
 mod mount;
 mod power;
+mod quiet_cuts;
 mod recycled;
 mod rounds;
 
@@ -33,13 +35,18 @@ use std::process::ExitCode;
 use clap::Parser;
 use corelog_tests::live::report::Report;
 
-use options::{Cli, Part};
+use folder::Layer;
+use options::{Cli, Options, Part};
 use rounds::Crash;
 
 fn main() -> ExitCode {
     let Cli { options, only } = Cli::parse();
     let wanted = |part| only.is_none_or(|only| only == part);
-    if wanted(Part::Full) || wanted(Part::Power) || wanted(Part::Directories) {
+    if wanted(Part::Full)
+        || wanted(Part::Power)
+        || wanted(Part::Folder)
+        || wanted(Part::Directories)
+    {
         mount::make_private();
     }
     println!("seed {}", options.seed);
@@ -50,6 +57,12 @@ fn main() -> ExitCode {
     if wanted(Part::Power) {
         recycled::run(&options, &mut report);
         rounds::run(&options, Crash::PowerCut, &mut report);
+    }
+    if wanted(Part::Folder) {
+        quiet_cuts::run(&options, &mut report);
+        rounds::run(&options, Crash::PowerCutUnder(Layer::Bindfs), &mut report);
+        let fewer = Options { rounds: options.rounds.div_ceil(3), ..options.clone() };
+        rounds::run(&fewer, Crash::PowerCutUnder(Layer::Overlay), &mut report);
     }
     if wanted(Part::Cores) {
         cores::run(&options, &mut report);

@@ -41,6 +41,8 @@ pub(crate) enum Part {
     Kill,
     /// The same with a power cut of the disk; needs root and qemu-storage-daemon
     Power,
+    /// Power cuts under a shared folder and an overlay; also needs bindfs
+    Folder,
     /// Start with another number of cores
     Cores,
     /// Members of groups that come and go

@@ -14,6 +14,7 @@ use corelog_tests::live::report::NotPassed;
 use corelog_wire::populate::Seed;
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::folder::{Layer, SharedFolder};
 use crate::mount::{Mount, make_ext4, run};
 
 const BYTES: u64 = 8 << 30;
@@ -28,6 +29,7 @@ const START_PAUSES: usize = 100;
 /// A mounted disk that is being recorded.
 pub(crate) struct RecordedDisk {
     dir: PathBuf,
+    folder: Option<SharedFolder>,
     mount: Mount,
     recorder: Recorder,
 }
@@ -49,12 +51,18 @@ impl RecordedDisk {
         run(Command::new("cp").args(["durable.img", "cached.img"]).current_dir(&dir))?;
         let recorder = Recorder::start(&dir)?;
         let mount = Mount::image(recorder.1.clone(), dir.join("disk"))?;
-        Ok(RecordedDisk { dir, mount, recorder })
+        Ok(RecordedDisk { dir, folder: None, mount, recorder })
+    }
+
+    /// The same disk, reached through a shared folder.
+    pub(crate) fn shared(self, layer: Layer) -> Result<RecordedDisk, NotPassed> {
+        let folder = Some(SharedFolder::mount(layer, self.mount.path(), self.dir.join("folder"))?);
+        Ok(RecordedDisk { folder, ..self })
     }
 
     /// Where it is mounted.
     pub(crate) fn path(&self) -> &Path {
-        self.mount.path()
+        self.folder.as_ref().map_or(self.mount.path(), SharedFolder::path)
     }
 
     /// Cuts the power: no write ends any more, and then `kill` ends whoever waits for one.
@@ -74,8 +82,10 @@ impl RecordedDisk {
 
     /// The disk after a cut, and how many writes had not been flushed.
     pub(crate) fn restore(self, seed: &mut Seed) -> Result<(RecordedDisk, usize), NotPassed> {
-        let RecordedDisk { dir, mount, recorder } = self;
-        drop((mount, recorder));
+        let RecordedDisk { dir, folder, mount, recorder } = self;
+        let layer = folder.as_ref().map(|folder| folder.1);
+        let share = |disk| layer.into_iter().try_fold(disk, RecordedDisk::shared);
+        drop((folder, mount, recorder));
         let recording = fs::read(dir.join("writes.log"))?;
         let (flushed, cached) = writes(&recording);
         let image = File::options().write(true).open(dir.join("durable.img"))?;
@@ -84,7 +94,7 @@ impl RecordedDisk {
             image.write_all_at(bytes, at)?;
         }
         // The tools were there a moment ago.
-        let disk = RecordedDisk::switch_on(dir).map_err(|error| match error {
+        let disk = RecordedDisk::switch_on(dir).and_then(share).map_err(|error| match error {
             NotPassed::Skipped(why) | NotPassed::Failed(why) => NotPassed::Failed(why),
         })?;
         Ok((disk, cached.len()))

@@ -12,6 +12,7 @@ use corelog_tests::live::process::{Broker, Launch};
 use corelog_tests::live::report::{NotPassed, Outcome, Report};
 use corelog_wire::populate::Seed;
 
+use crate::folder::Layer;
 use crate::load::{self, load};
 use crate::options::Options;
 use crate::power::RecordedDisk;
@@ -39,6 +40,8 @@ pub(crate) enum Crash {
     Kill,
     /// Its disk loses what was not flushed.
     PowerCut,
+    /// The same, with the data in another file system on top of that disk.
+    PowerCutUnder(Layer),
 }
 
 /// One directory with its brokers, one after the other.
@@ -58,7 +61,12 @@ struct Campaign {
 pub(crate) fn run(options: &Options, crash: Crash, report: &mut Report) {
     let mut seed = Seed(options.seed);
     let mut campaign = None;
-    let name = if crash == Crash::Kill { "kill" } else { "power" };
+    let name = match crash {
+        Crash::Kill => "kill",
+        Crash::PowerCut => "power",
+        Crash::PowerCutUnder(Layer::Bindfs) => "folder",
+        Crash::PowerCutUnder(Layer::Overlay) => "overlay",
+    };
     for round in 1..=options.rounds {
         let passed = report.test(&format!("{name}/round-{round}"), || {
             let mut current = match campaign.take() {
@@ -94,7 +102,11 @@ impl Campaign {
         // What an earlier run has kept there for somebody to look at.
         let _ = fs::remove_dir_all(&dir);
         let mut launch = Launch::new(&options.broker, &dir)?.with_many_snapshots();
-        let disk = (crash == Crash::PowerCut).then(|| RecordedDisk::new(&dir)).transpose()?;
+        let disk = match crash {
+            Crash::Kill => None,
+            Crash::PowerCut => Some(RecordedDisk::new(&dir)?),
+            Crash::PowerCutUnder(layer) => Some(RecordedDisk::new(&dir)?.shared(layer)?),
+        };
         if let Some(disk) = &disk {
             launch = launch.data(disk.path().join("data"));
         }
