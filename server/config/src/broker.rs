@@ -481,7 +481,7 @@ fn topics(settings: &Settings) -> Topics {
 fn cleaner(settings: &Settings) -> Cleaner {
     let rate = settings.double("log.cleaner.io.max.bytes.per.second");
     Cleaner {
-        is_enabled: settings.bool("log.cleaner.enable"),
+        is_enabled: super::cleaner_threads::compacts(settings),
         backoff_ms: settings.count("log.cleaner.backoff.ms"),
         key_bytes: settings.count("log.cleaner.dedupe.buffer.size"),
         piece_bytes: settings.count32("log.cleaner.io.buffer.size").max(LEAST_PIECE_BYTES),

@@ -5,7 +5,7 @@ use super::kafka_environment::JVM_VARIABLES;
 use super::kafka_only;
 use super::rows::ignored_settings::ALTERABLE;
 use super::setting::{Scope, Setting};
-use super::{container, image_variables, jvm, table};
+use super::{container, image_variables, jvm, table, waivers};
 
 const INTRODUCTION: &str = "\
 # Settings
@@ -114,7 +114,8 @@ const REFUSED: &str = "
 The broker does not start with these, because their absence would be missed. A node that is only a
 broker just warns of the two policies, which Apache's controllers apply. A single node with
 `zookeeper.connect` warns that it runs alone. In empty directories it does not start if a
-replication factor or a minimum of in-sync replicas is above 1.
+replication factor or a minimum of in-sync replicas is above 1. A node with data
+[only warns of some](#refusals-that-are-warnings).
 ";
 
 const DESCRIBED: &str = "
@@ -180,7 +181,32 @@ pub(super) fn markdown() -> String {
     for (name, _, value, why) in FIXED {
         page.push_str(&format!("| {} | {} | {why} |\n", code(name), shown(Some(value))));
     }
-    page + &images()
+    page + &images() + &waived()
+}
+
+fn waived() -> String {
+    let [harmless, of_new_nodes, once_ignored] =
+        [waivers::HARMLESS, waivers::OF_NEW_NODES, waivers::ONCE_IGNORED]
+            .map(|names| codes(names.split(' ')));
+    format!(
+        "
+## Refusals that are warnings
+
+A node that an earlier release has started starts again, unless that would let someone in or lose
+data. So these are ignored with a warning, where the sections above refuse them.
+
+| on | ignored |
+|---|---|
+| every node | {harmless} |
+| a node with data | {of_new_nodes} |
+| | In a `server.properties` or a `KAFKA_*` variable, an invalid value of {once_ignored} |
+| | An invalid value of any other `KAFKA_*` variable that does not concern security, listeners, \
+membership, directories, replication or the removal of records |
+| | Without TLS and SASL: `KAFKA_PROTOCOL_NAME`, a `KAFKA_CFG_X` that contradicts `KAFKA_X`, and \
+`KAFKA_CFG_ADVERTISED_LISTENERS` that do not match the listeners |
+| | An unread `server.properties` that sets neither security nor retention |
+"
+    )
 }
 
 fn images() -> String {

@@ -6,6 +6,7 @@ use corelog_core::io::dynamic::largest_buffer;
 use corelog_security::properties::SettingError;
 
 use super::broker::Config;
+use super::cleaner_threads;
 use super::conflict;
 use super::cordon;
 use super::core_names;
@@ -131,6 +132,9 @@ fn parse(settings: &Settings, name: &str, text: &str) -> Result<(&'static str, V
     match value {
         Value::Number(bytes) if buffer.is_some_and(|most| bytes.unsigned_abs() > most) => {
             Err(Wrong::BeyondMemory(setting.name))
+        }
+        Value::Number(threads) if name == cleaner_threads::NAME => {
+            cleaner_threads::check_dynamic(settings, threads).map(|()| (setting.name, value))
         }
         Value::List(ref items) if name == cordon::NAME => {
             cordon::directories(settings, items).map_err(conflict::Conflict::UnknownCordon)?;

@@ -13,7 +13,7 @@ pub(super) enum Verdict {
     Honoured,
     /// No value changes data, membership or security.
     Ignored,
-    /// Beside a broker's variables, any value stops the start.
+    /// Beside a broker's variables, any value stops the start, unless that refusal is waived.
     Refused,
 }
 
@@ -50,7 +50,7 @@ pub(super) const VARIABLES: &[(Verdict, &str, &str)] = &[
     (
         Verdict::Honoured,
         "wurstmeister: each start creates the missing topics, trying for 60 s in a cluster; \
-         refused with ACLs or without a PLAINTEXT listener",
+         ignored with ACLs or without a PLAINTEXT listener",
         "KAFKA_CREATE_TOPICS KAFKA_CREATE_TOPICS_SEPARATOR",
     ),
     (

@@ -148,7 +148,7 @@ impl Stops {
             Stops::Kerberos => "refused with Kerberos",
             Stops::Tls => "refused with TLS or OAuth",
             Stops::Secured => "refused with TLS or SASL",
-            Stops::All => "refused",
+            Stops::All => "ignored with a warning",
         }
     }
 }

@@ -234,8 +234,7 @@ const REFUSED: [(&str, &str); 6] = [
 
 /// Settings without an effect, the values whose effect would be missed, and why. The values are in
 /// lower case, and `*` stands for any text.
-pub(super) const REFUSED_VALUES: [(&str, &str, &str); 5] = [
-    ("log.cleaner.threads", "0", "only `log.cleaner.enable=false` turns compaction off"),
+pub(super) const REFUSED_VALUES: [(&str, &str, &str); 4] = [
     ("zookeeper.metadata.migration.enable", "true", "only Kafka 3.9 migrates from ZooKeeper"),
     ("confluent.tier.enable", "true", "there is no tiered storage"),
     ("enable.fips", "true", "there is no FIPS mode"),

@@ -49,6 +49,7 @@ mod patterns;
 mod properties;
 mod providers;
 mod toml_file;
+mod waivers;
 mod wurstmeister;
 
 pub mod batch_limit;
@@ -84,6 +85,7 @@ mod topic_values;
 
 pub mod alteration;
 pub mod check;
+mod cleaner_threads;
 pub mod config_type;
 pub mod describe;
 mod docs;

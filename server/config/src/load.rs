@@ -1,6 +1,7 @@
 //! Loads a `Config` from the file, the environment and the flags. The strongest source wins, and
 //! all errors are reported together.
 
+mod attempts;
 mod core_entries;
 mod core_plan;
 mod environment;
@@ -27,7 +28,9 @@ use super::security_names::redact;
 use super::setting::{Effect, Kind, Setting};
 use super::settings::{Assigned, Settings};
 use super::value::{Dialect, Raw, Value};
-use super::{core_names, host_names, paths, properties, table, toml_file};
+use super::waivers::Waivers;
+use super::{cleaner_threads, core_names, host_names, paths, properties, table, toml_file};
+use attempts::load_for;
 
 /// The prefix of names in the environment.
 const ENVIRONMENT_PREFIX: &str = "CORELOG_";
@@ -123,33 +126,12 @@ pub fn load_to_format(sources: &Sources) -> Result<Loaded, Rejected> {
     load_for(sources, Intent::Format)
 }
 
-fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
-    let settings = Settings::defaults();
-    let home = sources.environment.iter().find(|(name, _)| name == "HOME");
-    // A comma would split the path into two directories.
-    let is_usable = |path: &String| path.starts_with('/') && !path.contains(',');
-    let home = home.map(|(_, path)| path.clone()).filter(is_usable);
-    let mut loader = Loader { settings, home, ..Loader::default() };
-    if sources.mode == Mode::Dev {
-        loader.level(dev_entries(), Names::Ours);
-    }
-    if let Some(file) = &sources.file {
-        loader.file(file, sources);
-    }
-    loader.kafka_environment(&sources.environment);
-    let entries = loader.environment(&sources.environment);
-    loader.level(entries, Names::Ours);
-    let entries = loader.flags(&sources.flags);
-    loader.level(entries, Names::Ours);
-    loader.derive_as_images();
-    let listeners = loader.settings.origin("listeners");
-    loader.notices.extend(kafka_environment::opened_everywhere(listeners));
-    loader.resolve_cores(&sources.machine);
-    if let Some(total) = sources.machine.memory_bytes {
-        let whole_mib = ((total / 8) >> 20).max(1) << 20;
-        loader.settings.assign_default("transactional.id.memory.bytes", whole_mib);
-    }
-    loader.finish(sources, intent)
+/// As [`load`], with the refusals of a new node, whatever data this machine has.
+///
+/// # Errors
+/// As for [`load`].
+pub fn load_planned(sources: &Sources) -> Result<Loaded, Rejected> {
+    load_for(sources, Intent::Plan)
 }
 
 fn dev_entries() -> Vec<Entry> {
@@ -197,6 +179,9 @@ struct Loader {
     /// The config providers of the file.
     providers: crate::providers::Declarations,
     context: environment::Context,
+    waivers: Waivers,
+    /// The places and names of the entries in Kafka's sources.
+    kafka_entries: Vec<(Origin, String)>,
 }
 
 impl Loader {
@@ -226,6 +211,7 @@ impl Loader {
 
     /// Takes over the entries of one source, which is stronger than those before it.
     fn level(&mut self, mut entries: Vec<Entry>, names: Names) {
+        entries.retain(|entry| !self.waivers.ignores(&entry.origin, &entry.name));
         if names.is_for_kafka() && entries.iter().any(|entry| entry.name == "log.dirs") {
             entries.retain(|entry| !self.is_outranked(entry));
         }
@@ -411,6 +397,7 @@ impl Loader {
             }
         }
         self.notice_what_has_no_effect();
+        self.notices.extend(cleaner_threads::warning(&self.settings));
         let closing = self.settle_security();
         let host_name = match sources.mode {
             Mode::Production => &sources.host_name,

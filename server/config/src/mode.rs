@@ -43,6 +43,8 @@ const REPLICAS: [&str; 7] = [
 pub(super) enum Intent {
     /// The settings and the directories decide.
     Start,
+    /// The same for a node that does not exist yet, so no data here are its own.
+    Plan,
     /// The same, but a lone voter in empty directories always founds a cluster.
     Format,
     /// The directories do not keep it a single node.
@@ -88,6 +90,11 @@ impl Owner {
         };
         directories.iter().map(|path| Owner::of(path)).min_by_key(rank).unwrap_or(Owner::Nobody)
     }
+}
+
+/// Whether a data directory is Corelog's already.
+pub(super) fn has_data(settings: &Settings) -> bool {
+    Owner::of_all(settings) != Owner::Nobody
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

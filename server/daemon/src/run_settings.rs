@@ -410,6 +410,8 @@ mod tests {
                 // Coordinators look it up when they need it; their tests show that.
                 (name, _) if name.ends_with(".assignment.interval.ms") => continue,
                 (name, _) if name.starts_with("errors.deadletterqueue.") => continue,
+                // Only 0 has an effect, and only at a start.
+                ("log.cleaner.threads", _) => continue,
                 // Only controllers and the command line read them.
                 ("drained.nodes" | "replication.throttle.temporary", _) => continue,
                 // Leaders and lanes do the same.

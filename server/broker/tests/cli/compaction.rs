@@ -84,3 +84,26 @@ fn the_status_names_a_backlog_until_it_is_compacted() {
         sleep(Duration::from_millis(200));
     }
 }
+
+#[test]
+fn a_node_without_cleaner_threads_starts_and_compacts_nothing() {
+    let directory = Directory::new();
+    let broker = start(&directory, "log.cleaner.threads=0");
+    let create = "topic create t --config cleanup.policy=compact --config segment.ms=1";
+    printed(broker.ask(&Vec::from_iter(create.split(' '))));
+    for _ in 0..4 {
+        printed(broker.feed(&["produce", "t", "--key-separator", ":"], b"key:value\n"));
+    }
+    let raise = broker.ask(&["config", "set", "broker", "all", "log.cleaner.threads=1"]);
+    crate::refused(&raise, 1, &["from 0", "restart"]);
+    assert!(broker.terminate().1.contains("no log is compacted"));
+
+    // After a clean stop all closed segments are recorded, so a cleaner would begin at once.
+    let count = |broker: &BrokerProcess| printed(broker.ask(&["consume", "t"])).lines().count();
+    let broker = start(&directory, "log.cleaner.threads=0");
+    sleep(Duration::from_secs(1));
+    assert_eq!(count(&broker), 4);
+    drop(broker);
+    let broker = start(&directory, "log.cleaner.threads=1");
+    crate::releases::wait_until("the log is compacted", || count(&broker) < 4);
+}

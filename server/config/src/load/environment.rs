@@ -150,7 +150,8 @@ impl Loader {
             Some(Err(problem)) => self.problems.push(*problem),
             None => {}
         }
-        self.problems.extend(jvm::refusals(&self.settings, environment, *is_kafkas));
+        let refusals = jvm::refusals(&self.settings, environment, *is_kafkas).into_iter();
+        self.problems.extend(refusals.filter(|problem| !self.waivers.covers(problem)));
         alone
     }
 }

@@ -8,7 +8,10 @@ pub(crate) const THREADS: &[Setting] = &[
     pool("num.replica.fetchers", 1).default("1").doc("Threads that copy from another broker."),
     pool("num.recovery.threads.per.data.dir", 1).default("2").doc("Threads that recover logs."),
     pool("background.threads", 1).default("10").doc("Threads for periodic work."),
-    pool("log.cleaner.threads", 0).default("1").doc("Threads that compact logs."),
+    pool("log.cleaner.threads", 0)
+        .default("1")
+        .effect(Effect::Partly("any other number gives each core one thread"))
+        .doc("Threads that compact logs. 0 turns compaction off, and only a restart changes that."),
 ];
 
 const fn pool(name: &'static str, least: i64) -> Setting {

@@ -4,8 +4,9 @@ use super::super::describe::{describe_broker, describe_cluster};
 use super::super::image_variables::{self, Verdict};
 use super::super::kafka_environment::JVM_VARIABLES;
 use super::super::kafka_only::{self, Unsupported};
+use super::super::patterns::is_among;
 use super::super::setting::{Effect, Kind};
-use super::super::{check, table};
+use super::super::{check, table, waivers};
 use super::{accepted, loaded, map, refused, toml, value};
 
 /// The name, the update mode and the verdict of each setting.
@@ -73,7 +74,6 @@ fn settings_without_an_effect_are_altered_as_in_kafka() {
 #[test]
 fn only_the_values_that_would_be_missed_are_refused() {
     for (name, missed, harmless) in [
-        ("log.cleaner.threads", "0", "2"),
         ("zookeeper.metadata.migration.enable", "TRUE ", "false"),
         ("confluent.tier.enable", "true", "false"),
         ("confluent.log.placement.constraints", "{}", ""),
@@ -94,7 +94,9 @@ fn every_variable_of_an_image_has_a_verdict() {
         let verdict = image_variables::verdict(variable).map(|(verdict, _)| verdict);
         assert!(verdict.is_some() || JVM_VARIABLES.contains(&variable), "{variable}");
         if verdict == Some(Verdict::Refused) {
-            let said = refused(loaded((None, &[("KAFKA_NODE_ID", "1"), (variable, "x")], &[])));
+            let outcome = loaded((None, &[("KAFKA_NODE_ID", "1"), (variable, "x")], &[]));
+            let said = check::report(&outcome);
+            assert_eq!(outcome.is_ok(), is_among(waivers::HARMLESS, variable), "{said}");
             assert!(said.contains(variable), "{said}");
         }
     }
@@ -114,7 +116,7 @@ fn a_jvm_option_stops_the_nodes_that_would_miss_it() {
         ("-Dorg.apache.kafka.ofTheFuture=hunter2", [false, true, true]),
         ("-Djava.security.manager", [false, true, true]),
         ("@/options", [false, true, true]),
-        ("-Djdk.net.hosts.file=hunter2", [true; 3]),
+        ("-Djdk.net.hosts.file=hunter2", [false; 3]),
     ] {
         let stops = ["PLAINTEXT://:1", "SSL://:1", "SASL_PLAINTEXT://:1"].map(|listeners| {
             let environment = [("KAFKA_LISTENERS", listeners), ("KAFKA_OPTS", options)];

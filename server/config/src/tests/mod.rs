@@ -13,6 +13,7 @@ mod facts;
 mod group;
 mod kafka_environment;
 mod load;
+mod releases;
 mod saved;
 mod security;
 mod services;

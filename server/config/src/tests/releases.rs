@@ -1,0 +1,137 @@
+//! A node that an earlier release has started starts again, unless that lets someone in or loses
+//! data.
+
+use super::super::check;
+use super::super::load::Loaded;
+use super::super::problem::Rejected;
+use super::{Directory, accepted, loaded, properties, value};
+
+/// Whether a new node starts, and whether a node with data does.
+type Starts = [bool; 2];
+const ALWAYS: Starts = [true, true];
+const WITH_DATA: Starts = [false, true];
+const NEVER: Starts = [false, false];
+
+/// Lines of a `server.properties`, and variables in upper case.
+const CASES: &[(&str, Starts)] = &[
+    ("HOSTNAME_COMMAND=hostname", ALWAYS),
+    ("PORT_COMMAND=x", ALWAYS),
+    ("KAFKA_ADVERTISED_PROTOCOL_NAME=OUTSIDE", ALWAYS),
+    ("KAFKA_CREATE_TOPICS=a", ALWAYS),
+    ("listeners=SSL://:1 KAFKA_CREATE_TOPICS=a:1:1", ALWAYS),
+    ("KAFKA_OPTS=-Djdk.net.hosts.file=/hosts", ALWAYS),
+    ("zookeeper.metadata.migration.enable=true", WITH_DATA),
+    ("confluent.tier.enable=true", WITH_DATA),
+    ("confluent.log.placement.constraints={}", WITH_DATA),
+    ("confluent.security.event.router.config={}", WITH_DATA),
+    ("enable.fips=true KAFKA_ENABLE_FIPS=true", WITH_DATA),
+    ("listeners=SSL://:1 ssl.provider=BCFIPS", WITH_DATA),
+    ("listeners=SSL://:1 CORELOG_SSL_PROVIDER=SunPKCS11", WITH_DATA),
+    ("listeners=SSL://:1 KAFKA_OPTS=-Djdk.tls.namedGroups=x25519", WITH_DATA),
+    ("listeners=SASL_PLAINTEXT://:1 KAFKA_OPTS=-Djava.security.krb5.kdc=k", WITH_DATA),
+    ("BROKER_ID_COMMAND=x RACK_COMMAND=x CUSTOM_INIT_SCRIPT=x", WITH_DATA),
+    ("KAFKA_PROTOCOL_NAME=INSIDE", WITH_DATA),
+    ("group.share.delivery.count.limit=1000", WITH_DATA),
+    ("group.share.record.lock.duration.ms=120000", WITH_DATA),
+    ("group.share.min.session.timeout.ms=1000 group.share.session.timeout.ms=5000", WITH_DATA),
+    ("group.streams.num.standby.replicas=3", WITH_DATA),
+    ("share.coordinator.state.topic.num.partitions=0", WITH_DATA),
+    ("errors.deadletterqueue.auto.create.topics.enable=perhaps", WITH_DATA),
+    ("listener.name.plaintext.max.connections=-1", WITH_DATA),
+    ("max.decompressed.message.bytes=0", WITH_DATA),
+    ("num.io.threads=0", WITH_DATA),
+    ("KAFKA_NUM_PARTITIONS=0", WITH_DATA),
+    ("KAFKA_CFG_NUM_PARTITIONS=0", WITH_DATA),
+    ("KAFKA_CFG_ADVERTISED_LISTENERS=OUTSIDE://k:1", WITH_DATA),
+    ("KAFKA_LISTENERS=PLAINTEXT://:1 KAFKA_CFG_LISTENERS=PLAINTEXT://:2", WITH_DATA),
+    // These would let someone in.
+    ("KAFKA_LISTENERS=PLAINTEXT://:1 KAFKA_CFG_LISTENERS=SSL://:2", NEVER),
+    ("KAFKA_CFG_LISTENERS=PLAINTEXT://127.0.0.1:port", NEVER),
+    ("KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B", NEVER),
+    ("KAFKA_PROTOCOL_NAME=SSL", NEVER),
+    ("broker.interceptor.class=a.B", NEVER),
+    ("listeners=SSL://:1 KAFKA_CFG_CONNECTIONS_MAX_REAUTH_MS=soon", NEVER),
+    ("listeners=SSL://:1 KAFKA_OPTS=-Djdk.certpath.disabledAlgorithms=RSA", NEVER),
+    ("listeners=SSL://:1 KAFKA_OPTS=@/options", NEVER),
+    // These would lose data.
+    ("KAFKA_CFG_LOG_RETENTION_HOURS=forever", NEVER),
+    ("KAFKA_CFG_LOG_CLEANUP_POLICY=compacted", NEVER),
+    ("KAFKA_MIN_INSYNC_REPLICAS=two", NEVER),
+    ("KAFKA_DELETE_TOPIC_ENABLE=flase", NEVER),
+    ("KAFKA_LOG_MESSAGE_TIMESTAMP_TYPE=Append", NEVER),
+    ("log.write.caching=true KAFKA_LOG_WRITE_CACHING=flase", NEVER),
+    // No release has started with these.
+    ("num.partitions=0", NEVER),
+    ("CORELOG_NUM_PARTITIONS=0", NEVER),
+    ("CORELOG_GROUP_SHARE_DELIVERY_COUNT_LIMIT=1000", NEVER),
+    ("HOSTNAME_COMMAND=hostname num.partitions=0", NEVER),
+];
+
+fn with_data(test: &str) -> Directory {
+    let data = Directory::new(test);
+    data.write("meta.properties", "corelog.format=6\nnode.id=1\nprocess.roles=broker,controller\n");
+    data
+}
+
+fn node(directory: &str, words: &str) -> Result<Loaded, Rejected> {
+    let words = words.split(' ').chain(["KAFKA_NODE_ID=1"]);
+    let (variables, lines): (Vec<_>, Vec<_>) =
+        words.partition(|word| word.starts_with(char::is_uppercase));
+    let variables = Vec::from_iter(variables.iter().map(|word| word.split_once('=').unwrap()));
+    let file = format!("log.dirs={directory}\n{}", lines.join("\n"));
+    loaded((Some(("server.properties", &file)), &variables, &[]))
+}
+
+#[test]
+fn a_later_refusal_is_a_warning_unless_it_protects_access_or_data() {
+    let data = with_data("waivers");
+    let mut wrong = Vec::new();
+    for (words, expected) in CASES {
+        for (directory, starts) in ["/nowhere", &data.0].into_iter().zip(*expected) {
+            let outcome = node(directory, words);
+            let report = check::report(&outcome);
+            if outcome.is_ok() != starts || (starts && !report.contains("as by earlier releases")) {
+                wrong.push(format!("{words}: {report}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn a_waiver_ignores_only_its_own_entry() {
+    let data = with_data("own-entry");
+    let words = "num.partitions=4 KAFKA_NUM_PARTITIONS=0 group.share.max.size=7 \
+                 group.streams.num.standby.replicas=3";
+    let config = accepted(node(&data.0, words)).config;
+    let names = ["num.partitions", "group.share.max.size", "group.streams.num.standby.replicas"];
+    assert_eq!(names.map(|name| value(&config, name).unwrap()), ["4", "7", "0"]);
+}
+
+#[test]
+fn an_unread_file_stops_a_node_with_data_only_if_it_protects_access_or_data() {
+    let data = with_data("unread-file");
+    let words = format!("container.defaults=true KAFKA_MOUNTED_CONF_DIR={}", data.0);
+    for (text, starts) in [
+        ("num.partitions=3\nlog.retention.hours=168\n#listeners=SSL://:1", true),
+        ("listener.security.protocol.map=CONTROLLER:PLAINTEXT,SSL:SSL", true),
+        ("listener.security.protocol.map=CLIENT:SSL", false),
+        ("listeners=sasl_plaintext://:1", false),
+        ("authorizer.class.name=a.B", false),
+        ("log.retention.ms=-1", false),
+    ] {
+        data.write("server.properties", text);
+        assert_eq!(node(&data.0, &words).is_ok(), starts, "{text}");
+    }
+}
+
+#[test]
+fn no_cleaner_threads_turn_compaction_off_until_a_restart() {
+    const NAME: &str = "log.cleaner.threads";
+    for (threads, compacts) in [(0, false), (1, true), (4, true)] {
+        let Loaded { config, notices, .. } = properties(&format!("{NAME}={threads}"));
+        assert_eq!(config.topics.cleaner.is_enabled, compacts);
+        assert_eq!(notices.iter().any(|one| one.why.contains("no log is compacted")), !compacts);
+        assert_eq!(["0", "2"].map(|text| config.accepts_dynamic(NAME, text)), [false, compacts]);
+    }
+}
