@@ -15,11 +15,12 @@ from .admin import require, until
 from .launch import ARRANGEMENTS
 from .nodes import CorelogNode, Node, kill_together
 from .operating import COMMAND_S, ask, command, corelog
+from .queue_faults import QUEUE_SETTINGS, QueueStage
 from .quorum import await_health
 from .stage import Options, Stage
 
-# 0.2.0, the last release, and 0.1.0, which has no clusters.
-RELEASE, SINGLE = "ce72bf86", "fc2dec7"
+# The first release with queues and the registry; 0.2.0; and 0.1.0, which has no clusters.
+QUEUES, RELEASE, SINGLE = "0dccbc55", "ce72bf86", "fc2dec7"
 RELEASE_LEVEL, NEWEST_LEVEL = 30, 33
 RAISE = f"feature upgrade metadata.version={NEWEST_LEVEL}"
 RAISE_GROUPS = "feature upgrade share.version=2 streams.version=1"
@@ -48,7 +49,7 @@ def leading(stage: Stage, node: Node) -> Iterator[None]:
     others = ",".join(str(one.id) for one in stage.cluster.nodes if one is not node)
     corelog(stage, f"config set broker all drained.nodes={others}")
     until(lambda: require(stage.admin.active_controller() is node, f"{node} does not lead"))
-    stage.workload.await_progress()
+    (stage.queue if isinstance(stage, QueueStage) else stage.workload).await_progress()
     yield
     corelog(stage, "config set broker all --unset drained.nodes")
     stage.check()
@@ -93,6 +94,29 @@ def roll(current: Path, stage: Stage) -> None:
     await_health(stage)
 
 
+def roll_services(current: Path, stage: Stage) -> None:
+    """Each binary leads the share state and `_schemas` that the other has written."""
+    (first, second, third), earlier = stage.cluster.nodes, stage.cluster.binary
+    stage.cluster.binary = current
+    schemas: dict[int, str] = {}
+    for node, binary, is_killed in [(third, earlier, False), (first, current, False),
+                                    (first, earlier, True), (second, current, True),
+                                    (third, current, False), (first, current, False)]:
+        registry.enable(node)
+        restart(stage, node, binary, is_killed)
+        text = registry.schema(f"field{len(schemas)}")
+        # The first registration creates `_schemas`, which needs three nodes that are not drained.
+        with leading(stage, node) if schemas else contextlib.nullcontext():
+            added = registry.call(node, "POST", "/subjects/s/versions", {"schema": text})["id"]
+        assert added not in schemas, f"{node} has given the id {added} to a second schema"
+        schemas[added] = text
+    for node in stage.cluster.nodes:
+        for number, text in schemas.items():
+            assert registry.call(node, "GET", f"/schemas/ids/{number}")["schema"] == text
+    expect_level(stage, NEWEST_LEVEL, NEWEST_LEVEL)
+    await_health(stage)
+
+
 def raise_level(stage: Stage) -> None:
     """Only the operator's command raises metadata.version, and nothing lowers it."""
     corelog(stage, f"{RAISE} --dry-run")
@@ -126,7 +150,7 @@ def change_feature(stage: Stage) -> None:
     stage.check()
 
 
-def from_release(current: Path, stage: Stage) -> None:
+def from_release(current: Path, stage: Stage, level: int = RELEASE_LEVEL) -> None:
     """The release's single node is upgraded, and grows to three."""
     cluster = stage.cluster
     for node in cluster.nodes:
@@ -136,7 +160,7 @@ def from_release(current: Path, stage: Stage) -> None:
     cluster.broker(1).start()
     stage.workload.await_progress()
     growing.from_single_node(stage)
-    expect_level(stage, RELEASE_LEVEL, NEWEST_LEVEL)
+    expect_level(stage, level, NEWEST_LEVEL)
 
 
 def read_only_registry(current: Path, stage: Stage) -> None:
@@ -149,6 +173,10 @@ def read_only_registry(current: Path, stage: Stage) -> None:
 
 # The release, the test's name and body, and the arguments of its stage.
 TESTS: list[tuple[str, str, Callable[[Path, Stage], None], dict[str, Any]]] = [
+    (QUEUES, "rolling", roll_services,
+     {"is_loaded": False, "settings": QUEUE_SETTINGS, "features": ()}),
+    (QUEUES, "single-node", functools.partial(from_release, level=NEWEST_LEVEL),
+     {"make": growing.SingleNode}),
     (RELEASE, "rolling", roll, {"security": "SASL_SSL"}),
     (RELEASE, "registry", read_only_registry, {"is_loaded": False}),
     (RELEASE, "single-node", from_release, {"make": growing.SingleNode}),
@@ -166,6 +194,7 @@ def run(report: Report, options: Options) -> None:
     for commit, name, body, arguments in TESTS:
         if report.wants(f"upgrade/{commit}/{name}"):
             earlier = dataclasses.replace(options, binary=built(commit))
-            with Stage(report, earlier, f"upgrade/{commit}", is_isolated=False, **arguments,
-                       **ARRANGEMENTS["combined"]) as stage:
+            kind = QueueStage if body is roll_services else Stage
+            with kind(report, earlier, f"upgrade/{commit}", is_isolated=False, **arguments,
+                      **ARRANGEMENTS["combined"]) as stage:
                 stage.test(name, functools.partial(body, options.binary.resolve()))

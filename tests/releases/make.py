@@ -16,9 +16,10 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+import time
 from pathlib import Path
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import AcknowledgeType, Consumer, Producer, ShareConsumer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 # Far older than the default retention of seven days.
@@ -44,6 +45,19 @@ CLUSTER_SETTINGS = [
     "min.insync.replicas=2",
     "metadata.log.max.record.bytes.between.snapshots=4KiB",
 ]
+REGISTRY = f"{HOST}:21081"
+# For the releases after 0.2.0. Of three nodes, the first to start gets the registry's port.
+QUEUE_SETTINGS = [
+    "share.coordinator.state.topic.num.partitions=1",
+    "log.cleaner.backoff.ms=100",
+    f"schema.registry.listener={REGISTRY}",
+    "services.ports.optional=true",
+]
+SCHEMAS = {
+    "AVRO": '{"type":"record","name":"NAME","fields":[{"name":"id","type":"long"}]}',
+    "JSON": '{"title":"NAME","type":"object"}',
+    "PROTOBUF": 'syntax = "proto3"; message NAME { int64 id = 1; }',
+}
 
 
 class Broker:
@@ -100,13 +114,92 @@ class Cluster:
         return [process.wait() for process in self.processes]
 
 
+def corelog(binary, broker, line, text=""):
+    variables = {"CORELOG_BOOTSTRAP": broker.config["bootstrap.servers"],
+                 "CORELOG_SCHEMA_REGISTRY_URL": f"http://{REGISTRY}",
+                 "CORELOG_NEW_PASSWORD": "example"}
+    return subprocess.check_output([binary, *line.split()], env=variables, input=text, text=True)
+
+
+def has_queues(binary):
+    """Share groups, the registry and purged offsets came in one release."""
+    return subprocess.run([binary, "help", "schema"], capture_output=True).returncode == 0
+
+
+def create_topic(broker, expected, name, configs):
+    admin = AdminClient(broker.config)
+    replicas = len(NODES) if isinstance(broker, Cluster) else 1
+    admin.create_topics([NewTopic(name, 1, replicas, config=configs)])[name].result()
+    expected["topics"][name] = {"configs": configs, "records": [[]]}
+
+
+def write_purged(binary, broker, expected, data):
+    """Waits until compaction has removed a tombstone, which takes a manifest of version 7."""
+    create_topic(broker, expected, "purged", {
+        "cleanup.policy": "compact", "delete.retention.ms": "0", "segment.ms": "1",
+        "min.cleanable.dirty.ratio": "0.01"})
+    producer = Producer(broker.config)
+    for value in ("deleted", None):
+        producer.produce("purged", value, "gone", timestamp=TIMESTAMP)
+
+    def is_purged(manifests):
+        return any('"purged"' in corelog(binary, broker, f"log dump {path} -o json")
+                   for path in manifests.glob("*.manifest"))
+
+    while not all(map(is_purged, data.rglob("manifest"))):
+        send(producer, expected, "purged", 0, "kept")
+        time.sleep(1)
+    expected["manifest"] = 7
+
+
+def write_queue(binary, broker, expected, name):
+    """A share group and its topic, with finished, released and undelivered records."""
+    create_topic(broker, expected, name, {"retention.ms": "-1"})
+    corelog(binary, broker, f"config set group {name} share.auto.offset.reset=earliest")
+    producer, verdicts = Producer(broker.config), "ACCEPT RELEASE REJECT ACCEPT RELEASE".split()
+    for verdict in verdicts:
+        send(producer, expected, name, 0, verdict)
+    config = {"group.id": name, "share.acknowledgement.mode": "explicit"}
+    worker, messages = ShareConsumer(broker.config | config), []
+    worker.subscribe([name])
+    while not messages:
+        messages = list(worker.poll(1))
+    for message, verdict in zip(messages, verdicts, strict=True):
+        worker.acknowledge(message, AcknowledgeType[verdict])
+    assert not any(worker.commit_sync(30).values())
+    worker.close()
+    # The offset and the delivery count of each record's next delivery.
+    released = [[offset, 2] for offset, verdict in enumerate(verdicts) if verdict == "RELEASE"]
+    waiting = [*released, [send(producer, expected, name, 0, "new"), 1]]
+    expected.setdefault("queues", {})[name] = waiting
+
+
+def write_schemas(binary, broker, expected, name):
+    """A subject of each format. The one with the highest id is soft-deleted."""
+    for kind, text in SCHEMAS.items():
+        corelog(binary, broker, f"schema register {name}-{kind} - --format {kind.lower()}",
+                text.replace("NAME", name))
+    corelog(binary, broker, f"schema level {name}-AVRO --set FULL")
+    corelog(binary, broker, f"schema delete {name}-PROTOBUF")
+    last = expected["last_schema_id"] = expected.get("last_schema_id", 0) + len(SCHEMAS)
+    lines = ["list", "list --deleted", f"level {name}-AVRO", f"show {name}-AVRO",
+             f"show {name}-JSON", f"show --id {last}"]
+    expected.setdefault("schemas", {}).update(
+        {line: json.loads(corelog(binary, broker, f"schema {line} -o json")) for line in lines})
+
+
+def write_services(binary, broker, expected, data, name):
+    if has_queues(binary):
+        if "purged" not in expected["topics"]:
+            write_purged(binary, broker, expected, data)
+        write_queue(binary, broker, expected, name)
+        write_schemas(binary, broker, expected, name)
+
+
 def write_security(binary, cluster, expected, user):
     """Adds a user with ACLs, and notes the output of the commands that list them."""
     def ask(line):
-        variables = {"CORELOG_BOOTSTRAP": cluster.config["bootstrap.servers"],
-                     "CORELOG_NEW_PASSWORD": "example"}
-        command = [binary, *line.split(), "-o", "json"]
-        return json.loads(subprocess.check_output(command, env=variables))
+        return json.loads(corelog(binary, cluster, f"{line} -o json"))
 
     ask(f"user add {user}")
     ask(f"acl add --principal {user} --consumer --topic events --group readers")
@@ -117,16 +210,19 @@ def write_cluster(binary, data):
     """Each quorum directory gets a snapshot, and later entries in its log."""
     expected = {"topics": {}, "groups": {}, "transactions": {}, "aborted": []}
     settings = [*SETTINGS, "transaction.state.log.num.partitions=2"]
+    settings += QUEUE_SETTINGS if has_queues(binary) else []
     with Cluster(binary, data, settings) as cluster:
         expected |= identity(data / "1")
         create_topics(cluster, expected, has_retention=True, replicas=len(NODES))
         write_security(binary, cluster, expected, "alice")
         write_records(cluster, expected)
         write_closed_segment(cluster, expected)
+        write_services(binary, cluster, expected, data, "stopped")
         cluster.stop()
     with Cluster(binary, data, settings) as cluster:
         write_records(cluster, expected)
         commit_offsets(cluster, expected)
+        write_services(binary, cluster, expected, data, "killed")
         write_security(binary, cluster, expected, "bob")
         _open = write_transactions(cluster, expected)
     [expected["metadata_version"]] = {snapshot_level(binary, data / str(node)) for node in NODES}
@@ -230,19 +326,22 @@ def write_transactions(broker, expected):
 
 def write_directory(binary, data):
     expected = {"topics": {}, "groups": {}, "transactions": {}, "aborted": []}
-    with Broker(binary, data, SETTINGS) as broker:
+    settings = SETTINGS + (QUEUE_SETTINGS if has_queues(binary) else [])
+    with Broker(binary, data, settings) as broker:
         expected |= identity(data)
         # Format 1 had neither retention nor transactions.
         is_first = expected["format"] == 1
         create_topics(broker, expected, has_retention=not is_first)
         write_records(broker, expected)
         write_closed_segment(broker, expected)
+        write_services(binary, broker, expected, data, "stopped")
         broker.stop()
     # The second run's writes are only in the journal when it is killed.
     more = [] if is_first else ["transaction.state.log.num.partitions=2"]
-    with Broker(binary, data, SETTINGS + more) as broker:
+    with Broker(binary, data, settings + more) as broker:
         write_records(broker, expected)
         commit_offsets(broker, expected)
+        write_services(binary, broker, expected, data, "killed")
         _open = None if is_first else write_transactions(broker, expected)
     return expected
 

@@ -36,6 +36,7 @@ mod produce_errors;
 mod quorum;
 mod quotas;
 mod recorded_host;
+mod release_services;
 mod releases;
 mod requests;
 mod security;

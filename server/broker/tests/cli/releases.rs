@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 
 use crate::broker::{BrokerProcess, Directory, corelog, run, start_command};
 use crate::wire::RawConnection;
-use crate::{json, printed, refused};
+use crate::{json, printed, refused, release_services};
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/releases");
 const FIRST_RELEASE: &str = "41fb149.tar.gz";
@@ -138,7 +138,7 @@ pub(crate) fn check_transactions_and_groups(fixture: &Fixture, broker: &BrokerPr
 
 /// The fixtures of single nodes.
 pub(crate) fn archives() -> Vec<PathBuf> {
-    archives_in("", 3)
+    archives_in("", 4)
 }
 
 pub(crate) fn archives_in(folder: &str, at_least: usize) -> Vec<PathBuf> {
@@ -159,11 +159,15 @@ fn the_directory_of_each_release_opens_whole() {
             let mut dump = corelog();
             dump.args(["log", "dump"]).arg(&fixture.data.0);
             printed(run(dump, b""));
-            let broker = fixture.start(&[]);
+            release_services::check_manifests(&fixture, &fixture.data.0);
+            let mut broker = fixture.start(&[release_services::registry_setting(&fixture)]);
             assert!(broker.line.ends_with(fixture.expected["cluster"].as_str().expect("an id")));
             wait_for_retention(&broker);
             check_topics(&fixture, &broker);
             check_transactions_and_groups(&fixture, &broker);
+            if !is_upgrade {
+                release_services::check(&fixture, &mut broker);
+            }
             let (status, log) = broker.terminate();
             assert!(status.success() && !log.contains(" ERROR "), "{log}");
             let says_so = is_upgrade && matches!(fixture.expected["format"].as_u64(), Some(1 | 2));

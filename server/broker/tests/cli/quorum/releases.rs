@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use super::nodes::{Cluster, PORTS, create, eventually};
 use crate::broker::{BrokerProcess, Directory};
 use crate::releases::{self, Fixture, wait_until};
-use crate::{json, printed};
+use crate::{json, printed, release_services};
 
 /// The address that `tests/releases/make.py` gives the voters.
 const HOST: &str = "127.0.6.1";
@@ -42,10 +42,11 @@ fn check(fixture: &Fixture, broker: &BrokerProcess, level: i64) {
 #[test]
 fn the_cluster_of_each_release_opens_whole_and_keeps_its_level() {
     let _reserved = reserve_host();
-    for archive in releases::archives_in("clusters", 1) {
+    for archive in releases::archives_in("clusters", 2) {
         let fixture = Fixture::unpack(&archive);
         let cluster = Cluster { root: Directory(fixture.data.0.clone()), host: HOST.to_owned() };
-        let settings = releases::SETTINGS.join("\n");
+        let settings =
+            releases::SETTINGS.join("\n") + "\n" + release_services::registry_setting(&fixture);
         cluster.configure_three(&format!("{}\n{AUTHORIZER}\n{settings}", cluster.voters(3)));
         // A voter that could not read its directory would get a new identity.
         let identity =
@@ -60,9 +61,11 @@ fn the_cluster_of_each_release_opens_whole_and_keeps_its_level() {
         printed(nodes[1].ask(&["feature", "upgrade", "metadata.version=33"]));
         create(&nodes[1], "new", 3);
         drop(nodes);
+        (1..=3).for_each(|node| release_services::check_manifests(&fixture, &cluster.data(node)));
 
-        let nodes = cluster.start([1, 2, 3]);
+        let mut nodes = cluster.start([1, 2, 3]);
         check(&fixture, &nodes[2], 33);
+        release_services::check(&fixture, &mut nodes[2]);
         printed(nodes[2].ask(&["cluster", "verify"]));
         assert_eq!([1, 2, 3].map(identity), identities);
     }
