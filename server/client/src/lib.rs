@@ -15,6 +15,7 @@ pub mod blocking;
 pub mod escape;
 pub mod failure;
 pub mod fetch;
+pub mod isolation;
 pub mod nonblocking;
 pub mod produce;
 pub mod retry;

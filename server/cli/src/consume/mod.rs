@@ -24,6 +24,7 @@ use std::num::NonZeroU64;
 use std::ops::Range;
 
 use clap::{ArgGroup, Args};
+use corelog_client::isolation::Isolation;
 
 use super::client::{ClientArguments, Cluster, Topic, connect};
 use super::failure::Failure;
@@ -43,7 +44,7 @@ use printer::{Printer, Renderer, Style, TextStyle};
 use reader::{Extent, PARTITION_MAX_BYTES, Reader};
 use worker::{Worker, WorkerArguments};
 
-/// Offline partitions that a warning names.
+/// Partitions that a warning names.
 const NAMED_PARTITIONS: usize = 20;
 /// The first fetch of a range, which may be a single record.
 const RANGE_FIRST_BYTES: i32 = 64 << 10;
@@ -85,6 +86,9 @@ pub(super) struct ConsumeArguments {
     /// Leave out partitions that have no leader, with a warning, instead of waiting for them
     #[arg(long)]
     skip_offline: bool,
+    /// Which records of transactions to print
+    #[arg(long, value_name = "LEVEL", value_enum, default_value_t)]
+    isolation_level: Isolation,
     /// Wait for more at the end, instead of ending there; -f without a format does the same
     #[arg(short = 'F', long, conflicts_with = "to")]
     follow: bool,
@@ -177,6 +181,11 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     if arguments.skip_offline {
         warn_of_offline(&topic, arguments.partition);
     }
+    cluster.set_isolation(arguments.isolation_level);
+    let reads_to_end = !arguments.follow && arguments.to == Bound::At(Place::End);
+    if arguments.isolation_level == Isolation::ReadCommitted && reads_to_end {
+        warn_of_open_transactions(&mut cluster, &topic, arguments.partition)?;
+    }
     let decoder = arguments.schemas.decoder(&topic.name, &arguments.client.bootstrap)?;
     let renderer = Renderer::new(style, &arguments.filters, decoder);
     let mut printer = Printer::new(output::stream(), renderer);
@@ -201,11 +210,34 @@ fn warn_of_offline(topic: &Topic, only: Option<i32>) {
     let wanted = topic.partitions.iter().map(|it| it.index).filter(|it| only.unwrap_or(*it) == *it);
     let offline: Vec<i32> = wanted.filter(|index| topic.leader(*index).is_err()).collect();
     if !offline.is_empty() {
-        let named: Vec<_> = offline.iter().take(NAMED_PARTITIONS).map(i32::to_string).collect();
-        let more = if offline.len() > named.len() { ", ..." } else { "" };
-        let (count, named) = (output::counted(offline.len(), "partition"), named.join(", "));
-        progress::note(format_args!("warning: left out {count} without a leader: {named}{more}"));
+        let (count, named) = (output::counted(offline.len(), "partition"), named(&offline));
+        progress::note(format_args!("warning: left out {count} without a leader: {named}"));
     }
+}
+
+/// An open transaction also holds back the committed records after its start.
+fn warn_of_open_transactions(
+    cluster: &mut Cluster,
+    topic: &Topic,
+    only: Option<i32>,
+) -> Result<(), Failure> {
+    let mut held: Vec<i32> = topic.partitions.iter().map(|it| it.index).collect();
+    held.retain(|index| only.unwrap_or(*index) == *index && topic.leader(*index).is_ok());
+    // In this order, so that new records do not look like an open transaction.
+    let (ends, stable) = (cluster.known_ends(topic, &held)?, cluster.stable_offsets(topic, &held)?);
+    held.retain(|index| stable[index].is_some() && stable[index] < ends[index]);
+    if !held.is_empty() {
+        let (count, named) = (output::counted(held.len(), "partition"), named(&held));
+        progress::note(format_args!(
+            "warning: left out the records from an open transaction on, in {count}: {named}"
+        ));
+    }
+    Ok(())
+}
+
+fn named(partitions: &[i32]) -> String {
+    let named: Vec<_> = partitions.iter().take(NAMED_PARTITIONS).map(i32::to_string).collect();
+    named.join(", ") + if partitions.len() > named.len() { ", ..." } else { "" }
 }
 
 /// Reads at most `count` records from the ends of the partitions.

@@ -5,8 +5,9 @@ use std::fmt::Display;
 use std::ops::Range;
 
 use bytes::Bytes;
+use corelog_client::isolation::Aborted;
 use corelog_core::record::Record;
-use corelog_core::record::batch::{BatchHeader, FrameError, split};
+use corelog_core::record::batch::{BatchHeader, FrameError, crc_matches, split};
 
 use super::bound::Bound;
 use super::budget;
@@ -167,6 +168,7 @@ impl Positions {
         &mut self,
         partition: i32,
         batches: &Bytes,
+        mut aborted: Aborted,
         printer: &mut impl Print,
     ) -> Result<(), Failure> {
         let Positions { positions, left } = self;
@@ -184,6 +186,12 @@ impl Positions {
                 return Ok(());
             }
             match batch {
+                // A damaged batch is reported, since its header may only look aborted.
+                Ok((header, batch))
+                    if aborted.covers(&header, &batch) && crc_matches(&header, &batch) =>
+                {
+                    position.pass(&header);
+                }
                 Ok((header, batch)) => position.take(&header, &batch, left, printer)?,
                 // A batch that is cut off at the end of a response is fetched again.
                 Err(FrameError::Truncated { .. }) if position.next > before => return Ok(()),
@@ -276,9 +284,13 @@ impl Position {
                 }
             }
         }
+        self.pass(header);
+        Ok(())
+    }
+
+    fn pass(&mut self, header: &BatchHeader) {
         self.next = self.next.max(header.next_offset().0);
         self.last_epoch = Some(header.leader_epoch.0).filter(|epoch| *epoch >= 0);
-        Ok(())
     }
 
     /// A batch may begin before the place to read from, and reach beyond the end.

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::time::{Duration, Instant};
 
+use corelog_client::isolation::Aborted;
 use corelog_wire::messages::fetch::PartitionData;
 
 use super::budget::{self, Membership};
@@ -100,17 +101,20 @@ impl<'a> Reader<'a> {
         &mut self,
         positions: &mut Positions,
         partition: i32,
-        answer: PartitionData,
+        mut answer: PartitionData,
         follows: bool,
         printer: &mut impl Print,
     ) -> Result<Answer, Failure> {
         let (topic, high_watermark) = (&self.topic, answer.high_watermark);
+        let aborted = Aborted::new(answer.aborted_transactions.take().unwrap_or_default());
         match records(topic, partition, answer) {
             Ok(records) if records.is_empty() => {
                 let shortfall = positions.shortfall(&topic.name, partition, high_watermark);
                 Ok(shortfall.map_or(Answer::Nothing, Answer::Refused))
             }
-            Ok(records) => positions.take(partition, &records, printer).map(|()| Answer::Records),
+            Ok(records) => {
+                positions.take(partition, &records, aborted, printer).map(|()| Answer::Records)
+            }
             Err(Refusal::Diverged { epoch, end }) => {
                 match positions.rewind(&topic.name, partition, epoch, end) {
                     Some(loss) if follows => output::print_error(format_args!("warning: {loss}")),

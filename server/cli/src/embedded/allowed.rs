@@ -53,7 +53,7 @@ pub(super) const ALLOWED: &[Row] = {
             "consume",
             ReadsRecords,
             &[
-                "from to filter partition count follow decode schema-context",
+                "from to filter partition count follow decode schema-context isolation-level",
                 "newest oldest cursors skip-offline max-field-bytes base64 csv lenient",
             ],
         ),

@@ -12,6 +12,7 @@ use super::connection::Context;
 use crate::connection::Connection;
 use crate::error::ClientError;
 use crate::failure::{Failure, Fault};
+use crate::isolation::Isolation;
 use crate::lookup::{metadata_request, named};
 use crate::topic::{Topic, address};
 
@@ -23,6 +24,7 @@ const TOPIC_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub struct Cluster<E = Failure> {
     pub(super) context: Context,
+    pub(super) isolation: Isolation,
     /// The addresses of `--bootstrap`.
     seeds: Vec<String>,
     /// The broker that is asked for metadata.
@@ -48,6 +50,7 @@ impl<E: Fault> Cluster<E> {
         Ok(Cluster {
             bootstrap: context.open_any(&seeds)?,
             context,
+            isolation: Isolation::default(),
             seeds,
             is_suspect: false,
             has_several: false,
@@ -56,6 +59,11 @@ impl<E: Fault> Cluster<E> {
             connections: BTreeMap::new(),
             error: PhantomData,
         })
+    }
+
+    /// Sets the isolation level of [`fetch`](Self::fetch) and [`offsets`](Self::offsets).
+    pub fn set_isolation(&mut self, isolation: Isolation) {
+        self.isolation = isolation;
     }
 
     /// Whether metadata have shown more than one broker, so that leaders can change.

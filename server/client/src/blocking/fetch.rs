@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use corelog_wire::messages::fetch::{FetchRequest, PartitionData};
 
 use super::cluster::Cluster;
-use super::offsets::COMMITTED;
 use crate::connection::Connection;
 use crate::failure::{Failure, Fault, check};
 use crate::fetch::{Start, wanted};
+use crate::isolation::Isolation::ReadCommitted;
 use crate::topic::Topic;
 
 /// How long a broker without records may wait for some.
@@ -47,6 +47,7 @@ impl<E: Fault> Cluster<E> {
         }
         let (mut sent, may_diverge) = (Vec::new(), self.has_several_brokers());
         let max_bytes = MAX_BYTES.min(total / i32::try_from(leaders.len()).unwrap_or(1).max(1));
+        let isolation_level = self.isolation as i8;
         for (leader, starts) in leaders {
             let pending = self.broker(leader).and_then(|broker| {
                 let has_epochs =
@@ -55,6 +56,7 @@ impl<E: Fault> Cluster<E> {
                 broker.send(&FetchRequest {
                     max_wait_ms,
                     max_bytes,
+                    isolation_level,
                     ..request(topic, &starts, most, has_epochs)
                 })
             });
@@ -93,7 +95,8 @@ pub fn committed_at(
     offset: i64,
 ) -> Result<PartitionData, Failure> {
     let request = request(topic, &[Start { partition, offset, last_epoch: None }], 4 << 20, false);
-    let response = broker.call(&FetchRequest { isolation_level: COMMITTED, ..request })?;
+    let response =
+        broker.call(&FetchRequest { isolation_level: ReadCommitted as i8, ..request })?;
     let what = || format!("fetch from `{}`", topic.name);
     check(response.error_code, None, what)?;
     let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next();

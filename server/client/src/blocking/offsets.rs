@@ -11,6 +11,7 @@ use super::cluster::Cluster;
 use crate::connection::Connection;
 use crate::failure::{Failure, Fault, check};
 use crate::fetch::LATEST;
+use crate::isolation::Isolation::{self, ReadCommitted, ReadUncommitted};
 use crate::topic::Topic;
 
 /// How long a broker may search.
@@ -20,10 +21,7 @@ const CONSUMER: i32 = -1;
 /// The replica id to which any replica reports its log end offset.
 const DEBUGGING: i32 = -2;
 
-/// Whether the records of open transactions count.
-const UNCOMMITTED: i8 = 0;
-pub(super) const COMMITTED: i8 = 1;
-/// The first version that makes a difference: brokers with older ones have no transactions.
+/// The first version with an isolation level: brokers with older ones have no transactions.
 const ISOLATION_FROM: i16 = 2;
 
 /// The offset found in each partition; none where no record is so late, or the end is unknown.
@@ -46,18 +44,18 @@ impl<E: Fault> Cluster<E> {
         partitions: &[i32],
         timestamp: i64,
     ) -> Result<Found, E> {
-        self.isolated_offsets(topic, partitions, timestamp, UNCOMMITTED, Unavailable::Retry)
+        self.isolated_offsets(topic, partitions, timestamp, self.isolation, Unavailable::Retry)
     }
 
     /// The offsets of the next records, without waiting for those that a new leader withholds.
     pub fn known_ends(&mut self, topic: &Topic, partitions: &[i32]) -> Result<Found, E> {
-        self.isolated_offsets(topic, partitions, LATEST, UNCOMMITTED, Unavailable::Skip)
+        self.isolated_offsets(topic, partitions, LATEST, ReadUncommitted, Unavailable::Skip)
     }
 
     /// Where those have to stop who read only what is committed: at the first record of an open
     /// transaction, or at the end. None where a new leader withholds it.
     pub fn stable_offsets(&mut self, topic: &Topic, partitions: &[i32]) -> Result<Found, E> {
-        self.isolated_offsets(topic, partitions, LATEST, COMMITTED, Unavailable::Skip)
+        self.isolated_offsets(topic, partitions, LATEST, ReadCommitted, Unavailable::Skip)
     }
 
     fn isolated_offsets(
@@ -65,14 +63,14 @@ impl<E: Fault> Cluster<E> {
         topic: &Topic,
         partitions: &[i32],
         timestamp: i64,
-        isolation: i8,
+        isolation: Isolation,
         unavailable: Unavailable,
     ) -> Result<Found, E> {
         let mut found = Found::new();
         self.ask_leaders(topic, partitions, |broker, partitions| {
             let mut request = request(topic, partitions, timestamp);
             if broker.version::<ListOffsetsRequest>()? >= ISOLATION_FROM {
-                request.isolation_level = isolation;
+                request.isolation_level = isolation as i8;
             }
             let response = broker.call(&request)?;
             Ok(take(topic, response, unavailable, &mut found)?)

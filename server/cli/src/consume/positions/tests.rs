@@ -36,7 +36,7 @@ fn positions(next: i64, end: Option<i64>, left: Option<u64>) -> Positions {
 /// What is printed of `batches`, and what is read next.
 fn taken(mut positions: Positions, batches: &[Bytes]) -> Result<(Vec<i64>, i64), Failure> {
     let mut printed = Printed::default();
-    positions.take(0, &Bytes::from(batches.concat()), &mut printed)?;
+    positions.take(0, &Bytes::from(batches.concat()), Aborted::default(), &mut printed)?;
     Ok((printed.0, positions.positions[0].next))
 }
 
@@ -136,7 +136,9 @@ fn a_fetch_names_a_bounded_number_of_partitions_unless_it_follows() {
             let starts = positions.unfinished();
             assert_eq!(starts.len(), expected);
             for start in starts.iter().filter(|start| start.offset == 0) {
-                positions.take(start.partition, &batch, &mut printed).expect("readable");
+                positions
+                    .take(start.partition, &batch, Aborted::default(), &mut printed)
+                    .expect("readable");
             }
         }
         assert_eq!(printed.0.len(), count);
@@ -148,7 +150,7 @@ fn a_truncation_moves_the_position_back_and_is_reported() {
     let batch = builder(10, 5).leader_epoch(LeaderEpoch(3)).build().expect("small");
     for (end, next, is_lost) in [(12, 12, true), (15, 15, false), (20, 15, false)] {
         let mut positions = positions(10, None, None);
-        positions.take(0, &batch, &mut Printed::default()).expect("readable");
+        positions.take(0, &batch, Aborted::default(), &mut Printed::default()).expect("readable");
         assert_eq!(positions.unfinished()[0].last_epoch, Some(3));
         assert_eq!(positions.rewind("t", 0, 2, end).is_some(), is_lost);
         let start = Start { partition: 0, offset: next, last_epoch: Some(2) };

@@ -1,13 +1,13 @@
 //! The batches of one partition from one fetch response, and the records in them.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use corelog_core::record::{self, BatchHeader, Codec, FrameError, Marker, TransactionEnd};
+use corelog_core::record::{self, BatchHeader, Codec, FrameError};
 use corelog_wire::messages::fetch::AbortedTransaction;
 
 use crate::fetch::unread;
+use crate::isolation::Aborted;
 use crate::nonblocking::record::Record;
 
 /// How far a partition has been read.
@@ -35,10 +35,7 @@ pub(super) struct Chunk {
     /// Begins with the first batch that is not completely read.
     batches: Bytes,
     has_whole_batch: bool,
-    /// Aborted transactions that begin after the batches so far, the last one first.
-    upcoming: Vec<AbortedTransaction>,
-    /// The producers whose present transaction is aborted.
-    aborted: BTreeSet<i64>,
+    aborted: Aborted,
 }
 
 impl Chunk {
@@ -46,11 +43,9 @@ impl Chunk {
     pub(super) fn new(
         (topic, partition): (Arc<str>, i32),
         batches: Bytes,
-        mut aborted: Vec<AbortedTransaction>,
+        aborted: Vec<AbortedTransaction>,
     ) -> Chunk {
-        aborted.sort_by_key(|one| std::cmp::Reverse(one.first_offset));
-        let (upcoming, aborted) = (aborted, BTreeSet::new());
-        Chunk { topic, partition, batches, has_whole_batch: false, upcoming, aborted }
+        Chunk { topic, partition, batches, has_whole_batch: false, aborted: Aborted::new(aborted) }
     }
 
     /// Moves records to `output`. Returns whether all are taken, or why the next cannot be read.
@@ -63,7 +58,7 @@ impl Chunk {
                 Err(error) => return Err(error.to_string()),
             };
             self.has_whole_batch = true;
-            if !self.is_aborted(&header, &batch) && !self.read(&header, &batch, at, output)? {
+            if !self.aborted.covers(&header, &batch) && !self.read(&header, &batch, at, output)? {
                 return Ok(false);
             }
             if header.next_offset().0 > at.offset {
@@ -72,17 +67,6 @@ impl Chunk {
             self.batches.advance(batch.len());
         }
         Ok(true)
-    }
-
-    fn is_aborted(&mut self, header: &BatchHeader, batch: &[u8]) -> bool {
-        while let Some(one) = self.upcoming.pop_if(|one| one.first_offset <= header.last_offset().0)
-        {
-            self.aborted.insert(one.producer_id);
-        }
-        if Marker::of(header, batch).is_some_and(|marker| marker.end == TransactionEnd::Aborted) {
-            self.aborted.remove(&header.producer_id.0);
-        }
-        header.is_transactional() && self.aborted.contains(&header.producer_id.0)
     }
 
     /// Returns whether all records of the batch had room.
