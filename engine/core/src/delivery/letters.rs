@@ -9,6 +9,8 @@ use crate::id::Offset;
 use crate::io::context::Context;
 use crate::io::message::Message;
 use crate::io::share::{DeadLetters, DeadRange};
+use crate::log::overlapping;
+use crate::partition::Partitions;
 
 /// Offsets of one call.
 const OFFSETS: u32 = 1_000;
@@ -21,7 +23,12 @@ const BUSY_MS: u64 = 20;
 const RETRY_MS: u64 = 1_000;
 
 impl Delivery {
-    pub(super) fn send_letters(&mut self, id: QueueId, cx: &mut Context<'_>) {
+    pub(super) fn send_letters(
+        &mut self,
+        id: QueueId,
+        partitions: &Partitions,
+        cx: &mut Context<'_>,
+    ) {
         let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
         let Some(state) = &mut queue.state else { return };
         let is_waiting = queue.has_letters_in_flight || queue.letters_pause.is_some();
@@ -34,17 +41,19 @@ impl Delivery {
             queue.letters_pause = Some(cx.now.instant.plus_ms(BUSY_MS));
             return;
         }
+        let Some(Ok(log)) = queue.slot.map(|slot| partitions.storage().log(slot)) else { return };
+        let deleted = Some(log.watermarks().log_start()).filter(|start| first < *start);
         let run = if config.copies_record { queue.cache.find(first) } else { None };
         // Without a batch up to the readable end, compaction has removed the records.
         let is_removed =
             first < queue.readable && queue.reads.barren == Some((first, queue.readable));
-        if config.copies_record && run.is_none() && !is_removed {
+        if config.copies_record && run.is_none() && !is_removed && deleted.is_none() {
             if self.read(id, first, cx) != Supply::Coming {
                 self.pause_letters(id, cx);
             }
             return;
         }
-        let until = run.map_or(queue.readable.max(first.plus(1)), Run::until);
+        let until = run.map_or(deleted.unwrap_or(queue.readable.max(first.plus(1))), Run::until);
         let ranges = state.dead(until, OFFSETS, &queue.config);
         let last = ranges.last().expect("the first offset is due").last;
         let batches = run.map_or_else(Vec::new, |run| {
@@ -58,7 +67,17 @@ impl Delivery {
         self.letters_in_flight += 1;
         let call = cx.next_call();
         self.pending.insert(call, (id, Pending::Letters(ranges.clone())));
-        let letters = DeadLetters { key: queue.key.clone(), config, ranges, batches };
+        // A log forgets the aborted transactions below its start.
+        let known = if queue.config.is_read_committed { first } else { deleted.unwrap_or(first) };
+        let letters = DeadLetters {
+            key: queue.key.clone(),
+            leader_epoch: queue.leader_epoch,
+            config,
+            ranges,
+            batches,
+            stable: known..log.last_stable().offset,
+            aborted: overlapping(log.aborted_from(first), last.plus(1)).copied().collect(),
+        };
         cx.send(cx.shard, Message::DeadLetters(call, Box::new(letters)));
     }
 

@@ -215,7 +215,7 @@ impl Delivery {
             queue.is_ready = false;
             self.spent += 1;
             if self.refresh(id, partitions, cx).is_ok() {
-                self.send_letters(id, cx);
+                self.send_letters(id, partitions, cx);
                 self.serve(id, cx);
             }
             self.settle(id, cx);

@@ -195,7 +195,7 @@ impl Queue {
         let log = partitions.storage().log(slot)?;
         self.readable = log.readable(self.isolation()).offset;
         if let Some(state) = &mut self.state {
-            state.follow_log_start(log.watermarks().log_start());
+            state.pass_deleted(log.watermarks().log_start(), &self.config);
             self.cache.start_at(state.start());
         }
         Ok(())
@@ -239,6 +239,10 @@ impl Queue {
         if self.next_sweep <= now {
             self.next_sweep = now.plus_ms(SILENCE_MS);
             self.members.retain(|_, (_, seen)| now.ms_since(*seen) < SILENCE_MS);
+        }
+        // The log may delete a record while its letter waits. The cache then has the only copy.
+        if self.state.as_ref().is_some_and(|state| state.next_dead().is_some()) {
+            self.last_use = now;
         }
         if self.last_use.plus_ms(CACHE_MS) <= now {
             self.cache.clear();

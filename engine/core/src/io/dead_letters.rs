@@ -23,7 +23,22 @@ const MAX_EXPANDED_BYTES: u64 = 64 << 20;
 /// The most bytes of a record besides its key, its value and the text of its headers.
 const RECORD_OVERHEAD: usize = 64;
 
+/// The header with the id of the record's topic. Kafka's letters lack this and the next two.
+pub const TOPIC_ID_HEADER: &str = "__corelog.topic.id";
+/// The header with the leader epoch of the record's partition when the letter was written.
+pub const LEADER_EPOCH_HEADER: &str = "__corelog.leader.epoch";
+/// The header of a copy whose transaction is not known to be committed.
+pub const UNCOMMITTED_HEADER: &str = "__corelog.uncommitted";
+
 impl DeadLetters {
+    fn is_uncommitted(&self, batch: &BatchHeader) -> bool {
+        let offset = batch.last_offset();
+        let mut own = self.aborted.iter().filter(|one| one.producer == batch.producer_id);
+        batch.is_transactional()
+            && (!self.stable.contains(&offset)
+                || own.any(|it| (it.first..it.last).contains(&offset)))
+    }
+
     /// Each offset from `from` on, with its range.
     pub(crate) fn offsets(&self, from: Offset) -> impl Iterator<Item = (Offset, DeadRange)> + '_ {
         self.ranges.iter().flat_map(move |range| {
@@ -122,7 +137,7 @@ impl BuildLetters {
             .map_while(Result::ok)
             .all(|(header, batch)| draft.copy(&header, &batch, &mut offsets));
         if has_room {
-            offsets.all(|(offset, range)| draft.add(offset, range, None));
+            offsets.all(|(offset, range)| draft.add(offset, range, None, false));
         }
         let Draft { builder, next, lacks_copies, refused, .. } = draft;
         let count = builder.count() as u64;
@@ -147,9 +162,11 @@ impl Draft<'_> {
         }
         let opened = Records::open(header, batch, MAX_EXPANDED_BYTES).ok();
         let mut records = opened.iter().flat_map(|all| all.iter().map_while(Result::ok)).peekable();
+        let is_uncommitted = self.job.letters.is_uncommitted(header);
         while let Some((offset, range)) = offsets.next_if(is_covered) {
             while records.next_if(|record| record.offset < offset).is_some() {}
-            if !self.add(offset, range, records.next_if(|record| record.offset == offset)) {
+            let record = records.next_if(|record| record.offset == offset);
+            if !self.add(offset, range, record, is_uncommitted) {
                 return false;
             }
         }
@@ -157,7 +174,13 @@ impl Draft<'_> {
     }
 
     /// Adds one dead letter, unless the batch is full.
-    fn add(&mut self, offset: Offset, range: DeadRange, record: Option<Record<'_>>) -> bool {
+    fn add(
+        &mut self,
+        offset: Offset,
+        range: DeadRange,
+        record: Option<Record<'_>>,
+        is_uncommitted: bool,
+    ) -> bool {
         let BuildLetters { letters, source, rules, now, .. } = self.job;
         let max_bytes = rules.max_uncompressed_bytes();
         // Readers of Kafka's dead letters may compare these texts.
@@ -167,14 +190,19 @@ impl Draft<'_> {
         };
         let numbers = [letters.key.partition.index.0.into(), offset.0, range.delivery_count.into()];
         let [partition, number, count] = numbers.map(|number: i64| number.to_string());
-        let headers = [
+        let (id, epoch) =
+            (letters.key.partition.topic.to_string(), letters.leader_epoch.0.to_string());
+        let mut headers = vec![
             ("__dlq.errors.topic", &**source),
             ("__dlq.errors.partition", partition.as_str()),
             ("__dlq.errors.offset", number.as_str()),
             ("__dlq.errors.group", &*letters.key.group),
             ("__dlq.errors.delivery.count", count.as_str()),
             ("__dlq.errors.message", message),
+            (TOPIC_ID_HEADER, id.as_str()),
+            (LEADER_EPOCH_HEADER, epoch.as_str()),
         ];
+        headers.extend(is_uncommitted.then_some((UNCOMMITTED_HEADER, "true")));
         let text_bytes: usize = headers.iter().map(|(name, text)| name.len() + text.len()).sum();
         let bytes = |record: Option<&Record<'_>>| {
             let fields = record.into_iter().flat_map(|record| [record.key, record.value]);
@@ -187,7 +215,7 @@ impl Draft<'_> {
         if self.builder.count() > 0 && total > BATCH_BYTES.min(max_bytes) {
             return false;
         }
-        let headers = headers.map(|(name, text)| (name, Some(text.as_bytes())));
+        let headers = Vec::from_iter(headers.iter().map(|(name, it)| (*name, Some(it.as_bytes()))));
         let (key, value) = record.map_or((None, None), |record| (record.key, record.value));
         if rules.batch.compacted && key.is_none() {
             self.refused += 1;

@@ -1,12 +1,14 @@
 //! What is asked of the leaders of share-partitions (KIP-932), and what they answer. A connection
 //! names any partitions; its home sends each owner the same call with that owner's partitions.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::id::{Instant, LeaderEpoch, TopicPartition};
+use crate::id::{Instant, LeaderEpoch, Offset, TopicPartition};
 use crate::log::{Piece, ReadError};
+use crate::producer::AbortedTransaction;
 use crate::share::ShareKey;
 use crate::share::partition::SharePartition;
 use crate::share::settings::DeadLetterConfig;
@@ -152,6 +154,8 @@ pub enum ShareError {
 pub struct DeadLetters {
     /// The share-partition.
     pub key: ShareKey,
+    /// The epoch of its leader. No record of a letter has a later one.
+    pub leader_epoch: LeaderEpoch,
     /// Where the records go.
     pub config: DeadLetterConfig,
     /// The records, in order.
@@ -159,6 +163,10 @@ pub struct DeadLetters {
     /// Consecutive pieces of the verified batches that contain the records, if those are copied.
     /// Compaction may have removed a record.
     pub batches: Vec<Bytes>,
+    /// The offsets whose transactions are committed, unless they are in `aborted`.
+    pub stable: Range<Offset>,
+    /// The aborted transactions that overlap the ranges.
+    pub aborted: Vec<AbortedTransaction>,
 }
 
 /// A share-partition that passes to another shard, ahead of its log.

@@ -61,16 +61,23 @@ impl Aborted {
         from: Offset,
         to: Offset,
     ) -> impl Iterator<Item = &AbortedTransaction> {
-        let later = &self.0[self.ended_before(from)..];
-        // Whatever ends behind one that left everything before `to` decided begins behind it, too.
-        let last = later.iter().position(|one| one.stable >= to);
-        let some = &later[..last.map_or(later.len(), |last| last + 1)];
-        some.iter().filter(move |one| one.first < to)
+        overlapping(&self.0[self.ended_before(from)..], to)
     }
 
     fn ended_before(&self, offset: Offset) -> usize {
         self.0.partition_point(|one| one.last < offset)
     }
+}
+
+/// Those that begin before `to`, of transactions in the order of their markers.
+pub(crate) fn overlapping(
+    later: &[AbortedTransaction],
+    to: Offset,
+) -> impl Iterator<Item = &AbortedTransaction> {
+    // Whatever ends behind one that left everything before `to` decided begins behind it, too.
+    let last = later.iter().position(|one| one.stable >= to);
+    let some = &later[..last.map_or(later.len(), |last| last + 1)];
+    some.iter().filter(move |one| one.first < to)
 }
 
 /// Which records a reader wants (`isolation.level`).

@@ -74,6 +74,7 @@ use high_watermark::HighWatermark;
 use start::NextStart;
 use tail::Tail;
 
+pub(crate) use aborted::overlapping;
 pub use aborted::{Aborted, Isolation};
 pub use append::{Offsets, PreparedAppend};
 pub use caching::Caching;

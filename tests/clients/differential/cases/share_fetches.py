@@ -4,7 +4,10 @@ Partition 0 of `read` has three batches of two records. Partition 1 has a commit
 and an open transaction.
 """
 
+import io
+
 from batches import batch
+from codec import read_varint
 from connection import until
 from interview import cases
 
@@ -239,4 +242,19 @@ def dead_letters(b):
 
     until(has_arrived, "a dead letter")
     # After the batch's header, which has the broker's clock.
-    b.note("dead letter: described", dict(Record=found[0][61:]))
+    b.note("dead letter: described", dict(Record=without_own_headers(found[0][61:])))
+
+
+def without_own_headers(record):
+    """A record's fields as text, without the headers that only Corelog writes."""
+    source = io.BytesIO(record)
+
+    def field():
+        zigzag = read_varint(source)
+        return None if zigzag & 1 else source.read(zigzag >> 1)
+
+    _length, *numbers = (read_varint(source) for _ in range(4))
+    key, value = field(), field()
+    headers = [(field(), field()) for _ in range(read_varint(source) >> 1)]
+    shared = [header for header in headers if not header[0].startswith(b"__corelog.")]
+    return repr((numbers, key, value, shared, source.read()))

@@ -69,8 +69,8 @@ pub struct DeadRange {
     pub last: Offset,
     /// The deliveries of each record.
     pub delivery_count: i16,
-    /// Whether the records were given up before their delivery limit. The cause is not stored, so
-    /// a rejection of the last delivery counts as reaching the limit.
+    /// Whether a member has rejected the records. Kafka's state has no field for the cause, so
+    /// after a load the delivery count decides.
     pub is_rejected: bool,
 }
 
@@ -131,7 +131,7 @@ impl SharePartition {
                 let Some(state) = outcome(kind, range, config) else {
                     return range.lock.iter_mut().for_each(|lock| lock.until = renewed);
                 };
-                range.state = state;
+                (range.state, range.is_rejected) = (state, Some(kind == AcknowledgeType::Reject));
                 (range.durability, must_wait) = (Durability::Dirty, true);
             });
         }
@@ -205,7 +205,7 @@ impl SharePartition {
     /// Nobody waits for this change, so the range is not frozen.
     fn unlock(&mut self, first: Offset, config: &ShareGroupConfig) {
         self.ranges.update(first, |range| {
-            range.state = released(range, config);
+            (range.state, range.is_rejected) = (released(range, config), Some(false));
             (range.lock, range.durability) = (None, Durability::Dirty);
         });
     }
@@ -224,7 +224,7 @@ impl SharePartition {
             let Some(range) = self.ranges.get(first).filter(|_| left > 0) else { break };
             let (end, delivery_count) =
                 (range.end.min(until).min(first.plus(left)), range.delivery_count);
-            let is_rejected = delivery_count < config.delivery_limit;
+            let is_rejected = range.is_rejected.unwrap_or(delivery_count < config.delivery_limit);
             dead.push(DeadRange { first, last: end.plus(-1), delivery_count, is_rejected });
             left -= end.0 - first.0;
         }

@@ -197,6 +197,17 @@ impl SharePartition {
         taking.taken
     }
 
+    /// Passes the records that the log has deleted. With a dead-letter topic, a record stays while
+    /// its letter is due, or while a member holds the record and may yet reject it.
+    pub fn pass_deleted(&mut self, log_start: Offset, config: &ShareGroupConfig) {
+        if config.dead_letters.is_none() || self.start() == self.ranges.end() {
+            return self.follow_log_start(log_start);
+        }
+        while let Some(next) = self.next_offset(config).filter(|next| *next < log_start) {
+            self.skip(next, log_start);
+        }
+    }
+
     /// Archives the available offsets from `next` on, at most up to `until`.
     fn skip(&mut self, next: Offset, until: Offset) {
         if next == self.ranges.end() {

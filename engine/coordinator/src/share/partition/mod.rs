@@ -93,7 +93,7 @@ impl SharePartition {
     }
 
     /// Passes the records that the log has deleted, also those that members hold.
-    pub fn follow_log_start(&mut self, log_start: Offset) {
+    fn follow_log_start(&mut self, log_start: Offset) {
         if log_start > self.start() {
             self.ranges.start_at(log_start);
             self.advance();

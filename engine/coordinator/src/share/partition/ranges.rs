@@ -42,12 +42,15 @@ pub(super) struct Range {
     pub(super) durability: Durability,
     /// The delivery count and final state in a failed write, which may yet take effect.
     pub(super) in_doubt: Option<(i16, DeliveryState)>,
+    /// Whether a rejection has ended the last delivery. It is not stored, so a load has `None`.
+    pub(super) is_rejected: Option<bool>,
 }
 
 impl Range {
     pub(super) fn new(first: Offset, end: Offset, state: DeliveryState) -> Range {
         let (span, durability) = (end.0 - first.0, Durability::Stored);
-        Range { end, state, delivery_count: 0, span, lock: None, durability, in_doubt: None }
+        let (lock, in_doubt, is_rejected) = (None, None, None);
+        Range { end, state, delivery_count: 0, span, lock, durability, in_doubt, is_rejected }
     }
 
     pub(super) fn is_finished(&self) -> bool {

@@ -236,6 +236,43 @@ fn a_dead_letter_follows_its_stored_state_also_after_a_load() {
 }
 
 #[test]
+fn a_letter_has_its_cause_whatever_the_delivery_limit_is_by_then() {
+    let mut queue = Queue::new(&[(0, 3)]);
+    (queue.config.dead_letters, queue.config.delivery_limit) = (dead_letters(), 1);
+    queue.exactly("a", 3);
+    queue.settle("a", &[(0, 1, &[Reject, Release])]);
+    queue.state.expire(Instant(100), &queue.config);
+    queue.write();
+    for limit in [1, 5] {
+        queue.config.delivery_limit = limit;
+        let dead = queue.state.dead(Offset(9), 9, &queue.config);
+        assert_eq!(Vec::from_iter(dead.iter().map(|one| one.is_rejected)), [true, false, false]);
+    }
+}
+
+#[test]
+fn a_deleted_record_gets_its_letter_and_is_not_delivered_again() {
+    for is_loaded in [false, true] {
+        let mut queue = Queue::new(&[(0, 10)]);
+        queue.config.dead_letters = dead_letters();
+        queue.exactly("a", 4);
+        let (_, _, mut batches) = queue.settle("a", &[(0, 1, &[Release, Reject])]);
+        queue.state.pass_deleted(Offset(8), &queue.config);
+        let (start, _, later) = queue.settle("a", &[(2, 3, &[Release, Reject])]);
+        if is_loaded {
+            batches.extend(later);
+            queue.state = SharePartition::load(Offset(start), &batches);
+        }
+        queue.state.pass_deleted(Offset(8), &queue.config);
+        assert_eq!(queue.exactly("a", 9), [(8, 9, 1)]);
+        let dead = queue.state.dead(Offset(9), 9, &queue.config);
+        assert_eq!(Vec::from_iter(dead.iter().map(|it| (it.first.0, it.last.0))), [(1, 1), (3, 3)]);
+        queue.state.archive(&dead);
+        assert_eq!(queue.write().0, 8);
+    }
+}
+
+#[test]
 fn a_member_that_accepts_every_second_record_of_a_huge_batch_holds_a_bounded_window() {
     let mut queue = Queue::new(&[(0, 10_000_000)]);
     let last = i64::from(queue.config.max_record_locks) + acquire::OVERRUN - 1;

@@ -126,7 +126,7 @@ impl World {
             94..97 => self.late.pop().iter().for_each(|late| self.store.apply(late)),
             97 => {
                 self.log_start += self.below(8) as i64;
-                self.queue.state.follow_log_start(Offset(self.log_start));
+                self.queue.state.pass_deleted(Offset(self.log_start), &self.queue.config);
             }
             _ => self.fail_over(),
         }
@@ -141,6 +141,7 @@ impl World {
         let mut demand = Demand { bytes: self.below(60), ..demand(records, is_exact) };
         let (read, is_lost) = (1 + self.below(5) as usize, self.below(10) == 0);
         let Queue { state, config, log } = &mut self.queue;
+        state.pass_deleted(Offset(self.log_start), config);
         let Some(next) = state.next_offset(config) else { return };
         let log = &log[log.partition_point(|extent| extent.end <= next)..];
         let (since, until) = (Instant(self.now), Instant(self.now + LOCK_US));
@@ -237,7 +238,7 @@ impl World {
         }
         (self.waiting, self.late, self.locks) = Default::default();
         self.queue.state = self.store.load();
-        self.queue.state.follow_log_start(Offset(self.log_start));
+        self.queue.state.pass_deleted(Offset(self.log_start), &self.queue.config);
     }
 
     /// Without further faults the queue empties, and each record has a reason to be gone.
