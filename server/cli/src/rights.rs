@@ -46,11 +46,17 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
 
 /// The remedy for a failure of `command`, such as `topic delete`, if it is a denial.
 pub(super) fn remedy(command: &str, failure: &Failure) -> Option<String> {
-    let Failure::Refused { code, .. } = failure else { return None };
+    let Failure::Refused { code, message, .. } = failure else { return None };
+    // This denial names the right itself.
+    if message.as_ref().is_some_and(|message| message.contains("dead-letter topic")) {
+        return None;
+    }
     let (column, resource) = match code {
         ErrorCode::TopicAuthorizationFailed => (0, "the topic"),
         // A producer id is refused to a user who may write to no topic.
-        ErrorCode::ClusterAuthorizationFailed if command == "produce" => (0, "the topic"),
+        ErrorCode::ClusterAuthorizationFailed if matches!(command, "produce" | "group redrive") => {
+            (0, "the topic")
+        }
         ErrorCode::GroupAuthorizationFailed => (1, "the group"),
         ErrorCode::TransactionalIdAuthorizationFailed => (2, "the transactional id"),
         ErrorCode::ClusterAuthorizationFailed => (3, "the cluster"),

@@ -11,7 +11,8 @@ use super::broker::Config;
 use super::table;
 use super::value::{InvalidValue, Value};
 
-const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+/// The config that names a share group's dead-letter topic.
+pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 
 /// Why a group's settings are refused; Kafka's INVALID_CONFIG. `Display` is the error message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -128,6 +128,10 @@ async fn decide_locally(
             continue;
         }
         let result = match local_result(call, call.broker.id(), resource, is_twice, mode) {
+            // Also in a cluster, whose controller may be Apache Kafka's.
+            None if *resource_type == GROUP => {
+                access.check_dead_letter_topic(&call.broker.image(), resource).err().map(Err)
+            }
             None => check_certificates(call, resource).await.err().map(Err),
             result => result,
         };

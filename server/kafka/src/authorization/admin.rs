@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use corelog_config::alteration::AlterOp;
+use corelog_config::group::DEAD_LETTER_TOPIC;
 use corelog_core::acl::ResourceType::{Cluster, Group, Topic};
 use corelog_core::acl::{CLUSTER, Operation};
 use corelog_core::metadata::Image;
@@ -12,6 +14,7 @@ use corelog_wire::messages::delete_topics::DeletableTopicResult;
 use corelog_wire::text::Str;
 
 use super::Access;
+use crate::config_changes::{Changes, ResourceChanges};
 use crate::config_resource::{GROUP, TOPIC};
 use crate::topics::failed_deletion as failed;
 use crate::translate::{ApiError, invalid_request};
@@ -87,6 +90,35 @@ impl Access {
                 Some(DeletableTopicResult { name, ..refusal(ErrorCode::TopicAuthorizationFailed) })
             }
         }
+    }
+
+    /// Checks Write on a group's new dead-letter topic, since brokers write there for the group.
+    pub(crate) fn check_dead_letter_topic(
+        &self,
+        image: &Image,
+        resource: &ResourceChanges,
+    ) -> Result<(), ApiError> {
+        let group = &*resource.resource_name;
+        let wanted = match (resource.resource_type, &resource.changes) {
+            (GROUP, Ok(Changes::All(all))) => {
+                all.iter().find(|(name, _)| name == DEAD_LETTER_TOPIC).map(|(_, value)| value)
+            }
+            (GROUP, Ok(Changes::Some(some))) => some.iter().find_map(|change| match change {
+                (name, AlterOp::Set(value)) if name == DEAD_LETTER_TOPIC => Some(value),
+                _ => None,
+            }),
+            _ => None,
+        };
+        let topic = wanted.map_or("", |topic| topic.trim());
+        let current = image.group_configs(group).and_then(|all| all.get(DEAD_LETTER_TOPIC));
+        if topic.is_empty() || current.is_some_and(|current| current.trim() == topic) {
+            return Ok(());
+        }
+        self.require(Operation::AlterConfigs, Group, group)?;
+        self.require(Operation::Write, Topic, topic).map_err(|_| {
+            let why = "Setting a group's dead-letter topic needs WRITE on that topic.";
+            ApiError::new(ErrorCode::TopicAuthorizationFailed, why)
+        })
     }
 
     /// Checks DescribeConfigs or AlterConfigs on a config resource. Brokers, loggers, metrics

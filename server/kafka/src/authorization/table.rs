@@ -143,13 +143,19 @@ const CREATE_TOPICS: Row =
     elements(&[(Create, Cluster), (Create, Topic), (DescribeConfigs, Topic)]);
 const DESCRIBE_CONFIGS: Row =
     elements(&[(DescribeConfigs, Topic), (DescribeConfigs, Group), (DescribeConfigs, Cluster)]);
-const ALTER_CONFIGS: Row =
-    elements(&[(AlterConfigs, Topic), (AlterConfigs, Group), (AlterConfigs, Cluster)]);
+/// Write is for a group's dead-letter topic.
+const ALTER_CONFIGS: Row = elements(&[
+    (AlterConfigs, Topic),
+    (AlterConfigs, Group),
+    (AlterConfigs, Cluster),
+    (Write, Topic),
+]);
 /// ClusterAction is for the loggers of a controller.
 const INCREMENTAL_ALTER_CONFIGS: Row = elements(&[
     (AlterConfigs, Topic),
     (AlterConfigs, Group),
     (AlterConfigs, Cluster),
+    (Write, Topic),
     (ClusterAction, Cluster),
 ]);
 const DESCRIBE_TOKENS: Row = elements(&[(Describe, DelegationToken), (DescribeTokens, User)]);

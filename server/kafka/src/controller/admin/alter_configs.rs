@@ -190,7 +190,10 @@ async fn alteration(
             let parsed = Subscription::parse(&alteration.to).map(|_| alteration);
             parsed.map_err(|error| config_changes::refuse_subscription(call, &error))
         }
-        other => config_changes::topic_or_group_alteration(config, image, other, name, changes),
+        other => {
+            call.access().check_dead_letter_topic(image, resource)?;
+            config_changes::topic_or_group_alteration(config, image, other, name, changes)
+        }
     }
 }
 
