@@ -207,6 +207,16 @@ impl Connection {
         self.receive(pending)
     }
 
+    /// The same in a version of the caller's choice.
+    pub fn call_version<R: Request>(
+        &mut self,
+        request: &R,
+        version: i16,
+    ) -> Result<R::Response, ClientError> {
+        self.send_version(request, version)?;
+        self.receive(Pending::<R> { version, request: PhantomData })
+    }
+
     /// Sends a request. Responses are received in the order in which requests were sent.
     pub fn send<R: Request>(&mut self, request: &R) -> Result<Pending<R>, ClientError> {
         let version = self.version::<R>()?;

@@ -54,8 +54,11 @@ test("a queue shows its depth and holder, and its dead letters go back", async (
     await holding;
   }
 
+  const origin = Object.entries({ group: name, topic: name, partition: 0, offset: 99 });
+  const headers = origin.map(([key, value]) => `-H__dlq.errors.${key}=${value}`);
+  await cli(["produce", dead, ...headers], { input: "made up\n" });
   const dialog = await openAction(page, "Redrive dead letters");
-  await see(dialog, `1 record to ${name}`);
+  await see(dialog, `1 record to ${name}`, "1 dead letter skipped", "another record or none");
   await audit(page);
   await screenshot(page, "groups-redrive");
   assert.match((await submit(dialog)).text, /1 record to/);

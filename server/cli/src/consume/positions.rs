@@ -270,6 +270,7 @@ impl Position {
         printer: &mut impl Print,
     ) -> Result<(), Failure> {
         let opened = budget::open(header, batch, self.next).map_err(|why| self.bad_batch(&why))?;
+        printer.batch(header);
         if let Some(records) = &opened.records {
             for record in records.iter() {
                 let record = record.map_err(|error| self.bad_batch(&error))?;

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use corelog_core::record::Record;
+use corelog_core::record::{BatchHeader, Record};
 
 use super::csv;
 use super::decode::{Decoded, Decoder};
@@ -21,6 +21,9 @@ const REPORTED_REASONS: usize = 10;
 pub(crate) trait Print {
     /// Says whether the record was printed.
     fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<bool, Failure>;
+
+    /// Called before the records of each batch, and for a transaction marker.
+    fn batch(&mut self, _header: &BatchHeader) {}
 
     /// Whether further records of this partition are of use.
     fn wants(&self, _partition: i32) -> bool {

@@ -51,7 +51,22 @@ pub(super) fn find(
     cluster.ask_coordinator(group, request, |response| committed(group, &names, response))
 }
 
-/// The same for each of these groups, from their coordinator, in one request if it can.
+/// The offsets in one topic with their metadata, by partition.
+pub(super) fn with_metadata(
+    cluster: &mut Cluster,
+    group: &str,
+    topic: &Topic,
+) -> Result<BTreeMap<i32, (i64, String)>, Failure> {
+    let names = TopicNames::new(std::slice::from_ref(topic));
+    let entry =
+        |offset, metadata: Option<Str>| (offset, metadata.map(String::from).unwrap_or_default());
+    let take = |response| entries(group, &names, response, entry);
+    let all = cluster.ask_coordinator(group, |version| request(group, version), take)?;
+    let own = all.into_iter().filter(|((name, _), _)| *name == topic.name);
+    Ok(own.map(|((_, partition), entry)| (partition, entry)).collect())
+}
+
+/// As [`find`] for each of these groups, from their coordinator, in one request if it can.
 pub(crate) fn find_all(
     broker: &mut Connection,
     groups: &[&str],
@@ -90,7 +105,16 @@ fn committed(
     names: &TopicNames<'_>,
     response: OffsetFetchResponse,
 ) -> Result<Committed, Failure> {
-    let mut found = Committed::new();
+    entries(group, names, response, |offset, _| offset)
+}
+
+fn entries<T>(
+    group: &str,
+    names: &TopicNames<'_>,
+    response: OffsetFetchResponse,
+    entry: impl Fn(i64, Option<Str>) -> T,
+) -> Result<BTreeMap<(String, i32), T>, Failure> {
+    let mut found = BTreeMap::new();
     let code = response.groups.first().map_or(response.error_code, |group| group.error_code);
     if code == ErrorCode::GroupIdNotFound {
         return Ok(found);
@@ -102,14 +126,18 @@ fn committed(
     for (topic, id, partitions) in older.chain(newer) {
         let Some(topic) = name(topic, id, &names.0) else { continue };
         for OffsetFetchResponsePartition {
-            partition_index, committed_offset, error_code, ..
+            partition_index,
+            committed_offset,
+            metadata,
+            error_code,
+            ..
         } in partitions
         {
             check(error_code, None, || {
                 format!("offset of group `{group}` in partition {partition_index} of `{topic}`")
             })?;
             if committed_offset >= 0 {
-                found.insert((topic.clone(), partition_index), committed_offset);
+                found.insert((topic.clone(), partition_index), entry(committed_offset, metadata));
             }
         }
     }

@@ -110,18 +110,6 @@ pub(super) fn run(arguments: &ResetArguments) -> Result<(), Failure> {
     print(arguments.client.output, &Reset { group, dry_run, partitions: rows })
 }
 
-/// Commits one offset for a group without members.
-pub(super) fn commit(
-    cluster: &mut Cluster,
-    group: &str,
-    topic: &Topic,
-    partition: i32,
-    after: i64,
-) -> Result<(), Failure> {
-    let row = ResetOffset { topic: topic.name.clone(), partition, before: None, after };
-    commit_rows(cluster, group, topic, &[row])
-}
-
 fn commit_rows(
     cluster: &mut Cluster,
     group: &str,

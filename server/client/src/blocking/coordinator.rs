@@ -4,6 +4,7 @@ use corelog_wire::api::Request;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 
 use super::cluster::Cluster;
+use crate::connection::Connection;
 use crate::failure::Fault;
 use crate::lookup::{self, Key};
 
@@ -39,6 +40,12 @@ impl<E: Fault> Cluster<E> {
         self.retrying(|cluster| {
             cluster.ask_coordinator_of(Key::TransactionalId(id), &request, &take)
         })
+    }
+
+    /// The connection to a group's coordinator.
+    pub fn group_coordinator(&mut self, group: &str) -> Result<&mut Connection, E> {
+        let node = self.coordinator(Key::Group(group))?;
+        Ok(self.broker(node)?)
     }
 
     fn ask_coordinator_of<R: Request, T>(

@@ -40,6 +40,6 @@ pub use fetch::{Fetched, committed_at};
 pub use offsets::{Found, log_end_offsets, replica_offsets};
 pub use producers::{Producers, producers_at};
 pub use retries::Retries;
-pub use send::{Sender, Written, producer_id};
+pub use send::{Sender, Written, new_producer_id, producer_id};
 pub use share::{Acknowledgement, Acquired, Delivery, ShareConsumer, ShareOptions};
 pub use units::plain_value;

@@ -53,16 +53,23 @@ pub fn producer_id<E: Fault>(
     if acks != Acks::All || !cluster.has_several_brokers() {
         return Ok(None);
     }
-    let result = cluster.retrying(|cluster| {
-        let response = cluster.any()?.call(&InitProducerIdRequest::default())?;
-        check(response.error_code, None, || "no producer id is available".to_owned())?;
-        Ok((ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch)))
-    });
+    let result = new_producer_id(cluster);
     match result.as_ref().err().map(Fault::cause) {
         Some(Cause::Client(ClientError::Versions { .. })) => Ok(None),
         Some(Cause::Code(ErrorCode::ClusterAuthorizationFailed)) => Ok(None),
         _ => result.map(Some),
     }
+}
+
+/// The id of a new idempotent producer.
+pub fn new_producer_id<E: Fault>(
+    cluster: &mut Cluster<E>,
+) -> Result<(ProducerId, ProducerEpoch), E> {
+    cluster.retrying(|cluster| {
+        let response = cluster.any()?.call(&InitProducerIdRequest::default())?;
+        check(response.error_code, None, || "no producer id is available".to_owned())?;
+        Ok((ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch)))
+    })
 }
 
 impl<E: Fault> Sender<E> {

@@ -1,81 +1,155 @@
 //! Reads dead letters, whose headers name their originals.
 
-use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use std::ops::Range;
 use std::str::FromStr;
+use std::sync::LazyLock;
 
+use corelog_core::id::Timestamp;
+use corelog_core::io::dead_letters::{LEADER_EPOCH_HEADER, TOPIC_ID_HEADER, UNCOMMITTED_HEADER};
+use corelog_core::metadata::name;
 use corelog_core::record::Record;
+use serde::{Deserialize, Serialize};
 
-use crate::consume::{Print, schema_header as last_header};
+use super::content::Content;
+use crate::client::{Cluster, Topic};
+use crate::consume::{self, Print, schema_header as last_header};
 use crate::failure::Failure;
 
-/// What is held in memory before it is sent back. A last batch may exceed either.
+/// What is held in memory before it is sent back.
 const CHUNK_LETTERS: u64 = 10_000;
 const CHUNK_BYTES: usize = 4 << 20;
 
-/// The key and the value in a dead letter. Both are null unless the group copies records.
+/// Where a job was.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Origin {
+    /// Empty if no topic can have the name in the letter.
+    pub(super) topic: String,
+    pub(super) partition: i32,
+    pub(super) offset: i64,
+}
+
+/// Orders the letters of a chunk.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Key {
+    pub(super) origin: Origin,
+    /// The letter's own offset.
+    pub(super) letter: i64,
+}
+
+/// What a letter says about its original.
+#[derive(Clone, Debug)]
+pub(super) struct Claim {
+    /// The letter's timestamp.
+    pub(super) written: Timestamp,
+    /// `None`, like the epoch, in letters of Apache Kafka and of older brokers.
+    pub(super) topic_id: Option<String>,
+    pub(super) leader_epoch: Option<i32>,
+    /// The [`digest`] of the copy, if there is one.
+    pub(super) copy: Option<u64>,
+    /// Whether the copy is from a transaction that was open or aborted.
+    pub(super) is_uncommitted: bool,
+}
+
 #[derive(Debug)]
-pub(super) struct Content {
-    pub(super) key: Option<Vec<u8>>,
-    pub(super) value: Option<Vec<u8>>,
+pub(super) struct Letter {
+    pub(super) key: Key,
+    pub(super) claim: Claim,
+    /// It has no headers.
+    pub(super) copy: Option<Content>,
 }
 
-impl Content {
-    pub(super) fn is_empty(&self) -> bool {
-        self.key.is_none() && self.value.is_none()
-    }
-}
-
-/// Dead letters by the offsets of their originals, in one partition.
-pub(super) type Letters = BTreeMap<i64, Content>;
-
-/// Collects the next dead letters of one group from one partition.
-pub(super) struct Chunk<'a> {
-    group: &'a str,
-    /// By the topic and the partition of their originals. A letter that a broker has written twice
-    /// is here once.
-    pub(super) letters: BTreeMap<(String, i32), Letters>,
-    /// How many there are.
-    pub(super) count: u64,
-    most: u64,
-    bytes: usize,
-    /// The offset after the last record that was looked at.
-    pub(super) next: Option<i64>,
-}
-
-impl Chunk<'_> {
-    pub(super) fn new(group: &str, most: u64) -> Chunk<'_> {
-        Chunk { group, letters: BTreeMap::new(), count: 0, most, bytes: 0, next: None }
-    }
-
-    pub(super) fn is_full(&self) -> bool {
-        self.count >= self.most.min(CHUNK_LETTERS) || self.bytes >= CHUNK_BYTES
-    }
+/// Compares keys and values within one process.
+pub(super) fn digest(record: &Record<'_>) -> u64 {
+    static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+    HASHER.hash_one((record.key, record.value))
 }
 
 fn header<T: FromStr>(record: &Record<'_>, name: &str) -> Option<T> {
-    str::from_utf8(last_header(record, &format!("__dlq.errors.{name}"))?).ok()?.parse().ok()
+    str::from_utf8(last_header(record, name)?).ok()?.parse().ok()
 }
 
-impl Print for Chunk<'_> {
-    fn record(&mut self, _: i32, record: &Record<'_>) -> Result<bool, Failure> {
-        if self.count >= self.most {
-            return Ok(false);
-        }
-        self.next = Some(record.offset.0 + 1);
-        let source = header::<String>(record, "topic").zip(header::<i32>(record, "partition"));
-        let is_own = header::<String>(record, "group").is_some_and(|group| group == self.group);
-        let Some((source, offset)) = source.zip(header(record, "offset")).filter(|_| is_own) else {
-            return Ok(false);
+impl Letter {
+    /// `None` unless the record is a dead letter of `group`.
+    fn parse(group: &str, record: &Record<'_>) -> Option<Letter> {
+        last_header(record, "__dlq.errors.group").filter(|name| *name == group.as_bytes())?;
+        let topic: String = header(record, "__dlq.errors.topic")?;
+        let origin = Origin {
+            topic: if name::check(&topic).is_ok() { topic } else { String::new() },
+            partition: header(record, "__dlq.errors.partition")?,
+            offset: header(record, "__dlq.errors.offset")?,
         };
-        let (key, value) = (record.key.map(<[u8]>::to_vec), record.value.map(<[u8]>::to_vec));
-        self.bytes += source.0.len() + key.iter().chain(&value).map(Vec::len).sum::<usize>();
-        let earlier =
-            self.letters.entry(source).or_default().insert(offset, Content { key, value });
-        self.count += u64::from(earlier.is_none());
+        let copy = record.key.or(record.value).map(|_| Content::without_headers(record));
+        let topic_id = header::<String>(record, TOPIC_ID_HEADER);
+        let claim = Claim {
+            written: record.timestamp,
+            // No id is so long.
+            topic_id: topic_id.map(|id| id.chars().take(32).collect()),
+            leader_epoch: header(record, LEADER_EPOCH_HEADER),
+            copy: copy.as_ref().map(|_| digest(record)),
+            is_uncommitted: last_header(record, UNCOMMITTED_HEADER).is_some(),
+        };
+        Some(Letter { key: Key { origin, letter: record.offset.0 }, claim, copy })
+    }
+}
+
+/// The letters of one group in a dead-letter topic.
+#[derive(Clone, Copy)]
+pub(super) struct Letters<'a> {
+    pub(super) group: &'a str,
+    pub(super) topic: &'a Topic,
+}
+
+impl Letters<'_> {
+    /// Passes letters to `take` until that returns `false`.
+    pub(super) fn scan(
+        self,
+        cluster: &mut Cluster,
+        partition: i32,
+        offsets: Range<i64>,
+        take: impl FnMut(Letter) -> bool,
+    ) -> Result<(), Failure> {
+        let mut scan = Scan { group: self.group, take, goes_on: true };
+        consume::read_range(cluster, self.topic, partition, offsets, &mut scan)
+    }
+
+    /// The first letters in `offsets`, sorted by key, and the offset behind the chunk.
+    pub(super) fn chunk(
+        self,
+        cluster: &mut Cluster,
+        partition: i32,
+        offsets: Range<i64>,
+        most: u64,
+    ) -> Result<(Vec<Letter>, i64), Failure> {
+        let (mut letters, mut bytes, mut end) = (Vec::new(), 0, offsets.end);
+        self.scan(cluster, partition, offsets, |letter| {
+            bytes += letter.copy.as_ref().map_or(0, Content::bytes);
+            let is_full =
+                letters.len() as u64 + 1 >= most.min(CHUNK_LETTERS) || bytes >= CHUNK_BYTES;
+            if is_full {
+                end = letter.key.letter + 1;
+            }
+            letters.push(letter);
+            !is_full
+        })?;
+        letters.sort_by(|one, other| one.key.cmp(&other.key));
+        Ok((letters, end))
+    }
+}
+
+struct Scan<'a, F> {
+    group: &'a str,
+    take: F,
+    goes_on: bool,
+}
+
+impl<F: FnMut(Letter) -> bool> Print for Scan<'_, F> {
+    fn record(&mut self, _: i32, record: &Record<'_>) -> Result<bool, Failure> {
+        self.goes_on = self.goes_on && Letter::parse(self.group, record).is_none_or(&mut self.take);
         Ok(true)
     }
 
     fn wants(&self, _: i32) -> bool {
-        !self.is_full()
+        self.goes_on
     }
 }

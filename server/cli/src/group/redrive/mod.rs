@@ -1,26 +1,36 @@
 //! `corelog group redrive`: sends a share group's dead letters back to their topics.
 //!
-//! The letters stay in their topic. Progress is committed after the writes, so a redrive that is
-//! interrupted repeats some records and skips none.
+//! The letters stay in their topic. Each batch's producer id and sequence are committed with the
+//! position before the batch is sent, so the next redrive can tell whether the batch was written.
+//! A transaction would not do: by default, share groups deliver aborted records too.
 
+mod bookmark;
+mod content;
+mod history;
 mod letters;
+mod pass;
+mod position;
+mod report;
 mod resend;
+mod source;
+mod verdict;
 
-use std::collections::BTreeMap;
-use std::fmt;
 use std::ops::Range;
 
 use clap::Args;
-use serde::Serialize;
 
 use super::dead_letters::{self, TOPIC_CONFIG};
-use super::{reset, share};
+use super::share;
 use crate::client::{ClientArguments, Cluster, Topic, connect};
-use crate::escape::Escaped;
+use crate::embedded;
 use crate::failure::Failure;
 use crate::output::{counted, print};
-use crate::{consume, progress};
-use letters::Chunk;
+use bookmark::Bookmark;
+use history::History;
+use letters::Letters;
+use pass::Pass;
+use position::Position;
+use report::{LetterRange, Report};
 use resend::Resender;
 
 #[derive(Debug, Args)]
@@ -36,34 +46,37 @@ pub(crate) struct RedriveArguments {
     /// Only count the dead letters
     #[arg(long)]
     dry_run: bool,
+    /// Send only these letters, which an earlier redrive has skipped
+    #[arg(long, value_name = "PARTITION:FIRST[-LAST]", value_delimiter = ',')]
+    letters: Vec<LetterRange>,
+    /// Send these letters even if they do not match their topic
+    #[arg(long, requires = "letters")]
+    trust: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
 
-#[derive(Debug, Default, Serialize)]
-struct Redriven {
-    group: String,
-    /// The dead-letter topic.
-    from: String,
-    dry_run: bool,
-    /// The records for each topic.
-    sent: BTreeMap<String, u64>,
-    /// Letters without a copy, whose original is deleted. A dry run counts them as sent.
-    lost: u64,
-    /// Letters that name a partition which the group does not read.
-    foreign: u64,
-}
-
-struct Redrive {
+struct Redrive<'a> {
     cluster: Cluster,
+    letters: Letters<'a>,
     /// The topics in which the group has a start offset. Anyone who may write to the dead-letter
     /// topic can name others.
-    sources: Vec<Topic>,
+    sources: &'a [Topic],
+    bookmark: Bookmark<'a>,
+    history: History,
     /// `None` in a dry run.
     resender: Option<Resender>,
-    /// Letters still to take.
+    trusts: bool,
+    /// Letters still to take. Duplicates do not count.
     left: u64,
-    report: Redriven,
+    report: Report,
+}
+
+/// Offsets of the dead-letter topic. Those from the position on are to be sent back.
+struct Span {
+    partition: i32,
+    offsets: Range<i64>,
+    position: Position,
 }
 
 pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
@@ -84,91 +97,100 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
     let starts = share::offsets::find(&mut cluster, group)?;
     let mut sources = cluster.topics()?;
     sources.retain(|topic| starts.keys().any(|(name, _)| *name == topic.name));
-    let waiting = dead_letters::waiting(&mut cluster, group, &dead)?;
     let resender = match dry_run {
         true => None,
         false => Some(Resender::new(connect(&client.bootstrap)?, dead.clone())?),
     };
-    let report = Redriven { group: group.clone(), from, dry_run: *dry_run, ..Default::default() };
-    let left = arguments.count.unwrap_or(u64::MAX);
-    let mut redrive = Redrive { cluster, sources, resender, left, report };
-    for (partition, offsets) in waiting {
-        redrive.partition(group, &dead, partition, offsets)?;
+    let mut redrive = Redrive {
+        cluster,
+        letters: Letters { group, topic: &dead },
+        sources: &sources,
+        bookmark: Bookmark::new(group, &dead),
+        history: History::default(),
+        resender,
+        trusts: arguments.trust,
+        left: arguments.count.unwrap_or(u64::MAX),
+        report: Report::new(group.clone(), from, *dry_run),
+    };
+    let result = redrive.run(&arguments.letters);
+    redrive.bookmark.leave(&mut redrive.cluster);
+    result?;
+    print(client.output, &redrive.report)?;
+    // The console shows refusals as part of the result.
+    match redrive.report.refused() {
+        refused @ 1.. if embedded::current().is_none() => Err(Failure::Declined(format!(
+            "the redrive has passed {} that a topic refuses; fix the cause, and repeat the command \
+             with --letters and the letters named above",
+            counted(refused as usize, "record")
+        ))),
+        _ => Ok(()),
     }
-    print(client.output, &redrive.report)
 }
 
-impl Redrive {
-    /// `offsets` end where the log ended at the start, so a record that fails again stays dead.
-    fn partition(
-        &mut self,
-        group: &str,
-        dead: &Topic,
-        partition: i32,
-        mut offsets: Range<i64>,
-    ) -> Result<(), Failure> {
-        // A user who may not commit finds out before anything is written.
-        if !offsets.is_empty() && self.left > 0 {
-            self.commit(dead, partition, offsets.start)?;
+impl Redrive<'_> {
+    fn run(&mut self, chosen: &[LetterRange]) -> Result<(), Failure> {
+        let mut spans = self.spans()?;
+        if !chosen.is_empty() {
+            spans = chosen.iter().map(|range| passed(&spans, *range)).collect::<Result<_, _>>()?;
+        } else if self.left == 0 || spans.iter().all(|it| it.position.offset >= it.offsets.end) {
+            return Ok(());
+        } else if self.resender.is_some() {
+            self.bookmark.join(&mut self.cluster)?;
+            spans = self.spans()?;
         }
-        while !offsets.is_empty() && self.left > 0 {
-            let mut chunk = Chunk::new(group, self.left);
-            consume::read_range(&mut self.cluster, dead, partition, offsets.clone(), &mut chunk)?;
-            offsets.start = chunk.next.filter(|_| chunk.is_full()).unwrap_or(offsets.end);
-            self.left -= chunk.count;
-            self.send(chunk)?;
-            self.commit(dead, partition, offsets.start)?;
-            progress::set(format_args!("{} sent back", self.report.sent.values().sum::<u64>()));
-        }
-        Ok(())
+        self.read_history(&spans)?;
+        // Another partition may have duplicates of an interrupted chunk's letters.
+        spans.sort_by_key(|span| span.position.chunk_end.is_none());
+        spans.into_iter().try_for_each(|Span { partition, offsets, position }| {
+            Pass::new(self, partition, position).run(offsets.end)
+        })
     }
 
-    fn send(&mut self, chunk: Chunk<'_>) -> Result<(), Failure> {
-        for ((name, partition), letters) in chunk.letters {
-            let count = letters.len() as u64;
-            let source = self.sources.iter().find(|topic| topic.name == name);
-            let Some(topic) = source.filter(|topic| topic.partition(partition).is_ok()) else {
-                self.report.foreign += count;
-                continue;
-            };
-            let lost = match &mut self.resender {
-                Some(resender) => resender.resend(&mut self.cluster, topic, partition, letters)?,
-                None => 0,
-            };
-            self.report.lost += lost;
-            if count > lost {
-                *self.report.sent.entry(name).or_default() += count - lost;
-            }
-        }
-        Ok(())
+    /// All partitions of the dead-letter topic.
+    fn spans(&mut self) -> Result<Vec<Span>, Failure> {
+        let (committed, topic) = (self.bookmark.load(&mut self.cluster)?, self.letters.topic);
+        let partitions = Vec::from_iter(topic.partitions.iter().map(|one| one.index));
+        let logs = dead_letters::extents(&mut self.cluster, topic, &partitions)?;
+        let spans = logs.into_iter().map(|(partition, offsets)| {
+            let position = Position::load(committed.get(&partition), &offsets);
+            Span { partition, offsets, position }
+        });
+        Ok(spans.collect())
     }
 
-    fn commit(&mut self, dead: &Topic, partition: i32, offset: i64) -> Result<(), Failure> {
-        if self.report.dry_run {
+    fn read_history(&mut self, spans: &[Span]) -> Result<(), Failure> {
+        let Redrive { cluster, letters, history, .. } = self;
+        for Span { partition, offsets, position } in spans {
+            letters.scan(cluster, *partition, position.offset..offsets.end, |letter| {
+                history.note_waiting(&letter);
+                true
+            })?;
+        }
+        if !history.has_waiting() {
             return Ok(());
         }
-        let bookmark = dead_letters::bookmark(&self.report.group);
-        reset::commit(&mut self.cluster, &bookmark, dead, partition, offset)
+        spans.iter().try_for_each(|Span { partition, offsets, position }| {
+            letters.scan(cluster, *partition, offsets.start..position.offset, |letter| {
+                if !position.is_premature(letter.key.letter) {
+                    history.note_earlier(letter);
+                }
+                true
+            })
+        })
     }
 }
 
-impl fmt::Display for Redriven {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let letters = |count: u64| counted(count as usize, "dead letter");
-        let (from, verb) = (Escaped(&self.from), if self.dry_run { "would send" } else { "sent" });
-        let mut lines = Vec::new();
-        for (topic, count) in &self.sent {
-            lines.push(format!("{verb} {} from `{from}` back to `{topic}`", letters(*count)));
-        }
-        for (count, why) in [
-            (self.lost, "the original is deleted, and the letter has no copy"),
-            (self.foreign, "the group does not read the partition that the letter names"),
-        ] {
-            lines.extend((count > 0).then(|| format!("skipped {}: {why}", letters(count))));
-        }
-        if lines.is_empty() {
-            lines.push(format!("`{from}` has no new dead letters of `{}`", Escaped(&self.group)));
-        }
-        f.write_str(&lines.join("\n"))
+/// The span of `--letters`. A letter that still waits would be sent again by the next redrive.
+fn passed(spans: &[Span], range: LetterRange) -> Result<Span, Failure> {
+    let LetterRange { partition, first, last } = range;
+    let has_passed = |span: &Span| {
+        span.partition == partition && span.offsets.start <= first && last < span.position.offset
+    };
+    match spans.iter().any(has_passed) {
+        true => Ok(Span { partition, offsets: first..last + 1, position: Position::at(first) }),
+        false => Err(Failure::Declined(format!(
+            "letters {range} are not all in the dead-letter topic and passed; a redrive without \
+             --letters sends those that wait"
+        ))),
     }
 }

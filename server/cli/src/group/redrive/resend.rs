@@ -1,119 +1,117 @@
-//! Writes the records of dead letters to their partitions again.
+//! Writes jobs to their partitions again, as idempotent batches.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use corelog_client::blocking::{Sender, producer_id};
-use corelog_client::produce::{Acks, Batches, record_len};
+use corelog_client::blocking::{Sender, new_producer_id};
+use corelog_client::failure::refusal;
+use corelog_client::produce::{Acks, Batch};
 use corelog_core::id::{ProducerEpoch, ProducerId};
-use corelog_core::record::{Codec, NewRecord, Record};
+use corelog_core::record::{BatchBuilder, Codec, NewRecord, Sequence};
+use corelog_wire::error_code::ErrorCode;
 
-use super::letters::Letters;
+use super::content::Content;
+use super::letters::Key;
+use super::position::Stamp;
+use super::source::Source;
 use crate::client::{Cluster, Topic};
 use crate::clock;
-use crate::consume::{self, Print};
 use crate::failure::Failure;
-use crate::group::dead_letters::extents;
 
-/// Originals that are at most so many offsets apart are read in one go.
-const NEAR: i64 = 1000;
+/// Bytes of a batch, before compression: half of what brokers take by default.
+const BATCH_BYTES: usize = 512 << 10;
 
-/// The producer of one redrive. It has connections of its own, since it writes during a read.
+/// A record to send, and its letter.
+pub(super) struct Job<'a> {
+    pub(super) key: &'a Key,
+    pub(super) content: &'a Content,
+}
+
+/// How many of these jobs make the next batch: at least one.
+pub(super) fn batch_len(jobs: &[Job<'_>]) -> usize {
+    let mut bytes = 0;
+    let fits = |job: &&Job<'_>| {
+        bytes += job.content.bytes();
+        bytes <= BATCH_BYTES
+    };
+    jobs.iter().take_while(fits).count().max(1)
+}
+
+pub(super) enum Sent {
+    Written,
+    /// The topic does not take these records together, for this reason.
+    Refused(String),
+}
+
+/// The producer of one redrive.
 pub(super) struct Resender {
     sender: Sender<Failure>,
-    /// By topic, so that each keeps its sequences.
-    batches: BTreeMap<String, Batches>,
+    /// `None` until the first batch.
     producer: Option<(ProducerId, ProducerEpoch)>,
+    /// The next sequence, by topic and partition.
+    sequences: BTreeMap<(String, i32), Sequence>,
 }
 
 impl Resender {
     pub(super) fn new(mut cluster: Cluster, topic: Topic) -> Result<Resender, Failure> {
-        // The sender needs the addresses, and the producer id the number of brokers.
+        // The sender needs the addresses.
         cluster.brokers()?;
-        let id = producer_id(&mut cluster, Acks::All)?;
-        Ok(Resender {
-            sender: Sender { cluster, topic, acks: Acks::All, is_idempotent: id.is_some() },
-            batches: BTreeMap::new(),
-            producer: id,
-        })
+        let sender = Sender { cluster, topic, acks: Acks::All, is_idempotent: true };
+        Ok(Resender { sender, producer: None, sequences: BTreeMap::new() })
     }
 
-    /// Writes each original, which has its headers, or else the letter's copy. Returns how many
-    /// letters have neither.
-    pub(super) fn resend(
+    /// The stamp of this producer's next batch for a partition.
+    pub(super) fn stamp(&mut self, to: &Source<'_>) -> Result<Stamp, Failure> {
+        let (id, epoch) = match self.producer {
+            Some(producer) => producer,
+            None => *self.producer.insert(new_producer_id(&mut self.sender.cluster)?),
+        };
+        let next = self.sequences.get(&(to.topic.name.clone(), to.partition));
+        let sequence = next.map_or(0, |next| next.0);
+        Ok(Stamp { producer_id: id.0, epoch: epoch.0, sequence, from: to.log.end })
+    }
+
+    /// Sends one batch. The stamp may be that of an earlier redrive.
+    pub(super) fn send(
         &mut self,
-        cluster: &mut Cluster,
-        topic: &Topic,
-        partition: i32,
-        letters: Letters,
-    ) -> Result<u64, Failure> {
-        if self.sender.topic.name != topic.name {
-            self.sender.topic = topic.clone();
+        to: &Source<'_>,
+        jobs: &[Job<'_>],
+        stamp: Stamp,
+    ) -> Result<Sent, Failure> {
+        use ErrorCode::{InvalidRecord, MessageTooLarge, RecordListTooLarge};
+        if self.sender.topic.name != to.topic.name {
+            self.sender.topic = to.topic.clone();
         }
-        let log = extents(cluster, topic, &[partition])?.remove(&partition).unwrap_or_default();
-        let kept: Vec<i64> = letters.keys().copied().filter(|at| log.contains(at)).collect();
-        let mut originals = Originals { resender: self, letters };
-        for run in kept.chunk_by(|one, next| next - one <= NEAR) {
-            let offsets = run[0]..run[run.len() - 1] + 1;
-            consume::read_range(cluster, topic, partition, offsets, &mut originals)?;
-        }
-        let (left, mut lost) = (originals.letters, 0);
-        for copy in left.values() {
-            match copy.is_empty() {
-                true => lost += 1,
-                false => self.add(partition, copy.key.as_deref(), copy.value.as_deref(), &[])?,
+        let mut codec = jobs[0].content.codec;
+        while let Err(failure) = self.sender.send(vec![build(to.partition, jobs, stamp, codec)?]) {
+            let Failure::Refused { code, message, .. } = &failure else { return Err(failure) };
+            match code {
+                // The codec of a copy's original is unknown, and so is any codec's level.
+                MessageTooLarge | RecordListTooLarge if jobs.len() == 1 && codec != Codec::Zstd => {
+                    codec = Codec::Zstd;
+                }
+                MessageTooLarge | RecordListTooLarge | InvalidRecord => {
+                    return Ok(Sent::Refused(refusal(*code, message.as_ref())));
+                }
+                _ => return Err(failure),
             }
         }
-        self.flush()?;
-        Ok(lost)
-    }
-
-    /// With a new timestamp, or retention could delete the record before a worker sees it.
-    fn add(
-        &mut self,
-        partition: i32,
-        key: Option<&[u8]>,
-        value: Option<&[u8]>,
-        headers: &[(&str, Option<&[u8]>)],
-    ) -> Result<(), Failure> {
-        let record = NewRecord { timestamp: clock::now(), key, value, headers };
-        if !self.open_batches().has_room(partition, record_len(&record)) {
-            self.flush()?;
+        if self.producer.is_some_and(|(id, _)| id.0 == stamp.producer_id) {
+            let next = Sequence(stamp.sequence).plus(jobs.len() as i32);
+            self.sequences.insert((to.topic.name.clone(), to.partition), next);
         }
-        self.open_batches().add(partition, record);
-        Ok(())
-    }
-
-    fn open_batches(&mut self) -> &mut Batches {
-        let entry = self.batches.entry(self.sender.topic.name.clone());
-        entry.or_insert_with(|| Batches::new(Codec::None, self.producer))
-    }
-
-    fn flush(&mut self) -> Result<(), Failure> {
-        let batches = self.open_batches().take()?;
-        self.sender.send(batches).map(drop)
+        Ok(Sent::Written)
     }
 }
 
-/// Picks the originals from a scan, and removes their letters.
-struct Originals<'a> {
-    resender: &'a mut Resender,
-    letters: Letters,
-}
-
-impl Print for Originals<'_> {
-    fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<bool, Failure> {
-        let Some(copy) = self.letters.get(&record.offset.0) else { return Ok(false) };
-        let content = (copy.key.as_deref(), copy.value.as_deref());
-        // The offset has another record if the topic was created again.
-        if !copy.is_empty() && content != (record.key, record.value) {
-            return Ok(false);
-        }
-        self.letters.remove(&record.offset.0);
-        let named: Vec<(Cow<'_, str>, _)> =
-            record.headers.map(|(name, value)| (String::from_utf8_lossy(name), value)).collect();
-        let headers: Vec<_> = named.iter().map(|(name, value)| (&**name, *value)).collect();
-        self.resender.add(partition, record.key, record.value, &headers)?;
-        Ok(true)
+/// With new timestamps, or retention could delete the records before a worker sees them.
+fn build(partition: i32, jobs: &[Job<'_>], stamp: Stamp, codec: Codec) -> Result<Batch, Failure> {
+    let (id, epoch) = (ProducerId(stamp.producer_id), ProducerEpoch(stamp.epoch));
+    let mut builder = BatchBuilder::new(codec).producer(id, epoch, Sequence(stamp.sequence));
+    let timestamp = clock::now();
+    for Job { content, .. } in jobs {
+        let headers = content.headers.iter().map(|(name, value)| (&**name, value.as_deref()));
+        let (key, value) = (content.key.as_deref(), content.value.as_deref());
+        builder.append(NewRecord { timestamp, key, value, headers: &Vec::from_iter(headers) });
     }
+    Ok(Batch { partition, records: jobs.len(), bytes: builder.build()? })
 }

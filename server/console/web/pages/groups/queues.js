@@ -9,7 +9,12 @@ import { Members } from "./tables.js";
 
 /** @typedef {import("./types.js").ShareGroup} ShareGroup */
 /** @typedef {import("./types.js").Queue} Queue */
-/** @typedef {{sent: Record<string, number>, lost: number, foreign: number}} Redriven */
+/** @typedef {"lost" | "foreign" | "mismatched" | "aborted" | "duplicate" | "refused"} Reason */
+/** @typedef {{letters: string, reason: Reason, error: string | null}} Skipped */
+/**
+ * @typedef {Record<Reason, number> &
+ *   {sent: Record<string, number>, skipped: Skipped[], undecided: string[]}} Redriven
+ */
 
 /** @param {Queue} row */
 function oldestRecord({ topic, partition, oldest }) {
@@ -113,20 +118,40 @@ export function Queues({ group }) {
   `;
 }
 
+/** @type {[Reason, string][]} */
+const REASONS = [
+  ["lost", "The original is deleted, and the letter has no copy."],
+  ["foreign", "The group does not read the partition that the letter names."],
+  ["mismatched", "The offset has another record or none, or the topic was created again."],
+  ["aborted", "The record's transaction was aborted, or is not known to be committed."],
+  ["duplicate", "An earlier letter names the same record."],
+  ["refused", "The topic refuses the record. Fix the cause, then use group redrive --letters."],
+];
+
+/**
+ * @param {Redriven} redriven
+ * @param {[Reason, string]} reason
+ */
+function renderSkipped(redriven, [reason, words]) {
+  const named = redriven.skipped.filter((one) => one.reason === reason);
+  const title = `${plural(redriven[reason], "dead letter")} skipped`;
+  return html`<${Notice} tone="warn" title=${title}>
+    ${words} Letters: ${named.map((one) => one.letters).join(", ")}. ${named[0]?.error}
+  <//>`;
+}
+
 /** @param {Redriven} redriven */
-function renderRedriven({ sent, lost, foreign }) {
+function renderRedriven(redriven) {
+  const { sent, undecided } = redriven;
   const lines = Object.entries(sent).map(
     ([topic, count]) => html`<p>${plural(count, "record")} to <${Name} text=${topic} /></p>`,
   );
   return html`
     ${lines.length > 0 ? lines : html`<p>There is nothing to send back.</p>`}
-    ${lost > 0 &&
-    html`<${Notice} tone="warn" title="${plural(lost, "dead letter")} skipped">
-      The original is deleted, and the letter has no copy.
-    <//>`}
-    ${foreign > 0 &&
-    html`<${Notice} tone="warn" title="${plural(foreign, "dead letter")} skipped">
-      The group does not read the partition that the letter names.
+    ${REASONS.map((reason) => redriven[reason[0]] > 0 && renderSkipped(redriven, reason))}
+    ${undecided.length > 0 &&
+    html`<${Notice} tone="warn" title="Stopped at letter ${undecided.join(", ")}">
+      The record waits for an open transaction. Redrive again when that has ended.
     <//>`}
   `;
 }

@@ -1,0 +1,36 @@
+//! What a redrive keeps of an original, or of its copy in a dead letter.
+
+use corelog_core::record::{Codec, Record};
+
+/// What a record, and each header, counts besides its bytes.
+const OVERHEAD: usize = 32;
+
+/// A record without its offset and timestamp.
+#[derive(Debug)]
+pub(super) struct Content {
+    pub(super) key: Option<Vec<u8>>,
+    pub(super) value: Option<Vec<u8>>,
+    pub(super) headers: Vec<(String, Option<Vec<u8>>)>,
+    /// The compression with which the topic has taken the record.
+    pub(super) codec: Codec,
+}
+
+impl Content {
+    pub(super) fn without_headers(record: &Record<'_>) -> Content {
+        let (key, value) = (record.key.map(<[u8]>::to_vec), record.value.map(<[u8]>::to_vec));
+        Content { key, value, headers: Vec::new(), codec: Codec::None }
+    }
+
+    pub(super) fn of(record: &Record<'_>, codec: Codec) -> Content {
+        let headers = record.headers.map(|(name, value)| {
+            (String::from_utf8_lossy(name).into_owned(), value.map(<[u8]>::to_vec))
+        });
+        Content { headers: headers.collect(), codec, ..Content::without_headers(record) }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        let len = |bytes: &Option<Vec<u8>>| bytes.as_ref().map_or(0, Vec::len);
+        let headers = self.headers.iter().map(|(name, value)| OVERHEAD + name.len() + len(value));
+        OVERHEAD + len(&self.key) + len(&self.value) + headers.sum::<usize>()
+    }
+}

@@ -1,0 +1,110 @@
+//! How far the letters of one partition are sent back: a committed offset and its metadata.
+
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use super::letters::Key;
+
+/// Ranges of premature letters. With these, the metadata stay far below Kafka's limit of 4 KiB.
+const PREMATURE_RANGES: usize = 32;
+
+/// The metadata are JSON, or empty if the offset says everything.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Position {
+    /// All letters below this offset are passed.
+    #[serde(skip)]
+    pub(super) offset: i64,
+    /// The end of the chunk that begins at `offset`, while that chunk is being sent.
+    pub(super) chunk_end: Option<i64>,
+    /// The chunk's letters up to this one are passed.
+    pub(super) passed: Option<Key>,
+    /// The batch of the next letters, which may or may not be written.
+    pub(super) batch: Option<Intent>,
+    /// The first and last offsets of passed letters that named an offset without a record. Such a
+    /// letter must not make the letter of a later record look like a duplicate.
+    premature: Vec<(i64, i64)>,
+}
+
+/// A batch that is about to be sent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Intent {
+    pub(super) stamp: Stamp,
+    /// The letter of its last record.
+    pub(super) last: Key,
+}
+
+/// Identifies a batch in its partition. A broker appends one batch with a stamp, whoever sends it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Stamp {
+    pub(super) producer_id: i64,
+    pub(super) epoch: i16,
+    pub(super) sequence: i32,
+    /// The batch cannot have a lower offset.
+    pub(super) from: i64,
+}
+
+impl Position {
+    pub(super) fn at(offset: i64) -> Position {
+        Position { offset, ..Position::default() }
+    }
+
+    /// What is committed for a log with these offsets. Any tool may have committed it.
+    pub(super) fn load(committed: Option<&(i64, String)>, log: &Range<i64>) -> Position {
+        // An offset beyond the end belongs to records that the log has lost.
+        let Some((offset, metadata)) = committed.filter(|(offset, _)| *offset <= log.end) else {
+            return Position::at(log.start);
+        };
+        let mut position: Position = serde_json::from_str(metadata).unwrap_or_default();
+        position.offset = log.start.max(*offset);
+        position.premature.retain(|(_, last)| *last >= log.start);
+        if position.chunk_end.is_none_or(|end| end <= position.offset) {
+            position.advance(position.offset);
+        }
+        position
+    }
+
+    pub(super) fn metadata(&self) -> String {
+        match *self == Position::at(self.offset) {
+            true => String::new(),
+            false => serde_json::to_string(self).expect("numbers and text are valid JSON"),
+        }
+    }
+
+    /// Ends the chunk.
+    pub(super) fn advance(&mut self, offset: i64) {
+        (self.offset, self.chunk_end, self.passed, self.batch) = (offset, None, None, None);
+    }
+
+    /// Passes the chunk's letters up to this one.
+    pub(super) fn pass(&mut self, key: &Key) {
+        self.batch.take_if(|batch| batch.last <= *key);
+        self.passed = Some(key.clone());
+    }
+
+    /// Whether a letter is among those of the batch in doubt.
+    pub(super) fn is_in_doubt(&self, key: &Key) -> bool {
+        self.batch.as_ref().is_some_and(|batch| *key <= batch.last)
+    }
+
+    pub(super) fn is_premature(&self, letter: i64) -> bool {
+        self.premature.iter().any(|(first, last)| (*first..=*last).contains(&letter))
+    }
+
+    /// With too many ranges the closest two are joined, which can repeat a job but loses none.
+    pub(super) fn note_premature(&mut self, letter: i64) {
+        if self.is_premature(letter) {
+            return;
+        }
+        let ranges = &mut self.premature;
+        ranges.insert(ranges.partition_point(|(first, _)| *first < letter), (letter, letter));
+        let gaps = (1..ranges.len()).map(|at| (ranges[at].0.abs_diff(ranges[at - 1].1), at));
+        if let Some((gap, at)) = gaps.min()
+            && (gap == 1 || ranges.len() > PREMATURE_RANGES)
+        {
+            let (_, last) = ranges.remove(at);
+            ranges[at - 1].1 = last;
+        }
+    }
+}

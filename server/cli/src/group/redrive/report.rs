@@ -1,0 +1,210 @@
+//! What a redrive has sent, and which letters it has skipped.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Serialize, Serializer};
+
+use super::letters::{Key, Origin};
+use crate::escape::Escaped;
+use crate::output::counted;
+use crate::progress;
+
+/// Entries of the list of skipped letters. Standard error names all.
+const LISTED: usize = 1_000;
+
+/// Why a letter is passed without a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Reason {
+    Lost,
+    Foreign,
+    Mismatched,
+    Aborted,
+    Duplicate,
+    Refused,
+}
+
+impl Reason {
+    const ALL: [Reason; 6] = {
+        use Reason::{Aborted, Duplicate, Foreign, Lost, Mismatched, Refused};
+        [Lost, Foreign, Mismatched, Aborted, Duplicate, Refused]
+    };
+
+    fn words(self) -> &'static str {
+        match self {
+            Reason::Lost => "the original is deleted, and the letter has no copy",
+            Reason::Foreign => "the group does not read the partition that the letter names",
+            Reason::Mismatched => {
+                "the offset has another record or none, or the topic was created again"
+            }
+            Reason::Aborted => {
+                "the record's transaction was aborted, or is not known to be committed"
+            }
+            Reason::Duplicate => "an earlier letter names the same record",
+            Reason::Refused => "the topic refuses the record",
+        }
+    }
+}
+
+/// Consecutive offsets of the dead-letter topic, as `PARTITION:FIRST[-LAST]`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LetterRange {
+    pub(super) partition: i32,
+    pub(super) first: i64,
+    pub(super) last: i64,
+}
+
+impl FromStr for LetterRange {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<LetterRange, &'static str> {
+        let parse = || {
+            let (partition, offsets) = text.split_once(':')?;
+            let (first, last) = offsets.split_once('-').unwrap_or((offsets, offsets));
+            let (first, last) = (first.parse().ok()?, last.parse().ok()?);
+            (first <= last).then_some(LetterRange {
+                partition: partition.parse().ok()?,
+                first,
+                last,
+            })
+        };
+        parse().ok_or("expected PARTITION:OFFSET or PARTITION:FIRST-LAST, such as 0:17-20")
+    }
+}
+
+impl fmt::Display for LetterRange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.partition, self.first)?;
+        if self.first < self.last { write!(f, "-{}", self.last) } else { Ok(()) }
+    }
+}
+
+impl Serialize for LetterRange {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+/// Consecutive letters for one partition that are skipped for one reason.
+#[derive(Debug, Serialize)]
+struct Skipped {
+    letters: LetterRange,
+    /// Of the first letter.
+    #[serde(flatten)]
+    origin: Origin,
+    reason: Reason,
+    /// The broker's words for a refusal.
+    error: Option<String>,
+}
+
+impl Skipped {
+    fn kind(&self) -> (i32, &str, i32, Reason, Option<&str>) {
+        let Skipped { letters, origin, reason, error } = self;
+        (letters.partition, &origin.topic, origin.partition, *reason, error.as_deref())
+    }
+
+    fn append_to(self, list: &mut Vec<Skipped>) {
+        match list.last_mut() {
+            Some(last)
+                if last.kind() == self.kind() && last.letters.last + 1 == self.letters.first =>
+            {
+                last.letters.last = self.letters.last;
+            }
+            _ => list.push(self),
+        }
+    }
+}
+
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Report {
+    group: String,
+    /// The dead-letter topic.
+    from: String,
+    dry_run: bool,
+    /// The records for each topic.
+    sent: BTreeMap<String, u64>,
+    #[serde(flatten)]
+    counts: BTreeMap<Reason, u64>,
+    skipped: Vec<Skipped>,
+    /// The letters at which partitions have stopped for an open transaction.
+    undecided: Vec<LetterRange>,
+    #[serde(skip)]
+    unnamed: Vec<Skipped>,
+}
+
+impl Report {
+    pub(super) fn new(group: String, from: String, dry_run: bool) -> Report {
+        let counts = Reason::ALL.map(|reason| (reason, 0)).into();
+        Report { group, from, dry_run, counts, ..Report::default() }
+    }
+
+    pub(super) fn note_sent(&mut self, topic: &str, count: usize) {
+        *self.sent.entry(topic.to_owned()).or_default() += count as u64;
+        progress::set(format_args!("{} sent back", self.sent.values().sum::<u64>()));
+    }
+
+    pub(super) fn note_skipped(
+        &mut self,
+        partition: i32,
+        key: &Key,
+        reason: Reason,
+        error: Option<String>,
+    ) {
+        *self.counts.entry(reason).or_default() += 1;
+        let letters = LetterRange { partition, first: key.letter, last: key.letter };
+        Skipped { letters, origin: key.origin.clone(), reason, error }.append_to(&mut self.unnamed);
+    }
+
+    pub(super) fn note_undecided(&mut self, partition: i32, key: &Key) {
+        self.undecided.push(LetterRange { partition, first: key.letter, last: key.letter });
+    }
+
+    /// Names the letters that were skipped since the last call, on standard error.
+    pub(super) fn name_skipped(&mut self) {
+        let mut unnamed = std::mem::take(&mut self.unnamed);
+        unnamed.sort_by_key(|skipped| skipped.letters.first);
+        for skipped in unnamed {
+            let Skipped { letters, origin: Origin { topic, partition, offset }, reason, error } =
+                &skipped;
+            let (noun, at) =
+                if letters.first < letters.last { ("letters", "from") } else { ("letter", "for") };
+            progress::note(format_args!(
+                "skipping {noun} {letters}, {at} offset {offset} of partition {partition} of \
+                 `{topic}`: {}",
+                error.as_deref().unwrap_or(reason.words())
+            ));
+            skipped.append_to(&mut self.skipped);
+            self.skipped.truncate(LISTED);
+        }
+    }
+
+    pub(super) fn refused(&self) -> u64 {
+        self.counts[&Reason::Refused]
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let letters = |count: u64| counted(count as usize, "dead letter");
+        let (from, verb) = (Escaped(&self.from), if self.dry_run { "would send" } else { "sent" });
+        let mut lines = Vec::new();
+        for (topic, count) in &self.sent {
+            lines.push(format!("{verb} {} from `{from}` back to `{topic}`", letters(*count)));
+        }
+        for (reason, count) in self.counts.iter().filter(|(_, count)| **count > 0) {
+            lines.push(format!("skipped {}: {}", letters(*count), reason.words()));
+        }
+        for letter in &self.undecided {
+            lines.push(format!(
+                "stopped at letter {letter}, whose record waits for an open transaction; run the \
+                 command again when that has ended"
+            ));
+        }
+        if lines.is_empty() {
+            lines.push(format!("`{from}` has no new dead letters of `{}`", Escaped(&self.group)));
+        }
+        f.write_str(&lines.join("\n"))
+    }
+}

@@ -1,0 +1,89 @@
+//! Decides what to send for a dead letter. Anyone who may write to the dead-letter topic can make
+//! up a letter, and an offset can get another record, so the log has the last word.
+
+use corelog_core::id::Timestamp;
+
+use super::content::Content;
+use super::letters::{Claim, Letter};
+use super::report::Reason;
+use super::source::{Found, Outcome};
+
+pub(super) enum Verdict<'a> {
+    Send(&'a Content),
+    Skip(Reason),
+    /// The letter is left for a later redrive.
+    Wait,
+}
+
+/// Checks the letters that name one partition.
+pub(super) struct Verifier {
+    pub(super) topic_id: String,
+    /// The log's first timestamp. Only letters without a topic id need it.
+    pub(super) began: Option<Timestamp>,
+    pub(super) now: Timestamp,
+    /// `--trust`
+    pub(super) trusts: bool,
+}
+
+impl Verifier {
+    /// `earlier` are the passed letters with the same origin.
+    pub(super) fn verdict<'a>(
+        &self,
+        letter: &'a Letter,
+        found: &'a Found,
+        earlier: &[Claim],
+    ) -> Verdict<'a> {
+        let claim = &letter.claim;
+        let predates = self.predates(claim, found);
+        // An equal copy outweighs timestamps, which come from different clocks.
+        let is_match = self.fits(claim, found) && (claim.copy.is_some() || !predates);
+        if !is_match && !self.trusts {
+            return Verdict::Skip(Reason::Mismatched);
+        }
+        let is_same_job = |other: &Claim| {
+            let is_same_log = match is_match {
+                true => self.fits(other, found) && (predates || !self.predates(other, found)),
+                false => other.topic_id == claim.topic_id,
+            };
+            is_same_log && other.copy.zip(claim.copy).is_none_or(|(one, other)| one == other)
+        };
+        if earlier.iter().any(is_same_job) {
+            return Verdict::Skip(Reason::Duplicate);
+        }
+        match (found, &letter.copy) {
+            (Found::Record(original), _) if claim.copy.is_none_or(|it| it == original.digest) => {
+                match original.outcome {
+                    Outcome::Committed => Verdict::Send(&original.content),
+                    Outcome::Aborted => Verdict::Skip(Reason::Aborted),
+                    Outcome::Undecided => Verdict::Wait,
+                }
+            }
+            _ if claim.is_uncommitted && !self.trusts => Verdict::Skip(Reason::Aborted),
+            (_, Some(copy)) => Verdict::Send(copy),
+            (_, None) => Verdict::Skip(Reason::Lost),
+        }
+    }
+
+    /// Whether the log agrees with all that a letter says.
+    fn fits(&self, claim: &Claim, found: &Found) -> bool {
+        let is_same_topic = claim.topic_id.as_ref().is_none_or(|id| *id == self.topic_id);
+        is_same_topic
+            && match found {
+                Found::Nothing => false,
+                Found::Deleted => true,
+                // A later leader has written the offset again if the log had lost its end.
+                Found::Record(original) => {
+                    claim.copy.is_none_or(|copy| copy == original.digest)
+                        && claim.leader_epoch.is_none_or(|epoch| original.leader_epoch <= epoch)
+                }
+            }
+    }
+
+    /// Whether a letter without a topic id is older than both the record and the whole log, and so
+    /// is from an earlier topic of this name. A timestamp in the future proves nothing.
+    fn predates(&self, claim: &Claim, found: &Found) -> bool {
+        let (Found::Record(original), None) = (found, &claim.topic_id) else { return false };
+        let is_later = |time: Timestamp| claim.written < time && time <= self.now;
+        is_later(original.timestamp) && self.began.is_some_and(is_later)
+    }
+}

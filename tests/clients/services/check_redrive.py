@@ -1,0 +1,342 @@
+"""Each rejected job gets a dead letter, and a redrive sends that job once, and nothing else."""
+
+import contextlib
+import functools
+import json
+import subprocess
+import time
+import uuid
+
+from check_queues import WAIT_S, ask, await_letters, dead_letters, depth, fields, fill, queue, work
+from check_validation import NO_SERVICES, VALUES, connect, create_schemas, framed, register
+from confluent_kafka import Consumer, Producer, TopicPartition
+from relay import Relay
+from report import eventually, expect
+
+COPIES = "errors.deadletterqueue.copy.record.enable=true"
+DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
+QUICK = NO_SERVICES | {
+    "group.initial.rebalance.delay.ms": 0,
+    "share.coordinator.state.topic.num.partitions": 1,
+    "transaction.state.log.num.partitions": 1,
+}
+REASONS = ("lost", "foreign", "mismatched", "aborted", "duplicate", "refused")
+PRODUCE, OFFSET_COMMIT = 0, 8
+GROUP_RESOURCE, TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED = 32, 29, 30
+
+
+@functools.cache
+def single(site):
+    return site.node("redrive", QUICK)
+
+
+@functools.cache
+def relayed(site):
+    relay = Relay()
+    address = {"advertised.listeners": f"CLIENT://127.0.0.1:{relay.port}"}
+    node = site.node("redrive-relayed", QUICK | address, starts=False)
+    relay.start(node.ports["client"])
+    node.start()
+    return node, relay
+
+
+def new_queue(node, name, *configs):
+    return queue(node, name, *dead_letters(node, name, *configs))
+
+
+def reject(node, name, count):
+    work(node, name, "-n", str(count), "--exec", "exit 65")
+    await_letters(node, name, count)
+
+
+def write(node, topic, records, **settings):
+    producer = Producer(node.kafka_config() | {"log_level": 0} | settings)
+    producer.list_topics(topic, WAIT_S)
+    errors = []
+    for record in records:
+        producer.produce(topic, on_delivery=lambda error, _: errors.append(error), **record)
+    producer.flush(WAIT_S)
+    expect(errors, [None] * len(records), f"the errors of a produce to {topic}")
+
+
+def letters(node, name, count):
+    """The first letters, as `write` takes them."""
+    config = {"group.id": "unused", "enable.auto.commit": False, "fetch.wait.max.ms": 10}
+    with contextlib.closing(Consumer(node.kafka_config() | config | {"log_level": 0})) as consumer:
+        consumer.assign([TopicPartition(f"dlq.{name}", 0, 0)])
+        found = consumer.consume(count, WAIT_S)
+    expect(len(found), count, "the letters")
+    return [{"value": one.value(), "headers": dict(one.headers())} for one in found]
+
+
+def kafka_letter(name, offset, value=None, **more):
+    """A letter without Corelog's own headers, as Apache Kafka and older releases write it."""
+    origin = {"group": name, "topic": name, "partition": 0, "offset": offset} | more
+    return {"value": value, "headers": {f"__dlq.errors.{k}": str(v) for k, v in origin.items()}}
+
+
+def values(node, name, first):
+    return node.cli("consume", name).splitlines()[first:]
+
+
+def redrive(node, name, *flags, sent=0, **skipped):
+    """Expects these counts, and returns the names of the skipped letters."""
+    done = node.attempt("group", "redrive", name, *flags, "-o", "json")
+    assert done.stdout and done.returncode == int("refused" in skipped), done
+    report = json.loads(done.stdout)
+    counts = {reason: report[reason] for reason in REASONS if report.get(reason)}
+    expect((report["sent"].get(name, 0), counts), (sent, skipped), f"a redrive of {name} {flags}")
+    names = [one["letters"] for one in report.get("skipped", [])]
+    assert all(one.split("-")[0] in done.stderr for one in names), done
+    return names
+
+
+def check_a_refused_letter_is_named_and_passed(site):
+    node = single(site)
+    create_schemas(node)
+    name, guid = new_queue(node, "refused", COPIES), uuid.uuid4()
+    register(connect(node), f"{name}-value", 1, guid=str(guid))
+    in_header = {"value": "h", "headers": {"__value_schema_id": b"\1" + guid.bytes}}
+    jobs = [framed(1, b"a"), b"bad", b"worse", framed(1, b"b")]
+    write(node, name, [in_header, *({"value": job} for job in jobs)])
+    reject(node, name, 5)
+    node.cli("topic", "delete-records", name, "--before", "1")
+    node.cli("config", "set", "topic", name, f"{VALUES}=true")
+    assert "not all" in node.attempt("group", "redrive", name, "--letters", "0:2").stderr
+    refused = redrive(node, name, sent=2, refused=3)
+    expect(refused, ["0:0", "0:2-3"], "the refused letters")
+    redrive(node, name)
+    node.cli("config", "set", "topic", name, f"{VALUES}=false")
+    redrive(node, name, "--letters", ",".join(refused), sent=3)
+    redrive(node, name)
+    expect([it[-1] for it in values(node, name, 4)], list("abhde"), "the ends of the records")
+
+
+def check_batches_fit_their_topic(site):
+    node = single(site)
+    large = {"compression.type": "zstd", "message.max.bytes": 4 << 20}
+    for name, jobs, settings in (
+        ("compressed", ["a", *(it * 2_200_000 for it in "xyz"), "b"], large),
+        ("many", [f"{n:1000}" for n in range(200)], {"batch.size": 50_000}),
+    ):
+        new_queue(node, name)
+        node.cli("config", "set", "topic", name, "max.message.bytes=100000")
+        write(node, name, [{"value": job} for job in jobs], **settings)
+        reject(node, name, len(jobs))
+        redrive(node, name, sent=len(jobs))
+        assert values(node, name, len(jobs)) == jobs, f"{name} has other records"
+
+
+def check_a_topic_that_was_created_again_gets_no_old_letter(site):
+    node = single(site)
+    # Only a letter without a topic id depends on the new records' timestamps.
+    for name, configs, flags in (
+        ("again-bare", [], ["--timestamp", f"@{int(time.time() - 60) * 1000}"]),
+        ("again-copied", [COPIES], []),
+        ("again-kafka", [], []),
+    ):
+        new_queue(node, name, *configs)
+        fill(node, name, "ab")
+        if name == "again-kafka":
+            write(node, f"dlq.{name}", [kafka_letter(name, offset) for offset in (0, 1)])
+        else:
+            reject(node, name, 2)
+        node.cli("topic", "delete", name)
+        node.cli("topic", "create", name, "--partitions", "1")
+        fill(node, name, "xy", *flags)
+        work(node, name, "-n", "1")
+        redrive(node, name, "--dry-run", mismatched=2)
+        expect(redrive(node, name, mismatched=2), ["0:0-1"], "the skipped letters")
+        reject(node, name, 1)
+        redrive(node, name, sent=1)
+        expect(values(node, name, 2), ["y"], f"the records of {name}")
+    redrive(node, "again-copied", "--letters", "0:0-1", "--trust", sent=2)
+    expect(values(node, "again-copied", 3), ["a", "b"], "the trusted copies")
+
+
+def check_made_up_letters_send_nothing_and_hide_nothing(site):
+    node = single(site)
+    name = new_queue(node, "made-up")
+    fill(node, name, "a")
+    work(node, name, "-n", "1")
+    forged = [kafka_letter(name, offset, "forged") for offset in (0, 1, -1, 2**63 - 1)]
+    # As if the log had lost its end, and a later leader had written the offset again.
+    stale = kafka_letter(name, 0)
+    stale["headers"]["__corelog.leader.epoch"] = "-1"
+    # More ranges of premature letters than the progress holds.
+    apart = [kafka_letter(name, 1), {"value": "no letter"}] * 500
+    write(node, f"dlq.{name}", [*forged, stale, kafka_letter(name, 0, topic="x" * 9000), *apart])
+    redrive(node, name, mismatched=505, foreign=1)
+    fill(node, name, "b")
+    reject(node, name, 1)
+    redrive(node, name, sent=1)
+    expect(values(node, name, 0), ["a", "b", "b"], "the records")
+
+
+def check_duplicate_letters_are_passed_also_by_later_runs(site):
+    node = single(site)
+    name = new_queue(node, "doubled", COPIES)
+    fill(node, name, "abcd")
+    reject(node, name, 4)
+    # The progress of an older release, which has sent the first letter.
+    node.cli("group", "reset", f"{name}.redrive", "--topic", f"dlq.{name}", "--to", "1")
+    again = letters(node, name, 4)
+    write(node, f"dlq.{name}", again)
+    redrive(node, name, "-n", "1", sent=1)
+    redrive(node, name, sent=2, duplicate=4)
+    node.cli("topic", "delete-records", name, "--before", "2")
+    node.cli("topic", "grow", f"dlq.{name}", "--partitions", "2")
+    again += [kafka_letter(name, offset) for offset in range(4)]
+    write(node, f"dlq.{name}", [letter | {"partition": 1} for letter in again])
+    redrive(node, name, duplicate=8)
+    node.cli("group", "delete", f"{name}.redrive")
+    redrive(node, name, sent=4, duplicate=12)
+    expect(values(node, name, 2), list("bcdabcd"), "the records")
+
+
+def check_kafkas_letters_go_back_whatever_the_producers_clock_says(site):
+    node, now = single(site), int(time.time() * 1000)
+    name = new_queue(node, "clocks")
+    times = (now - 9000, now - 1000, now + 600_000)
+    write(node, name, [{"value": str(at), "timestamp": at} for at in times])
+    work(node, name, "-n", "3")
+    written = {"timestamp": now - 5000}
+    write(node, f"dlq.{name}", [kafka_letter(name, n) | written for n in range(3)])
+    redrive(node, name, sent=3)
+
+
+def check_an_aborted_record_stays_aborted(site):
+    node = single(site)
+    producer = Producer(node.kafka_config() | {"transactional.id": "redrive", "log_level": 0})
+    producer.init_transactions(WAIT_S)
+    commit, abort = producer.commit_transaction, producer.abort_transaction
+    for name, end in (("kept", commit), ("deleted", abort)):
+        new_queue(node, name, COPIES)
+        producer.list_topics(name, WAIT_S)
+        for value, finish in (("aborted", abort), ("committed", commit), ("open", producer.flush)):
+            producer.begin_transaction()
+            producer.produce(name, value)
+            producer.flush(WAIT_S)
+            finish(WAIT_S)
+        reject(node, name, 3)
+        if name == "kept":
+            redrive(node, name, sent=1, aborted=1)
+            expect(fields(ask(node, "group", "redrive", name), "sent", "undecided"), [{}, ["0:2"]],
+                   "a redrive during the transaction")
+        end(WAIT_S)
+    eventually(lambda: ask(node, "group", "redrive", "kept")["sent"], {"kept": 1}, "the last job")
+    expect(values(node, "kept", 3), ["committed", "open"], "the records")
+    node.cli("topic", "delete-records", "deleted", "--before", "end")
+    redrive(node, "deleted", sent=1, aborted=2)
+    expect(values(node, "deleted", 0), ["committed"], "the copies")
+
+
+@contextlib.contextmanager
+def interrupted(site, name, api, number):
+    """A redrive of four batches whose request is held back. In the end each job is back once."""
+    node, relay = relayed(site)
+    queue(node, name, *dead_letters(node, name), partitions=2)
+    jobs = [f"{n:400}" for n in range(8)]
+    for partition in (0, 1):
+        fill(node, name, jobs[partition::2], "--partition", str(partition))
+    reject(node, name, 8)
+    node.cli("config", "set", "topic", name, "max.message.bytes=1000")
+    relay.hold(api, number)
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+    with subprocess.Popen(node.command("group", "redrive", name), text=True, **pipes) as process:
+        try:
+            yield node, process, relay.await_held()
+        finally:
+            process.kill()
+    redrive(node, name)
+    expect(sorted(map(int, values(node, name, 0))), sorted([*range(8)] * 2), f"the jobs of {name}")
+
+
+def check_a_killed_redrive_repeats_nothing(site):
+    # The first and the fourth produce are refused as too large. The last commit is the seventh.
+    for api, number, is_late, sent in (
+        (PRODUCE, 3, False, 4),
+        (PRODUCE, 3, True, 6),
+        (OFFSET_COMMIT, 5, False, 4),
+        (OFFSET_COMMIT, 7, True, 0),
+    ):
+        name = f"killed-{api}-{number}-{is_late}"
+        with interrupted(site, name, api, number) as (node, process, deliver):
+            process.kill()
+            if not is_late:
+                deliver()
+            redrive(node, name, "--dry-run", sent=sent)
+            redrive(node, name, sent=sent)
+            deliver()
+
+
+def check_a_second_redrive_fences_the_first(site):
+    with interrupted(site, "fenced", PRODUCE, 2) as (node, process, deliver):
+        redrive(node, "fenced", "-n", "3", sent=3)
+        deliver()
+        assert "another redrive" in process.communicate(timeout=WAIT_S)[1]
+        redrive(node, "fenced", sent=5)
+
+
+def check_a_redrive_outlasts_its_session(site):
+    with interrupted(site, "dropped", PRODUCE, 2) as (node, process, deliver):
+        members = [{"MemberId": "", "GroupInstanceId": "corelog-redrive"}]
+        left = connect(node).send("LeaveGroup", 4, GroupId="dropped.redrive", Members=members)
+        expect(left["Members"][0]["ErrorCode"], 0, "the member's removal")
+        deliver()
+        assert "sent 8 dead letters" in process.communicate(timeout=WAIT_S)[0]
+
+
+def check_a_letter_has_its_true_cause(site):
+    node = single(site)
+    name = new_queue(node, "cause", "share.delivery.count.limit=2")
+    fill(node, name, [65, 1])
+    work(node, name, "-n", "4", "--exec", "read code; [ $RECORD_DELIVERY_COUNT = 2 ] && exit $code")
+    causes = [one["headers"]["__dlq.errors.message"] for one in letters(node, name, 2)]
+    expect([b"rejected" in cause for cause in causes], [True, False], f"rejections in {causes}")
+
+
+def check_jobs_that_expire_get_their_letters_when_the_topic_is_back(site):
+    nodes = site.new_cluster("redrive", QUICK, is_secured=False)
+    name, jobs = new_queue(nodes[0], "expired", COPIES), list(map(str, range(20)))
+    nodes[0].cli("config", "set", "topic", f"dlq.{name}", "min.insync.replicas=3")
+    leader = ask(nodes[0], "topic", "describe", name)["partitions"][0]["leader"]
+    node, down = nodes[leader - 1], nodes[leader % 3]
+    fill(node, name, ["accepted", *jobs, "never delivered"])
+    work(node, name, "-n", "1")
+    down.broker.process.terminate()
+    down.broker.process.wait(WAIT_S)
+    work(node, name, "-n", "20", "--exec", "exit 65")
+    node.await_log("dead letters", "cannot be written")
+    node.cli("topic", "delete-records", name, "--before", "end")
+    fill(node, name, ["later"])
+    expect(work(node, name, "-n", "1"), ["later"], "the next job")
+    eventually(lambda: depth(node, name) >= 20, True, "the rejected jobs in the queue")
+    down.start()
+    eventually(lambda: node.metric("corelog_share_dead_letters_total"), 20, "the count of letters")
+    eventually(lambda: depth(node, name), 0, "the depth")
+    expect(ask(node, "group", "redrive", name)["sent"], {name: 20}, "the redrive")
+    expect(values(node, name, 1), jobs, "the records")
+    for one in nodes:
+        one.kill()
+
+
+def check_a_dead_letter_topic_needs_the_right_to_write(site):
+    for node in (site.secured, site.cluster[0]):
+        group, connection = "redrive-own", connect(node, "dave")
+
+        def alter(api, topic, group=group, connection=connection):
+            configs = [{"Name": DEAD_LETTER_TOPIC, "Value": topic}]
+            resource = {"ResourceType": GROUP_RESOURCE, "ResourceName": group, "Configs": configs}
+            return connection.send(api, 1, Resources=[resource])["Responses"][0]["ErrorCode"]
+
+        expect(alter("AlterConfigs", "dlq.theirs"), GROUP_AUTHORIZATION_FAILED, "without rights")
+        node.allow("dave", "--operation", "alter-configs", "--group", group)
+        node.allow("dave", "--operation", "write", "--topic", "dlq.own")
+        for api in ("AlterConfigs", "IncrementalAlterConfigs"):
+            node.cli("config", "set", "group", group, f"{DEAD_LETTER_TOPIC}=dlq.theirs")
+            for topic, code in (("dlq.theirs", 0), ("", 0), ("dlq.own", 0)):
+                eventually(functools.partial(alter, api, topic), code, f"{api} to {topic!r}")
+            expect(alter(api, "dlq.theirs"), TOPIC_AUTHORIZATION_FAILED, f"{api} to theirs")
+        done = node.attempt("config", "set", "group", group, f"{DEAD_LETTER_TOPIC}=x", user="dave")
+        assert "WRITE" in done.stderr and "ALTER_CONFIGS" not in done.stderr, done
