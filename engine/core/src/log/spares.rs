@@ -17,6 +17,9 @@ const STEP_MS: u64 = 4_000;
 /// The longest pause after which a log still has its spares.
 const PAUSE_MS: u64 = 60_000;
 
+/// Zeroed files are freed when no log has been busy for so many milliseconds.
+const IDLE_MS: u64 = 30 * 60_000;
+
 /// How many spares there may be.
 #[derive(Clone, Copy, Debug)]
 pub struct SpareLimits {
@@ -99,6 +102,8 @@ pub struct SparePool<F> {
     missed: Vec<u64>,
     /// Bytes that busy logs have written.
     written: u64,
+    /// The last write of a busy log.
+    last_busy: Instant,
     begun: SegmentsBegun,
 }
 
@@ -112,8 +117,8 @@ impl<F> SparePool<F> {
     /// It wants no file before [`expire`](Self::expire) has told of the disk.
     #[must_use]
     pub fn new(limits: SpareLimits) -> SparePool<F> {
-        let (logs, zeroed, missed, begun) = Default::default();
-        SparePool { limits, allowance: 0, logs, zeroed, missed, written: 0, begun }
+        let (logs, zeroed, missed, last_busy, begun) = Default::default();
+        SparePool { limits, allowance: 0, logs, zeroed, missed, written: 0, last_busy, begun }
     }
 
     /// The counts since the start.
@@ -139,7 +144,10 @@ impl<F> SparePool<F> {
         let new = KnownLog { until: now, full_len: 0, counted: None, taken: 0, spares: Vec::new() };
         let log = self.logs.entry(segment.partition).or_insert(new);
         log.until = log.until.max(now).plus_ms(steps * STEP_MS).min(now.plus_ms(PAUSE_MS));
-        self.written += if log.is_busy(now) { steps * step } else { 0 };
+        if log.is_busy(now) {
+            self.written += steps * step;
+            self.last_busy = now;
+        }
         let key = Some((segment.generation.cut, segment.base));
         if key > log.counted {
             (log.counted, log.taken) = (key, 0);
@@ -231,11 +239,16 @@ impl<F> SparePool<F> {
         self.missed.clear();
     }
 
+    /// Bytes of the unused spares, which are freed when other work needs the space.
+    #[must_use]
+    pub fn reclaimable(&self) -> u64 {
+        let recycled = self.logs.values().flat_map(|log| &log.spares).map(|(_, spare)| spare);
+        recycled.chain(&self.zeroed).map(|spare| spare.len).sum()
+    }
+
     /// Bytes that the disk might have free without spares.
     fn held(&self) -> u64 {
-        let recycled = self.logs.values().flat_map(|log| &log.spares).map(|(_, spare)| spare);
-        let lengths = recycled.chain(&self.zeroed).map(|spare| spare.len);
-        lengths.chain(self.logs.values().map(|log| log.taken)).sum()
+        self.reclaimable() + self.logs.values().map(|log| log.taken).sum::<u64>()
     }
 
     /// Gives up the files of a log that is gone.
@@ -259,6 +272,10 @@ impl<F> SparePool<F> {
             // The spare of a quiet log still takes space.
             is_known || log.taken > 0
         });
+        if now.ms_since(self.last_busy) >= IDLE_MS {
+            self.missed.clear();
+            freed.extend(self.zeroed.drain(..).map(|spare| spare.file));
+        }
         let mut held = self.held();
         while held > self.allowance {
             self.missed.clear();

@@ -144,6 +144,7 @@ impl ShardHandle {
             cpu_time: thread_cpu_time(),
             poll_time: Duration::from_micros(self.0.polled_us.get()),
             segments: self.0.spares.begun(),
+            spare_bytes: self.0.spares.reclaimable(),
             stalls: self.0.tasks.stalls(),
             holds_back_appends: self.0.pressure.get() == Pressure::Full,
             memory: [

@@ -14,6 +14,8 @@ pub struct Usage {
     pub poll_time: Duration,
     /// The segments that its logs have begun.
     pub segments: SegmentsBegun,
+    /// Bytes of its unused spare files.
+    pub spare_bytes: u64,
     /// Steps that took too long.
     pub stalls: u64,
     /// Whether producers have to wait for the disk.

@@ -115,6 +115,11 @@ impl Spares {
         self.state().pool.begun()
     }
 
+    /// See [`SparePool::reclaimable`].
+    pub(crate) fn reclaimable(&self) -> u64 {
+        self.state().pool.reclaimable()
+    }
+
     /// See [`SparePool::synced_len`].
     pub(crate) fn synced_len(&self, segment: SegmentId) -> u64 {
         self.state().pool.synced_len(segment)

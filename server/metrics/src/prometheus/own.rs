@@ -116,6 +116,9 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_segments_begun_total", &["shard", "file"])
         .help("Segments begun in a `recycled`, `prewritten` or `new` file (from 1 MiB on).")
         .of(segments_begun),
+    gauge("corelog_disk_reclaimable_bytes", &["shard"])
+        .help("Bytes of spare files, which are freed when the space is needed.")
+        .of(|s, out| out.shards(s, |shard| shard.usage.spare_bytes)),
     gauge("corelog_memory_used_bytes", &["shard", "class"])
         .help("Memory that connections hold: for frames, for work, for fetches.")
         .of(|s, out| memory(s, out, |class| class.used)),

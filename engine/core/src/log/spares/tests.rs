@@ -112,8 +112,8 @@ fn zeroed_files_follow_bulk_load_within_their_limit_and_the_free_space() {
         while let Some(len) = pool.next_zeroed() {
             assert_eq!(pool.add(Spare { file: (), len, was: None, end: None }, at(100)), None);
         }
-        assert!(pool.expire(at(100_000), free).is_empty(), "{name}");
-        assert_eq!(pool.expire(at(100_000), GIB).len(), expected, "{name}");
+        assert!(pool.expire(at(1_000), free).is_empty(), "{name}");
+        assert_eq!(pool.expire(at(1_000), GIB).len(), expected, "{name}");
         assert!(pool.is_settled(), "{name}");
     }
 }
@@ -133,5 +133,19 @@ fn the_spare_of_a_quiet_log_counts_until_its_segment_is_closed() {
         pool.expire(at(3_600), PLENTY);
         change(&mut pool);
         assert_eq!(pool.held(), held, "{name}");
+    }
+}
+
+#[test]
+fn zeroed_files_are_freed_after_half_an_hour_without_a_busy_log() {
+    // Bytes that are written after 1,000 seconds, and the second at which the file is freed.
+    for (bytes, second) in [(0, 1_800), (MIB, 1_800), (GIB, 2_800)] {
+        let mut pool = after_writing(GIB);
+        (0..2).for_each(|_| assert!(pool.take(segment(20, 1, 0), MIB, at(0)).is_none()));
+        assert_eq!(pool.add(Spare { file: (), len: MIB, was: None, end: None }, at(0)), None);
+        pool.note_write(segment(20, 1, 0), 0..bytes, at(1_000));
+        assert_eq!((pool.expire(at(second - 1), PLENTY).len(), pool.reclaimable()), (0, MIB));
+        assert_eq!((pool.expire(at(second), PLENTY).len(), pool.reclaimable()), (1, 0));
+        assert!(pool.is_settled(), "{bytes}");
     }
 }
