@@ -26,6 +26,9 @@ pub struct Rules {
     pub horizon: Timestamp,
     /// Expired tombstones and markers go below this offset; `None` while a replica may lack them.
     pub purges_below: Option<Offset>,
+    /// Whether an earlier segment was left uncompacted. It may hold the records that a tombstone or
+    /// marker refers to, so none of those expires or gets a delete horizon.
+    pub has_skipped: bool,
     /// The last record of each producer: its batch stays, if only its header.
     pub producers: Arc<LastOffsets>,
     /// Whose records go.
@@ -168,19 +171,26 @@ impl Rules {
     ) -> Result<Retained, Uncleanable> {
         let is_aborted = is_aborted(&self.aborted, header);
         let tombstones_go = header.delete_horizon().is_some_and(|horizon| horizon <= self.now);
+        let from = out.len();
         let how = retain(
             header,
             batch,
             self.horizon,
             |record| {
                 let is_latest = record.key.is_some_and(|key| !map.supersedes(key, record.offset));
-                let is_expired = record.value.is_none() && tombstones_go;
+                let is_expired = record.value.is_none() && tombstones_go && !self.has_skipped;
                 let mut goes = || is_expired && self.purge(record.offset, left);
                 !is_aborted && (record.offset >= map.end() || (is_latest && !goes()))
             },
             out,
         );
         let how = how.map_err(|why| Uncleanable::Unreadable(header.base_offset, why))?;
+        let is_stamped = |kept: BatchHeader| kept.delete_horizon() > header.delete_horizon();
+        if self.has_skipped && BatchHeader::parse(&out[from..]).is_ok_and(is_stamped) {
+            out.truncate(from);
+            out.extend_from_slice(batch);
+            return Ok(Retained::All);
+        }
         if how != Retained::None || !self.is_last(header) {
             return Ok(how);
         }
@@ -213,7 +223,7 @@ impl Rules {
         out: &mut Vec<u8>,
     ) -> Result<Retained, Uncleanable> {
         let has_records = transactions.end(header.producer_id);
-        let may_go = !has_records && !self.is_last(header);
+        let may_go = !has_records && !self.is_last(header) && !self.has_skipped;
         let horizon = header.delete_horizon();
         let is_over = header.count() == 0 || horizon.is_some_and(|horizon| horizon <= self.now);
         if may_go && is_over && self.purge(header.base_offset, transactions) {

@@ -77,6 +77,7 @@ fn clean(map: &Arc<OffsetMap>, segment: &Bytes, piece: usize, now: Timestamp) ->
         now,
         horizon: HORIZON,
         purges_below: Some(Offset(i64::MAX)),
+        has_skipped: false,
         producers: Arc::default(),
         aborted: Arc::default(),
     };
@@ -157,6 +158,7 @@ fn the_last_batch_of_a_producer_leaves_its_header() {
         now: NOW,
         horizon: HORIZON,
         purges_below: Some(Offset(i64::MAX)),
+        has_skipped: false,
         producers,
         aborted: Arc::default(),
     };
@@ -221,4 +223,21 @@ fn keys_are_taken_in_up_to_the_record_that_has_no_room() {
         .expect("clean");
     assert!(gathered.is_full && gathered.taken.bytes == 0);
     assert_eq!((gathered.map.len(), gathered.map.end()), (7, Offset(8)), "seven keys");
+}
+
+#[test]
+fn after_a_skipped_segment_no_tombstone_ages_or_expires() {
+    let fresh = segment(&[vec![(1, None)]]);
+    let map = gather(Arc::new(OffsetMap::new([0; 16], 1 << 16)), &fresh, 1 << 16);
+    let expired = clean(&map, &fresh, 1 << 16, NOW);
+    for (piece, has_skipped) in
+        [(&fresh, true), (&fresh, false), (&expired, true), (&expired, false)]
+    {
+        let purges_below = Some(Offset(i64::MAX));
+        let rules =
+            Rules { now: HORIZON, horizon: HORIZON, purges_below, has_skipped, ..Rules::default() };
+        let file = CleanedFile::new(64, Left::default());
+        let filter = Filter { map: map.clone(), rules, file, piece: piece.clone() };
+        assert_eq!(filter.run().expect("clean").file.partial == piece[..], has_skipped);
+    }
 }

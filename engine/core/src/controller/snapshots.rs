@@ -108,7 +108,9 @@ impl Snapshots {
         if due.is_none_or(|due| due > cx.now.instant) {
             return self.stage = Stage::Idle(due);
         }
-        if log.watermarks().durable().offset != end || !partitions.storage().has_disk_for(1) {
+        if log.watermarks().durable().offset != end
+            || !partitions.storage().disk().has_room_above_reserve(1)
+        {
             return self.retry_later(cx);
         }
         let id = SnapshotId { end, epoch: log.epoch_of(end.plus(-1)) };
@@ -144,7 +146,7 @@ impl Snapshots {
         let Stage::Encoding(_, snapshot) = self.stage else { return };
         match encoded {
             _ if working_log(partitions).is_none() => self.stage = Stage::Idle(None),
-            Ok(bytes) if partitions.storage().has_disk_for(bytes.len() as u64) => {
+            Ok(bytes) if partitions.storage().disk().has_room_above_reserve(bytes.len() as u64) => {
                 let id = cx.next_effect();
                 self.stage = Stage::Writing(id, snapshot);
                 self.files.insert(snapshot);

@@ -66,7 +66,7 @@ pub struct Effects {
 
 /// Writes one commit, O_DIRECT|O_DSYNC, into a recycled file. Memory, position and length are whole
 /// blocks. Reported `Done` only when every byte is on disk; a short write is a failure.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct WriteJournal {
     /// Reported back.
     pub id: EffectId,
@@ -91,7 +91,7 @@ pub enum Durability {
 
 /// Writes whole blocks of a segment with O_DIRECT, creating the file and its directories when they
 /// are missing. Reported `Done` only when every byte was taken.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct WriteSegment {
     /// Reported back.
     pub id: EffectId,

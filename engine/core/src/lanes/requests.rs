@@ -14,6 +14,7 @@ use crate::lanes::session::Session;
 use crate::lanes::{Lanes, PIECE};
 use crate::metadata::image::Address;
 use crate::partition::Partitions;
+use crate::storage::reserve::Claim;
 
 /// Milliseconds after which a lane without partitions closes its session.
 const LINGER_MS: u64 = 5_000;
@@ -132,10 +133,6 @@ impl Lanes {
         if key.class == LaneClass::Throttled {
             room = room.min(self.throttle.allowance(cx).map_err(|at| Some(at.min(recheck)))?);
         }
-        if partitions.storage().lacks_disk() {
-            // No batch can be appended, but a new log start offset may free space.
-            return Ok(1);
-        }
         let peers = self.lanes.keys().filter(|other| other.class == key.class).count();
         let part = u32::try_from(room / peers as u64).unwrap_or(u32::MAX);
         Ok(part.min(self.settings.fetch_response_bytes).max(1))
@@ -183,7 +180,13 @@ impl Lanes {
             draft.request.forgotten.push(partition);
             return true;
         }
-        let max_bytes = self.settings.fetch_partition_bytes;
+        let disk = partitions.storage().disk();
+        let claim = || Claim::of(partition, key.share(), cx.placement.image());
+        let max_bytes = match disk.is_open() || disk.admits(claim()) {
+            true => self.settings.fetch_partition_bytes,
+            // The next batch may be a marker, and a new log start offset may free space.
+            false => 1,
+        };
         let log = partitions.follower_log(partition);
         match log.and_then(|log| member.follower.ask(partition, &log, max_bytes)) {
             Some(part) => {

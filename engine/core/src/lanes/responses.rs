@@ -15,6 +15,8 @@ use crate::lanes::session::is_session_error;
 use crate::lanes::{Lanes, PIECE};
 use crate::log::purge;
 use crate::partition::Partitions;
+use crate::storage::Share;
+use crate::storage::reserve::Claim;
 
 /// Bytes that one step checks and appends, unless one batch has more: about a millisecond's worth.
 const PIECE_BYTES: usize = 2 << 20;
@@ -140,8 +142,11 @@ impl Lanes {
             unreachable!("the lane reads")
         };
         lane.futile = if is_futile { lane.futile.saturating_add(1) } else { 0 };
+        // In-sync lanes carry the coordinators' batches: there only refused partitions back off.
+        let lacks_disk =
+            key.share() == Share::CatchUp && !partitions.storage().disk().admits(Claim::CatchUp);
         let pause_ms = match lane.futile {
-            _ if partitions.storage().lacks_disk() => self.backoff_ms(u32::MAX),
+            _ if lacks_disk => self.backoff_ms(u32::MAX),
             FUTILE_RESPONSES.. => self.backoff_ms(0),
             _ => 0,
         };

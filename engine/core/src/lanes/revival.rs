@@ -117,7 +117,10 @@ impl Revival {
             };
             // The old log shrinks by whole segments, whenever the new one has filled a segment.
             let room = log.size().min(log.config().segment_bytes.saturating_mul(2));
-            if may_rebuild(partition, cx) && !storage.lacks_disk() && storage.has_disk_for(room) {
+            if may_rebuild(partition, cx)
+                && !storage.lacks_disk()
+                && storage.disk().has_room_above_reserve(room)
+            {
                 let (id, outline) = (cx.next_effect(), old_outline(log, cx).into());
                 cx.file(id, FileAction::Quarantine(Quarantine::Replica(partition, outline)));
                 self.moves.insert(id, partition);

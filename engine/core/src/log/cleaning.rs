@@ -52,6 +52,11 @@ pub struct Dirt {
     pub threshold: u64,
 }
 
+impl Dirt {
+    /// The dirty share above which a log on a full disk is compacted.
+    pub const URGENT_SHARE: u32 = 100_000;
+}
+
 /// A closed segment that is read to be cleaned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Source {
@@ -80,12 +85,15 @@ impl Cleaning {
 }
 
 impl Log {
-    /// What is to be cleaned, if that is worth it or due.
+    /// What is to be cleaned, if that is worth it or due. Less is worth it if `lacks_disk`.
     #[must_use]
-    pub fn dirt(&self, now: AgingTime) -> Option<Dirt> {
+    pub fn dirt(&self, now: AgingTime, lacks_disk: bool) -> Option<Dirt> {
         let config = self.config.compaction;
         let (dirt, is_overdue) = config.compacts.then(|| self.cleanable(now))??;
-        let is_due = is_overdue || dirt.share > config.min_dirty;
+        // A ratio of 1 asks for no compaction before the maximum lag.
+        let is_urgent =
+            lacks_disk && dirt.share > Dirt::URGENT_SHARE && config.min_dirty < 1_000_000;
+        let is_due = is_overdue || is_urgent || dirt.share > config.min_dirty;
         let is_sound = || Damage::of(self).next().is_none();
         (dirt.share > 0 && is_due && is_sound()).then_some(dirt)
     }

@@ -5,7 +5,7 @@ use std::mem;
 
 use crate::id::{Instant, ShardId, TopicId, TopicPartition};
 use crate::io::context::Context;
-use crate::io::disk::{DiskFull, Intake, Shortage};
+use crate::io::disk::{DiskFull, Health, Intake, Shortage};
 use crate::io::effect::Notice;
 use crate::io::message::Message;
 use crate::limits::DISK_FULL_TOLD_MS;
@@ -107,7 +107,11 @@ impl DiskReports {
             }
             (Reported::NoRoom, None) => {
                 self.reported = Reported::Room;
-                cx.notice(Notice::DiskFreed { free: storage.disk_free() });
+                // A shard that goes offline withdraws its shortage, however full the disk is.
+                let directory = usize::from(cx.placement.directory_of(cx.shard).0);
+                if !storage.is_offline() && storage.directories()[directory] == Health::Online {
+                    cx.notice(Notice::DiskFreed { free: storage.disk_free() });
+                }
             }
             _ => {}
         }

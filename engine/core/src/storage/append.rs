@@ -13,6 +13,7 @@ use crate::limits::Limit;
 use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend, ReadError};
 use crate::producer::{Verdict, Verification};
 use crate::record::batch::crc_matches;
+use crate::storage::reserve::Claim;
 use crate::storage::{LogSlot, Operation, Queued, Rescue, Share, Storage, StorageNews};
 
 /// Whose a batch is, which decides how much room it must leave.
@@ -66,6 +67,15 @@ fn check_log_end(log: &Log, append: &Append) -> Result<(), AppendError> {
     match is_conditional && append.header.base_offset != end {
         true => Err(AppendError::Conflict { end }),
         false => Ok(()),
+    }
+}
+
+/// The claim of a producer's or a leader's batch on the disk's reserve.
+fn claim(append: &Append, source: Source, cx: &Context<'_>) -> Claim {
+    let share = if let Source::Replica(share) = source { share } else { Share::Leaders };
+    match append.header.is_control() {
+        true => Claim::Coordinator,
+        false => Claim::of(append.partition, share, cx.placement.image()),
     }
 }
 
@@ -127,7 +137,7 @@ impl Storage {
             Offsets::Assigned if append.header.is_control() => Source::Coordinator,
             Offsets::Assigned => source,
         };
-        self.admit(bytes, source)?;
+        self.admit(append, source, cx)?;
         let stored = self.logs.get(&slot).ok_or(AppendError::UnknownPartition)?;
         if stored.health == Health::Offline {
             return Err(AppendError::Offline);
@@ -235,7 +245,13 @@ impl Storage {
     }
 
     /// Admission comes before offsets (ARCHITECTURE.md, invariant 10).
-    fn admit(&mut self, bytes: u64, source: Source) -> Result<(), AppendError> {
+    fn admit(
+        &mut self,
+        append: &Append,
+        source: Source,
+        cx: &Context<'_>,
+    ) -> Result<(), AppendError> {
+        let bytes = append.batch.len() as u64;
         let max = match source {
             Source::Controller => Some(largest_batch(self.limits.journal_file_bytes)),
             Source::Producer | Source::Coordinator | Source::Replica(_) => {
@@ -250,6 +266,7 @@ impl Storage {
         }
         let full = !self.has_journal_for(bytes);
         match source {
+            _ if self.overwrites.block_commits() => return Err(AppendError::DiskFull),
             Source::Controller if self.is_stuck_for(bytes) => return Err(AppendError::DiskFull),
             Source::Controller => return Ok(()),
             Source::Coordinator if full => return Err(AppendError::Busy),
@@ -257,7 +274,11 @@ impl Storage {
             Source::Producer | Source::Replica(_) => {}
         }
         if self.lacks_disk() {
-            return Err(AppendError::DiskFull);
+            // Counts the batches that were admitted since the last flush.
+            self.judge_disk();
+            if full || !self.disk.admits(claim(append, source, cx)) {
+                return Err(AppendError::DiskFull);
+            }
         }
         self.evict();
         if let Source::Replica(share) = source {

@@ -2,16 +2,17 @@
 //! at a time, the dirtiest first; how that goes is `cleaning`'s. Each compaction borrows the memory
 //! for its keys from the `lender`.
 
+mod runs;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
-use std::sync::Arc;
 
 use crate::cleaner::{OffsetMap, Uncleanable, Worked};
 use crate::finding::Findings;
 use crate::id::{AgingTime, Instant, Offset};
 use crate::io::context::Context;
 use crate::io::effect::Notice;
-use crate::io::event::{Health, Outcome};
+use crate::io::event::Outcome;
 use crate::io::loan::{Concurrency, Grant, LoanRequest, ToLender};
 use crate::io::request::Append;
 use crate::io::setup::{CleanerLimits, ShardSetup};
@@ -24,12 +25,10 @@ use crate::storage::merge::Lacks;
 use crate::storage::pauses::{Beside, Pauses};
 use crate::storage::rate_share::RateShare;
 use crate::storage::{LogSlot, Stored};
+use runs::Runs;
 
 /// Logs that are looked at in one step.
 const LOGS: usize = if cfg!(test) { 2 } else { 1_000 };
-
-/// A log that fails again and again is tried after twice the time, so often.
-const MOST_DOUBLINGS: u32 = 8;
 
 /// State of the cleaner.
 #[derive(Debug)]
@@ -54,6 +53,7 @@ pub(super) struct Cleaner {
     runs: BTreeMap<LogSlot, Runs>,
     /// The logs whose last compaction kept expired tombstones or markers for another replica.
     keeping: BTreeSet<LogSlot>,
+    rolls: Vec<LogSlot>,
 }
 
 /// The shard's part of the key buffer.
@@ -64,23 +64,6 @@ enum Loan {
     Requested(LogSlot),
     /// So many bytes, held until the job that frees the keys has ended.
     Held(u64),
-}
-
-/// How cleaning a log has gone since the start.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Runs {
-    /// When it was done last.
-    pub(super) cleaned: Option<Instant>,
-    /// Why it could not be done since.
-    pub(super) failure: Option<Arc<str>>,
-    /// So often in a row.
-    failures: u32,
-    /// Not before this is it tried again.
-    again: Instant,
-    /// An estimate of the keys of its next compaction; 0 if there is none.
-    expected_keys: u64,
-    /// Whether its next compaction must be the first in the directory.
-    needs_idle_directory: bool,
 }
 
 impl Cleaner {
@@ -100,6 +83,7 @@ impl Cleaner {
             rate: RateShare::new(setup.limits.cleaner.bytes_per_second),
             runs: BTreeMap::new(),
             keeping: BTreeSet::new(),
+            rolls: Vec::new(),
         }
     }
 
@@ -163,28 +147,12 @@ impl Cleaner {
     /// `how` has the number of keys.
     fn ended(&mut self, slot: LogSlot, how: Result<u64, Stopped>, now: Instant) {
         self.due = None;
-        let why = match how {
-            Ok(keys) => {
-                let (cleaned, expected_keys) = (Some(now), keys + keys / 2);
-                self.runs.insert(slot, Runs { cleaned, expected_keys, ..Runs::default() });
-                return;
-            }
-            Err(Stopped::Changed) => return,
-            Err(Stopped::NeedsLargerLoan) => {
-                self.runs.entry(slot).or_default().expected_keys = u64::MAX;
-                return;
-            }
-            Err(Stopped::NeedsIdleDirectory) => {
-                self.runs.entry(slot).or_default().needs_idle_directory = true;
-                return;
-            }
-            Err(Stopped::Failed(why)) => why,
-        };
-        self.backlog.remove(slot);
-        let runs = self.runs.entry(slot).or_default();
-        runs.again = now.plus_ms(self.limits.backoff_ms << runs.failures.min(MOST_DOUBLINGS));
-        runs.failures += 1;
-        runs.failure = Some(why.into());
+        if matches!(how, Err(Stopped::Failed(_) | Stopped::NeedsRoom(_))) {
+            self.backlog.remove(slot);
+        }
+        if !matches!(how, Err(Stopped::Changed)) {
+            self.runs.entry(slot).or_default().ended(how, self.limits.backoff_ms, now);
+        }
     }
 
     /// How cleaning a log has gone.
@@ -221,8 +189,9 @@ impl Cleaner {
         self.cleaning.as_ref().is_some_and(|cleaning| cleaning.lacks() == Lacks::Barrier)
     }
 
-    fn is_ready(&self, slot: LogSlot, now: Instant) -> bool {
-        self.runs.get(&slot).is_none_or(|runs| runs.again <= now)
+    /// The logs whose active segments are to be closed now.
+    pub(super) fn take_rolls(&mut self) -> Vec<LogSlot> {
+        std::mem::take(&mut self.rolls)
     }
 
     /// Other limits end a pause that followed from the old ones.
@@ -293,9 +262,10 @@ impl Cleaner {
         time: AgingTime,
         now: Instant,
     ) -> Option<Dirt> {
-        let is_open = stored.health == Health::Online && stored.is_open();
-        let dirt = stored.log.dirt(time).filter(|_| is_open && view.departing != Some(slot));
-        let dirt = dirt.filter(|_| self.is_ready(slot, now));
+        let is_ready = |runs: &Runs| runs.is_ready(view.disk.room_for_rewrites(), now);
+        let dirt = stored.log.dirt(time, !view.disk.is_open());
+        let dirt = dirt
+            .filter(|_| view.may_change(slot, stored) && self.runs.get(&slot).is_none_or(is_ready));
         match dirt {
             Some(dirt) => self.backlog.add(slot, stored.log.partition(), dirt),
             None => self.backlog.remove(slot),
@@ -326,6 +296,10 @@ impl Cleaner {
         for (slot, stored) in view.logs.range((from, Bound::Unbounded)).take(LOGS) {
             (seen, last) = (seen + 1, Some(*slot));
             self.has_compacted |= stored.log.config().compaction.compacts;
+            if view.wants_roll(*slot, stored) {
+                self.rolls.push(*slot);
+                self.runs.entry(*slot).and_modify(|runs| runs.rolled(now));
+            }
             let Some(dirt) = self.measure((*slot, stored), view, time, now) else { continue };
             if self.dirtiest.is_none_or(|(most, _)| dirt.share > most.share) {
                 self.dirtiest = Some((dirt, *slot));
@@ -380,7 +354,9 @@ impl Cleaner {
         self.loan = Loan::Held(grant.key_bytes);
         let time = view.time.at(cx.now);
         let log = view.logs.get(&slot).map(|stored| &stored.log);
-        let Some((log, dirt)) = log.and_then(|log| Some((log, log.dirt(time)?))) else {
+        let Some((log, dirt)) =
+            log.and_then(|log| Some((log, log.dirt(time, !view.disk.is_open())?)))
+        else {
             return self.return_loan(cx);
         };
         self.backlog.add(slot, log.partition(), dirt);
@@ -477,7 +453,8 @@ impl Cleaner {
                 self.keeping.remove(&cleaning.slot());
             }
             if let (Ok(_), Some(stored)) = (&how, view.logs.get(&cleaning.slot())) {
-                self.backlog.compacted(cleaning.slot(), stored.log.dirt(view.time.at(cx.now)));
+                let dirt = stored.log.dirt(view.time.at(cx.now), !view.disk.is_open());
+                self.backlog.compacted(cleaning.slot(), dirt);
             }
             self.ended(cleaning.slot(), how, cx.now.instant);
             cleaning.free(view, cx);

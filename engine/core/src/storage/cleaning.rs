@@ -7,6 +7,8 @@
 //! A crash leaves the old files and part of a new one, which the next start removes, or the new one
 //! and some of the old, likewise (`boot/replay.rs`).
 
+mod sources;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -25,10 +27,10 @@ use crate::io::job::{Job, RunJob};
 use crate::log::{Dirt, Log, Source, purge, whole_index};
 use crate::position::{Layout, Position};
 use crate::storage::backlog::Effort;
-use crate::storage::cleaning_step::{CleanerView, Progress, Stage, Step, Stopped, check_disk};
-use crate::storage::merge::{Lacks, Merge};
+use crate::storage::cleaning_step::{CleanerView, Progress, Stage, Step, Stopped};
+use crate::storage::merge::Lacks;
 use crate::storage::reading::Reading;
-use crate::storage::{LogSlot, Operation, tombstones};
+use crate::storage::{LogSlot, Operation};
 
 /// A log being compacted.
 #[derive(Debug)]
@@ -53,6 +55,10 @@ pub(super) struct Cleaning {
     rest: VecDeque<Source>,
     /// What those before them have left of transactions.
     left: Left,
+    /// Whether the segment is filtered only to learn the size of its new file.
+    is_dry_run: bool,
+    /// The disk space for the smallest of the segments that were skipped.
+    needs_room: Option<u64>,
     /// Effects and jobs that have not ended.
     under_way: u32,
     /// It goes on no more: it ends when nothing is under way.
@@ -90,6 +96,8 @@ impl Cleaning {
             stage: Stage::Producers(None),
             rest: VecDeque::new(),
             left: Left::default(),
+            is_dry_run: false,
+            needs_room: None,
             under_way: 0,
             stopped: None,
             began: cx.now.instant,
@@ -208,8 +216,8 @@ impl Cleaning {
             }
             (stopped, _) => stopped,
         };
-        if let Stopped::Failed(why) = &stopped {
-            cx.notice(Notice::Uncleanable(self.partition, why.clone()));
+        if let Some(why) = stopped.failure() {
+            cx.notice(Notice::Uncleanable(self.partition, why));
         }
         Some(stopped)
     }
@@ -262,27 +270,10 @@ impl Cleaning {
             return Ok(Progress::Waiting);
         }
         match &self.stage {
+            Stage::Writing(_) if self.is_dry_run => self.end_dry_run(view, cx),
             Stage::Writing(_) => self.next_source(view, cx),
             _ => self.next_group(view, cx),
         }
-    }
-
-    /// Adds the next segment to the file if that has room; else ends it.
-    fn next_source(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
-        let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
-        let merge = self.stage.merge(self.partition);
-        let next = self.rest.front().copied();
-        let taken = self.earlier_copy_bytes.saturating_add(merge.file.len());
-        let next =
-            next.filter(|next| view.disk.has_room_in_total(taken.saturating_add(next.end.bytes)));
-        if let Some(next) = next.filter(|next| merge.add(*next, stored.log.config().segment_bytes))
-        {
-            self.rest.pop_front();
-            self.reading = Reading::of(vec![next]);
-            return self.next_piece(view, cx);
-        }
-        let last = merge.end(&mut self.rest);
-        self.end_file(last, view, cx)
     }
 
     /// Has a job read a piece of a segment.
@@ -333,28 +324,6 @@ impl Cleaning {
         self.pause_cleaning(view)
     }
 
-    /// Segments that become one are next, if there are any more; else the log is clean.
-    fn next_group(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
-        let stored = view.logs.get_mut(&self.slot).ok_or(Stopped::Changed)?;
-        let (log, end) = (&mut stored.log, self.until);
-        if !matches!(self.stage, Stage::Replaced) {
-            self.rest = log.sources(Offset::ZERO, end).into();
-        }
-        let Some(first) = self.rest.pop_front() else {
-            log.set_cleaned(end);
-            view.starts.insert(self.slot);
-            return Ok(Progress::Done);
-        };
-        check_disk(view.disk, first.end.bytes, self.earlier_copy_bytes)?;
-        self.rules.purges_below = tombstones::may_purge(self.partition, cx).then_some(end);
-        let segment = log.next_cleaned(first.segment);
-        let left = std::mem::take(&mut self.left).carried_on();
-        let file = CleanedFile::new(log.config().index_spacing, left);
-        self.reading = Reading::of(vec![first]);
-        self.stage = Stage::Writing(Merge::new(first, segment, file));
-        self.next_piece(view, cx)
-    }
-
     /// What is left of a piece goes to the file.
     fn take_filtered(
         &mut self,
@@ -368,7 +337,7 @@ impl Cleaning {
         self.moved += taken.bytes;
         let merge = self.stage.merge(self.partition);
         merge.file = CleanedFile { differs: file.differs || self.reading.needs_rewrite(), ..file };
-        match blocks {
+        match blocks.filter(|_| !self.is_dry_run) {
             Some(blocks) => self.write_cleaned(blocks, view, cx),
             None => self.pause_cleaning(view),
         }

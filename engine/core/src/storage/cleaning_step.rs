@@ -6,7 +6,8 @@ use std::sync::Arc;
 use crate::cleaner::{LastOffsets, Rules, Uncleanable};
 use crate::id::{Instant, Offset, ProducerId, TopicPartition};
 use crate::invariant;
-use crate::log::Log;
+use crate::io::event::Health;
+use crate::log::{Dirt, Log};
 use crate::storage::disk::DiskRoom;
 use crate::storage::index::Indexes;
 use crate::storage::memory::Memory;
@@ -32,6 +33,22 @@ pub(super) struct CleanerView<'a> {
     pub(super) is_stopping: bool,
     /// The log that is being copied to another directory.
     pub(super) departing: Option<LogSlot>,
+}
+
+impl CleanerView<'_> {
+    /// Whether the cleaner may change the segments of a log.
+    pub(super) fn may_change(&self, slot: LogSlot, stored: &Stored) -> bool {
+        stored.health == Health::Online && stored.is_open() && self.departing != Some(slot)
+    }
+
+    /// Whether a compacted log is to roll early: on a full disk its active segment never fills.
+    pub(super) fn wants_roll(&self, slot: LogSlot, stored: &Stored) -> bool {
+        let (log, active) = (&stored.log, stored.log.watermarks().end().position.at);
+        log.config().compaction.compacts
+            && self.disk.wants_back(active)
+            && self.may_change(slot, stored)
+            && active > log.size() / u64::from(1_000_000 / Dirt::URGENT_SHARE)
+    }
 }
 
 /// The phase of a compaction.
@@ -91,8 +108,24 @@ pub(super) enum Stopped {
     NeedsLargerLoan,
     /// The disk has no room for its next file beside the files of earlier compactions.
     NeedsIdleDirectory,
+    /// It has skipped segments for lack of disk space. The smallest needs so many bytes.
+    NeedsRoom(u64),
     /// This.
     Failed(String),
+}
+
+impl Stopped {
+    /// The reason for the operator, if the compaction has failed.
+    pub(super) fn failure(&self) -> Option<String> {
+        match self {
+            Stopped::Changed | Stopped::NeedsLargerLoan | Stopped::NeedsIdleDirectory => None,
+            Stopped::NeedsRoom(bytes) => Some(format!(
+                "the disk has no room for another copy of a segment's live records; free {} MiB",
+                bytes.div_ceil(1 << 20)
+            )),
+            Stopped::Failed(why) => Some(why.clone()),
+        }
+    }
 }
 
 impl From<Uncleanable> for Stopped {
@@ -114,33 +147,3 @@ pub(super) enum Progress {
 
 /// Whether a cleaning goes on.
 pub(super) type Step = Result<Progress, Stopped>;
-
-/// `Ok` if the disk has room for a file of `bytes` beside the files of earlier compactions. Only
-/// the first of a directory fails: the others cannot tell how much space those files have taken.
-pub(super) fn check_disk(disk: &DiskRoom, bytes: u64, earlier_bytes: u64) -> Result<(), Stopped> {
-    if disk.has_room_in_total(bytes.saturating_add(earlier_bytes)) {
-        Ok(())
-    } else if earlier_bytes > 0 {
-        Err(Stopped::NeedsIdleDirectory)
-    } else {
-        Err(Stopped::Failed("the disk has no room for another copy".to_owned()))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::io::setup::ShardLimits;
-
-    #[test]
-    fn only_the_first_compaction_of_a_directory_fails_for_lack_of_disk() {
-        // An unmeasured disk has `u64::MAX` free bytes, so this one has room for 100.
-        let (disk_reserve, dirty_bytes) = (u64::MAX - 100, 0);
-        let limits = ShardLimits { disk_reserve, dirty_bytes, ..ShardLimits::small() };
-        let check = |bytes, earlier| check_disk(&DiskRoom::new(&limits, 2), bytes, earlier);
-        assert!(check(100, 0).is_ok() && check(50, 50).is_ok());
-        assert!(matches!(check(51, 50), Err(Stopped::NeedsIdleDirectory)));
-        assert!(matches!(check(101, 50), Err(Stopped::NeedsIdleDirectory)));
-        assert!(matches!(check(101, 0), Err(Stopped::Failed(_))));
-    }
-}

@@ -333,11 +333,13 @@ impl Storage {
             self.go_offline(cx);
             return None;
         };
-        let effect = self.begin(Operation::Commit, cx);
+        let effect = cx.next_effect();
         self.commits.sealed = self.commits.durable;
         self.commits.seal_at = Some(cx.now.instant.plus_ms(SEAL_AFTER_MS));
         let (file, all) = (spot.slot, buffer.slice(0..buffer.len()));
-        cx.fx.journal.push(WriteJournal { id: effect, slot: file.0, at: spot.at, bytes: all });
+        let write = WriteJournal { id: effect, slot: file.0, at: spot.at, bytes: all };
+        self.pending.insert(effect, Operation::Commit(write.clone()));
+        cx.fx.journal.push(write);
         let (state, submitted) = (WriteState::Writing(self.cleaner.beside()), cx.now.instant);
         let (runs, lacking) = (awaited.len(), Vec::new());
         let commit = InFlight {

@@ -200,8 +200,11 @@ impl Storage {
         for (segment, _) in &deleted {
             self.memory.index_unloaded(self.indexes.forget_segment(slot, segment.base));
         }
-        for (file, lease) in deleted.into_iter().chain(stored.log.take_replaced()) {
-            self.deleted_files.add(at, file, Remains::Nothing, lease);
+        let replaced = stored.log.take_replaced();
+        // On a full disk, a compaction needs the space of these files for its next one.
+        let due = if replaced.is_empty() || self.disk.is_open() { at } else { cx.now.instant };
+        for (file, lease) in deleted.into_iter().chain(replaced) {
+            self.deleted_files.add(due, file, Remains::Nothing, lease);
         }
         let compacts = stored.log.config().compaction.compacts;
         self.cut_recorded(slot, at);

@@ -41,9 +41,10 @@ impl Storage {
         cx: &mut Context<'_>,
     ) -> EffectId {
         let DirectWrite { slot, write: SegmentWrite { segment, at, bytes, reach } } = direct;
-        let id = self.begin(Operation::Direct(slot, segment), cx);
-        let durability = Durability::Durable(seq);
-        cx.fx.segments.push(WriteSegment { id, segment, at, bytes, durability, reach });
+        let (id, durability) = (cx.next_effect(), Durability::Durable(seq));
+        let write = WriteSegment { id, segment, at, bytes, durability, reach };
+        self.pending.insert(id, Operation::Direct(slot, write.clone()));
+        cx.fx.segments.push(write);
         id
     }
 

@@ -2,22 +2,30 @@
 //!
 //! Kept back are the operator's reserve and, for each shard, as much as may be in memory and
 //! journal only: what has been accepted always finds its room. That limit is the same for every
-//! batch. Each shard judges for itself.
+//! batch of a producer; other work has a [`Claim`] on the reserve. Each shard judges for itself.
 //!
 //! All work asks here for its room, so that a refusal makes spare files give way ([`demand`]).
 
 use std::cell::Cell;
 
+use crate::id::Instant;
 use crate::io::context::Context;
 use crate::io::disk::{Evidence, Intake, Shortage};
-use crate::io::event::Health;
+use crate::io::event::{Failure, Health, Outcome};
 use crate::io::setup::ShardLimits;
 use crate::journal::commit::buffer_for;
-use crate::storage::Storage;
+use crate::storage::reserve::Claim;
+use crate::storage::{LogSlot, Storage};
 
 /// Producers that are refused are served again once this part more than what is kept back is free,
 /// and as much as segments that are closed may give back of the room that they had.
 const MARGIN: u64 = 16;
+
+/// This part of the bytes that are kept back is not worth an early roll.
+const NEGLIGIBLE: u64 = 4096;
+
+/// A refused demand expires after one to two periods of so many milliseconds.
+const DEMAND_MS: u64 = 600_000;
 
 /// Whether the disk takes what is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,15 +47,35 @@ pub(crate) struct DiskRoom {
     margin: u64,
     writes: Writes,
     intake: Intake,
-    /// The most bytes that were refused to any work since the start. Retries may be hours apart, so
-    /// this never decreases.
-    refused: Cell<u64>,
+    /// An estimate of the directory's bytes that are in no segment yet.
+    dirty: u64,
+    refused: Refusals,
+}
+
+/// The most bytes that were refused to any work in this period and in the previous one.
+#[derive(Debug, Default)]
+struct Refusals {
+    current: Cell<u64>,
+    previous: u64,
+    period_ends: Instant,
+}
+
+impl Refusals {
+    fn largest(&self) -> u64 {
+        self.current.get().max(self.previous)
+    }
+
+    fn expire(&mut self, now: Instant) {
+        if now >= self.period_ends {
+            (self.previous, self.period_ends) = (self.current.take(), now.plus_ms(DEMAND_MS));
+        }
+    }
 }
 
 /// Free bytes that spare files must leave to other work, in addition to their usual limit.
 pub(crate) fn demand(storage: &Storage) -> u64 {
     match storage.disk.is_open() {
-        true => storage.disk.refused.get().saturating_add(storage.arrivals.bytes_to_come()),
+        true => storage.disk.refused.largest().saturating_add(storage.arrivals.bytes_to_come()),
         // Under a quota, writes fail however much is free.
         false => u64::MAX,
     }
@@ -64,7 +92,8 @@ impl DiskRoom {
             margin: kept_back / MARGIN + limits.direct.room * u64::from(shards),
             writes: Writes::Taken,
             intake: Intake::Open,
-            refused: Cell::new(0),
+            dirty: 0,
+            refused: Refusals::default(),
         }
     }
 
@@ -85,21 +114,49 @@ impl DiskRoom {
 
     /// The same for bytes that the directory's shards write together.
     pub(super) fn has_room_in_total(&self, bytes: u64) -> bool {
-        let left = if self.is_open() { self.kept_back } else { self.kept_back - self.reserve };
-        self.grants(bytes, self.free.saturating_sub(left) >= bytes && !self.is_full())
+        self.grants(bytes, self.room_for_rewrites() >= bytes && !self.is_full())
+    }
+
+    /// The most bytes that [`has_room_in_total`](Self::has_room_in_total) grants.
+    pub(super) fn room_for_rewrites(&self) -> u64 {
+        match self.is_open() {
+            true => self.free.saturating_sub(self.kept_back),
+            false => self.room_in_reserve(Claim::Rewrite),
+        }
+    }
+
+    fn room_in_reserve(&self, claim: Claim) -> u64 {
+        let left = claim.floor(self.reserve).saturating_add(self.dirty);
+        if self.is_full() { 0 } else { self.free.saturating_sub(left) }
+    }
+
+    /// Whether batches with this claim are appended.
+    pub(crate) fn admits(&self, claim: Claim) -> bool {
+        let has_room = || self.writes == Writes::Taken && self.room_in_reserve(claim) > 0;
+        self.is_open() || claim == Claim::Coordinator || has_room()
+    }
+
+    /// Whether a file of this size leaves all that is kept back.
+    pub(crate) fn has_room_above_reserve(&self, bytes: u64) -> bool {
+        self.grants(bytes, self.is_open() && self.free.saturating_sub(self.kept_back) >= bytes)
+    }
+
+    /// Whether producers are refused, and freeing so many bytes is worth a compaction of its own.
+    pub(super) fn wants_back(&self, bytes: u64) -> bool {
+        !self.is_open() && !self.is_full() && bytes > self.kept_back / NEGLIGIBLE
     }
 
     /// Returns `fits`, and remembers a refusal.
     pub(super) fn grants(&self, bytes: u64, fits: bool) -> bool {
         if !fits {
-            self.refused.set(self.refused.get().max(bytes));
+            self.refused.current.set(self.refused.current.get().max(bytes));
         }
         fits
     }
 
     /// Whether work that was refused would still be refused.
     pub(super) fn is_short(&self) -> bool {
-        !self.is_open() || self.free.saturating_sub(self.kept_back) < self.refused.get()
+        !self.is_open() || self.free.saturating_sub(self.kept_back) < self.refused.largest()
     }
 
     /// Whether it is to be found out if writes are taken again.
@@ -119,16 +176,19 @@ impl DiskRoom {
     fn measured(&mut self, free: u64, dirty: u64) {
         self.free = free;
         match self.writes {
-            Writes::Full if free >= self.reserve / 2 => self.writes = Writes::TriedAgain,
+            Writes::Full if free >= Claim::Rewrite.floor(self.reserve) => {
+                self.writes = Writes::TriedAgain
+            }
             Writes::TriedAgain if dirty == 0 => self.writes = Writes::Taken,
             Writes::Taken | Writes::Full | Writes::TriedAgain => {}
         }
     }
 
-    /// A journal that lacks files takes in no more; what is in memory is written all the same.
-    fn judge(&mut self, dirty: u64, lacks_files: bool) {
+    /// A journal that lacks space takes in no more; what is in memory is written all the same.
+    fn judge(&mut self, dirty: u64, journal_lacks_space: bool) {
+        self.dirty = dirty.saturating_mul(self.shards);
         let fails = match self.writes {
-            _ if lacks_files => true,
+            _ if journal_lacks_space => true,
             Writes::Taken => false,
             Writes::TriedAgain => dirty > 0,
             Writes::Full => true,
@@ -160,13 +220,12 @@ impl Storage {
 
     /// Whether a write has failed for lack of space, as opposed to the reserve being in use.
     pub(crate) fn is_out_of_space(&self) -> bool {
-        self.disk.is_full() || self.commits.lacks_files()
+        self.disk.is_full() || self.commits.lacks_files() || self.overwrites.block_commits()
     }
 
-    /// Whether a file of this size leaves all that is kept back.
-    pub(crate) fn has_disk_for(&self, bytes: u64) -> bool {
-        let room = self.disk.free.saturating_sub(self.disk.kept_back);
-        self.disk.grants(bytes, self.disk.is_open() && room >= bytes)
+    /// The shard's view of its disk.
+    pub(crate) fn disk(&self) -> &DiskRoom {
+        &self.disk
     }
 
     /// Whether a batch of `bytes` would wait until somebody else makes room on the disk: the
@@ -191,13 +250,25 @@ impl Storage {
         self.judge_disk();
     }
 
-    fn judge_disk(&mut self) {
-        self.disk.judge(self.memory.dirty(), self.commits.lacks_files());
+    pub(super) fn judge_disk(&mut self) {
+        let journal_lacks_space = self.commits.lacks_files() || self.overwrites.block_commits();
+        self.disk.judge(self.memory.dirty(), journal_lacks_space);
     }
 
     /// The file system's free bytes are known anew.
     pub(crate) fn on_disk_free(&mut self, bytes: u64, cx: &mut Context<'_>) {
         self.disk.measured(bytes, self.memory.dirty());
+        self.disk.refused.expire(cx.now.instant);
+        let is_online =
+            |slot: LogSlot| self.logs.get(&slot).is_some_and(|it| it.health == Health::Online);
+        // However little is free: the deletion of a topic needs the journal.
+        let obsolete = match self.health {
+            Health::Online => self.overwrites.retry(&self.pending, is_online, cx),
+            Health::Offline => self.overwrites.abandon(),
+        };
+        for id in obsolete {
+            self.on_done(id, Outcome::Failed(Failure::Offline), cx);
+        }
         if !self.disk.is_full() {
             self.retry_manifest(cx);
             self.retry_rescues(cx);

@@ -199,6 +199,7 @@ impl Storage {
         self.housekeep(cx.now);
         self.expire(cx);
         self.with_cleaner(|cleaner, view| cleaner.clean(view, cx));
+        self.cleaner.take_rolls().into_iter().for_each(|slot| self.close_segment(slot, cx.now));
         self.remove_deleted(cx);
     }
 
@@ -337,7 +338,7 @@ impl Storage {
                 let id = self.begin(Operation::Nothing, cx);
                 cx.file(id, FileAction::WriteIndex(segment, pages));
             }
-            let id = self.begin(Operation::Seal(slot), cx);
+            let id = self.begin(Operation::Seal(slot, segment, end.bytes), cx);
             return cx.file(id, FileAction::Truncate(segment, end.bytes));
         }
         let closing = partition.log.is_closing();

@@ -10,7 +10,10 @@ impl Storage {
         let matters = |of: &&Operation| {
             !matches!(
                 of,
-                Operation::Nothing | Operation::Commit | Operation::Cleaning | Operation::Room(..)
+                Operation::Nothing
+                    | Operation::Commit(_)
+                    | Operation::Cleaning
+                    | Operation::Room(..)
             )
         };
         let slabs: usize = self.logs().map(Log::tail_memory).sum();

@@ -16,7 +16,8 @@
 //! - `move_out`, `move_in`: logs that go to another directory, and come from one
 //! - `handover`: logs that pass between the shards of this directory
 //! - `machines`, `cleaning_step`: the parts of the storage that the cleaner and the moves borrow
-//! - `memory`, `disk`: how much room there is
+//! - `memory`, `disk`: how much room there is; `reserve`: who may use the last of the disk
+//! - `operation`: effects in flight; `overwrites`: those that wait for disk space
 //! - `offline`: what happens after an I/O error
 //! - `invariants`: what must hold of all these together
 
@@ -49,6 +50,8 @@ mod move_check;
 mod move_in;
 mod move_out;
 mod offline;
+mod operation;
+mod overwrites;
 mod pace;
 mod pauses;
 mod rate_share;
@@ -56,6 +59,7 @@ mod reading;
 mod release;
 mod removal;
 mod repair;
+pub(crate) mod reserve;
 mod retention;
 mod retention_report;
 mod room;
@@ -69,16 +73,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::file::SegmentId;
-use crate::id::{DirectoryIndex, EffectId, ShardId, Ticket, TopicPartition};
+use crate::id::{DirectoryIndex, EffectId, ShardId, Ticket};
 use crate::io::context::Context;
 use crate::io::event::{Adopted, Failure, Health, Outcome};
 use crate::io::message::{CallPart, METADATA_SHARD};
 use crate::io::setup::{ShardLimits, ShardSetup};
 use crate::io::traffic::LogTraffic;
 use crate::journal::commit::Seq;
-use crate::journal::ring::FileSlot;
-use crate::log::{Allocation, CopiedBatch, Damage, Difference, Log, LogConfig, ReadError};
+use crate::log::{CopiedBatch, Damage, Log, LogConfig, ReadError};
 use crate::map::Map;
 use crate::position::LogVersion;
 use cleaner::Cleaner;
@@ -89,11 +91,13 @@ use deletion::DeletedFiles;
 use disk::DiskRoom;
 use flusher::Flusher;
 use handover::Transfers;
-use index::{Indexes, Rebuild};
+use index::Indexes;
 use lender::Lender;
 use memory::Memory;
 use move_in::Arrivals;
 use move_out::Departures;
+use operation::{Operation, Pending};
+use overwrites::RefusedOverwrites;
 use removal::Departed;
 use retention::Expiry;
 use suspects::Suspects;
@@ -109,58 +113,6 @@ pub(crate) use suspects::{next_suspect, suspect};
 /// A log's number within its shard. Numbers of deleted ones are not used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct LogSlot(pub(crate) u64);
-
-/// What an effect in flight is for.
-#[derive(Debug)]
-enum Operation {
-    Commit,
-    Segment(LogSlot),
-    /// Blocks that a commit refers to.
-    Direct(LogSlot, SegmentId),
-    /// Room for such blocks.
-    Room(LogSlot, Allocation),
-    Seal(LogSlot),
-    Format(FileSlot),
-    /// Pages of an index file, before a barrier.
-    Pages(LogSlot),
-    Barrier,
-    Manifest,
-    Rescue(LogSlot),
-    /// The unfinished last block of a log, to append behind it.
-    LastBlock(LogSlot),
-    /// A large batch is being copied.
-    Copying(LogSlot),
-    /// The index file of a segment, for its points before a position.
-    Index {
-        slot: LogSlot,
-        segment: SegmentId,
-        until: u64,
-    },
-    /// A segment, to make its index anew.
-    Rebuild(LogSlot, Box<Rebuild>),
-    /// Something of a cleaning.
-    Cleaning,
-    /// What the copy of a log lacks is read.
-    Departing(Difference),
-    /// A change of a copy that is made here.
-    Arriving(TopicPartition),
-    /// The directory of a replica that may return.
-    Removal(TopicPartition),
-    /// Nothing depends on it.
-    Nothing,
-}
-
-/// The effects in flight.
-type Pending = Map<EffectId, Operation>;
-
-impl Operation {
-    /// An effect is wanted; its name.
-    fn begin(self, pending: &mut Pending, cx: &mut Context<'_>) -> EffectId {
-        let id = cx.next_effect();
-        pending.insert(id, self);
-        id
-    }
-}
 
 /// What others want to know of.
 #[derive(Debug)]
@@ -259,6 +211,7 @@ pub(crate) struct Storage {
     flusher: Flusher,
     memory: Memory,
     disk: DiskRoom,
+    overwrites: RefusedOverwrites,
     /// Whether nothing may be promised any more.
     health: Health,
     /// Logs for whose next batch something is under way: their last block is being read, or it is
@@ -304,6 +257,7 @@ impl Storage {
             flusher: Flusher::new(setup.manifest_bytes, setup.rescues.clone()),
             memory: Memory::new(&setup.limits),
             disk: DiskRoom::new(&setup.limits, shards),
+            overwrites: RefusedOverwrites::default(),
             health: Health::Online,
             preparing: BTreeSet::new(),
             unrescued: BTreeSet::new(),
@@ -398,14 +352,23 @@ impl Storage {
         cx: &mut Context<'_>,
     ) -> Option<Outcome> {
         let Some(operation) = self.pending.remove(&id) else { return Some(outcome) };
+        if self.overwrites.on_done(id, &operation, &outcome) {
+            self.pending.insert(id, operation);
+            self.disk_full();
+            return None;
+        }
         match operation {
-            Operation::Commit => self.on_commit(id, &outcome, cx),
+            Operation::Commit(write) => {
+                // The commit's buffer is reused only if nothing else refers to it.
+                drop(write);
+                self.on_commit(id, &outcome, cx);
+            }
             Operation::Segment(slot) => self.on_segment(slot, &outcome, cx),
-            Operation::Direct(slot, segment) => {
-                self.on_direct(id, (slot, segment), &outcome, cx);
+            Operation::Direct(slot, write) => {
+                self.on_direct(id, (slot, write.segment), &outcome, cx);
             }
             Operation::Room(slot, allocation) => self.on_room(slot, allocation, &outcome, cx),
-            Operation::Seal(slot) => self.on_seal(slot, &outcome, cx),
+            Operation::Seal(slot, ..) => self.on_seal(slot, &outcome, cx),
             Operation::Format(file) => self.on_format(file, &outcome, cx),
             Operation::Pages(slot) => self.on_pages(slot, &outcome),
             Operation::Barrier => self.on_barrier(&outcome, cx),
@@ -435,11 +398,11 @@ impl Storage {
     /// What an effect in flight is for, in words, and the log that it is about.
     pub(crate) fn label(&self, id: EffectId) -> Option<(&'static str, Option<LogSlot>)> {
         Some(match self.pending.get(&id)? {
-            Operation::Commit => ("a commit's end", None),
+            Operation::Commit(_) => ("a commit's end", None),
             Operation::Segment(slot) => ("a segment write's end", Some(*slot)),
             Operation::Direct(slot, _) => ("a large run's end", Some(*slot)),
             Operation::Room(slot, ..) => ("room for large runs", Some(*slot)),
-            Operation::Seal(slot) => ("a segment's close", Some(*slot)),
+            Operation::Seal(slot, ..) => ("a segment's close", Some(*slot)),
             Operation::Format(_) => ("a journal file", None),
             Operation::Pages(slot) => ("pages of an index", Some(*slot)),
             Operation::Barrier => ("a barrier's end", None),

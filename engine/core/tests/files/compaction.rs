@@ -176,7 +176,7 @@ fn no_key_is_lost_wherever_the_process_is_killed() {
 #[test]
 fn with_room_for_some_segments_nothing_is_lost() {
     let mut cleaned = Vec::new();
-    for room in (23_000..24_600).step_by(200) {
+    for room in [0, 4_096].into_iter().chain((23_000..24_600).step_by(200)) {
         let mut broker = written();
         // What was written by then is not taken off.
         broker.pass(10_000);
@@ -190,7 +190,7 @@ fn with_room_for_some_segments_nothing_is_lost() {
         let expected_now = BTreeMap::from([(ONCE, 0), (0, 78), (1, 79), (2, 77)]);
         assert_eq!((&latest(&read(&mut again)), &expected), (&expected_now, &expected_now));
     }
-    assert!(cleaned.is_sorted() && cleaned.contains(&0) && cleaned.contains(&1), "{cleaned:?}");
+    assert!(cleaned[0] == 0 && !cleaned[1..].contains(&0), "{cleaned:?}");
 }
 
 #[test]

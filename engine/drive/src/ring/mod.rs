@@ -17,13 +17,14 @@ use corelog_core::io::effect::{ReadFile, WriteJournal};
 use corelog_core::io::event::{Event, Outcome};
 use corelog_os::SharedFd;
 use corelog_os::cpu::CoreId;
+use corelog_os::file::free_bytes;
 use corelog_os::ring::{Backend, Completion, Op, Readiness, Ring, WorkerLimits};
 use corelog_os::timestamp::Timestamp;
 
 use crate::removed::Removals;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::oneshot::{Receiver, Sender, channel};
-use crate::storage::failure::{journal_outcome, sync_outcome};
+use crate::storage::failure::{explain_short, journal_outcome, sync_outcome};
 use crate::storage::layout::{Layout, Layouts, SegmentFile};
 use crate::storage::shared_flush::{SharedCommit, UnsyncedJournal};
 use reads::{FileKind, ReadError};
@@ -212,6 +213,12 @@ impl ShardRing {
         self.worker_warning.check(&self.ring);
         while let Some(completion) = self.completed.pop_front() {
             let Completion { payload, op, result, opened, .. } = completion;
+            let result = match (&payload, &op, result) {
+                (RingOp::Journal { len, .. }, Op::Write { file, .. }, Ok(count)) => {
+                    explain_short(count, *len, || free_bytes(file))
+                }
+                (.., result) => result,
+            };
             match payload {
                 RingOp::Journal { id, len } => match (journal_outcome(result, len), op) {
                     (Outcome::Done, Op::Write { file, .. }) if self.layout.syncs_each_file() => {

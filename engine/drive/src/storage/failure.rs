@@ -11,6 +11,9 @@ const ENOENT: i32 = 2;
 const ENOSPC: i32 = 28;
 const EDQUOT: i32 = 122;
 
+/// A full file system may still report so many free bytes.
+const UNUSABLE_BYTES: u64 = 4 << 20;
+
 /// Neither an error nor what was asked for.
 pub(crate) const NOT_WHOLE: Failure = Failure::Io(EIO);
 
@@ -53,6 +56,20 @@ pub(crate) fn sync_outcome(result: &io::Result<u32>) -> Outcome {
     }
 }
 
+/// Turns the short write of a commit into ENOSPC if the disk is full: btrfs writes the blocks that
+/// fit, and reports no error.
+pub(crate) fn explain_short(
+    count: u32,
+    len: usize,
+    free: impl FnOnce() -> io::Result<u64>,
+) -> io::Result<u32> {
+    let is_full = |free: u64| free < len as u64 + UNUSABLE_BYTES;
+    match (count as usize) < len && free().is_ok_and(is_full) {
+        true => Err(io::Error::from_raw_os_error(ENOSPC)),
+        false => Ok(count),
+    }
+}
+
 /// Anything but a whole write of a commit is a failure.
 pub(crate) fn journal_outcome(result: io::Result<u32>, len: usize) -> Outcome {
     match result {
@@ -65,6 +82,17 @@ pub(crate) fn journal_outcome(result: io::Result<u32>, len: usize) -> Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_short_commit_is_retried_only_on_a_full_disk() {
+        for (count, free, expected) in
+            [(8192, 0, None), (4096, 0, Some(Failure::Full)), (4096, 1 << 30, Some(NOT_WHOLE))]
+        {
+            let outcome = journal_outcome(explain_short(count, 8192, || Ok(free)), 8192);
+            let found = if let Outcome::Failed(failure) = outcome { Some(failure) } else { None };
+            assert_eq!(found, expected, "{count} bytes written, {free} free");
+        }
+    }
 
     #[test]
     fn errors_are_told_apart_as_the_core_does() {

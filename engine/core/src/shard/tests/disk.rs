@@ -145,7 +145,7 @@ fn spares_give_way_to_work_that_lacks_room() {
         world.step(Event::Message(ShardId(0), Message::Move(partition(1), step)));
     }
     let rebuild = |world: &mut World, bytes| {
-        world.shard.partitions.storage().has_disk_for(bytes);
+        world.shard.partitions.storage().disk().has_room_above_reserve(bytes);
     };
     // A compaction asks in the same way.
     let repair = |world: &mut World, bytes| {
@@ -186,6 +186,46 @@ fn spares_give_way_to_work_that_lacks_room() {
         pool.expire(now, (FREE + SPARE).saturating_sub(world.shard.disk_demand()));
         assert_eq!(pool.need(was.partition, now).is_none(), gives_way, "{name}");
         assert!(!world.shard.wants_measures(), "{name}");
+    }
+}
+
+#[test]
+fn a_refused_demand_expires_unless_it_is_repeated() {
+    for (repeats, expected) in [(false, 0), (true, 1 << 40)] {
+        let mut world = World::new(setup(1, 1));
+        for minute in 0..=20 {
+            world.step(Event::DiskFree(1 << 30));
+            if minute == 0 || (repeats && minute == 11) {
+                assert!(!world.shard.partitions.storage().disk().has_room_above_reserve(1 << 40));
+            }
+            assert!(minute > 10 || world.shard.disk_demand() == 1 << 40, "{minute}");
+            world.pass(60_000);
+        }
+        assert_eq!((world.shard.disk_demand(), world.shard.wants_measures()), (expected, repeats));
+    }
+}
+
+#[test]
+fn a_commit_without_room_is_acknowledged_only_after_a_whole_rewrite() {
+    let broken = Disk::RefusesCommits(Failure::Io(5));
+    for (then, expected) in [(Disk::Works, Ok(())), (broken, Err(AppendError::Offline))] {
+        let mut world = World::new(setup(1, 1));
+        world.disk = Disk::RefusesCommits(Failure::Full);
+        let ticket = world.ask(Request::Produce(vec![append(0, 100)]));
+        // Under a quota, any number of bytes may be free.
+        for free in [0, u64::MAX, 0] {
+            world.step(Event::DiskFree(free));
+            world.pass(1_000);
+            assert_eq!(world.answer(ticket), None);
+            assert_eq!(world.produce(append(0, 100)), REFUSED.map(Err));
+        }
+        assert!(matches!(told(&mut world)[..], [Notice::DiskFull(_)]));
+        world.disk = then;
+        world.step(Event::DiskFree(u64::MAX));
+        assert_eq!(world.answer(ticket), Some(expected.clone()));
+        let is_freed = told(&mut world).iter().any(|it| matches!(it, Notice::DiskFreed { .. }));
+        assert_eq!(is_freed, expected.is_ok());
+        assert_eq!(world.produce(append(0, 100)), Some(expected));
     }
 }
 

@@ -80,6 +80,8 @@ enum Disk {
     Unsynced,
     /// Has no room for one more journal file.
     Small,
+    /// Takes no commit, for this reason.
+    RefusesCommits(Failure),
 }
 
 /// What a shard wants of the disk.
@@ -234,7 +236,8 @@ impl World {
                 || (self.disk == Disk::Unsynced && matches!(act, Act::File));
             match (act, self.disk) {
                 (act, _) if hangs => self.open.push((id, act)),
-                (Act::Segment(..), Disk::Refuses(failure)) => {
+                (Act::Segment(..), Disk::Refuses(failure))
+                | (Act::Journal, Disk::RefusesCommits(failure)) => {
                     ended.push((id, Outcome::Failed(failure)));
                 }
                 (Act::Format, Disk::Small) => ended.push((id, Outcome::Failed(Failure::Full))),

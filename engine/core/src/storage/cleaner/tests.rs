@@ -19,7 +19,15 @@ fn a_log_that_fails_again_waits_twice_as_long() {
     cleaner.limits.backoff_ms = 100;
     for ms in [100, 200, 400] {
         cleaner.ended(LogSlot(0), Err(Stopped::Failed("damaged".into())), Instant(0));
-        let ready = [ms - 1, ms].map(|ms| cleaner.is_ready(LogSlot(0), Instant(0).plus_ms(ms)));
+        let ready = [ms - 1, ms]
+            .map(|ms| cleaner.runs(LogSlot(0)).is_ready(u64::MAX, Instant(0).plus_ms(ms)));
         assert_eq!(ready, [false, true], "{ms}");
     }
+}
+
+#[test]
+fn the_room_that_a_log_lacked_ends_its_backoff() {
+    let mut runs = Runs::default();
+    runs.ended(Err(Stopped::NeedsRoom(4096)), 100, Instant(0));
+    assert_eq!([4095, 4096].map(|room| runs.is_ready(room, Instant(0))), [false, true]);
 }

@@ -211,7 +211,8 @@ impl SegmentWrites {
                     Durability::AtBarrier => Then::Report,
                     Durability::Durable(_) if self.layout.syncs_each_file() => Then::Sync,
                     Durability::Durable(_) => match self.syncing.entry(segment) {
-                        Entry::Vacant(free) if end <= size => {
+                        // A buffered write's ENOSPC must be told from that of its sync.
+                        Entry::Vacant(free) if end <= size && !self.layout.is_buffered() => {
                             free.insert(VecDeque::new());
                             Then::Durable
                         }
@@ -254,6 +255,12 @@ impl SegmentWrites {
                 Outcome::Done
             }
             (Then::Synced, Err(error)) => self.lost(write.segment, &error),
+            (Then::Durable | Then::Share, Err(error)) if failure(&error) == Failure::Full => {
+                // The core writes all blocks again. Should the error be that of a writeback, then
+                // the next barrier reports it too, as a sync of the file system.
+                self.unsynced.add_name(write.segment);
+                Outcome::Failed(Failure::Full)
+            }
             (Then::Durable | Then::Share, Err(error)) if !is_refusal(&error) => {
                 self.lost(write.segment, &error)
             }

@@ -9,6 +9,7 @@ use crate::io::peer::{LaneClass, PeerError, PeerResponse};
 use crate::io::setup::ShardLimits;
 use crate::metadata::record::{BrokerId, ConfigResource};
 use crate::shard::tests::{Disk, append};
+use crate::share::settings::DEAD_LETTER_TOPIC_CONFIG;
 
 const RATE: &str = "follower.replication.throttled.rate";
 const REPLICAS: &str = "follower.replication.throttled.replicas";
@@ -324,13 +325,35 @@ fn a_follower_with_a_full_disk_backs_off_and_recovers() {
     pair.world.step(Event::DiskFree(0));
     pair.produce(1, 20, 10);
     pair.theirs(0).start = Offset(3);
+    pair.run(2_000);
     pair.fetches.clear();
     pair.run(5_000);
-    assert!(pair.fetches.len() < 12, "{} requests", pair.fetches.len());
+    // Two long polls and one retry a second.
+    assert!(pair.fetches.len() < 18, "{} requests", pair.fetches.len());
     assert_eq!((pair.end(1), pair.ours(0).watermarks().log_start()), (0, Offset(3)));
     pair.world.step(Event::DiskFree(1 << 40));
     pair.run(2_100);
     pair.assert_equal("after a full disk");
+}
+
+#[test]
+fn each_kind_of_follower_has_its_part_of_the_reserve() {
+    // The ISR, whether the topic takes dead letters, and the eighths that the follower leaves.
+    let rows: [(&[i32], &str, u64); 3] =
+        [(&[2], "false", 7), (&[2, 1], "false", 5), (&[2, 1], "true", 2)];
+    for (isr, has_letters, eighths) in rows {
+        let floor = ShardLimits::small().disk_reserve / 8 * eighths;
+        let mut pair = Pair::unassigned(1, |_| {});
+        pair.configure(ConfigResource::Topic, DEAD_LETTER_TOPIC_CONFIG, Some(has_letters));
+        pair.produce(0, 3, 10);
+        pair.world.step(Event::DiskFree(floor));
+        pair.assign(0, 2, &[2, 1], isr);
+        pair.run(3_000);
+        assert_eq!(pair.end(0), 0, "{eighths}");
+        pair.world.step(Event::DiskFree(floor + 10_000));
+        pair.run(3_000);
+        pair.assert_equal("within the reserve");
+    }
 }
 
 #[test]

@@ -1,0 +1,95 @@
+//! Chooses the segments of a compaction's next file, within the free disk space.
+//!
+//! Without room for a whole copy of a segment, a dry run measures the live records first. If those
+//! do not fit either, the segment is skipped: the later ones may free the space for it.
+
+use std::mem;
+
+use corelog_mem::align_up;
+
+use super::Cleaning;
+use crate::cleaner::CleanedFile;
+use crate::id::Offset;
+use crate::io::context::Context;
+use crate::log::Source;
+use crate::storage::cleaning_step::{CleanerView, Progress, Stage, Step, Stopped};
+use crate::storage::merge::Merge;
+use crate::storage::reading::Reading;
+use crate::storage::tombstones;
+
+impl Cleaning {
+    /// Begins the next file, or ends the compaction if no segment is left.
+    pub(super) fn next_group(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
+        let log = &mut view.logs.get_mut(&self.slot).ok_or(Stopped::Changed)?.log;
+        if !matches!(self.stage, Stage::Replaced) {
+            self.rest = log.sources(Offset::ZERO, self.until).into();
+        }
+        let Some(first) = self.rest.pop_front() else {
+            if let Some(bytes) = self.needs_room {
+                return Err(Stopped::NeedsRoom(bytes));
+            }
+            log.set_cleaned(self.until);
+            view.starts.insert(self.slot);
+            return Ok(Progress::Done);
+        };
+        let bytes = first.end.bytes.saturating_add(self.earlier_copy_bytes);
+        self.is_dry_run = !view.disk.has_room_in_total(bytes);
+        if self.is_dry_run && self.earlier_copy_bytes > 0 {
+            // Only the first compaction of a directory knows how much space is left for it.
+            return Err(Stopped::NeedsIdleDirectory);
+        }
+        self.begin_file(first, view, cx)
+    }
+
+    fn begin_file(
+        &mut self,
+        first: Source,
+        view: &mut CleanerView<'_>,
+        cx: &mut Context<'_>,
+    ) -> Step {
+        let log = &mut view.logs.get_mut(&self.slot).ok_or(Stopped::Changed)?.log;
+        self.rules.purges_below = tombstones::may_purge(self.partition, cx).then_some(self.until);
+        let segment = log.next_cleaned(first.segment);
+        let left = if self.is_dry_run { self.left.clone() } else { mem::take(&mut self.left) };
+        let file = CleanedFile::new(log.config().index_spacing, left.carried_on());
+        self.reading = Reading::of(vec![first]);
+        self.stage = Stage::Writing(Merge::new(first, segment, file));
+        self.next_piece(view, cx)
+    }
+
+    /// Rewrites the measured segment if it changes and fits, or else goes on to the next one.
+    pub(super) fn end_dry_run(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
+        self.is_dry_run = false;
+        let merge = self.stage.merge(self.partition);
+        merge.file.keep_end();
+        let (source, bytes) = (merge.sources[0], align_up(merge.file.len() as usize) as u64);
+        if !merge.file.differs {
+            self.left = mem::take(&mut merge.file.transactions);
+        } else if view.disk.has_room_in_total(bytes) {
+            return self.begin_file(source, view, cx);
+        } else {
+            self.needs_room = Some(self.needs_room.map_or(bytes, |least| least.min(bytes)));
+            self.rules.has_skipped = true;
+        }
+        self.stage = Stage::Replaced;
+        self.next_group(view, cx)
+    }
+
+    /// Adds the next segment to the file if the file and the disk have room; else ends the file.
+    pub(super) fn next_source(&mut self, view: &mut CleanerView<'_>, cx: &mut Context<'_>) -> Step {
+        let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
+        let merge = self.stage.merge(self.partition);
+        let next = self.rest.front().copied();
+        let taken = self.earlier_copy_bytes.saturating_add(merge.file.len());
+        let next =
+            next.filter(|next| view.disk.has_room_in_total(taken.saturating_add(next.end.bytes)));
+        if let Some(next) = next.filter(|next| merge.add(*next, stored.log.config().segment_bytes))
+        {
+            self.rest.pop_front();
+            self.reading = Reading::of(vec![next]);
+            return self.next_piece(view, cx);
+        }
+        let last = merge.end(&mut self.rest);
+        self.end_file(last, view, cx)
+    }
+}
