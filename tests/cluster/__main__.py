@@ -33,6 +33,7 @@ from . import (
     quorum,
     registry,
     remedies,
+    reserve,
     scale,
     scenarios,
     secured,
@@ -179,6 +180,7 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
         secured.run(report, options, name)
         queue_faults.run(report, options, name)
     if "combined" in chosen.arrangement:
+        reserve.run(report, options)
         growing.run(report, options)
         half_broken.run(report, options)
         outages.run(report, options)
@@ -209,6 +211,7 @@ def run_quick(report: Report, options: Options, chosen: argparse.Namespace) -> N
                 stage.test(scenario, functools.partial(play, scenario.split("+")))
     if "combined" in chosen.arrangement:
         power.run(report, options, QUICK_POWER_CUTS)
+        reserve.run(report, options)
         registry.run(report, options, is_quick=True)
         queue_faults.run(report, options, "combined", is_quick=True)
     joining.run_refusals(report, options)

@@ -114,6 +114,11 @@ class Disk:
                 except OSError:
                     step //= 2
 
+    def leave(self, free: int) -> None:
+        """Allocates all but `free` bytes."""
+        with open(self.ballast, "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(self.point).free - free)
+
     def keep_full(self, seconds: float) -> None:
         """Also takes the blocks that are freed meanwhile."""
         deadline = time.monotonic() + seconds

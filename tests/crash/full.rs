@@ -1,6 +1,9 @@
 //! A full disk: batches are refused with an error that clients retry, everything else goes on,
 //! nothing acknowledged is lost, and service resumes by itself.
 
+mod compaction;
+mod overwrites;
+
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -13,10 +16,11 @@ use corelog_tests::live::process::{Broker, Launch};
 use corelog_tests::live::report::{NotPassed, Outcome, Report};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::populate::Seed;
+use rustix::fs::{FallocateFlags, fallocate};
 
 use crate::batch::Stored;
 use crate::ledger::Delivery;
-use crate::mount::Mount;
+use crate::mount::{EXT4, Mount};
 use crate::options::Options;
 use crate::rounds::{PATIENCE, READY_WITHIN};
 use crate::verify::verify;
@@ -62,14 +66,20 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
             Site::new(options, reserve)?.by_others_and_killed()
         });
     }
+    overwrites::run(options, report);
+    compaction::run(options, report);
 }
 
 impl Site {
     fn new(options: &Options, reserve: &str) -> Result<Site, NotPassed> {
+        Site::on(EXT4, options, &[&format!("disk.reserve.bytes={reserve}")])
+    }
+
+    fn on(mkfs: &[&str], options: &Options, settings: &[&str]) -> Result<Site, NotPassed> {
         let dir = options.dir.join("full");
-        let mount = Mount::ext4(&dir, DISK_BYTES)?;
+        let mount = Mount::new(mkfs, &dir, DISK_BYTES)?;
         let launch = Launch::new(&options.broker, &dir)?.data(mount.path().join("data"));
-        let launch = launch.set(JOURNAL).set(format!("disk.reserve.bytes={reserve}"));
+        let launch = settings.iter().copied().fold(launch.set(JOURNAL), Launch::set);
         let launch = launch.with_many_snapshots();
         let (broker, _) = launch.ready(CORES, READY_WITHIN)?;
         let client = broker.connect(PATIENCE)?;
@@ -237,6 +247,22 @@ impl Site {
                 Err(error) => return Err(error.into()),
             }
         }
+    }
+
+    /// Allocates all but `left` free bytes to a file, and returns the file's path.
+    fn leave(&self, left: u64) -> Result<PathBuf, NotPassed> {
+        let path = self.mount.path().join("ballast");
+        let ballast = File::options().create(true).append(true).open(&path)?;
+        let mut step = DISK_BYTES.next_power_of_two();
+        while step >= 4096 {
+            let end = ballast.metadata()?.len();
+            if self.mount.free_bytes()? < left + step
+                || fallocate(&ballast, FallocateFlags::empty(), end, step).is_err()
+            {
+                step /= 2;
+            }
+        }
+        Ok(path)
     }
 
     fn kill_and_start(&mut self) -> Result<Duration, NotPassed> {

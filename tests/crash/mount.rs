@@ -15,6 +15,10 @@ use rustix::process::geteuid;
 /// Set where mounts are seen by this process and its children alone, and end with them.
 const PRIVATE: &str = "CRASH_TESTS_PRIVATE_MOUNTS";
 
+pub(crate) const EXT4: &[&str] = &["mkfs.ext4", "-q", "-F", "-m", "0"];
+pub(crate) const XFS: &[&str] = &["mkfs.xfs", "-q", "-m", "reflink=1"];
+pub(crate) const BTRFS: &[&str] = &["mkfs.btrfs", "-q"];
+
 const UNMOUNT_TRIES: usize = 200;
 const UNMOUNT_PAUSE: Duration = Duration::from_millis(50);
 
@@ -40,9 +44,14 @@ impl Mount {
     /// # Errors
     /// This user cannot mount, or a tool is missing: the test is skipped.
     pub(crate) fn ext4(dir: &Path, bytes: u64) -> Result<Mount, NotPassed> {
+        Mount::new(EXT4, dir, bytes)
+    }
+
+    /// The same with the file system that the command `mkfs` makes.
+    pub(crate) fn new(mkfs: &[&str], dir: &Path, bytes: u64) -> Result<Mount, NotPassed> {
         let image = dir.join("disk.img");
         fs::create_dir_all(dir)?;
-        make_ext4(&image, bytes)?;
+        make_image(mkfs, &image, bytes)?;
         Mount::image(image, dir.join("disk"))
     }
 
@@ -97,11 +106,15 @@ impl Drop for Mount {
 
 /// Makes an image of an empty ext4, if it could be mounted.
 pub(crate) fn make_ext4(image: &Path, bytes: u64) -> Result<(), NotPassed> {
+    make_image(EXT4, image, bytes)
+}
+
+fn make_image(mkfs: &[&str], image: &Path, bytes: u64) -> Result<(), NotPassed> {
     if env::var_os(PRIVATE).is_none() {
         return Err(NotPassed::Skipped("needs root and unshare(1), to mount a file system".into()));
     }
     File::create(image)?.set_len(bytes)?;
-    run(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0"]).arg(image))
+    run(Command::new(mkfs[0]).args(&mkfs[1..]).arg(image))
 }
 
 /// Runs a tool, without which the test is skipped.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use corelog_core::boot::manifest::ManifestState;
-use corelog_core::file::{JournalFile, ManifestName};
+use corelog_core::file::{JournalFile, ManifestName, SegmentId};
 use corelog_core::id::{DirectoryIndex, EffectId, ShardId, TopicPartition};
 use corelog_core::io::effect::{FileAction, Quarantine};
 use corelog_core::io::event::{Event, Failure, Outcome};
@@ -128,9 +128,8 @@ impl Node {
             {
                 Act::Missing
             }
-            FileAction::Truncate(segment, len) | FileAction::TruncateRecords(segment, len) => {
-                self.change(shard, |disk| disk.cut(Name::Segment(segment), len))
-            }
+            FileAction::Truncate(segment, len) => self.truncate(shard, segment, len, 1),
+            FileAction::TruncateRecords(segment, len) => self.truncate(shard, segment, len, 0),
             FileAction::WriteIndex(segment, pages) => {
                 let grows = pages.bytes.len() as u64;
                 let op = self.disk(shard).write(Name::Index(segment), pages.at, pages.bytes);
@@ -217,6 +216,13 @@ impl Node {
     fn replace(&mut self, shard: ShardId, name: Name, bytes: &[u8]) -> Act {
         let op = self.disk(shard).replace(name, bytes);
         Act::Change { op, landing: Landing::Durable, grows: bytes.len() as u64 }
+    }
+
+    /// A truncation that overwrites so many blocks.
+    fn truncate(&mut self, shard: ShardId, segment: SegmentId, len: u64, blocks: u64) -> Act {
+        let op = self.disk(shard).cut(Name::Segment(segment), len);
+        let grows = self.overwrite_needs(blocks * corelog_mem::BLOCK as u64);
+        Act::Change { op, landing: Landing::Volatile, grows }
     }
 
     fn change(

@@ -101,6 +101,11 @@ impl Node {
         self.directories[shard].has_faults && env.rng.faults.one_in(odds)
     }
 
+    /// The free bytes that an overwrite needs. In every third life the disks copy on write.
+    pub(super) fn overwrite_needs(&self, bytes: u64) -> u64 {
+        if self.start.is_multiple_of(3) { bytes } else { 0 }
+    }
+
     fn write_journal(&mut self, env: &mut Env, shard: ShardId, write: &WriteJournal) -> Step<()> {
         let (at, len) = (write.at, write.bytes.len() as u64);
         let file = JournalFile { shard, slot: write.slot };
@@ -126,7 +131,7 @@ impl Node {
             self.disk(shard).write(Name::Journal(file), at, Bytes::copy_from_slice(&write.bytes));
         let fails = self.fails(env, shard, env.faults.errors.journal);
         let fails = fails.then_some(Failure::Io(EIO));
-        let (landing, grows) = (Landing::Bytes, 0);
+        let (landing, grows) = (Landing::Bytes, self.overwrite_needs(len));
         let at = env.now + env.latency();
         let written = Written { shard, id: write.id, op, landing, fails, grows };
         self.schedule(env, at, NodeDue::Written(written));
@@ -164,7 +169,7 @@ impl Node {
             true if end > len => {
                 return broken(format!("no room: {write:?}"));
             }
-            true => (Landing::Bytes, 0),
+            true => (Landing::Bytes, self.overwrite_needs(end - write.at)),
             false => (Landing::Volatile, end.saturating_sub(len)),
         };
         let op = self.disk(shard).write(name, write.at, bytes);
