@@ -159,6 +159,13 @@ impl Filter {
     }
 }
 
+/// Whether a batch ends a range of skipped damage. Compaction keeps such a batch, by which
+/// coordinators and the schema registry tell lost records from superseded ones.
+#[must_use]
+pub fn is_placeholder(header: &BatchHeader) -> bool {
+    header.count() == 0 && header.producer().is_none() && header.max_timestamp == Timestamp::NONE
+}
+
 impl Rules {
     /// Appends what is left of a batch.
     fn keep(
@@ -191,7 +198,7 @@ impl Rules {
             out.extend_from_slice(batch);
             return Ok(Retained::All);
         }
-        if how != Retained::None || !self.is_last(header) {
+        if how != Retained::None || !(self.is_last(header) || is_placeholder(header)) {
             return Ok(how);
         }
         put_empty(header, out);

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use corelog_mem::{BLOCK, SlabSlice};
 
+use crate::cleaner::is_placeholder;
 use crate::file::{PADDING, SegmentId};
 use crate::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use crate::log::{CleanedSegment, Pages, Points, whole_index};
@@ -87,8 +88,7 @@ impl Output {
 
 /// Whether a skip has written this batch: a placeholder, or a marker in place of a lost one.
 pub(crate) fn is_substitute(header: &BatchHeader) -> bool {
-    let is_placeholder = header.count() == 0 && header.producer().is_none();
-    header.max_timestamp == Timestamp::NONE && (is_placeholder || header.is_control())
+    is_placeholder(header) || (header.max_timestamp == Timestamp::NONE && header.is_control())
 }
 
 /// The batches up to the first one that is incomplete or fails its CRC.

@@ -155,7 +155,7 @@ fn next_number(state: &State, subject: &str) -> Result<i32> {
 
 fn next_id(state: &State, subject: &str) -> Result<i32> {
     let context = subject::context(subject);
-    state.highest_id(context).checked_add(1).ok_or_else(|| {
+    state.next_id(context).ok_or_else(|| {
         Code::NotPermitted.error(format!("The context '{context}' has used the last possible id."))
     })
 }

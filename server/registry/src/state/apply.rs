@@ -99,7 +99,7 @@ impl State {
         self.contexts.entry(name.to_owned()).or_default()
     }
 
-    fn reserve(&mut self, context: &str, id: i32) {
+    pub(super) fn reserve(&mut self, context: &str, id: i32) {
         let context = self.context_mut(context);
         context.highest_id = context.highest_id.max(id);
     }

@@ -2,6 +2,7 @@
 //! search in a tree.
 
 mod apply;
+mod lost;
 mod query;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +21,8 @@ pub(crate) struct State {
     is_hollow: bool,
     subjects: BTreeMap<Arc<str>, Subject>,
     contexts: BTreeMap<String, Context>,
+    /// Dropped records may have had the ids up to this one.
+    highest_lost_id: i32,
     configs: BTreeMap<String, Config>,
     modes: BTreeMap<String, Mode>,
     /// A referenced version, and a version that refers to it.

@@ -207,12 +207,22 @@ impl Follower {
     async fn load(&self, topic: Uuid, end: i64) -> std::result::Result<Position, String> {
         let mut state = State::default();
         let offset = log::offset(&self.client, EARLIEST).await?;
-        let mut position = Position { topic, offset };
+        let (mut position, mut skipped) = (Position { topic, offset }, None);
         while position.offset < end {
             let batches = log::fetch(&self.client, position).await?;
             let scanned = log::scan(&batches, position.offset, false, |at| apply(&mut state, at))?;
             position.offset = scanned.next_offset;
+            skipped = scanned.skipped.or(skipped);
         }
+        if let Some(below) = skipped {
+            state.note_skipped(below, position.offset);
+            tracing::warn!(
+                below,
+                "damaged records of {TOPIC} were dropped, so new schemas get ids above 1000000000; \
+                 restore missing schemas with `corelog schema import`"
+            );
+        }
+        state.keep_ids_of(&self.catalog.read());
         self.replace(state);
         Ok(position)
     }

@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use corelog_client::nonblocking::{Client, Target};
+use corelog_core::cleaner::is_placeholder;
 use corelog_core::id::{Offset, Timestamp};
 use corelog_core::record::{self, BatchBuilder, Codec, NewRecord, Record, Records};
 use corelog_wire::error_code::ErrorCode;
@@ -80,6 +81,8 @@ pub(super) struct Scanned {
     pub(super) next_offset: i64,
     /// Whether compaction has removed a record.
     pub(super) has_gap: bool,
+    /// The offset behind the last damaged record that the operator has dropped.
+    pub(super) skipped: Option<i64>,
 }
 
 /// Visits the data records at or after the offset `from`. With `stops_at_gap`, none after a gap.
@@ -89,7 +92,7 @@ pub(super) fn scan(
     stops_at_gap: bool,
     mut visit: impl FnMut(&Record<'_>),
 ) -> Result<Scanned, String> {
-    let mut scanned = Scanned { next_offset: from, has_gap: false };
+    let mut scanned = Scanned { next_offset: from, has_gap: false, skipped: None };
     // A response may end with a part of a batch.
     for (header, batch) in record::split(bytes).map_while(Result::ok) {
         let damaged =
@@ -106,6 +109,9 @@ pub(super) fn scan(
                 visit(&record);
             }
             scanned.next_offset = scanned.next_offset.max(record.offset.0 + 1);
+        }
+        if is_placeholder(&header) {
+            scanned.skipped = Some(header.next_offset().0);
         }
         scanned.has_gap |= header.next_offset().0 > scanned.next_offset;
         scanned.next_offset = scanned.next_offset.max(header.next_offset().0);

@@ -1,6 +1,7 @@
 //! Tests of records, state and decisions, on a log in memory.
 
 mod decisions;
+mod losses;
 mod model;
 mod records;
 
