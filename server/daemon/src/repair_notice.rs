@@ -2,7 +2,7 @@
 
 use corelog_core::id::TopicPartition;
 use corelog_core::io::effect::Quarantine;
-use corelog_core::io::notice::repair::RepairNotice;
+use corelog_core::io::notice::repair::{RepairNotice, after_skip};
 use corelog_core::metadata::Image;
 
 use crate::refusal::Refusal;
@@ -31,10 +31,12 @@ pub(crate) fn words(
         RepairNotice::Skipped(segment, ranges) => {
             let ranges = ranges.iter().map(|one| format!("{} to {}", one.start, one.end.0 - 1));
             let (ranges, kept) = (Vec::from_iter(ranges), Quarantine::Segment(*segment));
+            let first = after_skip(&topic).map(|what| format!("{what}; ")).unwrap_or_default();
+            let kept = kept.directory();
             (
                 Severity::Warn,
                 format!("has dropped the damaged offsets {} on request", ranges.join(", ")),
-                format!("delete the old file in {} once you no longer need it", kept.directory()),
+                format!("{first}delete the old file in {kept} once you no longer need it"),
             )
         }
         RepairNotice::Blocked(obstacle) => (

@@ -79,7 +79,10 @@ impl DamageNotice {
         let TopicPartition { topic, index: PartitionIndex(index) } = self.damage.segment.partition;
         let topic = image.topic_by_id(topic).map(|topic| topic.name.to_string());
         let action = match topic {
-            None => "this log belongs to no topic: see docs/design/metadata.md".to_owned(),
+            None => "damage in the metadata log cannot be skipped: keep a single node running \
+                     until a .checkpoint file with a later offset is next to this file, which \
+                     takes up to metadata.log.max.snapshot.interval.ms"
+                .to_owned(),
             Some(_) if self.is_replicated => {
                 "the broker fetches these records from another replica".to_owned()
             }

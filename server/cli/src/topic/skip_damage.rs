@@ -3,6 +3,7 @@
 use std::fmt;
 
 use clap::Args;
+use corelog_core::io::notice::repair::after_skip;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::DAMAGED_OFFSETS;
 use serde::Serialize;
@@ -28,6 +29,9 @@ struct Skipped {
     name: String,
     partition: i32,
     replicas: Vec<Replica>,
+    /// What the dropped offsets of an internal topic mean.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<&'static str>,
 }
 
 #[derive(Debug, Serialize)]
@@ -50,8 +54,13 @@ pub(super) fn run(arguments: &SkipDamageArguments) -> Result<(), Failure> {
         replicas.push(dropped_offsets.map(|dropped_offsets| Replica { broker, dropped_offsets }));
     }
     // All are asked despite a failure, since one replica may wait for the skip of another.
-    let replicas = replicas.into_iter().collect::<Result<_, _>>()?;
-    print(arguments.client.output, &Skipped { name: topic.name, partition: index, replicas })
+    let replicas = replicas.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let has_dropped = replicas.iter().any(|replica| replica.dropped_offsets > Some(0));
+    let warning = after_skip(&topic.name).filter(|_| has_dropped);
+    print(
+        arguments.client.output,
+        &Skipped { name: topic.name, partition: index, replicas, warning },
+    )
 }
 
 fn skip(
@@ -91,6 +100,7 @@ impl fmt::Display for Skipped {
                 Some(0) => writeln!(f, "no known damage; `corelog cluster verify` searches for it"),
                 Some(count) => writeln!(f, "dropped offsets: {count}; its log names them"),
             }
-        })
+        })?;
+        self.warning.map_or(Ok(()), |warning| writeln!(f, "warning: {warning}"))
     }
 }

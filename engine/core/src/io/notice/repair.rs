@@ -7,6 +7,7 @@ use crate::file::SegmentId;
 use crate::id::Offset;
 use crate::io::failure::Failure;
 use crate::io::peer::PeerFailure;
+use crate::metadata::name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use crate::metadata::record::BrokerId;
 
 /// A step in the repair of one replica.
@@ -24,6 +25,37 @@ pub enum RepairNotice {
     Rebuilding,
     /// That replica has caught up.
     Rebuilt,
+}
+
+/// What dropped offsets of an internal topic mean for clients, and what the operator should do.
+#[must_use]
+pub fn after_skip(topic: &str) -> Option<&'static str> {
+    Some(match topic {
+        CONSUMER_OFFSETS => {
+            "groups may have lost committed offsets, and then resume at earlier ones or by \
+             auto.offset.reset. That may show only after a restart: compare \
+             `corelog group describe` before and after one, and correct the offsets with \
+             `corelog group reset`"
+        }
+        TRANSACTION_STATE => {
+            "transactions may have lost their state, which may show only after a restart: \
+             restart the partition's leader and then the producers that fail, and end \
+             what `corelog transaction find-hanging --longer-than 0s` lists with \
+             `corelog transaction abort`"
+        }
+        SHARE_GROUP_STATE => {
+            "share groups may have lost acknowledgements and resets, and then deliver finished \
+             records again. That may show only after a restart: compare \
+             `corelog group describe` before and after one, and correct the offsets with \
+             `corelog group reset`"
+        }
+        "_schemas" => {
+            "the registry may have lost schemas, deletes and settings. A node that has read them \
+             keeps them until it restarts: run `corelog schema export` there now, and \
+             `corelog schema import` after the restart. New ids then start above 1000000000"
+        }
+        _ => return None,
+    })
 }
 
 /// Why an attempt to repair a log has failed.
