@@ -11,6 +11,7 @@ mod orphans;
 mod outcome;
 mod replay;
 mod share;
+mod skipped;
 mod streams;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -83,6 +84,8 @@ pub struct GroupCoordinator {
     legacy: legacy::PartitionMetadata,
     operations: share::Operations,
     ended_epochs: share::EndedEpochs,
+    /// Whether the partition lacks damaged records.
+    has_gaps: bool,
     orphans: orphans::Orphans,
     pending: PendingOffsets,
     timers: Timers,
@@ -103,6 +106,7 @@ impl GroupCoordinator {
             legacy: legacy::PartitionMetadata::default(),
             operations: share::Operations::default(),
             ended_epochs: share::EndedEpochs::default(),
+            has_gaps: false,
             orphans: orphans::Orphans::default(),
             pending: PendingOffsets::default(),
             timers: Timers::default(),
@@ -124,6 +128,9 @@ impl GroupCoordinator {
     pub fn loaded(&mut self, now: Now) -> Output {
         let every = self.settings.expiry_interval_ms;
         self.timers.set(Timer::Expiry, now.instant.plus_ms(every));
+        if self.has_gaps {
+            self.repair_groups();
+        }
         // A coordinator that knows of no topics has not been told.
         if self.image.version() > 0 {
             self.topics_deleted(now);

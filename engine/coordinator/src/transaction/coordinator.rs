@@ -5,6 +5,7 @@ mod begin;
 mod end;
 mod invariants;
 mod memory;
+mod skipped;
 mod timers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -165,6 +166,7 @@ pub struct TransactionCoordinator {
     partition_bytes: u64,
     /// Those that were open or ending when they were read.
     unfinished: BTreeSet<TransactionalId>,
+    stale: skipped::StaleProducers,
     in_flight: VecDeque<InFlight>,
     next: u64,
     last_ending: EndingNumber,
@@ -197,6 +199,7 @@ impl TransactionCoordinator {
             charged: 0,
             partition_bytes: 0,
             unfinished: BTreeSet::new(),
+            stale: skipped::StaleProducers::default(),
             in_flight: VecDeque::new(),
             next: 0,
             last_ending: EndingNumber::default(),
@@ -222,6 +225,7 @@ impl TransactionCoordinator {
         self.charge(&id, transaction.as_ref());
         match transaction {
             Some(transaction) => {
+                self.stale.note_read(transaction.producer);
                 match transaction.stage {
                     Stage::Ongoing | Stage::Ending(_) => _ = self.unfinished.insert(id.clone()),
                     Stage::Empty | Stage::Ended(_) => _ = self.unfinished.remove(&id),

@@ -11,6 +11,7 @@ mod offsets;
 mod own_times;
 mod restart;
 mod share;
+mod skipped;
 mod stat;
 mod streams;
 mod topics;

@@ -1,5 +1,7 @@
 //! Share groups, with a share coordinator that answers when the test says so.
 
+mod losses;
+
 use super::*;
 use crate::group::history::Cause;
 use crate::group::name::Epoch;

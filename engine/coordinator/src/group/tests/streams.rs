@@ -1,6 +1,7 @@
 //! Streams groups from outside, with members that behave like Kafka Streams.
 
 mod large;
+mod losses;
 
 use super::*;
 use crate::group::name::Epoch;

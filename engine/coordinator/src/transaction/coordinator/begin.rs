@@ -49,6 +49,7 @@ impl TransactionCoordinator {
                     Stage::Empty | Stage::Ended(_) => {}
                 }
                 let rotates = known.is_exhausted() && had.is_none_or(|had| had == known.epoch);
+                let rotates = rotates || (had.is_none() && self.stale.may_have(known.producer));
                 let id = rotates.then(|| self.take_id(asker, request(), turn)).flatten();
                 if rotates && id.is_none() {
                     return Ok(None);

@@ -99,7 +99,7 @@ impl GroupCoordinator {
         let progress = self.operations.groups.get_mut(&id);
         let operation = progress.and_then(|progress| progress.operation.as_mut());
         let operation = operation.expect("an operation outlasts its requests");
-        operation.on_result(key.partition, result);
+        operation.on_result(key.partition, result, self.has_gaps);
         match operation.is_done() {
             true => self.advance_share_group(now, &id),
             false => Output { persists: operation.requests(&id), ..Output::default() },

@@ -120,14 +120,19 @@ impl Operation {
         self.unsent.drain(..count).map(request).collect()
     }
 
+    /// If the group's log `has_gaps`, the group may have forgotten state of its own. Upkeep then
+    /// keeps the state that it finds, since a new start offset could skip records.
     pub(super) fn on_result(
         &mut self,
         partition: TopicPartition,
         result: Result<state::Reply, StateError>,
+        has_gaps: bool,
     ) {
         self.in_flight -= 1;
         let is_audit = self.purpose == Purpose::Audit;
+        let keeps_state = has_gaps && self.purpose == Purpose::Upkeep;
         match result {
+            Ok(state::Reply::Summary { start, .. }) if keeps_state && start != NO_START => {}
             Ok(state::Reply::Summary { state_epoch, start, .. }) => {
                 self.on_summary(partition, (state_epoch, start) == (0, NO_START), state_epoch);
             }
@@ -173,6 +178,9 @@ impl Operation {
             group.end(&self.changes, &self.failures, is_reset, turn);
         } else if self.lost > 0 {
             group.refresh(Some(Cause::StateLost(self.lost)), turn);
+        }
+        if self.purpose == Purpose::Audit && self.has_failed() {
+            group.audit_soon(turn.now.instant);
         }
         let (asker, reply) = match self.purpose {
             Purpose::Upkeep | Purpose::Audit => return None,

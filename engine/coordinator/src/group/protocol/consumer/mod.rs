@@ -311,6 +311,20 @@ impl ConsumerGroup {
         }
     }
 
+    /// Makes the group consistent after a load that lacked some of its records.
+    pub(crate) fn repair(&mut self) {
+        for id in self.targets.keys() {
+            self.members.entry(id.clone()).or_default();
+        }
+        for member in self.members.values_mut() {
+            self.target_epoch = self.target_epoch.max(member.current.epoch);
+            if member.metadata == MemberMetadata::default() {
+                Arc::make_mut(member).current.epoch = Epoch::JOINING;
+            }
+        }
+        (self.epoch, self.hash) = (self.epoch.max(self.target_epoch), !self.hash);
+    }
+
     /// Whether every member has a session timer.
     pub(crate) fn has_sessions(&self, timers: &Timers) -> bool {
         self.members.keys().all(|id| timers.is_set(&Timer::Session(self.id.clone(), id.clone())))

@@ -175,6 +175,26 @@ impl ShareGroup {
         }
     }
 
+    /// Makes the group consistent after a load that lacked some of its records.
+    pub(crate) fn repair(&mut self) {
+        for id in self.targets.keys() {
+            self.members.entry(id.clone()).or_default();
+        }
+        for member in self.members.values_mut() {
+            self.target_epoch.epoch = self.target_epoch.epoch.max(member.current.epoch);
+            if member.metadata == ShareMetadata::default() {
+                member.current = ShareCurrent::default();
+            }
+        }
+        let epoch = self.epoch.epoch.max(self.target_epoch.epoch);
+        self.epoch = ShareEpoch { epoch, hash: !self.epoch.hash };
+    }
+
+    /// An audit has failed. Its share coordinator may return without some of its states.
+    pub(crate) fn audit_soon(&mut self, now: Instant) {
+        self.audits = Audits::starting(now);
+    }
+
     /// The time before which no operation may begin, unless that time has passed.
     pub(crate) fn blocked_until(&self, now: Instant) -> Option<Instant> {
         (self.blocked_until > now).then_some(self.blocked_until)

@@ -225,6 +225,23 @@ impl StreamsGroup {
         }
     }
 
+    /// Makes the group consistent after a load that lacked some of its records.
+    pub(crate) fn repair(&mut self) {
+        for id in self.targets.keys() {
+            self.members.entry(id.clone()).or_default();
+        }
+        for (id, member) in &mut self.members {
+            self.target_epoch.epoch = self.target_epoch.epoch.max(member.current.epoch);
+            let is_unknown = self.processes.insert((member.metadata.process.clone(), id.clone()));
+            // Only a member that joins sends the topology.
+            if (is_unknown || self.topology.is_none()) && member.current.epoch != Epoch::AWAY {
+                Arc::make_mut(&mut member.current).epoch = Epoch::JOINING;
+            }
+        }
+        self.value.epoch = self.value.epoch.max(self.target_epoch.epoch);
+        self.value.hash = !self.value.hash;
+    }
+
     /// Gives a member that must revoke tasks its rebalance timeout.
     fn time_revocation(&self, id: &MemberId, member: &StreamsMember, turn: &mut Turn<'_>) {
         let timer = Timer::Revocation(self.id.clone(), id.clone());
