@@ -10,14 +10,16 @@ mod group;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use corelog_core::id::{Instant, Offset};
+use corelog_core::id::{Instant, LeaderEpoch, Offset};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::io::share::{
     AcknowledgeType, AcknowledgementBatch, Acquire, Acquired, AcquiredRange, ShareCall, ShareError,
     ShareReply, ShareRequest,
 };
+use corelog_core::log::Piece;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::group_config::Bounded;
+use corelog_core::record::split;
 use corelog_core::share::settings::ShareSettings;
 use corelog_core::share::{ShareKey, state};
 
@@ -87,6 +89,8 @@ pub(crate) enum Progress {
 /// The ledger's entry for an offset.
 #[derive(Clone, Copy, Debug, Default)]
 struct Entry {
+    /// The leader epoch of the record, if the log reuses offsets.
+    epoch: Option<LeaderEpoch>,
     deliveries: u32,
     /// Whether an acceptance or rejection may have taken effect.
     may_be_finished: bool,
@@ -133,6 +137,8 @@ pub(crate) struct Queue {
     change_odds: u64,
     /// Whether records were delivered, and no worker has found the queue drained since.
     pub(crate) is_at_work: bool,
+    /// Whether a crash may take the end of the log, whose offsets then go to new records.
+    pub(crate) reuses_offsets: bool,
     requests: u64,
     workers: [Worker; WORKERS],
     entries: BTreeMap<Offset, Entry>,
@@ -171,6 +177,7 @@ impl Queue {
             delivery_limit: plan.settings.delivery_limit.default.unsigned_abs(),
             change_odds: plan.change_odds,
             is_at_work: false,
+            reuses_offsets: false,
             requests: 0,
             workers: Default::default(),
             entries: BTreeMap::new(),
@@ -335,11 +342,30 @@ impl Queue {
             self.begin(Change::Reset);
             return Ok(Progress::None);
         }
+        result.iter().for_each(|acquired| self.identify_all(acquired));
         let ranges = result.map(|acquired| acquired.ranges).unwrap_or_default();
         self.deliver(&ranges, request)?;
         let worker = &mut self.workers[who];
         (worker.is_starved, worker.held) = (ranges.is_empty(), ranges);
         Ok(if worker.is_starved { Progress::None } else { Progress::Acquired })
+    }
+
+    /// Begins a new entry if an offset has another record now, or none.
+    pub(crate) fn identify(&mut self, offset: Offset, epoch: Option<LeaderEpoch>) {
+        let is_known = self.entries.get(&offset).is_some_and(|entry| entry.epoch == epoch);
+        if self.reuses_offsets && !(is_known && epoch.is_some()) {
+            self.entries.insert(offset, Entry { epoch, ..Entry::default() });
+        }
+    }
+
+    fn identify_all(&mut self, acquired: &Acquired) {
+        let pieces = acquired.pieces.iter().filter_map(Piece::memory).map(|bytes| &bytes[..]);
+        let bytes = bytes::Bytes::from(Vec::from_iter(pieces).concat());
+        let headers = Vec::from_iter(split(&bytes).flatten().map(|(header, _)| header));
+        for offset in acquired.ranges.iter().flat_map(|range| offsets(range.first, range.last)) {
+            let header = headers.iter().find(|header| offset < header.next_offset());
+            self.identify(offset, header.map(|header| header.leader_epoch));
+        }
     }
 
     /// Q1 for the response to the request with this number.

@@ -65,3 +65,4 @@ mod remedy;
 mod salvage;
 mod scrub;
 mod severity;
+mod share_loss_notice;

@@ -103,6 +103,7 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         Notice::Repair(partition, notice) => repair_notice::words(names.image, *partition, notice),
         Notice::DeadLetters(notice) => crate::dead_letter_notice::words(notice),
         Notice::Cluster(notice) => cluster_notice::words(names.image, notice),
+        Notice::ShareLoss(loss) => crate::share_loss_notice::words(names.image, loss),
         Notice::Rebalanced(group, rebalance) => rebalanced(group, rebalance),
     }
 }
@@ -306,7 +307,7 @@ impl Names<'_> {
         Refusal::new(
             format!("what {partition} keeps cannot be loaded: {why}"),
             "clients of its groups, or transactional ids, get NOT_COORDINATOR; it is tried again \
-             every ten seconds; see `dmesg` and `smartctl` for damage",
+             every ten seconds; see `corelog cluster status`, `dmesg` and `smartctl` for damage",
         )
     }
 

@@ -57,6 +57,8 @@ const WITH_OURS: &[&str] = &[
     "DescribeLogDirsRequest",
     "DescribeLogDirsResponse",
     "FetchResponse",
+    "ReadShareGroupStateRequest",
+    "ReadShareGroupStateSummaryRequest",
     "DescribeQuorumResponse",
 ];
 const OURS: &[&str] = &[
@@ -96,10 +98,12 @@ const OURS: &[&str] = &[
     "delivery_complete_count",
 ];
 
-/// Fields of versions that the oracle lacks, whose names other messages have too.
+/// Fields that the oracle lacks, whose names other messages have too.
 const NEWER_FIELDS: &[(&str, &str)] = &[
     ("ApiVersionsRequest", "node_id"),
     ("DescribeShareGroupOffsetsResponse", "lag"),
+    ("ReadShareGroupStateRequest", "log_end_offset"),
+    ("ReadShareGroupStateSummaryRequest", "log_end_offset"),
     ("ShareFetchRequest", "share_acquire_mode"),
     ("ShareFetchRequest", "is_renew_ack"),
     ("ShareAcknowledgeRequest", "is_renew_ack"),

@@ -20,6 +20,7 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::registration::{Endpoint, Registration};
 use corelog_core::shard::Shard;
 use corelog_core::shard::registration::Standing;
+use corelog_core::share::state::Loss;
 
 use super::audit::metadata::check_image;
 use super::front::{Ask, Front};
@@ -468,6 +469,9 @@ impl Cluster {
             | Notice::Uncleanable(..)
             | Notice::CoordinatorUnreadable(..)
             | Notice::NoSnapshot(SnapshotFault::Unwritten(_)) => has_had_disk_faults,
+            Notice::ShareLoss(Loss::LogEnd { key, .. } | Loss::Records(key, _)) => {
+                !self.audit.is_queue_safe(key.partition)
+            }
             Notice::Damaged(..) | Notice::NoSnapshot(SnapshotFault::Wrong(_)) => false,
             _ => true,
         };

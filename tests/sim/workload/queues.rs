@@ -47,8 +47,7 @@ impl Workload {
         queue.expect("a worker has used the partition")
     }
 
-    /// A worker's next request. Copies and topics with `write.caching` may reuse offsets, and so
-    /// have no workers.
+    /// A worker's next request. Copies are truncated within a leader epoch, and so have no workers.
     pub(super) fn work_on_queue(&mut self, model: &mut Model, setting: Setting) -> Option<Asking> {
         let queues = self.queues.as_mut()?;
         if queues.state(model) == TopicState::Gone {
@@ -59,7 +58,7 @@ impl Workload {
             return Some(self.make(model, setting, id, topic, configs));
         }
         let mut partitions = model.partitions(TopicState::Live);
-        partitions.retain(|one| !model.is_copied(*one) && !model.topics[&one.topic].caching);
+        partitions.retain(|one| !model.is_copied(*one));
         partitions.truncate(3);
         partitions.retain(|one| !model.is_being_cut(*one));
         if partitions.is_empty() || queues.state(model) != TopicState::Live {
@@ -69,6 +68,7 @@ impl Workload {
         let (partition, who) = (rng.pick(&partitions), rng.below(WORKERS as u64) as usize);
         let key = ShareKey { group: "workers".into(), partition };
         let queue = all.entry(partition).or_insert_with(|| Queue::new(key, plan));
+        queue.reuses_offsets |= model.topics[&partition.topic].caching;
         let deadline = deadline(setting.now, 100);
         let turn = Turn { image: &self.groups.image, deadline, is_draining: false };
         let (_, request) = queue.next(who, turn, rng)?;

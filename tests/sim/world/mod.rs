@@ -26,6 +26,7 @@ use corelog_core::io::handover::{HandoverMessage, HandoverStep};
 use corelog_core::io::message::{Message, Pressure};
 use corelog_core::limits::Limit;
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::share::state::Loss;
 
 use self::directories::Directories;
 use self::env::Env;
@@ -250,7 +251,10 @@ impl World {
             Notice::DiskFreed { .. } => true,
             Notice::IndexRebuilt(..) => true,
             Notice::Damaged(..) => has_faults && self.model.excuses.lost,
-            Notice::Cluster(_) => false,
+            Notice::Cluster(_) | Notice::ShareLoss(Loss::Records(..)) => false,
+            Notice::ShareLoss(Loss::LogEnd { key, .. }) => {
+                self.workload.queue(key.partition).reuses_offsets
+            }
             Notice::Rebalanced(..) | Notice::Expired(_) | Notice::MoreExpired { .. } => true,
             Notice::LimitReached(..) | Notice::Pin(_) => true,
             Notice::Moved(partition, _) => {

@@ -67,6 +67,7 @@ impl World {
                             .map_err(|error| Halt::Broken(error.to_string()))?;
                         for record in records.iter().flatten() {
                             if (offset..end).contains(&record.offset) {
+                                queue.identify(record.offset, Some(header.leader_epoch));
                                 check(queue.check_passed(record.offset))?;
                             }
                         }

@@ -58,6 +58,8 @@ pub(crate) trait Coordinator: fmt::Debug {
     fn transaction_ended(&mut self, _: ProducerId, _: TransactionEnd, _: Now) -> Output {
         Output::default()
     }
+    /// The load passes damaged offsets that the operator has dropped, up to this one.
+    fn skipped(&mut self, last: Offset);
     /// All records are read.
     fn loaded(&mut self, now: Now) -> Output;
     /// Somebody asks; the answer may come with any later output.

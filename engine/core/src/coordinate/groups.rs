@@ -8,7 +8,7 @@ use crate::group::coordinator::{BatchNumber, GroupCoordinator};
 use crate::group::record::Record;
 use crate::group::request::{Asker, GroupError, Request};
 use crate::group::settings::GroupSettings;
-use crate::id::{Instant, Now, ProducerId};
+use crate::id::{Instant, Now, Offset, ProducerId};
 use crate::io::effect::Notice;
 use crate::io::job::{Finished, Job};
 use crate::io::message::Answer;
@@ -64,6 +64,10 @@ impl Coordinator for GroupCoordinator {
     fn transaction_ended(&mut self, producer: ProducerId, end: TransactionEnd, now: Now) -> Output {
         self.transaction_ended(producer, end, now);
         Output::default()
+    }
+
+    fn skipped(&mut self, _: Offset) {
+        self.skipped();
     }
 
     fn loaded(&mut self, now: Now) -> Output {

@@ -17,6 +17,7 @@ use crate::log::{BatchCheck, FileLease, Isolation, Piece};
 use crate::partition::Partitions;
 use crate::record::compress::MAX_DECOMPRESSED;
 use crate::record::{BatchHeader, Marker, Records, batch};
+use crate::rewrite::is_substitute;
 use crate::storage::{LogSlot, suspect};
 
 /// Bytes that are read at a time, and taken in by one step: some thousands of records. (Kafka's
@@ -279,6 +280,9 @@ fn replay<C: Coordinator>(
     let at = |error: &dyn std::fmt::Display| format!("offset {}: {error}", header.base_offset);
     if !batch::crc_matches(header, batch) {
         return Err(at(&"the checksum does not match"));
+    }
+    if is_substitute(header) {
+        coordinator.skipped(header.last_offset());
     }
     if header.is_control() {
         if let Some(marker) = Marker::of(header, batch) {

@@ -6,7 +6,8 @@ use crate::coordinate::{Coordinator, NewBatch, Output, Place, Refusal};
 use crate::group::coordinator::BatchNumber;
 use crate::group::record::Stored;
 use crate::group::request::Asker;
-use crate::id::{Instant, Now};
+use crate::id::{Instant, Now, Offset};
+use crate::io::effect::Notice;
 use crate::io::message::Answer;
 use crate::io::request::AppendError;
 use crate::metadata::Image;
@@ -58,9 +59,12 @@ impl Coordinator for StateCoordinator {
         Ok(())
     }
 
+    fn skipped(&mut self, last: Offset) {
+        self.skipped(last);
+    }
+
     fn loaded(&mut self, now: Now) -> Output {
-        self.loaded(now);
-        Output::default()
+        self.loaded(now).into()
     }
 
     fn request(&mut self, now: Now, asker: Asker, request: Request) -> Output {
@@ -99,14 +103,15 @@ impl Coordinator for StateCoordinator {
 
 impl From<coordinator::Output> for Output {
     fn from(output: coordinator::Output) -> Output {
-        let coordinator::Output { replies, batch, prune, limits } = output;
+        let coordinator::Output { replies, batch, prune, limits, losses } = output;
+        let notices = losses.into_iter().map(Notice::ShareLoss).collect();
         let batch = batch.map(|(number, records)| {
             let records = records.iter().map(Record::encode);
             let records = records.map(|(key, value)| Stored { key, value }).collect();
             NewBatch { number: BatchNumber(number), records, within: None }
         });
         let answers = replies.into_iter().map(|(to, reply)| (Asker(to), Answer::ShareState(reply)));
-        Output { answers: answers.collect(), batch, prune, limits, ..Output::default() }
+        Output { answers: answers.collect(), batch, prune, limits, notices, ..Output::default() }
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::coordinate::{Coordinator, NewBatch, Output, Place, Refusal};
 use crate::group::coordinator::BatchNumber;
 use crate::group::request::Asker;
-use crate::id::{Instant, Now, TopicPartition};
+use crate::id::{Instant, Now, Offset, TopicPartition};
 use crate::io::message::Answer;
 use crate::io::request::AppendError;
 use crate::metadata::Image;
@@ -58,6 +58,10 @@ impl Coordinator for TransactionCoordinator {
         let read = Record::decode(key, value).map_err(|error| error.to_string())?;
         read.into_iter().for_each(|record| self.replay(record));
         Ok(())
+    }
+
+    fn skipped(&mut self, _: Offset) {
+        self.skipped();
     }
 
     fn loaded(&mut self, now: Now) -> Output {

@@ -19,7 +19,7 @@ use crate::partition::Partitions;
 use crate::share::ShareKey;
 use crate::share::partition::SharePartition;
 use crate::share::settings::OffsetReset;
-use crate::share::state::{Reply, Request, StateError};
+use crate::share::state::{LogHistory, Reply, Request, StateError};
 
 /// Loads of a shard in flight. They pile up while a share coordinator is unavailable.
 const LOADS: usize = 16_384;
@@ -81,6 +81,8 @@ impl Delivery {
             }
             return Err(ShareError::CoordinatorUnavailable);
         }
+        let log = partitions.storage().log(slot).map_err(ShareError::Log)?;
+        let log = Some(LogHistory::new(log.epochs().all(), log.watermarks().end().offset));
         self.loads_in_flight += 1;
         let queue = self.insert(key.clone(), leader_epoch, cx);
         queue.slot = Some(slot);
@@ -89,7 +91,8 @@ impl Delivery {
         let (id, call) = (queue.id, cx.next_call());
         self.pending.insert(call, (id, Pending::Load));
         self.counts.loads += 1;
-        cx.send(cx.shard, Message::Persist(call, Box::new(Request::Read { key, leader_epoch })));
+        let read = Request::Read { key, leader_epoch, log };
+        cx.send(cx.shard, Message::Persist(call, Box::new(read)));
         Ok(id)
     }
 

@@ -289,6 +289,8 @@ pub enum Notice {
     LateTransaction(LateTransaction),
     /// Dead letters are late, incomplete or dropped. The sender bounds the rate.
     DeadLetters(DeadLetterNotice),
+    /// The state of a share-partition has fallen back.
+    ShareLoss(crate::share::state::Loss),
     /// A partition has been moved to this directory.
     Moved(TopicPartition, DirectoryIndex),
     /// It could not be, for this reason.

@@ -37,7 +37,7 @@ fn ask_about(asker: &mut Asker, group: &Str, topic_id: Uuid, partition: i32) {
         let topics = vec![WriteStateTopic { topic_id, partitions: vec![part] }];
         asker.ask_all(&WriteShareGroupStateRequest { group_id: group.clone(), topics });
     }
-    let partitions = vec![ReadStatePartition { partition, leader_epoch: 0 }];
+    let partitions = vec![ReadStatePartition { partition, ..Default::default() }];
     let topics = vec![ReadStateTopic { topic_id, partitions }];
     asker.ask_all(&ReadShareGroupStateRequest { group_id: group.clone(), topics: topics.clone() });
     asker.ask_all(&ReadShareGroupStateSummaryRequest { group_id: group.clone(), topics });

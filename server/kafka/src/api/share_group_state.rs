@@ -8,7 +8,7 @@ use corelog_core::id::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartit
 use corelog_core::io::request as engine;
 use corelog_core::io::share_state::{StateCall, coordinator_of};
 use corelog_core::share::ShareKey;
-use corelog_core::share::state::{MAX_BATCHES, Reply, Request, StateError};
+use corelog_core::share::state::{LogHistory, MAX_BATCHES, Reply, Request, StateError};
 use corelog_drive::{Answer, Close, PendingReply};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::share_group_state::{
@@ -163,7 +163,11 @@ fn initialize(key: ShareKey, part: &InitializeStatePartition) -> Asked {
 }
 
 fn read(key: ShareKey, part: &ReadStatePartition) -> Asked {
-    Ok(Request::Read { key, leader_epoch: LeaderEpoch(part.leader_epoch) })
+    let epochs = &part.log_epochs[part.log_epochs.len().saturating_sub(LogHistory::EPOCHS)..];
+    let starts = epochs.iter().map(|one| (LeaderEpoch(one.leader_epoch), Offset(one.start_offset)));
+    let end = Offset(part.log_end_offset);
+    let log = (end >= Offset::ZERO).then(|| LogHistory { starts: starts.collect(), end });
+    Ok(Request::Read { key, leader_epoch: LeaderEpoch(part.leader_epoch), log })
 }
 
 fn write(key: ShareKey, part: &WriteStatePartition) -> Asked {

@@ -10,9 +10,9 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::share_group_state::{
     DeleteShareGroupStateRequest, DeleteStatePartition, DeleteStateTopic,
     InitializeShareGroupStateRequest, InitializeStatePartition, InitializeStateTopic,
-    ReadShareGroupStateRequest, ReadShareGroupStateSummaryRequest, ReadStatePartition,
-    ReadStatePartitionResult, ReadStateTopic, StatePartitionResult, SummaryPartitionResult,
-    WriteShareGroupStateRequest, WriteStatePartition, WriteStateTopic,
+    LogEpochStart, ReadShareGroupStateRequest, ReadShareGroupStateSummaryRequest,
+    ReadStatePartition, ReadStatePartitionResult, ReadStateTopic, StatePartitionResult,
+    SummaryPartitionResult, WriteShareGroupStateRequest, WriteStatePartition, WriteStateTopic,
 };
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
@@ -76,6 +76,7 @@ state_call!(ReadSummary => ReadShareGroupStateSummaryRequest, ReadStateTopic, re
 fn elements(request: &Request) -> usize {
     match request {
         Request::Write { batches, .. } => 1 + batches.len(),
+        Request::Read { log: Some(log), .. } => 1 + log.starts.len(),
         _ => 1,
     }
 }
@@ -98,7 +99,16 @@ fn read(partition: i32, request: &Request) -> ReadStatePartition {
         Request::Read { leader_epoch, .. } => leader_epoch.0,
         _ => 0,
     };
-    ReadStatePartition { partition, leader_epoch }
+    let mut part = ReadStatePartition { partition, leader_epoch, ..Default::default() };
+    if let Request::Read { log: Some(log), .. } = request {
+        let convert = |(epoch, start): &(LeaderEpoch, Offset)| LogEpochStart {
+            leader_epoch: epoch.0,
+            start_offset: start.0,
+        };
+        part.log_end_offset = log.end.0;
+        part.log_epochs = log.starts.iter().map(convert).collect();
+    }
+    part
 }
 
 fn write(partition: i32, request: &Request) -> WriteStatePartition {

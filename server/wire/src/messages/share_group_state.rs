@@ -60,6 +60,15 @@ messages! {
     struct ReadStatePartition {
         partition: i32,
         leader_epoch: i32,
+        // Corelog's own: the leader's log, to which the state falls back.
+        32_060 => log_end_offset: i64 [0..] = -1,
+        32_061 => log_epochs: Vec<LogEpochStart> [0..],
+    }
+
+    /// The first offset of a leader epoch.
+    struct LogEpochStart {
+        leader_epoch: i32,
+        start_offset: i64,
     }
 
     /// The state of each share-partition.

@@ -13,6 +13,7 @@ use crate::metadata::Image;
 use crate::share::key::ShareKey;
 use crate::share::settings::StateSettings;
 use crate::share::state::decide::{Decider, next_snapshot};
+use crate::share::state::loss::{Gaps, Loss};
 use crate::share::state::record::Record;
 use crate::share::state::request::{Reply, Request, StateError};
 use crate::share::state::table::{State, Table};
@@ -40,6 +41,8 @@ pub struct Output {
     pub prune: Option<Offset>,
     /// Limits that have refused a request.
     pub limits: Vec<Limit>,
+    /// Losses for the operator's log.
+    pub losses: Vec<Loss>,
 }
 
 /// A batch that is not durable yet.
@@ -60,6 +63,7 @@ pub struct StateCoordinator {
     settings: StateSettings,
     image: Arc<Image>,
     table: Table,
+    gaps: Gaps,
     /// At or below the offset of the next record.
     end: Offset,
     in_flight: VecDeque<InFlight>,
@@ -84,6 +88,7 @@ impl StateCoordinator {
             settings,
             image: Arc::default(),
             table: Table::default(),
+            gaps: Gaps::default(),
             end: Offset::ZERO,
             in_flight: VecDeque::new(),
             next_batch: 0,
@@ -110,15 +115,24 @@ impl StateCoordinator {
 
     /// Takes in a stored record of a batch with these first and next offsets.
     pub fn replay(&mut self, record: &Record, (base, next): (Offset, Offset)) {
+        self.gaps.precede(record, &mut self.table);
         self.table.apply(record, base);
         self.end = next;
     }
 
+    /// The load passes damaged offsets that the operator has dropped, up to this one.
+    pub fn skipped(&mut self, last: Offset) {
+        self.gaps.note_skipped(last);
+        self.end = last.plus(1);
+    }
+
     /// All records are read.
-    pub fn loaded(&mut self, now: Now) {
+    pub fn loaded(&mut self, now: Now) -> Output {
         self.last_pass = self.end;
         self.prune_at = Some(now.instant.plus_ms(self.settings.prune_interval_ms));
         self.cold_at = Some(now.instant.plus_ms(self.settings.cold_snapshot_interval_ms));
+        let losses = self.gaps.close(&mut self.table);
+        Output { losses, ..Output::default() }
     }
 
     /// Decides a request. The reply may come with a later output.
@@ -126,10 +140,12 @@ impl StateCoordinator {
         let mut output = Output::default();
         let mut decider = Decider {
             table: &self.table,
+            gaps: &self.gaps,
             image: &self.image,
             updates_per_snapshot: self.settings.updates_per_snapshot,
             now: now.wall,
             limits: &mut output.limits,
+            losses: &mut output.losses,
         };
         let reply = decider.decide(request).map(|(reply, record)| {
             output.batch = self.append(Vec::from_iter(record), false);

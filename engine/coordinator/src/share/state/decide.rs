@@ -9,7 +9,9 @@ use crate::metadata::Image;
 use crate::metadata::name::SHARE_GROUP_STATE;
 use crate::share::key::ShareKey;
 use crate::share::state::batches;
-use crate::share::state::record::{Progress, Record, Snapshot};
+use crate::share::state::history::LogHistory;
+use crate::share::state::loss::{Gaps, Loss};
+use crate::share::state::record::{Progress, Record, Snapshot, implied_log_epoch};
 use crate::share::state::request::{NO_START, Reply, Request, StateBatch, StateError};
 use crate::share::state::table::{State, Table};
 
@@ -27,11 +29,14 @@ type Decided = Result<(Reply, Option<Record>), StateError>;
 /// What a decision depends on.
 pub(super) struct Decider<'a> {
     pub(super) table: &'a Table,
+    pub(super) gaps: &'a Gaps,
     pub(super) image: &'a Image,
     pub(super) updates_per_snapshot: u32,
     pub(super) now: Timestamp,
     /// The limits that have refused the request.
     pub(super) limits: &'a mut Vec<Limit>,
+    /// The losses that the request has revealed.
+    pub(super) losses: &'a mut Vec<Loss>,
 }
 
 impl<'a> Decider<'a> {
@@ -40,7 +45,7 @@ impl<'a> Decider<'a> {
             Request::Initialize { key, state_epoch, start } => {
                 self.initialize(key, state_epoch, start)
             }
-            Request::Read { key, leader_epoch } => self.read(key, leader_epoch),
+            Request::Read { key, leader_epoch, log } => self.read(key, leader_epoch, log.as_ref()),
             Request::Write {
                 key,
                 state_epoch,
@@ -75,7 +80,7 @@ impl<'a> Decider<'a> {
 
     /// The state, unless a later leader has read it.
     fn led(&self, key: &ShareKey, epoch: LeaderEpoch) -> Result<&'a State, StateError> {
-        let state = self.table.get(key).ok_or(StateError::Uninitialized)?;
+        let state = self.table.get(key).ok_or(self.gaps.missing())?;
         require(state.fence <= epoch, StateError::FencedLeaderEpoch).map(|()| state)
     }
 
@@ -97,10 +102,12 @@ impl<'a> Decider<'a> {
             self.limits.push(Limit::ShareStates(share));
             return Err(StateError::NotAvailable);
         }
+        let partition = self.image.partition(key.partition).filter(|_| start > Offset::ZERO);
         let progress = Progress {
             snapshot_epoch: before.map_or(0, |one| one.progress.snapshot_epoch.wrapping_add(1)),
             // As Kafka 4.4 stores it until a leader reads the state.
             leader_epoch: LeaderEpoch(0),
+            log_epoch: partition.map(|one| one.epochs.leader),
             start,
             delivery_complete_count: if start == NO_START { -1 } else { 0 },
             batches: Vec::new(),
@@ -111,16 +118,41 @@ impl<'a> Decider<'a> {
 
     /// A Read has a record even in a known epoch. A deposed coordinator cannot replicate the
     /// record, so no leader loads a stale state from one.
-    fn read(&self, key: ShareKey, epoch: LeaderEpoch) -> Decided {
+    fn read(&mut self, key: ShareKey, epoch: LeaderEpoch, log: Option<&LogHistory>) -> Decided {
         require(epoch.0 >= 0, NEGATIVE_LEADER_EPOCH)?;
         let state = self.led(&key, epoch)?;
         self.require_partition(&key)?;
         let Snapshot { state_epoch, progress, .. } = &state.current;
         let leader_epoch = if epoch > state.fence { epoch } else { progress.leader_epoch };
-        let update = Progress { leader_epoch, batches: Vec::new(), ..*progress };
+        let log_epoch = match log {
+            Some(_) => progress.log_epoch.max(Some(epoch)),
+            None => implied_log_epoch(leader_epoch),
+        };
+        let update = Progress { leader_epoch, log_epoch, batches: Vec::new(), ..*progress };
+        let end = log.and_then(|log| log.end_of(progress.log_epoch, epoch));
+        if let Some(end) = end.filter(|end| *end < progress.reach()) {
+            return Ok(self.fall_back(key, state, &update, end));
+        }
         let (state_epoch, batches) = (*state_epoch, progress.batches.clone());
         let reply = Reply::State { state_epoch, start: progress.start, batches };
         Ok((reply, Some(self.record(key, state, update))))
+    }
+
+    /// One snapshot has both the Read's epoch and the truncation, so no crash separates them.
+    fn fall_back(
+        &mut self,
+        key: ShareKey,
+        state: &State,
+        read: &Progress,
+        end: Offset,
+    ) -> (Reply, Option<Record>) {
+        let mut snapshot = Snapshot { created: self.now, ..next_snapshot(state, self.now) };
+        let (state_epoch, progress) = (snapshot.state_epoch, &mut snapshot.progress);
+        self.losses.push(Loss::LogEnd { key: key.clone(), reached: progress.reach(), end });
+        progress.add(read);
+        progress.truncate(end);
+        let (start, batches) = (progress.start, progress.batches.clone());
+        (Reply::State { state_epoch, start, batches }, Some(Record::Snapshot(key, Some(snapshot))))
     }
 
     fn write(

@@ -6,11 +6,15 @@
 //! - `batches`: how ranges of delivery states are merged
 //! - `table`: the states, as the records leave them
 //! - `decide`: the reply to a request, and its record
+//! - `history`: where the epochs of a leader's log end
+//! - `loss`: states whose log, or whose own records, are partly lost
 //! - [`coordinator`]: batches in flight, cold snapshots and pruning
 
 mod batches;
 pub mod coordinator;
 mod decide;
+mod history;
+mod loss;
 pub mod record;
 pub mod request;
 mod table;
@@ -19,4 +23,6 @@ mod tests;
 
 pub use coordinator::StateCoordinator;
 pub use decide::MAX_BATCHES;
+pub use history::LogHistory;
+pub use loss::Loss;
 pub use request::{DeliveryState, NO_START, Reply, Request, StateBatch, StateError};

@@ -12,6 +12,8 @@ const UPDATE: i16 = 1;
 const VERSION: i16 = 0;
 /// The tag of DeliveryCompleteCount, which is left out if it is -1.
 const COUNT_TAG: u32 = 0;
+/// Corelog's own tag of [`Progress::log_epoch`], which is left out if the leader epoch implies it.
+const LOG_EPOCH_TAG: u32 = 10_000;
 
 /// One record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +44,8 @@ pub struct Progress {
     pub snapshot_epoch: i32,
     /// The epoch of the last Read; -1 before the first.
     pub leader_epoch: LeaderEpoch,
+    /// The leader epoch of the log that the offsets refer to, if that is known.
+    pub log_epoch: Option<LeaderEpoch>,
     /// The start offset, or -1.
     pub start: Offset,
     /// The finished records at or above `start`, or -1.
@@ -96,6 +100,11 @@ impl Record {
     }
 }
 
+/// A leader epoch of 0 implies nothing: an Initialize stores it in any epoch.
+pub(super) fn implied_log_epoch(leader_epoch: LeaderEpoch) -> Option<LeaderEpoch> {
+    (leader_epoch.0 > 0).then_some(leader_epoch)
+}
+
 fn encode_value(progress: &Progress, snapshot: Option<&Snapshot>) -> Bytes {
     let mut out = BytesMut::with_capacity(56 + 20 * progress.batches.len());
     out.put_i16(VERSION);
@@ -116,10 +125,15 @@ fn encode_value(progress: &Progress, snapshot: Option<&Snapshot>) -> Bytes {
         out.put_i16(batch.delivery_count);
         put_tagged(out, &[]);
     });
-    match progress.delivery_complete_count {
-        -1 => put_tagged(&mut out, &[]),
-        count => put_tagged(&mut out, &[(COUNT_TAG, BytesMut::from(&count.to_be_bytes()[..]))]),
-    }
+    let implied = implied_log_epoch(progress.leader_epoch);
+    let log_epoch = progress.log_epoch.filter(|epoch| Some(*epoch) != implied);
+    let fields = [
+        (COUNT_TAG, progress.delivery_complete_count),
+        (LOG_EPOCH_TAG, log_epoch.map_or(-1, |epoch| epoch.0)),
+    ];
+    let fields = fields.into_iter().filter(|(_, value)| *value != -1);
+    let fields = fields.map(|(tag, value)| (tag, BytesMut::from(&value.to_be_bytes()[..])));
+    put_tagged(&mut out, &Vec::from_iter(fields));
     out.freeze()
 }
 
@@ -146,15 +160,23 @@ fn decode_value(kind: i16, value: &[u8]) -> Result<Snapshot, DecodeError> {
         reader.no_tagged()?;
         Ok(StateBatch { first, last, state, delivery_count })
     })?;
-    let mut delivery_complete_count = -1;
+    let (mut delivery_complete_count, mut log_epoch) = (-1, implied_log_epoch(leader_epoch));
     reader.tagged(|tag, field| {
         if tag == COUNT_TAG {
             delivery_complete_count = field.i32()?;
+        } else if tag == LOG_EPOCH_TAG {
+            log_epoch = Some(LeaderEpoch(field.i32()?));
         }
         field.rest();
         Ok(())
     })?;
-    let progress =
-        Progress { snapshot_epoch, leader_epoch, start, delivery_complete_count, batches };
+    let progress = Progress {
+        snapshot_epoch,
+        leader_epoch,
+        log_epoch,
+        start,
+        delivery_complete_count,
+        batches,
+    };
     Ok(Snapshot { state_epoch, created, written, progress })
 }

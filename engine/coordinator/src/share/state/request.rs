@@ -3,6 +3,7 @@
 
 use crate::id::{LeaderEpoch, Offset};
 use crate::share::key::ShareKey;
+use crate::share::state::history::LogHistory;
 
 /// The start offset of a share-partition whose leader has yet to apply `share.auto.offset.reset`.
 pub const NO_START: Offset = Offset(-1);
@@ -48,7 +49,7 @@ pub struct StateBatch {
 /// One request. Each may be repeated without harm.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Replaces the state by an empty one. Only this request lowers the start offset.
+    /// Replaces the state by an empty one.
     Initialize {
         /// The share-partition.
         key: ShareKey,
@@ -63,6 +64,8 @@ pub enum Request {
         key: ShareKey,
         /// The epoch of the partition's leader.
         leader_epoch: LeaderEpoch,
+        /// The state first falls back to what this log still has. Kafka's brokers send none.
+        log: Option<LogHistory>,
     },
     /// Adds to the state. Where batches overlap, the higher count wins, then the higher state.
     Write {
@@ -109,6 +112,7 @@ impl Request {
     pub fn weight(&self) -> usize {
         let batches = match self {
             Request::Write { batches, .. } => size_of_val(&batches[..]),
+            Request::Read { log: Some(log), .. } => size_of_val(&log.starts[..]),
             _ => 0,
         };
         size_of::<Request>() + self.key().group.len() + batches

@@ -51,6 +51,7 @@ impl Progress {
         if update.leader_epoch != NO_LEADER {
             self.leader_epoch = update.leader_epoch;
         }
+        self.log_epoch = update.log_epoch;
         self.delivery_complete_count = update.delivery_complete_count;
         batches::add(&mut self.batches, &update.batches, self.start);
     }
@@ -95,7 +96,7 @@ impl Table {
                 state.updates = state.updates.saturating_add(1);
                 self.bytes += state.weight(key);
             }
-            // The snapshot was pruned, so a later snapshot or a tombstone follows.
+            // The snapshot is lost, or was pruned and a later snapshot or a tombstone follows.
             (Record::Update(key, update), None) => {
                 let (created, progress) = (Timestamp::NONE, update.clone());
                 let snapshot = Snapshot { state_epoch: -1, created, written: created, progress };
@@ -105,6 +106,8 @@ impl Table {
     }
 
     fn begin(&mut self, key: &ShareKey, mut current: Snapshot, fence: LeaderEpoch, at: Offset) {
+        // No Write may have a negative epoch, and every group epoch fences 0.
+        current.state_epoch = current.state_epoch.max(0);
         let progress = &mut current.progress;
         let read = std::mem::take(&mut progress.batches);
         batches::add(&mut progress.batches, &read, progress.start);

@@ -1,5 +1,7 @@
 //! The share coordinator over a log in memory.
 
+mod losses;
+
 use std::sync::Arc;
 
 use super::DeliveryState::{Acknowledged, Archived, Available};
@@ -35,7 +37,7 @@ fn initialize(index: u32, state_epoch: i32, start: i64) -> Request {
 }
 
 fn read(index: u32, epoch: i32) -> Request {
-    Request::Read { key: key(index), leader_epoch: LeaderEpoch(epoch) }
+    Request::Read { key: key(index), leader_epoch: LeaderEpoch(epoch), log: None }
 }
 
 /// With the state and leader epochs, and the start offset with the count of finished records.
@@ -93,13 +95,17 @@ struct World {
     now: Now,
     log: Vec<Record>,
     log_start: usize,
+    /// The offsets that the operator has dropped.
+    skipped: std::ops::Range<i64>,
+    losses: Vec<super::Loss>,
 }
 
 impl World {
     fn new() -> World {
         let coordinator = StateCoordinator::new(StateSettings::default());
         let (image, now) = (image(), Now::default());
-        let mut world = World { coordinator, image, now, log: Vec::new(), log_start: 0 };
+        let (log, losses) = Default::default();
+        let mut world = World { coordinator, image, now, log, log_start: 0, skipped: 0..0, losses };
         world.reload();
         world
     }
@@ -109,17 +115,22 @@ impl World {
         self.coordinator = StateCoordinator::new(settings);
         self.coordinator.learn(&self.image);
         for (at, record) in (0..).zip(&self.log).skip(self.log_start) {
+            if self.skipped.contains(&at) {
+                self.coordinator.skipped(Offset(at));
+                continue;
+            }
             let (key, value) = record.encode();
             let read = Record::decode(&key, value.as_deref()).unwrap().unwrap();
             assert_eq!(&read, record);
             self.coordinator.replay(&read, (Offset(at), Offset(at + 1)));
         }
-        self.coordinator.loaded(self.now);
+        self.losses.extend(self.coordinator.loaded(self.now).losses);
         self.coordinator.check_all();
     }
 
     /// Makes a batch durable at once, and prunes.
     fn follow(&mut self, mut output: Output) -> Option<Outcome> {
+        self.losses.append(&mut output.losses);
         if let Some((number, records)) = output.batch.take() {
             assert!(output.replies.is_empty(), "a reply precedes its record");
             self.log.extend(records);
@@ -247,6 +258,7 @@ fn records_have_kafkas_bytes() {
     let progress = |delivery_complete_count| Progress {
         snapshot_epoch: 1,
         leader_epoch: LeaderEpoch(3),
+        log_epoch: Some(LeaderEpoch(3)),
         start: Offset(4),
         delivery_complete_count,
         batches: vec![batch(7, 8, Archived, 9)],

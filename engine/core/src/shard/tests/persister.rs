@@ -74,7 +74,8 @@ fn a_read_waits_for_a_write_that_has_passed_its_deadline() {
         // On another connection the Read could overtake the Write.
         controller.elect(0, BrokerId(3));
         cx.placement = placement(&controller);
-        persister.on_request(CallId(2), Box::new(Request::Read { key, leader_epoch }), cx);
+        let read = Request::Read { key, leader_epoch, log: None };
+        persister.on_request(CallId(2), Box::new(read), cx);
         cx.now.instant = cx.now.instant.plus_ms(PAUSE_MS);
         persister.on_tick(cx);
         assert!(cx.fx.peers.is_empty(), "the Read is sent before the Write has ended");
