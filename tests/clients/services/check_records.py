@@ -249,3 +249,40 @@ def check_offline_partitions_are_skipped_on_request(site):
     assert f"1 partition without a leader: {lost}" in done.stderr, done.stderr
     for one in nodes:
         one.kill()
+
+
+def check_read_committed_omits_aborted_and_open_transactions(site):
+    node, topic = site.plain, "records-isolation"
+    committed = "--isolation-level=read_committed"
+    create(node, topic)
+    first_writer, second_writer = writers = [
+        Producer(node.kafka_config() | {"transactional.id": f"{topic}-{n}"}) for n in range(2)]
+
+    def begin(writer, number):
+        writer.begin_transaction()
+        writer.produce(topic, str(number))
+        expect(writer.flush(60), 0, "unsent records")
+
+    for writer in writers:
+        writer.init_transactions(60)
+    begin(first_writer, 0)
+    begin(second_writer, 1)
+    first_writer.abort_transaction(60)
+    second_writer.commit_transaction(60)
+    begin(first_writer, 2)
+    first_writer.commit_transaction(60)
+    begin(second_writer, 3)
+    produce(node, topic, [{"value": "4"}])
+    eventually(lambda: numbers(consume(node, topic, committed)), [1, 2], "committed", wait_s=60)
+    expect(numbers(consume(node, topic)), [0, 1, 2, 3, 4], "the default")
+    assert "open transaction" in node.attempt("consume", topic, committed).stderr
+    second_writer.abort_transaction(60)
+    for flags, expected in [
+        (["--follow", "--count=3"], [1, 2, 4]),
+        (["--newest=2"], [4, 2]),
+        (["--oldest=1"], [1]),
+        (["--from=2"], [2, 4]),
+        (["--to=1"], []),
+    ]:
+        expect(numbers(consume(node, topic, committed, *flags)), expected, flags)
+    assert "open transaction" not in node.attempt("consume", topic, committed).stderr

@@ -23,6 +23,7 @@ import {
   submit,
   test,
   traffic,
+  transaction,
   unique,
   visit,
 } from "../lib/index.js";
@@ -74,6 +75,22 @@ async function addFilter(page, filter) {
   await fill(page, { Filter: filter });
   await page.keyboard.press("Enter");
 }
+
+test("aborted records are omitted on request, also from an export", async () => {
+  const topic = await newTopic();
+  await (await transaction(unique("aborted"), topic, [{ key: "k0" }])).abort();
+  await produce(topic, [{ key: "k1" }]);
+  const committed = () => cli(["consume", "--isolation-level=read_committed", "--", topic]);
+  await eventually(async () => (await committed()).length, 1);
+  const page = await open(`/records?topic=${topic}`);
+  await seeKeys(page, 1, 0);
+  await page.getByLabel("Committed records only").click();
+  await seeKeys(page, 1, 1);
+  await picture(page, "committed");
+  await button(page, "Export").click();
+  const file = await download(page, () => page.getByRole("link", { name: "Download" }).click());
+  assert.deepEqual(String(file.bytes).match(/\bk\d\b/g), ["k1"]);
+});
 
 test("pages, places and filters are in the URL", async () => {
   const topic = await orders();

@@ -97,11 +97,18 @@ export function Controls({ view, partitions, onReload }) {
     </div>
     <div class="spread">
       <${FilterList} filters=${filters} onEdit=${setFilter} />
-      <${CheckboxField}
-        label="Decode with the schema registry"
-        value=${view.decodes}
-        onChange=${(/** @type {boolean} */ isOn) => search({ decode: isOn ? null : "off" })}
-      />
+      <div class="row">
+        <${CheckboxField}
+          label="Committed records only"
+          value=${view.isCommitted}
+          onChange=${(/** @type {boolean} */ isOn) => search({ committed: isOn ? "on" : null })}
+        />
+        <${CheckboxField}
+          label="Decode with the schema registry"
+          value=${view.decodes}
+          onChange=${(/** @type {boolean} */ isOn) => search({ decode: isOn ? null : "off" })}
+        />
+      </div>
     </div>
   </form>`;
 }

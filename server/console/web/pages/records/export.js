@@ -57,6 +57,7 @@ function ExportDialog({ view, onClose }) {
     ["Partition", view.partition || "All"],
     ["From", beginning(view)],
     ["Filters", view.filters.map((filter) => visible(filter)).join(" and ") || "None"],
+    ["Transactions", view.isCommitted ? "Committed, up to the first open one" : "Also aborted"],
     ["Schemas", view.decodes ? "Decoded" : "Not decoded"],
   ];
   return html`<${Dialog} title="Export records" onClose=${onClose} footer=${footer}>

@@ -13,6 +13,7 @@ import { paths, setParams, useRoute } from "../../lib/router.js";
  * @property {string} time Milliseconds since 1970.
  * @property {string[]} filters
  * @property {boolean} decodes
+ * @property {boolean} isCommitted Whether open and aborted transactions are omitted.
  * @property {string} size Records on a page.
  * @property {string} older The cursor of a page that was reached backwards.
  * @property {string} newer The cursor of a page that was reached forwards.
@@ -53,6 +54,7 @@ export function useView(topic) {
     partition: digits("partition") || (mode === "offset" ? "0" : ""),
     filters: (params.get("filter") ?? "").split("\n").filter(Boolean),
     decodes: params.get("decode") !== "off",
+    isCommitted: params.get("committed") === "on",
     size: SIZES.find((size) => size === params.get("size")) ?? DEFAULT_SIZE,
     older: params.get("older") ?? "",
     newer: params.get("newer") ?? "",
@@ -92,8 +94,9 @@ export function decodeFlags(decodes) {
  * @param {RecordsView} view
  * @param {string[]} flags
  */
-function consume({ topic, partition, filters, decodes }, flags) {
+function consume({ topic, partition, filters, decodes, isCommitted }, flags) {
   const chosen = [...flag("partition", partition), ...flag("filter", filters)];
+  if (isCommitted) chosen.push("--isolation-level=read_committed");
   return ["consume", ...flags, ...chosen, ...decodeFlags(decodes), "--", topic];
 }
 
