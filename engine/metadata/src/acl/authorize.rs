@@ -84,6 +84,12 @@ impl fmt::Display for Decision<'_> {
 }
 
 impl<'a> Subject<'a> {
+    /// The principal as Kafka knows it, if that differs: Java reads a name in a UTF-8 properties
+    /// file as Latin-1. A DENY for that spelling holds. An ALLOW could be meant for another user.
+    fn java_spelling(self) -> Option<String> {
+        (!self.principal.is_ascii()).then(|| self.principal.bytes().map(char::from).collect())
+    }
+
     /// The principals and hosts of the ACLs that apply to it, in the order of [`Acls::scopes`].
     fn keys<T: Copy>(self, key: impl Fn(&'a str) -> T) -> [(T, T); 4] {
         let (principal, host) = (key(self.principal), key(self.host));
@@ -93,7 +99,7 @@ impl<'a> Subject<'a> {
 }
 
 impl Acls {
-    /// Decides one operation on one resource, without an allocation.
+    /// Decides one operation on one resource, without an allocation for an ASCII principal.
     #[must_use]
     pub fn authorize(
         &self,
@@ -106,6 +112,25 @@ impl Acls {
         if policy.super_users.contains(subject.principal) {
             return Decision::SuperUser;
         }
+        if let Some(principal) = &subject.java_spelling()
+            && let Decision::Acl(acl) =
+                self.decide(policy, Subject { principal, ..subject }, operation, of, name)
+            && acl.permission == Permission::Deny
+        {
+            return Decision::Acl(acl);
+        }
+        self.decide(policy, subject, operation, of, name)
+    }
+
+    /// The decision of the ACLs for exactly this principal, and for everybody.
+    fn decide(
+        &self,
+        policy: &Policy,
+        subject: Subject<'_>,
+        operation: Operation,
+        of: ResourceType,
+        name: &str,
+    ) -> Decision<'_> {
         let (keys, address) = (subject.keys(Hashed::new), self.address_for_ranges(subject.host));
         let (literal, wildcard) =
             (Pattern::new(of, Literal, name), Pattern::new(of, Literal, WILDCARD));
@@ -151,16 +176,18 @@ impl Acls {
         if self.authorize(policy, subject, operation, of, PROBE).is_allowed() {
             return true;
         }
-        let (keys, address) = (subject.keys(Hashed::new), self.address_for_ranges(subject.host));
+        let (spelling, address) = (subject.java_spelling(), self.address_for_ranges(subject.host));
+        let keyed = |principal| (principal, Subject { principal, ..subject }.keys(Hashed::new));
+        let spellings = [Some(subject.principal), spelling.as_deref()].map(|one| one.map(keyed));
         let denies = |acl: &Acl| acl.permission == Permission::Deny && acl.covers(operation);
         let is_denied = |pattern: Pattern<'_>| {
-            let scopes = keys.iter().zip(self.scopes(pattern).into_iter().flatten());
-            let keys = scopes.filter(|(_, acls)| **acls > 0).map(|(key, _)| *key);
-            let mut rules = keys.flat_map(|(principal, host)| self.rules(pattern, principal, host));
-            rules.any(|entry| denies(&entry.0))
-                || address.is_some_and(|at| {
-                    self.range_rules(at, subject.principal, of, Some(pattern)).any(denies)
-                })
+            spellings.iter().flatten().any(|(name, keys)| {
+                let scopes = keys.iter().zip(self.scopes(pattern).into_iter().flatten());
+                let keys = scopes.filter(|(_, acls)| **acls > 0).map(|(key, _)| *key);
+                let mut rules = keys.flat_map(|(who, host)| self.rules(pattern, who, host));
+                let in_range = |at| self.range_rules(at, name, of, Some(pattern)).any(denies);
+                rules.any(|entry| denies(&entry.0)) || address.is_some_and(in_range)
+            })
         };
         // The ALLOWs come by name, so the prefix that overrides one often overrides the next.
         let mut denied: Option<String> = None;

@@ -61,6 +61,26 @@ fn a_deny_wins_and_only_an_allow_implies_describe() {
 }
 
 #[test]
+fn javas_spelling_of_a_name_denies_and_does_not_allow() {
+    let rows: [(&[&str], bool); 7] = [
+        (&["+ * * READ orders", "- jörg * READ orders"], false),
+        (&["+ * * READ orders", "- jÃ¶rg * READ orders"], false),
+        (&["+ jörg * READ orders", "- jÃ¶rg 10.0.0.0/8 ALL o~"], false),
+        (&["+ * * READ *", "- jÃ¶rg 10.0.0.1 READ *"], false),
+        (&["+ jörg * READ orders", "- jÃ¶rg * WRITE orders"], true),
+        (&["+ * * READ orders", "- jÃ¼rg * READ orders"], true),
+        (&["+ jÃ¶rg * READ orders"], false),
+    ];
+    let (policy, user) = (Policy::default(), Subject { principal: "User:jörg", ..ANN });
+    for (texts, expected) in rows {
+        let acls = acls(texts);
+        let one = acls.authorize(&policy, user, Read, Topic, "orders").is_allowed();
+        let any = acls.authorize_any(&policy, user, Read, Topic);
+        assert_eq!([one, any], [expected; 2], "{texts:?}");
+    }
+}
+
+#[test]
 fn super_users_pass_a_deny_and_others_need_an_acl() {
     let (acls, mut policy) = (acls(&["- * * ALL *"]), Policy::default());
     assert!(!acls.authorize(&policy, ANN, Read, Group, "g").is_allowed());

@@ -11,6 +11,10 @@ const SASL: &str = "SASL_PLAINTEXT://127.0.0.1:0";
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 
 fn log_in(broker: &BrokerProcess, mechanism: &str, user: &str, password: &str) -> Output {
+    ask_as(broker, [mechanism, user, password], "topic list")
+}
+
+fn ask_as(broker: &BrokerProcess, [mechanism, user, password]: [&str; 3], line: &str) -> Output {
     let files = Directory::new();
     let path = files.0.join("client.properties").display().to_string();
     let text = format!(
@@ -18,7 +22,7 @@ fn log_in(broker: &BrokerProcess, mechanism: &str, user: &str, password: &str) -
          sasl.jaas.config={PLAIN} username=\"{user}\" password=\"{password}\";"
     );
     fs::write(&path, text).expect("writable");
-    broker.ask(&["topic", "list", "--command-config", &path])
+    broker.ask(&Vec::from_iter(line.split(' ').chain(["--command-config", &path])))
 }
 
 #[test]
@@ -45,6 +49,33 @@ fn a_password_works_as_utf_8_and_as_java_reads_it() {
     }
     let (_, log) = broker.terminate();
     assert!(log.contains("is not ASCII") && !log.contains("Grün"), "{log}");
+}
+
+#[test]
+fn a_deny_for_the_name_that_kafka_has_read_holds() {
+    let (directory, files) = (Directory::new(), Directory::new());
+    let text = format!(
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
+         super.users=User:admin\nsasl.enabled.mechanisms=PLAIN\n\
+         listener.name.sasl_plaintext.plain.sasl.jaas.config=\
+         {PLAIN} user_admin=\"a\" user_jörg=\"a\" user_jürg=\"a\";"
+    );
+    fs::write(files.0.join("s.properties"), text).expect("writable");
+    let mut command = start_command(&directory, SASL);
+    command.arg("--config").arg(files.0.join("s.properties"));
+    let broker = BrokerProcess::spawn(command);
+    for line in [
+        "topic create payroll",
+        "acl add --operation all --principal User:* --topic payroll",
+        "acl add --deny --operation all --principal User:jÃ¶rg --topic payroll",
+    ] {
+        let output = ask_as(&broker, ["PLAIN", "admin", "a"], line);
+        assert!(output.status.success(), "{output:?}");
+    }
+    for (user, is_allowed) in [("jörg", false), ("jÃ¶rg", false), ("jürg", true)] {
+        let topics = printed(log_in(&broker, "PLAIN", user, "a"));
+        assert_eq!(topics.contains("payroll"), is_allowed, "{user}");
+    }
 }
 
 #[test]
