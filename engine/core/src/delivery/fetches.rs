@@ -127,8 +127,11 @@ impl Delivery {
         // Otherwise it has only passed aborted batches, and the fetch stays at the head.
         if !taken.ranges.is_empty() || fetch.demand.is_met() {
             let pieces = taken.bytes.into_iter().flat_map(|bytes| run.slices(bytes));
-            let acquired =
-                Acquired { pieces: pieces.map(Piece::Memory).collect(), ranges: taken.ranges };
+            let acquired = Acquired {
+                pieces: pieces.map(Piece::Memory).collect(),
+                ranges: taken.ranges,
+                is_pending: false,
+            };
             self.counts.acquired += acquired.records();
             queue.waiters.pop_first();
             self.examine(waiter, Some(Ok(acquired)), cx);
@@ -179,10 +182,12 @@ impl Delivery {
 
     /// Answers a fetch with what it has.
     pub(crate) fn on_cancel(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
-        let Some(fetch) = self.fetches.remove(&call) else { return };
-        for id in fetch.parts.iter().filter_map(|part| part.queue) {
+        let Some(mut fetch) = self.fetches.remove(&call) else { return };
+        for part in &mut fetch.parts {
+            let (Some(id), Ok(acquired)) = (part.queue, &mut part.result) else { continue };
             let Some(queue) = self.queues.get_mut(&id) else { continue };
             queue.waiters.remove(&fetch.serial);
+            acquired.is_pending = queue.is_pending(fetch.serial, part.is_examined);
             if queue.members.is_empty() {
                 self.mark_ready(id);
                 self.due = Some(cx.now.instant);

@@ -234,6 +234,15 @@ impl Queue {
         self.held_since().map(|since| since.plus_ms(OVERDUE_MS))
     }
 
+    /// Whether there may be records that the fetch with this number has had no chance to acquire.
+    pub(super) fn is_pending(&self, serial: u64, is_examined: bool) -> bool {
+        let Some(state) = self.state.as_ref().filter(|state| state.has_stored_start()) else {
+            return self.readable > Offset::ZERO;
+        };
+        (!is_examined || self.validations.hold_on(serial).is_some())
+            && state.next_offset(&self.config).is_some_and(|next| next < self.readable)
+    }
+
     /// Ends what has lasted long enough. Returns the offsets whose locks have expired.
     pub(super) fn on_time(&mut self, now: Instant) -> u64 {
         if self.next_sweep <= now {

@@ -24,6 +24,10 @@ use crate::map::Map;
 /// Milliseconds that an acquisition has at least for loading its state and for reading.
 const ATTEMPT_MS: u64 = 100;
 
+/// Milliseconds that an acquisition has if it would otherwise end empty while records are pending.
+/// Each poll of a worker that polls rarely needs a new validation, and perhaps a load and a read.
+const PENDING_MS: u64 = 2_000;
+
 /// Milliseconds after which a request that has met a handover is repeated.
 const RETRY_MS: u64 = 10;
 
@@ -51,6 +55,8 @@ struct Join {
     reply: ShareReply,
     phase: Phase,
     deadline: Option<Instant>,
+    /// Until when an acquisition may wait for pending records, once.
+    extension: Option<Instant>,
     /// Records and bytes in `reply`.
     acquired: (u64, u64),
     retries: u8,
@@ -62,6 +68,7 @@ struct Owner {
     shard: ShardId,
     indexes: Vec<u32>,
     open: Option<CallId>,
+    is_asked: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,7 +102,8 @@ impl Shares {
         }
         let owners = owners(&call, 0..count as u32, cx);
         let (phase, deadline, acquired) = (Phase::Paused, None, (0, 0));
-        let join = Join { call, owners, reply, phase, deadline, acquired, retries: 0 };
+        let extension = Some(cx.now.instant.plus_ms(PENDING_MS));
+        let join = Join { call, owners, reply, phase, deadline, extension, acquired, retries: 0 };
         self.joins.insert(ticket, join);
         self.begin(ticket, cx);
     }
@@ -157,6 +165,9 @@ impl Shares {
         if join.phase != Phase::Abandoned && join.pause() {
             return self.set_deadline(ticket, Some(cx.now.instant.plus_ms(RETRY_MS)));
         }
+        if join.phase != Phase::Abandoned && join.extend(cx.now.instant) {
+            return self.ask_all(ticket, Phase::Waiting, cx);
+        }
         self.end(ticket, cx);
     }
 
@@ -172,7 +183,7 @@ impl Shares {
     pub(super) fn expire(&mut self, ticket: Ticket, cx: &mut Context<'_>) {
         let Some(join) = self.joins.get_mut(&ticket) else { return };
         let ShareRequest::Acquire(limits) = &mut join.call.request else { return };
-        limits.deadline = None;
+        (limits.deadline, join.extension) = (None, None);
         match join.phase {
             Phase::Trying => {
                 let deadline = join.deadline.min(Some(cx.now.instant.plus_ms(ATTEMPT_MS)));
@@ -243,7 +254,7 @@ impl Join {
             limits.deadline = limits.deadline.filter(|_| self.phase == Phase::Waiting);
         }
         let id = cx.next_call();
-        owner.open = Some(id);
+        (owner.open, owner.is_asked) = (Some(id), true);
         cx.send(owner.shard, Message::Share(id, Box::new(call)));
         id
     }
@@ -306,6 +317,19 @@ impl Join {
             && results.iter().all(Result::is_ok)
     }
 
+    /// Moves the deadline of an acquisition that may have missed records. Returns whether it waits.
+    fn extend(&mut self, now: Instant) -> bool {
+        let (ShareRequest::Acquire(limits), ShareReply::Acquired(results)) =
+            (&mut self.call.request, &self.reply)
+        else {
+            return false;
+        };
+        let is_pending = results.iter().flatten().any(|acquired| acquired.is_pending)
+            || self.owners.iter().any(|owner| !owner.is_asked);
+        limits.deadline = self.extension.take().filter(|_| is_pending);
+        self.may_wait(now) && !self.is_full()
+    }
+
     /// Pauses a request that has met a handover, unless it has records or has tried too often.
     fn pause(&mut self) -> bool {
         let is_moved = match &mut self.reply {
@@ -348,7 +372,12 @@ impl Join {
 fn owners(call: &ShareCall, indexes: impl Iterator<Item = u32>, cx: &Context<'_>) -> Vec<Owner> {
     let (indexes, mut owners) = (Vec::from_iter(indexes), Vec::new());
     for (shard, places) in by_owner(indexes.iter().map(|at| call.partitions[*at as usize]), cx) {
-        let owner = |places| Owner { shard, indexes: select(&indexes, places), open: None };
+        let owner = |places| Owner {
+            shard,
+            indexes: select(&indexes, places),
+            open: None,
+            is_asked: false,
+        };
         owners.extend(places.chunks(PARTS).map(owner));
     }
     owners.sort_unstable_by_key(|owner| owner.indexes[0]);

@@ -100,6 +100,8 @@ pub struct Acquired {
     pub pieces: Vec<Piece>,
     /// The acquired offsets, in order.
     pub ranges: Vec<AcquiredRange>,
+    /// Whether the partition may have records that await the share coordinator or a read.
+    pub is_pending: bool,
 }
 
 impl Acquired {

@@ -38,7 +38,7 @@ pub(crate) async fn acquire(
     let results = ranges.iter_mut().zip(batches).map(|(ranges, batches)| {
         let ranges = ranges.as_mut().map_err(|error| *error)?;
         let pieces = batches.map_err(ShareError::Log)?.pieces;
-        Ok(Acquired { pieces, ranges: mem::take(ranges) })
+        Ok(Acquired { pieces, ranges: mem::take(ranges), is_pending: false })
     });
     let results = results.collect();
     drop(ranges);
@@ -56,7 +56,7 @@ impl Attempt<'_> {
             unreachable!("an acquisition has its own reply");
         };
         let split = |result: Result<Acquired, ShareError>| match result {
-            Ok(Acquired { pieces, ranges }) => {
+            Ok(Acquired { pieces, ranges, .. }) => {
                 (Ok(Fetched { pieces, ..Fetched::default() }), Ok(ranges))
             }
             Err(error) => (Ok(Fetched::default()), Err(error)),

@@ -17,6 +17,7 @@ mod memory;
 mod new_partitions;
 mod persister;
 mod preconditions;
+mod rare_polls;
 mod registration;
 mod replicas;
 mod retries;
