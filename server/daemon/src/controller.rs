@@ -329,7 +329,7 @@ impl Quorum for LocalQuorum {
         let (handle, survey) = (self.handle.clone(), self.survey.clone());
         Box::pin(async move {
             let reports = match status(handle.clone()).await {
-                Some(status) => survey.run(&status).await,
+                Some(status) => survey.run(&status, &handle.controllers().await).await,
                 None => Vec::new(),
             };
             handle.call(connection, Request::AdminWithFeatures(command, reports)).await

@@ -1,4 +1,4 @@
-//! Asks the other voters for their supported features, before a level is changed.
+//! Asks the other controllers for their supported features, before a level is changed.
 
 use std::sync::{Arc, mpsc};
 use std::thread;
@@ -8,6 +8,7 @@ use corelog_client::{ClientError, ClientSecurity, Connection, Options};
 use corelog_core::metadata::image::{Address, Features};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::request::ControllerStatus;
+use corelog_core::quorum::voters::Voter;
 use tokio::sync::{Mutex, oneshot};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -25,9 +26,15 @@ impl VoterSurvey {
         VoterSurvey { listener, security: Arc::new(Mutex::new(security)) }
     }
 
-    /// The features of the voters that respond.
-    pub(crate) async fn run(self, status: &ControllerStatus) -> Vec<(BrokerId, Features)> {
-        let others = status.voters.iter().filter(|voter| voter.id != status.id);
+    /// The features of the controllers that respond.
+    pub(crate) async fn run(
+        self,
+        status: &ControllerStatus,
+        known: &[Voter],
+    ) -> Vec<(BrokerId, Features)> {
+        let votes = |one: &Voter| status.voters.iter().any(|voter| voter.id.node == one.id.node);
+        let all = status.voters.iter().chain(known.iter().filter(|one| !votes(one)));
+        let others = all.filter(|voter| voter.id != status.id);
         let others = others.map(|voter| (voter.id.node, voter.address_on(&self.listener).clone()));
         let (others, (sender, reports)) = (Vec::from_iter(others), oneshot::channel());
         let security = self.security.lock_owned().await;
@@ -45,7 +52,7 @@ fn ask_all(
         let (sender, security) = (sender.clone(), security.clone());
         thread::spawn(move || match ask(&address, &security) {
             Ok(features) => drop(sender.send((id, features))),
-            Err(error) => tracing::debug!("voter {} does not report its features: {error}", id.0),
+            Err(error) => tracing::debug!("node {} does not report its features: {error}", id.0),
         });
     }
     drop(sender);

@@ -34,7 +34,8 @@ pub enum Request {
     AssignDirectories(BrokerId, BrokerEpoch, Vec<(TopicPartition, DirectoryId)>),
     /// A change of topics, configs, quotas or features.
     Admin(Command),
-    /// The same, with the features that other voters have just reported. A higher level needs all.
+    /// The same, with the features that other controllers have just reported. A higher level needs
+    /// a report from every voter.
     AdminWithFeatures(Command, Vec<(BrokerId, Features)>),
     /// ElectLeaders, for these partitions or for all.
     ElectLeaders(Election, Option<Vec<TopicPartition>>),

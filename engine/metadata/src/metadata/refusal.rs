@@ -228,7 +228,7 @@ pub enum FeatureFault {
     Unsupported(RangeInclusive<i16>),
     /// A registered broker supports only these levels.
     Broker(BrokerId, RangeInclusive<i16>),
-    /// A voter supports only these levels.
+    /// A controller supports only these levels.
     Controller(BrokerId, RangeInclusive<i16>),
     /// A voter has not reported its levels.
     SilentVoter(BrokerId),

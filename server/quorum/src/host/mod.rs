@@ -30,7 +30,7 @@ use corelog_core::quorum::forming::QuorumId;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{Refused, Request, Response};
 use corelog_core::quorum::seed::Seed;
-use corelog_core::quorum::voters::{VoterId, VoterSet};
+use corelog_core::quorum::voters::{Voter, VoterId, VoterSet};
 use corelog_security::protocol::SecurityProtocol;
 use directory::{Directory, sibling};
 pub use front::{Front, Peer, Service};
@@ -344,6 +344,11 @@ impl Handle {
         request: Request,
     ) -> Boxed<Result<Response, Refused>> {
         self.0.call(connection, request)
+    }
+
+    /// See [`Client::controllers`].
+    pub fn controllers(&self) -> Boxed<Vec<Voter>> {
+        self.0.controllers()
     }
 
     /// Drops the requests of a connection that the controller has not begun to decide.

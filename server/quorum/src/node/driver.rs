@@ -13,7 +13,7 @@ use openraft::EntryPayload;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 
 use super::input::{Generation, Input, Responder};
-use super::progress::Offsets;
+use super::progress::{Offsets, controllers};
 use super::proposer::Proposal;
 use super::shared::{Shared, View, log};
 use super::{changes, tasks};
@@ -102,6 +102,7 @@ impl<P: Platform> Driver<P> {
         self.update_role();
         match input {
             Input::Wake => {}
+            Input::Controllers(sender) => drop(sender.send(controllers(&self.shared))),
             Input::Event(event) => self.step(event),
             Input::Call(connection, request, responder) => {
                 if matches!((&request, self.role), (Request::DescribeQuorum, Role::Leading(_))) {

@@ -8,6 +8,7 @@ use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::io::{ConnectionId, Event};
 use corelog_core::quorum::request::{Refused, Request, Response};
+use corelog_core::quorum::voters::Voter;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::platform::Boxed;
@@ -23,6 +24,7 @@ pub(super) struct Generation(pub(super) u64);
 pub(super) enum Input {
     Applied(Applied),
     Call(ConnectionId, Request, Responder),
+    Controllers(oneshot::Sender<Vec<Voter>>),
     /// An event that the driver passes on as it is.
     Event(Event),
     BarrierApplied(Generation),
@@ -61,6 +63,13 @@ impl Client {
         let (responder, response) = oneshot::channel();
         self.send(Input::Call(connection, request, responder));
         Box::pin(async { response.await.unwrap_or_else(|_| Err(PeerError::NotController.into())) })
+    }
+
+    /// The controllers that a leader knows: voters, learners, and those that wait to be added.
+    pub fn controllers(&self) -> Boxed<Vec<Voter>> {
+        let (sender, controllers) = oneshot::channel();
+        self.send(Input::Controllers(sender));
+        Box::pin(async { controllers.await.unwrap_or_default() })
     }
 
     /// Tells the controller that a connection has ended, so that it drops its waiting requests.

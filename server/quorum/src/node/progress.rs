@@ -4,10 +4,11 @@ use std::collections::VecDeque;
 
 use corelog_core::id::{Instant, Offset, Timestamp};
 use corelog_core::quorum::request::ReplicaProgress;
+use corelog_core::quorum::voters::Voter;
 use corelog_core::record::BatchHeader;
 
 use super::receive::WAITING_MS;
-use super::shared::Shared;
+use super::shared::{Replication, Shared};
 use crate::platform::Platform;
 
 const UNKNOWN: Offset = Offset(-1);
@@ -54,6 +55,7 @@ impl Offsets {
         let wall = |at: Option<Instant>| {
             at.map_or(Timestamp::NONE, |at| Timestamp(now.wall.0 - now.instant.ms_since(at) as i64))
         };
+        let waiting = waiting(shared, &members);
         let volatile = shared.volatile();
         let of_members = members.iter().map(|member| {
             let caught_up = member.acknowledged.filter(|_| member.has_committed);
@@ -64,13 +66,26 @@ impl Offsets {
                 last_caught_up: wall(caught_up.or(volatile.caught_up.get(&member.id).copied())),
             }
         });
-        let waiting = volatile.waiting.values().filter(|(id, at)| {
-            now.instant.ms_since(*at) < WAITING_MS && members.iter().all(|it| it.id.0 != *id)
-        });
-        let of_waiting = waiting.map(|(id, at)| {
+        let of_waiting = waiting.iter().map(|(one, at)| {
             let (last_contact, last_caught_up) = (wall(Some(*at)), Timestamp::NONE);
-            ReplicaProgress { id: *id, end: UNKNOWN, last_contact, last_caught_up }
+            ReplicaProgress { id: one.id, end: UNKNOWN, last_contact, last_caught_up }
         });
         of_members.chain(of_waiting).collect()
     }
+}
+
+/// The controllers that have asked lately without being members, and when.
+fn waiting<P: Platform>(shared: &Shared<P>, members: &[Replication]) -> Vec<(Voter, Instant)> {
+    let now = shared.instant();
+    let waits = |(one, at): &&(Voter, Instant)| {
+        now.ms_since(*at) < WAITING_MS && members.iter().all(|it| it.id.0 != one.id)
+    };
+    shared.volatile().waiting.values().filter(waits).cloned().collect()
+}
+
+/// The members, and the controllers that wait to become one.
+pub(super) fn controllers<P: Platform>(shared: &Shared<P>) -> Vec<Voter> {
+    let members = shared.replication();
+    let waiting = waiting(shared, &members).into_iter().map(|(one, _)| one);
+    members.iter().filter_map(|it| shared.member(it.id)).chain(waiting).collect()
 }

@@ -88,7 +88,7 @@ fn note_asker<P: Platform>(shared: &Arc<Shared<P>>, asker: Voter) {
     let mut volatile = shared.volatile();
     volatile.waiting.retain(|node, (_, at)| *node != id.0.node && now.ms_since(*at) < WAITING_MS);
     if volatile.waiting.len() < MAX_WAITING {
-        volatile.waiting.insert(id.0.node, (id.0, now));
+        volatile.waiting.insert(id.0.node, (asker, now));
     }
 }
 

@@ -12,7 +12,7 @@ use corelog_core::quorum::forming::{Member, NodeStatus, QuorumId, Stage};
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::notice::Severity;
 use corelog_core::quorum::request::Leader;
-use corelog_core::quorum::voters::{Voter, VoterId, address_on};
+use corelog_core::quorum::voters::{Voter, address_on};
 use openraft::async_runtime::WatchReceiver;
 use openraft::type_config::TypeConfigExt;
 use openraft::{AsyncRuntime, Instant as _, RaftMetrics, ServerState};
@@ -97,7 +97,7 @@ pub(super) struct Volatile {
     /// The requests for its status that this process has responded to.
     pub(super) statuses: u64,
     /// The controllers that have asked lately, without being members.
-    pub(super) waiting: BTreeMap<BrokerId, (VoterId, Instant)>,
+    pub(super) waiting: BTreeMap<BrokerId, (Voter, Instant)>,
     /// When each member last had all committed entries.
     pub(super) caught_up: BTreeMap<NodeId, Instant>,
     /// The members whose address is being verified, and those whose address was explained.

@@ -202,3 +202,23 @@ fn voters_that_restart_at_other_addresses_are_followed() {
         });
     }
 }
+
+#[test]
+fn the_leader_knows_a_controller_that_does_not_vote_while_it_runs() {
+    simulate(async |cluster| {
+        let (leader, [removed, _]) = cluster.formed().await;
+        let knows = async |node: i32| {
+            sleep(6_000).await;
+            let all = cluster.node(leader).client().controllers().await;
+            all.iter().any(|it| it.id.node.0 == node && it.endpoints[0].1 == address(node))
+        };
+        cluster.start(4).await;
+        let removal = VoterChange::Remove(cluster.node(removed).id());
+        assert_eq!(change(&cluster, leader, removal).await, None);
+        for node in [4, removed] {
+            assert!(knows(node).await, "{node} runs");
+            cluster.kill(node);
+            assert!(!knows(node).await, "{node} has stopped");
+        }
+    });
+}

@@ -1,5 +1,5 @@
-//! Feature levels in a cluster. A new level needs the support of every voter and of every
-//! registered broker, fenced or not.
+//! Feature levels in a cluster. A new level needs the support of every voter, every other
+//! running controller and every registered broker, fenced or not.
 
 use std::ops::RangeInclusive;
 
@@ -13,8 +13,9 @@ use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::settings::{KRAFT_LEVEL, MIN_ISR};
 
-/// The other voters, each with the features that it has reported for this decision. Registrations
-/// would not do: a voter registers only when it leads, and may run another release since.
+/// The other controllers, each with the features that it has reported for this decision; `None`
+/// for a silent voter. Registrations would not do: a controller registers only when it leads, and
+/// may run another release since.
 pub(crate) type VoterFeatures<'a> = [(BrokerId, Option<&'a Features>)];
 
 /// The lowest `metadata.version` with the versions of the records that a controller writes.

@@ -96,11 +96,12 @@ impl Leadership {
         reports: &[(BrokerId, Features)],
         cx: &mut Context<'_>,
     ) -> Result<Response, Refused> {
-        let reported = |id| reports.iter().find(|(from, _)| *from == id).map(|(_, all)| all);
         let others = cx.node.voters.iter().filter(|voter| voter.id != cx.node.own.id);
-        let voters = Vec::from_iter(others.map(|voter| (voter.id.node, reported(voter.id.node))));
+        let silent = others.filter(|voter| reports.iter().all(|(id, _)| *id != voter.id.node));
+        let reported = reports.iter().map(|(id, features)| (*id, Some(features)));
+        let controllers = Vec::from_iter(reported.chain(silent.map(|one| (one.id.node, None))));
         self.decide(cx, |draft, _| {
-            Ok(Response::Admin(admin::decide_among(draft, command, &voters)))
+            Ok(Response::Admin(admin::decide_among(draft, command, &controllers)))
         })
     }
 }

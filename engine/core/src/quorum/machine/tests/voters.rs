@@ -143,13 +143,15 @@ fn the_description_lists_each_node_once_and_forgets_silent_observers() {
 fn a_higher_feature_level_needs_a_report_from_every_voter() {
     use crate::metadata::command::{FeatureUpdate, Mode, Outcome};
     use crate::metadata::refusal::FeatureFault::{Controller, SilentVoter};
-    // The update; the highest level that voters 8 and 9 report; and the fault.
+    // The update; the highest level that voters 8 and 9 and non-voter 10 report; and the fault.
     for (name, level, highest, expected) in [
-        ("share.version", 1, [Some(1), Some(1)], None),
-        ("share.version", 1, [Some(1), Some(0)], Some(Controller(BrokerId(9), 0..=0))),
-        ("share.version", 1, [None, Some(1)], Some(SilentVoter(BrokerId(8)))),
-        ("group.version", 1, [None, None], None),
-        ("group.version", 0, [None, None], None),
+        ("share.version", 1, [Some(1), Some(1), None], None),
+        ("share.version", 1, [Some(1), Some(1), Some(1)], None),
+        ("share.version", 1, [Some(1), Some(1), Some(0)], Some(Controller(BrokerId(10), 0..=0))),
+        ("share.version", 1, [Some(1), Some(0), None], Some(Controller(BrokerId(9), 0..=0))),
+        ("share.version", 1, [None, Some(1), Some(1)], Some(SilentVoter(BrokerId(8)))),
+        ("group.version", 1, [None; 3], None),
+        ("group.version", 0, [None; 3], None),
     ] {
         let seed = Seed::new_cluster(&settings(), &[("share.version".to_owned(), 0)], Timestamp(1));
         let mut rig = Rig::seeded(seed.expect("a seed"), settings());
@@ -159,7 +161,7 @@ fn a_higher_feature_level_needs_a_report_from_every_voter() {
         rig.step(Event::Voters(voter_set(&[own, 8, 9])));
         let report =
             |(id, max): (i32, Option<i16>)| Some((BrokerId(id), vec![(name.into(), 0..=max?)]));
-        let reports = [8, 9].into_iter().zip(highest).filter_map(report).collect();
+        let reports = [8, 9, 10].into_iter().zip(highest).filter_map(report).collect();
         let update = FeatureUpdate { name: name.to_owned(), level, is_downgrade: level == 0 };
         let command = Command::UpdateFeatures(vec![update], Mode::Apply);
         let response = rig.call(Request::AdminWithFeatures(command, reports));
