@@ -154,6 +154,17 @@ impl Message {
         seal(out)
     }
 
+    /// A request for the status that exceeds a jumbo frame. Every release skips its client id.
+    pub(crate) fn large_probe() -> Bytes {
+        const PADDING: u16 = 10_000;
+        let mut out = BytesMut::new();
+        ((API_KEY, VERSION), 0_i32).put(&mut out);
+        out.put_u16(PADDING);
+        out.put_bytes(b' ', PADDING.into());
+        Message::Status(None).put(&mut out);
+        seal(out)
+    }
+
     /// The node id under which a request is sent. Entries are not decoded.
     pub(crate) fn sender(frame: &Bytes) -> Option<BrokerId> {
         if let Some(envelope) = Envelope::peek(frame.clone()) {

@@ -106,6 +106,17 @@ pub(crate) async fn ask_status<P: Platform>(
     Ok(status)
 }
 
+/// Whether a large request gets neither a response nor an error in time.
+pub(crate) async fn drops_large_requests<P: Platform>(
+    platform: &P,
+    address: &Address,
+    limit: Duration,
+) -> bool {
+    let exchange =
+        async { platform.connect(address).await?.exchange(Message::large_probe()).await };
+    within::<P::Runtime, _>(limit, exchange).await.is_none()
+}
+
 /// Asks the leader to make this node a voter. The change goes on after the time limit.
 pub(crate) async fn ask_to_join<P: Platform>(
     platform: &P,
@@ -129,9 +140,15 @@ pub(crate) struct Peers {
     warned: Mutex<BTreeMap<NodeId, (Timestamp, bool)>>,
     /// Alive while a request for a vote is in flight to a peer.
     ballots: Mutex<BTreeMap<NodeId, Weak<()>>>,
+    /// A term in which this node sends nothing, so that the others elect.
+    silent_term: Mutex<Option<u64>>,
 }
 
 impl Peers {
+    pub(crate) fn set_silent_term(&self, term: Option<u64>) {
+        *lock(&self.silent_term) = term;
+    }
+
     pub(crate) fn moved(&self, id: NodeId) -> Option<Endpoints> {
         lock(&self.moved).get(&id).cloned()
     }
@@ -213,6 +230,9 @@ pub(crate) struct Client<P> {
 impl<P: Platform> Client<P> {
     /// Sends a request for which the peer must store so many bytes.
     async fn call(&mut self, rpc: Rpc, bytes: usize) -> Result<Reply, Unreachable<Config<P>>> {
+        if *lock(&self.peers.silent_term) == Some(rpc.vote().leader_id.term) {
+            return Err(Unreachable::from_string("this leader yields"));
+        }
         let to = self.envelope.to;
         let moved = self.peers.moved(to);
         let address = address_on(moved.as_ref().unwrap_or(&self.endpoints), &self.listener).clone();

@@ -2,6 +2,7 @@
 //!
 //! - `input`, `startup`, `shared`: the driver's queue; the state of all tasks
 //! - `moves`, `changes`, `watch`: members' addresses; voter changes; the leadership
+//! - `large_packets`: the end of a leadership whose entries reach no majority
 //! - `restart`, `rejoin`: the return of a voter whose disk may be rolled back, or is lost
 //! - `member`, `survey`, `receive`: joining and founding; the search for a leader; peers' requests
 //! - `proposer`, `tasks`, `progress`, `driver`: the core's controller and its effects
@@ -9,6 +10,7 @@
 mod changes;
 mod driver;
 mod input;
+mod large_packets;
 mod member;
 mod moves;
 mod progress;
@@ -88,6 +90,7 @@ impl<P: Platform> Node<P> {
         shared.spawn(proposer::run(shared.clone(), queue));
         shared.spawn(survey::run(shared.clone()));
         shared.spawn(survey::report_rivals(shared.clone()));
+        shared.spawn(large_packets::watch(shared.clone()));
         shared.spawn(moves::report(shared.clone()));
         shared.spawn(survey::resolve_new_voters(shared.clone()));
         shared.spawn(restart::refuse_clone(shared.clone()));

@@ -44,6 +44,8 @@ pub(super) struct World {
     disks: BTreeMap<i32, MemoryDisk>,
     /// Nodes that neither send nor receive.
     pub(super) silent: BTreeSet<i32>,
+    /// Nodes that neither send nor receive a request of more than 1,000 bytes.
+    pub(super) small_mtu: BTreeSet<i32>,
     /// Nodes to which every other node seems to refuse new connections.
     pub(super) firewalled: BTreeSet<i32>,
     pub(super) failures: Vec<(i32, QuorumError)>,
@@ -68,6 +70,10 @@ impl Connection for Link {
     fn exchange(&mut self, frame: Bytes) -> Exchange<'_> {
         Box::pin(async move {
             self.cluster.travel(self.ends).await;
+            let is_limited = self.ends.iter().any(|it| self.cluster.world().small_mtu.contains(it));
+            if is_limited && frame.len() > 1_000 {
+                std::future::pending::<()>().await;
+            }
             let response = self.peer.receive(self.id, frame).await;
             self.cluster.travel(self.ends).await;
             response.ok_or_else(|| NetworkError::Other("connection reset".into()))

@@ -4,6 +4,7 @@ mod cluster;
 pub(crate) mod disk;
 mod elections;
 mod faults;
+mod large_packets;
 mod messages;
 mod restarts;
 mod voters;
