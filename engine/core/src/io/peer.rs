@@ -293,6 +293,20 @@ pub struct SnapshotFetch {
     pub max_bytes: u32,
 }
 
+impl SnapshotFetch {
+    /// Names one batch of the log in place of a snapshot, by a negative epoch. Apache's controllers
+    /// and earlier releases find no such snapshot.
+    pub(crate) fn batch_after(last: EpochEnd) -> SnapshotId {
+        SnapshotId { end: last.end, epoch: LeaderEpoch(!last.epoch.0) }
+    }
+
+    /// The end of the observer's log, if the request is for the next batch.
+    pub(crate) fn log_end(&self) -> Option<EpochEnd> {
+        let SnapshotId { end, epoch } = self.snapshot;
+        (epoch.0 < 0).then_some(EpochEnd { epoch: LeaderEpoch(!epoch.0), end })
+    }
+}
+
 /// The result of a [`SnapshotFetch`].
 #[derive(Clone, Debug)]
 pub struct SnapshotPiece {

@@ -7,12 +7,12 @@ use bytes::Bytes;
 
 use crate::file::SnapshotId;
 use crate::id::{EffectId, Instant, Offset};
-use crate::io::cluster::ClusterSettings;
+use crate::io::cluster::{ClusterSettings, has_corelog_controllers};
 use crate::io::context::Context;
 use crate::io::notice::observer::{ObserverFailure, ObserverNotice};
 use crate::io::peer::{
     Channel, MetadataFetch, MetadataFetched, PeerError, PeerFailure, PeerRequest, PeerResponse,
-    QuorumLeader, SnapshotFetch,
+    QuorumLeader, SnapshotFetch, SnapshotPiece,
 };
 use crate::log::EpochEnd;
 use crate::metadata::Image;
@@ -20,6 +20,7 @@ use crate::metadata::image::Address;
 use crate::metadata::record::DirectoryId;
 use crate::observer::buffer::Buffer;
 use crate::observer::download::Download;
+use crate::observer::pieces::{PIECE_BYTES, Pieces};
 use crate::observer::quorum::Quorum;
 
 /// Bytes of one response from the log: as many NoOps as the buffer takes.
@@ -49,6 +50,7 @@ pub(super) struct Fetcher {
     pub(super) quorum: Quorum,
     pub(super) buffer: Buffer,
     download: Option<Download>,
+    pieces: Option<Pieces>,
     /// The high watermark of the latest response that had one; `None` again after a snapshot.
     high_watermark: Option<Offset>,
     request: Option<(EffectId, Address)>,
@@ -72,6 +74,7 @@ impl Fetcher {
             directory,
             buffer: Buffer::new(end),
             download: None,
+            pieces: None,
             high_watermark: None,
             request: None,
             pause: None,
@@ -138,17 +141,18 @@ impl Fetcher {
         let timeout_ms = self.settings.pace(image).fetch_timeout_ms;
         // Other channels wait until the leader is confirmed.
         let wait_ms = self.quorum.active().map_or(0, |_| MAX_WAIT_MS.min(timeout_ms / 4) as u32);
-        let request = match &self.download {
+        let to = self.quorum.target().clone();
+        let batch = self.pieces.as_ref().and_then(|pieces| pieces.batch_at(&to));
+        let request = match batch.or(self.download.as_ref()) {
             None => PeerRequest::FetchMetadata(self.fetch(wait_ms, LOG_BYTES)),
             Some(download) => PeerRequest::FetchSnapshot(SnapshotFetch {
                 epoch: self.quorum.epoch(),
                 snapshot: download.id,
                 position: download.position(),
                 directory: self.directory,
-                max_bytes: SNAPSHOT_BYTES,
+                max_bytes: if batch.is_some() { PIECE_BYTES } else { SNAPSHOT_BYTES },
             }),
         };
-        let to = self.quorum.target().clone();
         // One timeout may be a silent leader's. More mean that the response needs longer.
         let doublings = self.timeouts.get(&to).map_or(0, |count| count - 1);
         (to, timeout_ms << doublings.min(MAX_DOUBLINGS), request)
@@ -172,17 +176,28 @@ impl Fetcher {
         image: &Image,
         now: Instant,
     ) -> Result<Option<ObserverNotice>, ObserverFailure> {
+        let pieces = self.pieces.take_if(|pieces| pieces.batch_at(&from).is_some());
         match &response {
-            Err(PeerFailure::TimedOut) => *self.timeouts.entry(from.clone()).or_default() += 1,
+            Err(PeerFailure::TimedOut) => {
+                let count = self.timeouts.entry(from.clone()).or_default();
+                *count += 1;
+                let was_of_log = pieces.is_none() && self.download.is_none();
+                if *count > 1 && was_of_log && has_corelog_controllers(image) {
+                    self.pieces = Some(Pieces::new(from.clone(), &self.buffer));
+                }
+            }
             Err(PeerFailure::Unreachable(_)) => _ = self.timeouts.remove(&from),
             Ok(PeerResponse::FetchMetadata(_, Ok(MetadataFetched::Records(..)))) => {
                 self.timeouts.clear();
             }
             _ => {}
         }
-        let (leader, result) = match response {
-            Ok(response) => self.take(response),
-            Err(failure) => (None, Err(Setback::Retry(failure))),
+        let (leader, result) = match (response, pieces) {
+            (Ok(PeerResponse::FetchSnapshot(leader, result)), Some(pieces)) => {
+                (Some(leader), self.take_piece(pieces, result))
+            }
+            (Ok(response), _) => self.take(response),
+            (Err(failure), _) => (None, Err(Setback::Retry(failure))),
         };
         self.pause = Some(now.plus_ms(self.settings.quorum_backoff_ms.max(1)));
         let notice = match result {
@@ -215,7 +230,21 @@ impl Fetcher {
         }
     }
 
+    fn take_piece(
+        &mut self,
+        pieces: Pieces,
+        result: Result<SnapshotPiece, PeerError>,
+    ) -> Result<(), Setback> {
+        self.pieces = match result {
+            Ok(piece) => pieces.add(piece, &mut self.buffer).map_err(malformed)?,
+            Err(PeerError::SnapshotNotFound) => None,
+            Err(error) => return Err(Setback::Retry(PeerFailure::Refused(error))),
+        };
+        Ok(())
+    }
+
     fn take_fetched(&mut self, fetched: MetadataFetched) -> Result<(), Setback> {
+        self.pieces = None;
         let committed = self.buffer.committed_end();
         match fetched {
             MetadataFetched::Records(high_watermark, records) => {

@@ -13,6 +13,7 @@
 mod buffer;
 mod download;
 mod fetcher;
+mod pieces;
 mod quorum;
 pub(crate) mod refetch;
 pub(crate) mod retry;

@@ -166,16 +166,31 @@ impl Log {
         fetch: &SnapshotFetch,
         now: Instant,
     ) -> Result<SnapshotPiece, PeerError> {
+        if let Some(last) = fetch.log_end() {
+            return piece_of(self.batch_after(last).ok_or(PeerError::SnapshotNotFound)?, fetch);
+        }
         let mut files = self.newest.iter_mut().chain(&mut self.replaced);
         let file = files.find(|file| file.id == fetch.snapshot);
         let file = file.ok_or(PeerError::SnapshotNotFound)?;
-        let (size, position) = (file.bytes.len() as u64, fetch.position);
-        if position >= size {
-            return Err(PeerError::PositionOutOfRange);
-        }
+        let piece = piece_of(&file.bytes, fetch)?;
         file.in_use_until = now.plus_ms(DOWNLOAD_IDLE_MS);
-        let rest = file.bytes.slice(position as usize..);
-        let len = rest.len().min(MAX_RESPONSE_BYTES).min(fetch.max_bytes as usize);
-        Ok(SnapshotPiece { size, position, bytes: rest.slice(..len) })
+        Ok(piece)
     }
+
+    /// The batch that continues an observer's log.
+    fn batch_after(&self, last: EpochEnd) -> Option<&Bytes> {
+        let at = self.count_below(last.end);
+        let before = at.checked_sub(1).map_or(self.start(), |index| self.batches[index].end);
+        self.batches.get(at).filter(|_| before == last).map(|batch| &batch.bytes)
+    }
+}
+
+fn piece_of(bytes: &Bytes, fetch: &SnapshotFetch) -> Result<SnapshotPiece, PeerError> {
+    let (size, position) = (bytes.len() as u64, fetch.position);
+    if position >= size {
+        return Err(PeerError::PositionOutOfRange);
+    }
+    let rest = bytes.slice(position as usize..);
+    let len = rest.len().min(MAX_RESPONSE_BYTES).min(fetch.max_bytes as usize);
+    Ok(SnapshotPiece { size, position, bytes: rest.slice(..len) })
 }

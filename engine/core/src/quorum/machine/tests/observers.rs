@@ -207,3 +207,22 @@ fn an_installed_snapshot_wins_over_an_own_one_in_flight() {
     rig.fail_over();
     assert_eq!(found(rig.fetch(rig.fetch_at(own.end, own.epoch))), Found::Snapshot(id));
 }
+
+#[test]
+fn only_the_batch_that_continues_a_log_is_served_in_pieces() {
+    let mut rig = Rig::active(settings());
+    rig.fail_over();
+    let served = [(7, 1), (10, 2), (11, 2)];
+    for row in served.into_iter().chain([(0, 0), (-1, 0), (9, 2), (11, 3), (14, 4), (99, 4)]) {
+        let (end, epoch) = (Offset(row.0), LeaderEpoch(row.1));
+        let id = SnapshotFetch::batch_after(EpochEnd { epoch, end });
+        if !served.contains(&row) {
+            assert_eq!(rig.piece(id, 0), Err(PeerError::SnapshotNotFound), "{row:?}");
+            continue;
+        }
+        let pieces = Vec::from_iter((0..).step_by(100).map_while(|at| rig.piece(id, at).ok()));
+        let fetched = rig.fetch(MetadataFetch { max_bytes: 1, ..rig.fetch_at(end, epoch) });
+        let Ok(MetadataFetched::Records(_, whole)) = fetched else { panic!("{fetched:?}") };
+        assert_eq!(pieces.concat(), whole, "{row:?}");
+    }
+}
