@@ -1,4 +1,4 @@
-"""Links between brokers that break in part, while clients and the quorum reach every node."""
+"""Links between brokers that break in part, while clients and heartbeats reach every node."""
 
 import contextlib
 import functools
@@ -21,8 +21,11 @@ TOPIC = "linked"
 RECORD_BYTES = 4000
 # No leader shrinks an ISR by itself within a test, and preferred elections are frequent.
 SETTINGS = {"replica.lag.time.max.ms": 120_000, "leader.imbalance.check.interval.seconds": 1}
+# A leader is alone in its ISR before its links are reported.
+EARLY_SHRINK = {"replica.lag.time.max.ms": 1500}
 # Longer than a link's probation and the next preferred election.
 WATCH_S = 15
+LARGE = "meta length > 1000"
 # Breaks links around a node, and returns the links to heal.
 Fault = Callable[[list[Node], Node], list[Link]]
 
@@ -44,6 +47,29 @@ def large_packets(nodes: list[Node], node: Node) -> list[Link]:
     match = f"tcp sport != {{ {ports} }} tcp dport != {{ {ports} }} meta length > 1200"
     for one in nodes:
         link(one).cut(hosts(nodes, node) if one is node else [node.host], match, None)
+    return [link(one) for one in nodes]
+
+
+def small_mtu(nodes: list[Node], node: Node) -> list[Link]:
+    """Large packets of the quorum and of the metadata are dropped too."""
+    for one in nodes:
+        link(one).cut(hosts(nodes, node) if one is node else [node.host], LARGE, None)
+    return [link(one) for one in nodes]
+
+
+def one_by_one(stage: Stage, nodes: list[Node], node: Node) -> list[Link]:
+    """The node's first follower has left the ISR when the second reports, as on a busy machine."""
+    def await_removal(follower: Node, leader: Node) -> None:
+        with contextlib.suppress(NotYet):
+            write_each(stage)
+        led, = (one for one in partitions(leader, TOPIC) if one.replicas[0] == leader.id)
+        require(follower.id not in led.isr, led.describe())
+
+    first, second = (one for one in nodes if one is not node)
+    for follower, leader in (first, node), (node, second):
+        link(follower).cut([leader.host], f"tcp sport {leader.port} {LARGE}", None)
+        until(functools.partial(await_removal, follower, leader))
+    link(second).cut([node.host], f"tcp sport {node.port} {LARGE}", None)
     return [link(one) for one in nodes]
 
 
@@ -74,6 +100,7 @@ def survive(fault: Fault, node_id: int, stage: Stage) -> None:
     leaders = until(write)
     say(f"writes continue after {time.monotonic() - started:.1f} s, with the leaders {leaders}")
     assert fault is ring or node_id not in leaders, leaders
+    stage.admin.await_partitions(TOPIC, lambda one: one.leader == leaders[one.index])
     for _ in range(WATCH_S):
         time.sleep(1)
         assert until(write) == leaders, "a leadership has moved again"
@@ -85,8 +112,31 @@ def survive(fault: Fault, node_id: int, stage: Stage) -> None:
     await_health(stage)
 
 
+def survive_one_by_one(stage: Stage) -> None:
+    survive(functools.partial(one_by_one, stage), 1, stage)
+
+
+def survive_small_mtu(leads_quorum: bool, stage: Stage) -> None:
+    # With so many partitions, the controller's decision does not fit a small packet.
+    stage.admin.create("wide", SPREAD_REPLICAS * 20, min_insync_replicas=2)
+    stage.admin.settle()
+    active = stage.admin.active_controller()
+    node = next(one for one in stage.cluster.brokers if (one is active) == leads_quorum)
+    survive(small_mtu, node.id, stage)
+
+
 def run(report: Report, options: Options) -> None:
     with Stage(report, options, "combined/half-broken", is_loaded=False, settings=SETTINGS,
                **ARRANGEMENTS["combined"]) as stage:
         for node_id, fault in enumerate((blocked_port, large_packets, ring), 1):
             stage.test(fault.__name__.replace("_", "-"), functools.partial(survive, fault, node_id))
+    # Each has a new cluster, since every relapse doubles the probation of a link.
+    for name, test, settings in (
+        ("one-by-one", survive_one_by_one, SETTINGS),
+        ("early-shrink", functools.partial(survive, large_packets, 1), SETTINGS | EARLY_SHRINK),
+        ("mtu-of-standby", functools.partial(survive_small_mtu, False), SETTINGS),
+        ("mtu-of-controller", functools.partial(survive_small_mtu, True), SETTINGS),
+    ):
+        with Stage(report, options, "combined/half-broken", is_loaded=False, settings=settings,
+                   **ARRANGEMENTS["combined"]) as stage:
+            stage.test(name, test)

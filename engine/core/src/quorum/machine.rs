@@ -189,12 +189,16 @@ fn resign(leadership: &mut Option<Leadership>, cx: &mut Context<'_>) {
 
 fn commit(leadership: &mut Option<Leadership>, bytes: Bytes, cx: &mut Context<'_>) {
     let node = &mut *cx.node;
+    let mut has_shrunk = false;
     let replayed = batch::first(&bytes).and_then(|(header, batch)| {
         if header.base_offset != node.log.end().end {
             // An earlier proposal was refused, and this one was decided on top of it.
             return Ok(None);
         }
-        batch::load(Arc::make_mut(&mut node.image), &header, batch).map(|()| Some(header))
+        batch::load_inspecting(Arc::make_mut(&mut node.image), &header, batch, |image, record| {
+            has_shrunk |= node.shrinks.note(image, record, header.max_timestamp);
+        })?;
+        Ok(Some(header))
     });
     match replayed {
         Ok(None) => {}
@@ -202,6 +206,9 @@ fn commit(leadership: &mut Option<Leadership>, bytes: Bytes, cx: &mut Context<'_
             node.log.append(&header, bytes.clone());
             node.last_commit = cx.now.instant;
             node.probes.follow(&node.image, cx.now.instant);
+            if let Some(leadership) = leadership.as_mut().filter(|_| has_shrunk) {
+                leadership.on_shrunk(cx.now.instant);
+            }
             // Another leader's batch can precede the news of its election.
             if leadership.as_mut().is_some_and(|leadership| !leadership.on_committed(&bytes, cx)) {
                 resign(leadership, cx);

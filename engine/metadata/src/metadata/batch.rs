@@ -51,7 +51,7 @@ pub fn load(image: &mut Image, header: &BatchHeader, batch: &[u8]) -> Result<(),
 }
 
 /// The same, showing `inspect` each record with the image before it.
-pub(super) fn load_inspecting(
+pub fn load_inspecting(
     image: &mut Image,
     header: &BatchHeader,
     batch: &[u8],

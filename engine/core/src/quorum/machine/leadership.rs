@@ -271,7 +271,7 @@ impl Leadership {
     fn run(&mut self, task: Task, cx: &mut Context<'_>) {
         let has_more = match task {
             Task::Drain => self.write(cx, |draft| partitions::balance_leaders(draft, false)),
-            Task::HandOverUnfit => self.write(cx, partitions::hand_over_unfit),
+            Task::HandOverUnfit => self.hand_over_unfit(cx),
             Task::Balance => self.write(cx, |draft| partitions::balance_leaders(draft, true)),
             Task::ElectUncleanly => self.write(cx, partitions::elect_uncleanly),
             Task::RemoveTokens => {

@@ -13,6 +13,7 @@ use crate::metadata::Image;
 use crate::metadata::record::BrokerId;
 use crate::quorum::io::Effect;
 use crate::quorum::notice::ControllerNotice;
+use crate::quorum::partitions::Shrinks;
 use crate::quorum::request::{ControllerCounters, Leader, Refused, Request, Response};
 use crate::quorum::settings::ControllerSettings;
 use crate::quorum::voters::{Voter, VoterSet};
@@ -34,6 +35,7 @@ pub(super) struct Node {
     last_leader: Option<(LeaderEpoch, BrokerId)>,
     pub(super) last_commit: Instant,
     pub(super) probes: Probes,
+    pub(super) shrinks: Shrinks,
     /// Whether an [`Effect::ChangeVoters`] is in flight.
     pub(super) is_changing_voters: bool,
     pub(super) counters: ControllerCounters,
@@ -60,6 +62,7 @@ impl Node {
             last_leader: None,
             last_commit: Instant::default(),
             probes: Probes::default(),
+            shrinks: Shrinks::default(),
             is_changing_voters: false,
             counters: ControllerCounters::default(),
             leaderless_since: None,

@@ -3,21 +3,29 @@
 
 use std::cmp::Reverse;
 
+use crate::id::Timestamp;
 use crate::metadata::record::BrokerId;
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::ChangeCause;
+use crate::quorum::partitions::brokers::is_active;
 use crate::quorum::partitions::builder::{Leadership, Target, without};
 use crate::quorum::partitions::elections::bounded;
 use crate::quorum::partitions::planner::{Partition, Plan, Planner};
+use crate::quorum::partitions::shrinks::Shrinks;
 use crate::quorum::partitions::writer::write_all;
 
 /// Changes a bounded number of partitions. Returns whether more remain.
-pub fn hand_over_unfit(draft: &mut Draft<'_>) -> bool {
+pub fn hand_over_unfit(draft: &mut Draft<'_>, shrinks: &Shrinks, now: Timestamp) -> bool {
     let mut has_more = false;
     for cause in [ChangeCause::BrokenLinks, ChangeCause::Declined] {
-        let plan = if cause == ChangeCause::Declined { replace_declining } else { avoid_cuts };
         let planner = Planner::new(draft);
-        let plans = Partition::all(planner.image).filter_map(|one| plan(&planner, &one));
+        let plans = Partition::all(planner.image).filter_map(|one| match cause {
+            ChangeCause::Declined => replace_declining(&planner, &one),
+            _ => avoid_cuts(&planner, &one).or_else(|| {
+                let has_left = |id| shrinks.has_left((one.id(), id), planner.image, now);
+                replace_isolated(&planner, &one, has_left)
+            }),
+        });
         let (plans, is_partial) = bounded(plans);
         write_all(draft, cause, plans);
         has_more |= is_partial;
@@ -39,11 +47,7 @@ fn avoid_cuts(planner: &Planner<'_>, partition: &Partition<'_>) -> Option<Plan> 
     if cut_off.is_empty() {
         return None;
     }
-    let plan = |leader: BrokerId, isr: &[BrokerId]| {
-        let (target, others) = (Target { isr, ..Target::of(state) }, without(isr, &[leader]));
-        let plan = planner.plan_excluding(partition, target, &others);
-        plan.filter(|plan| plan.built.leadership == Leadership::Clean)
-    };
+    let plan = |leader: BrokerId, isr: &[BrokerId]| elect(planner, partition, leader, isr);
     let reaching = |to| Vec::from_iter(members().filter(|id| fitness.reaches(*id, to)));
     let min_isr = planner.min_isr(partition);
     let current = members().filter(|id| !fitness.is_stalled(*id, state.leader)).count();
@@ -66,4 +70,45 @@ fn avoid_cuts(planner: &Planner<'_>, partition: &Partition<'_>) -> Option<Plan> 
     // An ISR below its minimum takes no writes either, and has fewer candidates.
     let rest = without(state.isr, &cut_off);
     handover.or_else(|| (current >= min_isr).then(|| plan(state.leader, &rest))?)
+}
+
+/// Replaces a leader that too few replicas reach for its ISR to have the minimum. The ISR may have
+/// shrunk before all links were reported, so the replicas outside the ISR count too.
+fn replace_isolated(
+    planner: &Planner<'_>,
+    partition: &Partition<'_>,
+    has_lately_left: impl Fn(BrokerId) -> bool,
+) -> Option<Plan> {
+    let (fitness, state) = (planner.fitness, &partition.state);
+    state.replicas.iter().find(|id| fitness.is_cut(**id, state.leader))?;
+    let active = || state.replicas.iter().copied().filter(|id| is_active(planner.image, *id));
+    let min_isr = planner.min_isr(partition);
+    if active().filter(|id| !fitness.is_cut(*id, state.leader)).count() >= min_isr {
+        return None;
+    }
+    let reaching = |to: BrokerId| active().filter(|id| fitness.reaches(*id, to)).count();
+    let mut successors = without(state.isr, &[state.leader]);
+    successors.extend(state.eligible_leaders.iter().filter(|id| has_lately_left(**id)));
+    successors.retain(|id| reaching(*id) >= min_isr);
+    let turn = partition.index.0 as usize % successors.len().max(1);
+    successors.rotate_left(turn);
+    successors.sort_by_key(|id| {
+        (!state.isr.contains(id), Reverse(reaching(*id)), planner.handicap(partition, *id))
+    });
+    successors.into_iter().find_map(|id| match state.isr.contains(&id) {
+        true => elect(planner, partition, id, state.isr),
+        false => elect(planner, partition, id, &[id]),
+    })
+}
+
+/// The change to this leader and ISR, if the leader is able to lead.
+fn elect(
+    planner: &Planner<'_>,
+    partition: &Partition<'_>,
+    leader: BrokerId,
+    isr: &[BrokerId],
+) -> Option<Plan> {
+    let target = Target { isr, ..Target::of(&partition.state) };
+    let plan = planner.plan_excluding(partition, target, &without(isr, &[leader]));
+    plan.filter(|plan| plan.built.leadership == Leadership::Clean)
 }

@@ -5,6 +5,7 @@
 //!
 //! - [`builder`]: the change record of one partition, equal to Kafka's
 //! - `brokers`: each broker's fitness for replicas and leaderships
+//! - `shrinks`: the eligible replicas that have lately left a live ISR
 //! - `planner`: the builder's inputs from the image, and the rules that Kafka does not have
 //! - `writer`: writes changes into the draft, and counts and logs them
 //! - `comparison`, `departure`, `elections`, `handover`, `isr`, `reassignment`: the operations
@@ -18,6 +19,7 @@ mod handover;
 mod isr;
 mod planner;
 mod reassignment;
+mod shrinks;
 mod writer;
 
 #[cfg(test)]
@@ -33,6 +35,7 @@ pub use handover::hand_over_unfit;
 pub use isr::{alter_isr, assign_directory};
 pub use planner::has_elr;
 pub use reassignment::reassign;
+pub use shrinks::Shrinks;
 
 /// The feature of eligible leader replicas (KIP-966).
 pub const ELR_VERSION: &str = "eligible.leader.replicas.version";

@@ -1,7 +1,7 @@
 //! Keeps the brokers' sessions in step with the decisions about them.
 
 use super::{Condition, Leadership};
-use crate::id::{BrokerEpoch, CallId};
+use crate::id::{BrokerEpoch, CallId, Instant};
 use crate::io::peer::{Heartbeat, HeartbeatReply};
 use crate::metadata::image::{Address, RegisteredBroker};
 use crate::metadata::record::BrokerId;
@@ -12,6 +12,7 @@ use crate::quorum::machine::registration::{self, registered};
 use crate::quorum::machine::sessions::timeout_ms;
 use crate::quorum::machine::tasks::Task;
 use crate::quorum::notice::{BrokerNotice, ControllerNotice};
+use crate::quorum::partitions;
 use crate::quorum::request::{BrokerRegistration, Refused, Response};
 
 impl Leadership {
@@ -81,6 +82,20 @@ impl Leadership {
                 self.tasks.on_fitness(has_unfit, self.pipeline.image(), cx.settings, now);
             }
         }
+    }
+
+    /// A committed batch has moved replicas from an ISR into the ELR.
+    pub(in crate::quorum::machine) fn on_shrunk(&mut self, now: Instant) {
+        if self.fitness.reports().has_work() {
+            self.tasks.schedule(Task::HandOverUnfit, now);
+        }
+    }
+
+    pub(super) fn hand_over_unfit(&mut self, cx: &mut Context<'_>) -> Option<bool> {
+        let (shrinks, now) = (std::mem::take(&mut cx.node.shrinks), cx.now.wall);
+        let has_more = self.write(cx, |draft| partitions::hand_over_unfit(draft, &shrinks, now));
+        cx.node.shrinks = shrinks;
+        has_more
     }
 
     /// The response shows only the broker's own state, so it waits only for decisions about that.

@@ -1,7 +1,9 @@
 //! Brokers decline leaderships, and report broken links and their memory for replicas.
 
 use super::*;
+use crate::io::peer::IsrChange;
 use crate::metadata::name::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use crate::metadata::record::LeaderRecovery;
 use crate::quorum::request::Reassignments;
 
 /// Pairs of a follower and the broker that it cannot reach.
@@ -62,6 +64,72 @@ fn broken_links_change_a_partition_at_most_once() {
         for ms in [1_500, 25_000] {
             report(&mut rig, ms, &[1, 2, 3], &[], cuts);
             assert_eq!(rig.partition(), (leader, isr.to_vec(), vec![]), "{name}");
+            assert!(rig.end() <= before.plus(1), "{name}");
+        }
+    }
+}
+
+#[test]
+fn a_leader_whose_links_are_reported_one_by_one_yields_once() {
+    const BOTH: Cuts = &[(2, 1), (3, 1), (1, 2), (1, 3)];
+    let rows: [(&str, &[i32], Cuts, i32); 4] = [
+        ("both links", &[1, 2, 3], BOTH, 3),
+        ("the removed follower is down", &[1, 3], BOTH, 1),
+        ("it reaches nobody", &[1, 2, 3], &[(2, 1), (3, 1), (1, 3), (2, 3)], 1),
+        ("it reaches the leader again", &[1, 2, 3], &[(3, 1), (1, 3)], 1),
+    ];
+    for (name, running, cuts, leader) in rows {
+        let mut rig = Rig::cluster(settings());
+        report(&mut rig, 5_000, &[1, 2, 3], &[], &[(2, 1)]);
+        report(&mut rig, 10_000, running, &[], &[(2, 1)]);
+        assert_eq!(rig.partition(), (1, vec![1, 3], vec![]), "{name}");
+        let before = rig.end();
+        for ms in [1_500, 25_000] {
+            report(&mut rig, ms, running, &[], cuts);
+            assert_eq!(rig.partition(), (leader, vec![1, 3], vec![]), "{name}");
+            assert!(rig.end() <= before.plus(1), "{name}");
+        }
+    }
+}
+
+/// Broker 1 removes its followers from the ISR, because they lag.
+fn shrink(rig: &mut Rig) {
+    let epochs = rig.image().partition(PARTITION).expect("the partition exists").epochs;
+    let (id, epoch) = (BrokerId(1), rig.broker_epoch(1));
+    let change = IsrChange {
+        partition: PARTITION,
+        leader_epoch: epochs.leader,
+        partition_epoch: epochs.partition,
+        isr: vec![(id, epoch)],
+        recovery: LeaderRecovery::Recovered,
+    };
+    rig.call(Request::AlterPartition(id, epoch, vec![change])).expect("the epoch is current");
+    assert_eq!(rig.partition(), (1, vec![1], vec![2, 3]));
+}
+
+fn restart(rig: &mut Rig, id: i32) {
+    let previous_epoch = Some(rig.broker_epoch(id));
+    rig.join(BrokerRegistration { previous_epoch, ..registration(id, 2) });
+}
+
+#[test]
+fn a_leader_that_has_shrunk_its_isr_before_the_reports_yields_to_a_running_replica() {
+    type Meanwhile = fn(&mut Rig);
+    let rows: [(&str, Meanwhile, i32, [i32; 2]); 5] = [
+        ("at once", |_| {}, 2, [1, 3]),
+        ("under the next controller", Rig::fail_over, 2, [1, 3]),
+        ("one restart", |rig| restart(rig, 2), 3, [1, 2]),
+        ("two restarts", |rig| (2..=3).for_each(|id| restart(rig, id)), 1, [2, 3]),
+        ("much later", |rig| rig.run(61_000, &[1, 2, 3]), 1, [2, 3]),
+    ];
+    for (name, meanwhile, leader, eligible) in rows {
+        let mut rig = Rig::cluster(settings());
+        shrink(&mut rig);
+        meanwhile(&mut rig);
+        let before = rig.end();
+        for ms in [4_000, 25_000] {
+            report(&mut rig, ms, &[1, 2, 3], &[], &[(2, 1), (3, 1), (1, 2), (1, 3)]);
+            assert_eq!(rig.partition(), (leader, vec![leader], eligible.to_vec()), "{name}");
             assert!(rig.end() <= before.plus(1), "{name}");
         }
     }
