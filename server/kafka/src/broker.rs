@@ -86,7 +86,7 @@ impl Broker {
 
     /// A topic with its parsed settings.
     pub(crate) fn known_topic(&self, topic: &Arc<Topic>) -> Rc<KnownTopic> {
-        self.topics.get(&self.live.get(&self.shard), topic)
+        self.topics.get(&self.live.get(&self.shard), topic, || self.image().topic_count())
     }
 
     /// Whether the controllers are other processes.

@@ -23,6 +23,10 @@ use corelog_config::topic::{self, Cleanup, Timestamps, TopicConfig};
 /// Topics in the cache.
 const CACHED: usize = 10_000;
 
+/// The cache is also emptied at so many entries beyond twice the existing topics: most entries are
+/// then of deleted topics, and keep the states of their partitions in memory.
+const SLACK: usize = 16;
+
 /// A topic with its parsed settings.
 pub(crate) struct KnownTopic {
     pub(crate) topic: Arc<Topic>,
@@ -121,8 +125,13 @@ impl TopicCache {
         TopicCache { config: config.into(), known: RefCell::new(HashMap::new()) }
     }
 
-    /// The topic with its parsed settings.
-    pub(crate) fn get(&self, config: &Arc<Config>, topic: &Arc<Topic>) -> Rc<KnownTopic> {
+    /// The topic with its parsed settings. `existing` counts the cluster's topics.
+    pub(crate) fn get(
+        &self,
+        config: &Arc<Config>,
+        topic: &Arc<Topic>,
+        existing: impl FnOnce() -> usize,
+    ) -> Rc<KnownTopic> {
         let mut known = self.known.borrow_mut();
         if !Arc::ptr_eq(&self.config.borrow(), config) {
             self.config.replace(config.clone());
@@ -131,7 +140,7 @@ impl TopicCache {
         if let Some(found) = known.get(&topic.id).filter(|k| Arc::ptr_eq(&k.topic, topic)) {
             return found.clone();
         }
-        if known.len() >= CACHED {
+        if known.len() >= CACHED.min(2 * existing() + SLACK) {
             known.clear();
         }
         let (config, _) = TopicConfig::restore(config, &topic.configs);
@@ -145,6 +154,8 @@ impl TopicCache {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use corelog_config::load::{Flags, Mode, Sources, UnknownNames, load};
+    use corelog_config::machine::Machine;
     use corelog_core::id::LeaderEpoch;
     use corelog_core::metadata::record::{BrokerId, LeaderRecovery, PartitionRecord, Record};
 
@@ -178,5 +189,26 @@ pub(crate) mod tests {
             }
         }
         image
+    }
+
+    #[test]
+    fn the_cache_keeps_existing_topics_and_few_deleted_ones() {
+        let sources = Sources {
+            mode: Mode::Production,
+            file: None,
+            environment: vec![("KAFKA_LOG_DIRS".to_owned(), "/data".to_owned())],
+            flags: Flags::default(),
+            host_name: "host".to_owned(),
+            machine: Machine::default(),
+            unknown: UnknownNames::Ignored,
+        };
+        let config = Arc::new(load(&sources).expect("a valid configuration").config);
+        let names = Vec::from_iter((0..100).map(|number| format!("topic-{number}")));
+        let image = image_of(&Vec::from_iter(names.iter().map(|name| (&**name, 1))));
+        for (existing, kept) in [(100, 100..=100), (1, 1..=2 + SLACK)] {
+            let cache = TopicCache::new(config.clone());
+            image.topics().for_each(|topic| drop(cache.get(&config, topic, || existing)));
+            assert!(kept.contains(&cache.known.borrow().len()), "{existing} topics exist");
+        }
     }
 }
