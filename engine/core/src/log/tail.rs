@@ -26,6 +26,9 @@ const LARGEST_WHEN_SHORT: usize = 64 << 10;
 /// much as comes in this time.
 const BUSY_MS: u64 = 1000;
 
+/// Room for a small multiple of so many batch starts is not worth freeing.
+const FEW_STARTS: usize = 16;
+
 /// Whether there is memory for slabs that may stay half empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Growth {
@@ -284,7 +287,7 @@ impl Tail {
     /// Lets go of all slabs; says how much memory came free.
     pub(crate) fn clear(&mut self) -> usize {
         self.chunks.clear();
-        self.starts.clear();
+        self.starts = VecDeque::new();
         std::mem::take(&mut self.memory)
     }
 
@@ -299,6 +302,10 @@ impl Tail {
         let keep = self.chunks.front().map_or(chunk.end(), |next| next.start);
         let gone = self.starts.partition_point(|start| start.position < keep);
         self.starts.drain(..gone);
+        // No budget counts this list, and each log may once have had the whole tail.
+        if self.starts.capacity() > 8 * self.starts.len().max(FEW_STARTS) {
+            self.starts.shrink_to(2 * self.starts.len());
+        }
         self.memory -= chunk.slab.capacity();
         if self.chunks.is_empty() {
             let end = chunk.end();
@@ -362,6 +369,14 @@ mod tests {
         assert_eq!(at(tail.last_start_to(position(300))), Some((2, 300)));
         assert_eq!(at(tail.first_start_from(position(101))), Some((2, 300)));
         assert_eq!(at(tail.first_start_from(position(301))), None);
+    }
+
+    #[test]
+    fn batch_starts_are_freed_with_their_slabs() {
+        let (mut evicted, mut cleared) = (filled(&[100; 2_000]), filled(&[100; 2_000]));
+        while evicted.evict_front(position(200_000)).is_some() {}
+        cleared.clear();
+        assert_eq!((evicted.starts.capacity(), cleared.starts.capacity()), (0, 0));
     }
 
     #[test]
