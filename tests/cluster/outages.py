@@ -67,7 +67,7 @@ def await_full(stage: Stage, free: int) -> None:
         time.sleep(0.5)
     endure(stage, "disk_full")
     for node in stage.admin.running():
-        await_finding(stage, "disk_full", str(node.data), "free or add disk space, delete topics")
+        await_finding(stage, "disk_full", str(node.data), "free or add disk space")
     _, findings = ask_status(stage.cluster)
     assert findings[0]["kind"] == "disk_full", findings
     assert not any("start" in one["remedy"].split() for one in findings), findings
@@ -88,6 +88,7 @@ def disks_at_reserve(stage: Stage) -> None:
     await_health(stage)
     stage.workload.await_progress()
     await_full(stage, RESERVED - 2 * MIB)
+    await_finding(stage, "disk_full", remedy="delete topics")
     corelog(stage, "topic delete bulk")
     stage.workload.await_progress()
     await_health(stage)

@@ -26,12 +26,15 @@ from .launch import ARRANGEMENTS
 from .machine import Disk
 from .nodes import CorelogNode, Node, kill_together
 from .operating import ask, corelog
+from .queues import Queue
 from .quorum import CLUSTER, UNHEALTHY, await_health
 from .scenarios import expect_numbers, send, send_all
 from .stage import Options, Stage
 from .voters import standby
 from .watch import ask_status
 
+ONE_REPLICA = {"offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1,
+               "transaction.state.log.min.isr": 1}
 SETTINGS = {"log.cleaner.backoff.ms": 200, "log.retention.check.interval.ms": 1000}
 # How long a transaction may outlive the longest timeout.
 LATE_TRANSACTION_S = 300
@@ -298,6 +301,42 @@ def hanging_transaction(stage: Stage) -> None:
         expect_numbers(stage, topic, [1])
 
 
+def delayed_letters(stage: Stage) -> None:
+    """The only replica of the dead-letter topic is down."""
+    node = stage.cluster.broker(3)
+    queue = Queue(stage.admin, kinds=["librdkafka"], has_letters=True)
+    assert queue.letters
+    stage.admin.reassign(queue.letters, [(node.id,)] * 3)
+    with contextlib.closing(queue):
+        queue.start()
+        queue.await_progress()
+        node.stop()
+        await_finding(stage, "dead_letters_delayed", queue.letters, "give that topic a leader")
+        node.start()
+        await_health(stage)
+        queue.await_progress()
+        queue.check_letters()
+
+
+def failed_coordinator(stage: Stage) -> None:
+    """The only copy of a committed offset is damaged."""
+    node, reset = stage.cluster.broker(1), "group reset harmed --topic read --to earliest"
+    stage.expect_errors(node, "__consumer_offsets")
+    stage.admin.create("read", [(1,)])
+    for _ in range(100):
+        corelog(stage, reset)
+    node.stop()
+    segment, = (one for one in node.data.glob("topics/*/*/*.log") if b"harmed" in one.read_bytes())
+    with open(segment, "r+b") as file:
+        file.seek(file.read().index(b"harmed"))
+        file.write(b"w")
+    node.start()
+    await_finding(stage, "coordinator_failed", "__consumer_offsets", "the partition's damage")
+    corelog(stage, f"{printed_command(await_finding(stage, 'segment_damaged'))} --yes")
+    await_health(stage)
+    corelog(stage, reset)
+
+
 def throttles(stage: Stage) -> None:
     corelog(stage, f"config set broker all {THROTTLE}")
     corelog(stage, printed_command(await_finding(stage, "throttle")).replace("ID|", ""))
@@ -311,14 +350,15 @@ def run(report: Report, options: Options) -> None:
     loaded = (failed_journal, hung_disk, offline_replica, waiting_election, unregistered_broker,
               cut_off_broker, kept_tombstones, throttles, failed_directory)
     # The workload's topics would be moved or elected too, or find no room.
-    idle = (unclean_election, racks, replica_memory)
+    idle = (unclean_election, racks, replica_memory, delayed_letters)
     for name, bodies in (("combined/remedies", loaded), ("combined/remedies/idle", idle)):
         with Stage(report, options, name, is_loaded=bodies is loaded, is_light=True,
                    settings=SETTINGS, **ARRANGEMENTS["combined"]) as stage:
             for body in bodies:
                 stage.test(body.__name__.replace("_", "-"), body)
     with Stage(report, options, "combined/remedies/single", is_loaded=False, make=SingleNode,
-               settings=SETTINGS, **ARRANGEMENTS["combined"]) as stage:
+               settings=SETTINGS | ONE_REPLICA, **ARRANGEMENTS["combined"]) as stage:
+        stage.test("failed-coordinator", failed_coordinator, is_checked=False)
         stage.test("hanging-transaction", hanging_transaction, is_checked=False)
     with Stage(report, options, "java-leads/remedies", is_loaded=False,
                **ARRANGEMENTS["java-leads"]) as stage:

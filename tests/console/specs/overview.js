@@ -99,17 +99,19 @@ test.long("a user sees only what the rights allow", async () => {
   await eventually(names, ["open"]);
 });
 
-test.long("a full disk and a hot core are notes that lead to their node", async () => {
+test.long("a low disk and a hot core are notes that lead to their node", async () => {
   const page = await open("/", { on: await single() });
   // A test can neither fill the machine's disk nor count on a spare core, so it edits the answers.
   const advice = JSON.stringify(["core 4 is hot, at 95%: spread the keys of `t`"]);
+  const problem = "broker 1 has only 1 KiB left";
+  const low = JSON.stringify([{ kind: "disk_low", is_fault: false, node: 1, problem, remedy: "" }]);
   await page.route("**/api/command", async (route) => {
     const response = await route.fetch();
-    const body = (await response.text()).replace(/"free_bytes":\d+/g, '"free_bytes":1024');
+    const body = (await response.text()).replace('"findings":[]', `"findings":${low}`);
     await route.fulfill({ response, body: body.replace('"advice":[]', `"advice":${advice}`) });
   });
   await page.reload();
-  await see(page, "2 notes below", "has only 1 KiB free", "core 4 is hot", "Spread the keys of t");
+  await see(page, "2 notes below", "has only 1 KiB left", "core 4 is hot", "Spread the keys of t");
   const links = page.getByRole("list", { name: "Findings" }).getByRole("link");
   const targets = await links.evaluateAll((all) => all.map((link) => link.search));
   assert.deepEqual(targets, ["?id=1&tab=disks", "?id=1&tab=cores"]);

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;
 
+use crate::coordinate::delayed_letters::DelayedLetters;
 use crate::coordinate::outbox::{Item, Outbox, Results};
+use crate::finding::Findings;
 use crate::id::{CallId, EffectId, Instant, Offset, PartitionIndex, TopicPartition};
 use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
@@ -42,6 +44,7 @@ pub(crate) struct DeadLetterWriter {
     reported: Vec<(Arc<str>, mem::Discriminant<DeadLetterFault>, Instant)>,
     /// Records that were written, and records that were given up.
     counts: (u64, u64),
+    delayed: DelayedLetters,
 }
 
 #[derive(Debug)]
@@ -105,8 +108,15 @@ impl DeadLetterWriter {
         settings: ShareSettings,
         cluster: Option<Arc<ClusterSettings>>,
     ) -> DeadLetterWriter {
-        let (writes, reported, counts) = Default::default();
-        DeadLetterWriter { settings, writes, outbox: Outbox::new(cluster), reported, counts }
+        let (writes, reported, counts, delayed) = Default::default();
+        DeadLetterWriter {
+            settings,
+            writes,
+            outbox: Outbox::new(cluster),
+            reported,
+            counts,
+            delayed,
+        }
     }
 
     /// Takes dead letters. The call is answered `true` when they are written or given up, and
@@ -257,6 +267,7 @@ impl DeadLetterWriter {
                 return answer(call, false, cx);
             }
         }
+        self.delayed.on_written(&write.letters.config.topic, write.letters.key.partition);
         if refused > 0 {
             self.counts.1 += refused;
             self.report(&write.letters, DeadLetterFault::Refused, cx);
@@ -266,6 +277,9 @@ impl DeadLetterWriter {
 
     fn report(&mut self, letters: &DeadLetters, fault: DeadLetterFault, cx: &mut Context<'_>) {
         let (now, topic, kind) = (cx.now.instant, &letters.config.topic, mem::discriminant(&fault));
+        if matches!(fault, DeadLetterFault::Delayed(_) | DeadLetterFault::ToBeCreated) {
+            self.delayed.on_failed(topic, letters.key.partition, now);
+        }
         self.reported.retain(|(.., until)| *until > now);
         if self.reported.iter().any(|(name, reported, _)| name == topic && *reported == kind) {
             return;
@@ -278,6 +292,10 @@ impl DeadLetterWriter {
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         self.outbox.next_deadline()
+    }
+
+    pub(crate) fn add_findings(&self, findings: &mut Findings, now: Instant) {
+        self.delayed.add_findings(findings, now);
     }
 
     /// Calls that are not answered.

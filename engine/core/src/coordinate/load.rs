@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use bytes::BytesMut;
 
 use crate::coordinate::{Coordinator, Coordinators, Pending, Refusal, Stage, refuse};
+use crate::finding::{Finding, Findings};
 use crate::id::{CallId, EffectId, Now, Offset};
 use crate::io::context::Context;
 use crate::io::effect::{Notice, ReadFile};
@@ -252,6 +253,17 @@ impl<C: Coordinator> Coordinators<C> {
         let output = host.coordinator.loaded(cx.now);
         self.follow(slot, output, partitions, cx);
         self.attend(slot, partitions, cx);
+    }
+
+    /// Names the partitions whose loads have failed several times in a row.
+    pub(crate) fn add_findings(&self, findings: &mut Findings) {
+        let failing = self.retry_ms.iter().filter(|(_, wait_ms)| **wait_ms == RETRY_MS.1);
+        for host in failing.filter_map(|(slot, _)| self.hosts.get(slot)) {
+            let problem = "the coordinator cannot load this partition, and refuses its clients";
+            let remedy = "follow the finding about the partition's damage, if there is one; else \
+                          the broker's log names the record that cannot be read";
+            findings.add(Finding::fault("coordinator_failed", problem, remedy).of(host.partition));
+        }
     }
 
     fn not_loaded(&mut self, slot: LogSlot, why: &str, cx: &mut Context<'_>) {

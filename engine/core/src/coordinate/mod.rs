@@ -20,6 +20,7 @@
 mod backlog;
 mod coordinator;
 mod dead_letters;
+mod delayed_letters;
 mod elsewhere;
 mod groups;
 mod high_watermarks;

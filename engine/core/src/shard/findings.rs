@@ -14,6 +14,10 @@ impl Shard {
         tombstones::add_findings(self.partitions.storage(), &cx.placement, &mut findings);
         storage::add_findings(self.partitions.storage(), &cx.placement, &mut findings);
         self.watch.iter().for_each(|watch| watch.findings(&mut findings));
+        self.groups.add_findings(&mut findings);
+        self.transactions.add_findings(&mut findings);
+        self.share_states.add_findings(&mut findings);
+        self.dead_letters.add_findings(&mut findings, cx.now.instant);
         self.repairs.add_findings(&mut findings, cx);
         self.lanes.revival().add_findings(&mut findings);
         self.lanes.add_findings(&mut findings, cx.shard);

@@ -66,16 +66,19 @@ impl Monitor {
 /// The path is unknown until the broker has started.
 fn disk_full(directory: Option<&Path>, shortage: Shortage) -> Finding {
     let path = directory.unwrap_or(Path::new("a data directory")).display();
-    let why = match shortage.evidence {
-        Evidence::Measured => {
-            format!("the free space has fallen to the reserve of {} MiB", shortage.kept_back >> 20)
-        }
-        Evidence::ByWrite => "a write has failed for lack of space or quota".to_owned(),
+    let (why, remedy) = match shortage.evidence {
+        Evidence::Measured => (
+            format!("the free space has fallen to the reserve of {} MiB", shortage.kept_back >> 20),
+            "free or add disk space; while some of the reserve is left, you can also delete topics \
+             or records, or lower retention.ms; writes then resume by themselves",
+        ),
+        // The deletion of a topic needs a write too.
+        Evidence::ByWrite => (
+            "a write has failed for lack of space or quota".to_owned(),
+            "free or add disk space: remove other programs' files, or enlarge the disk or the \
+             quota; writes then resume by themselves",
+        ),
     };
-    Finding::fault(
-        DISK_FULL,
-        format!("the disk of {path} is full, and producers are refused: {why}"),
-        "free or add disk space, delete topics or records, or lower retention.ms or \
-         retention.bytes; writes then resume without a restart",
-    )
+    let problem = format!("the disk of {path} is full, and producers are refused: {why}");
+    Finding::fault(DISK_FULL, problem, remedy)
 }

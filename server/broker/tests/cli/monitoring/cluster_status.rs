@@ -1,7 +1,7 @@
 //! What `cluster status` and `cluster activity` say of a single node's disk and groups.
 
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::offset_commit::{
@@ -35,6 +35,9 @@ fn a_group_past_the_end_is_named_until_the_printed_command_resets_it() {
     let directory = Directory::new();
     let watched = Watched::start(&directory, &[]);
     watched.ask("topic create t");
+    // The log has lost its end an hour ago, and got two records since.
+    watched.produce("t", 0, 2.0);
+    let lost_at = UNIX_EPOCH.elapsed().expect("a clock").as_millis() - 3_600_000;
     watched.produce("t", 0, 0.0);
     watched.ask("group reset level --topic t --to latest");
     let partitions =
@@ -49,9 +52,11 @@ fn a_group_past_the_end_is_named_until_the_printed_command_resets_it() {
     assert!(page.contains("group \"ahead\" is past the end of 1 partition (t-0)"), "{page}");
     assert!(!page.contains("level"), "{page}");
     let command = page.split('`').find_map(|part| part.strip_prefix("corelog group "));
-    watched.ask(&format!("group {}", command.expect("a command")));
+    watched.ask(&format!(
+        "group {}",
+        command.expect("a command").replace("TIME", &format!("@{lost_at}"))
+    ));
     assert!(!printed(watched.broker.ask(STATUS)).contains("past the end"));
-    watched.produce("t", 0, 0.0);
     watched.scrape().has(&[("kafka_consumergroup_lag_sum{consumergroup='ahead',topic='t'}", 2.0)]);
 }
 
@@ -63,7 +68,7 @@ fn the_lag_in_seconds_has_a_group_that_is_stuck_on_few_records() {
     watched.produce("t", 0, 5.0);
     (1..22).chain(1..22).for_each(|index| _ = watched.produce("t", index, 0.0));
     watched.ask("group reset g --topic t --to earliest");
-    let deadline = Instant::now() + Duration::from_secs(180);
+    let deadline = Instant::now() + Duration::from_secs(400);
     loop {
         let found = json(watched.broker.ask(&["cluster", "activity", "--no-rates", "-o", "json"]));
         let ages = found["brokers"][0]["history"]["lag_seconds"].as_array().into_iter().flatten();

@@ -121,7 +121,7 @@ fn no_majority(survey: &Survey, evidence: String) -> Finding {
          the quorum from a survivor"
             .to_owned()
     } else {
-        "start the missing voters".to_owned()
+        "start the missing voters; docs/failures.md covers voters that are lost for good".to_owned()
     };
     let problem = format!("the quorum has no majority: {evidence}; {EFFECT}");
     Finding::fault("no_majority", problem, remedy)

@@ -18,7 +18,10 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     for (id, _, report) in survey.reports() {
         for directory in &report.disks.directories {
             // The broker's own finding names a disk that is full already.
-            let left = low_space(directory).filter(|left| *left > 0 || !is_full(survey, id));
+            let named = format!(" {} ", directory.path);
+            let mut full = report.disks.findings.iter().filter(|one| one.kind == DISK_FULL);
+            let left =
+                low_space(directory).filter(|_| !full.any(|one| one.problem.contains(&named)));
             findings.extend(left.map(|left| {
                 let (left, path) = (size(left), &directory.path);
                 let problem =

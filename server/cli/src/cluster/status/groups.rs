@@ -109,9 +109,8 @@ fn of_group(
     let is_plain = group.starts_with(|first: char| first != '-')
         && group.chars().all(|one| one.is_ascii_alphanumeric() || "._-".contains(one));
     let remedy = format!(
-        "stop the group's consumers, and reset each such partition: `corelog group reset {} \
-         --topic {topic} --partition {index} --to {end}`; to read the records written since the \
-         log lost its end, give --to that time",
+        "stop the group's consumers, and reset each such partition to the time at which its log \
+         lost its end: `corelog group reset {} --topic {topic} --partition {index} --to TIME`",
         if is_plain { group } else { "GROUP" }
     );
     Some(Finding::note(KIND, problem, remedy))
@@ -131,8 +130,8 @@ mod tests {
         for (group, index, offset, expected) in [
             ("g", 0, 5, None),
             ("g", 1, 6, None),
-            ("g", 0, 6, Some("corelog group reset g --topic t --partition 0 --to 5")),
-            ("a; b", 0, 6, Some("corelog group reset GROUP --topic t --partition 0 --to 5")),
+            ("g", 0, 6, Some("corelog group reset g --topic t --partition 0 --to TIME")),
+            ("a; b", 0, 6, Some("corelog group reset GROUP --topic t --partition 0 --to TIME")),
         ] {
             let found = judged(&[(group.to_owned(), vec![((0, index), offset)])].into());
             assert_eq!(found.first().and_then(|one| one.remedy.split('`').nth(1)), expected);
