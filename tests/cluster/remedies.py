@@ -13,11 +13,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from confluent_kafka import Producer
+from confluent_kafka import Consumer, Producer
 from report import Report
 
 from . import machine
-from .admin import PATIENCE_S, require, until
+from .admin import GROUP, PATIENCE_S, require, until
 from .client import client_settings
 from .faults import hosts
 from .growing import SingleNode
@@ -318,6 +318,16 @@ def delayed_letters(stage: Stage) -> None:
         queue.check_letters()
 
 
+def missing_internal_topic(stage: Stage) -> None:
+    with misconfigured(stage.cluster.broker(1), "offsets.topic.replication.factor", 3):
+        consumer = Consumer(client_settings(stage.cluster, "early") | {"group.id": "early"})
+        consumer.subscribe(["any"])
+        await_finding(stage, "internal_topic_missing", "__consumer_offsets", "lower the")
+    stage.admin.coordinator("early", GROUP)
+    consumer.close()
+    await_health(stage)
+
+
 def failed_coordinator(stage: Stage) -> None:
     """The only copy of a committed offset is damaged."""
     node, reset = stage.cluster.broker(1), "group reset harmed --topic read --to earliest"
@@ -332,7 +342,7 @@ def failed_coordinator(stage: Stage) -> None:
         file.write(b"w")
     node.start()
     await_finding(stage, "coordinator_failed", "__consumer_offsets", "the partition's damage")
-    corelog(stage, f"{printed_command(await_finding(stage, 'segment_damaged'))} --yes")
+    corelog(stage, printed_command(await_finding(stage, "segment_damaged")))
     await_health(stage)
     corelog(stage, reset)
 
@@ -358,6 +368,7 @@ def run(report: Report, options: Options) -> None:
                 stage.test(body.__name__.replace("_", "-"), body)
     with Stage(report, options, "combined/remedies/single", is_loaded=False, make=SingleNode,
                settings=SETTINGS | ONE_REPLICA, **ARRANGEMENTS["combined"]) as stage:
+        stage.test("missing-internal-topic", missing_internal_topic, is_checked=False)
         stage.test("failed-coordinator", failed_coordinator, is_checked=False)
         stage.test("hanging-transaction", hanging_transaction, is_checked=False)
     with Stage(report, options, "java-leads/remedies", is_loaded=False,

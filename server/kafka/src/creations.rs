@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
+use corelog_core::finding::{Finding, Findings};
 use corelog_core::id::Instant;
+use corelog_core::metadata::{Image, name};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::{CreatableTopic, CreatableTopicResult};
 
@@ -14,14 +16,23 @@ const IN_FLIGHT_MS: u64 = 10_000;
 /// Topics that are in flight or paused. Further ones wait for the client's retry.
 const MOST: usize = 5_000;
 
-/// For each topic, the time before which it is not requested again. Shared by all shards.
+/// Refusals of an internal topic are a fault once they have gone on for so many milliseconds, and
+/// until no client has asked for as long. A new cluster refuses until its brokers have registered.
+const LASTING_MS: u64 = 20_000;
+
+/// Shared by all shards.
 #[derive(Default)]
-pub(crate) struct Creations(Mutex<BTreeMap<String, Instant>>);
+pub(crate) struct Creations {
+    /// For each topic, the time before which it is not requested again.
+    held: Mutex<BTreeMap<String, Instant>>,
+    /// The first and the last refusal of each internal topic that has too few brokers.
+    refused: Mutex<BTreeMap<String, (Instant, Instant)>>,
+}
 
 impl Creations {
     /// Keeps the topics that may be requested now, and notes them as in flight.
     pub(crate) fn begin(&self, now: Instant, topics: &mut Vec<CreatableTopic>) {
-        let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         held.retain(|_, until| *until > now);
         topics.retain(|topic| {
             let is_free = held.len() < MOST && !held.contains_key(&*topic.name);
@@ -35,11 +46,31 @@ impl Creations {
     /// Notes the controller's response. A topic that it has created may be deleted and requested
     /// again at once.
     pub(crate) fn end(&self, now: Instant, results: &[CreatableTopicResult]) {
-        let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         for result in results {
             let pause_ms = if result.error_code == ErrorCode::None { 0 } else { PAUSE_MS };
             if let Some(until) = held.get_mut(&*result.name) {
                 *until = now.plus_ms(pause_ms);
+            }
+            let lacks_brokers = result.error_code == ErrorCode::InvalidReplicationFactor;
+            if lacks_brokers && name::is_internal(&result.name) {
+                let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+                refused.retain(|_, (_, last)| now < last.plus_ms(LASTING_MS));
+                refused.entry(result.name.to_string()).or_insert((now, now)).1 = now;
+            }
+        }
+    }
+
+    /// Names the internal topics that clients keep waiting for.
+    pub(crate) fn add_findings(&self, now: Instant, image: &Image, findings: &mut Findings) {
+        let refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        for (topic, (first, last)) in refused.iter() {
+            let is_lasting = *last >= first.plus_ms(LASTING_MS) && now < last.plus_ms(LASTING_MS);
+            if is_lasting && image.topic(topic).is_none() {
+                let problem = format!("clients wait for {topic}, which has too few brokers");
+                let remedy = "start more brokers, or lower the replication factor in the setting \
+                              that the broker's log names";
+                findings.add(Finding::fault("internal_topic_missing", problem, remedy));
             }
         }
     }

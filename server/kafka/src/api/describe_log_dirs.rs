@@ -91,7 +91,8 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
     if request.include_findings {
         let monitor = broker.monitor.clone();
         found = monitor.shard_findings().await;
-        let of_shards = found.findings;
+        let mut of_shards = found.findings;
+        broker.creations.add_findings(broker.shard.instant(), &broker.image(), &mut of_shards);
         found.findings = broker.shard.offload(move || monitor.with_file_findings(of_shards)).await;
     }
     let report = match request.activity {
