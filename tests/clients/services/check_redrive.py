@@ -82,7 +82,8 @@ def values(node, name, first):
 def redrive(node, name, *flags, sent=0, **skipped):
     """Expects these counts, and returns the names of the skipped letters."""
     done = node.attempt("group", "redrive", name, *flags, "-o", "json")
-    assert done.stdout and done.returncode == int("refused" in skipped), done
+    fails = bool({"refused", "mismatched"} & skipped.keys()) and "--dry-run" not in flags
+    assert done.stdout and done.returncode == int(fails), done
     report = json.loads(done.stdout)
     counts = {reason: report[reason] for reason in REASONS if report.get(reason)}
     expect((report["sent"].get(name, 0), counts), (sent, skipped), f"a redrive of {name} {flags}")
@@ -171,6 +172,23 @@ def check_made_up_letters_send_nothing_and_hide_nothing(site):
     reject(node, name, 1)
     redrive(node, name, sent=1)
     expect(values(node, name, 0), ["a", "b", "b"], "the records")
+    node.cli("topic", "delete-records", name, "--before", "end")
+    write(node, f"dlq.{name}", [kafka_letter(name, 2, "forged")])
+    redrive(node, name, mismatched=1)
+
+
+def check_progress_past_the_end_repeats_nothing(site):
+    node = single(site)
+    name = new_queue(node, "past", COPIES)
+    fill(node, name, "ab")
+    reject(node, name, 2)
+    topics = [{"Name": f"dlq.{name}", "Partitions": [{"CommittedOffset": 9}]}]
+    connect(node).send("OffsetCommit", 8, GroupId=f"{name}.redrive", Topics=topics)
+    remedy = node.attempt("group", "redrive", name).stderr.split("`corelog ")[1].split("TIME")[0]
+    node.cli(*remedy.split(), "1")
+    node.cli("topic", "delete-records", name, "--before", "end")
+    done = ask(node, "group", "redrive", name)
+    expect(fields(done, "sent", "from_copy"), [{name: 1}, 1], "the redrive after the remedy")
 
 
 def check_duplicate_letters_are_passed_also_by_later_runs(site):

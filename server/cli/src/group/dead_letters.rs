@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use corelog_wire::error_code::ErrorCode;
+
 use super::{committed, some};
 use crate::client::{Cluster, EARLIEST, Found, LATEST, Resource, Topic};
 use crate::failure::Failure;
@@ -15,6 +17,23 @@ pub(super) fn topic_of(cluster: &mut Cluster, group: &str) -> Result<Option<Stri
     let configs = cluster.configs(&Resource::group(group))?;
     let config = configs.iter().find(|config| config.name == TOPIC_CONFIG);
     Ok(config.and_then(|config| config.text()).and_then(some))
+}
+
+/// Whether the group's letters in `topic` can have copies, as far as the caller may know.
+pub(super) fn may_have_copies(
+    cluster: &mut Cluster,
+    group: &str,
+    topic: &str,
+) -> Result<bool, Failure> {
+    let configs = match cluster.configs(&Resource::group(group)) {
+        Err(failure) if failure.has_code(ErrorCode::GroupAuthorizationFailed) => return Ok(true),
+        configs => configs?,
+    };
+    let is = |name: &str, wanted: &str| {
+        let text = configs.iter().find(|config| config.name == name).and_then(|it| it.text());
+        text.is_some_and(|text| text.trim().eq_ignore_ascii_case(wanted))
+    };
+    Ok(!is(TOPIC_CONFIG, topic) || is("errors.deadletterqueue.copy.record.enable", "true"))
 }
 
 /// The consumer group whose offsets say how far the dead letters of `group` are sent back.

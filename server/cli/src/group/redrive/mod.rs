@@ -66,6 +66,7 @@ struct Redrive<'a> {
     history: History,
     /// `None` in a dry run.
     resender: Option<Resender>,
+    has_copies: bool,
     trusts: bool,
     /// Letters still to take. Duplicates do not count.
     left: u64,
@@ -102,6 +103,7 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
         false => Some(Resender::new(connect(&client.bootstrap)?, dead.clone())?),
     };
     let mut redrive = Redrive {
+        has_copies: dead_letters::may_have_copies(&mut cluster, group, &from)?,
         cluster,
         letters: Letters { group, topic: &dead },
         sources: &sources,
@@ -116,15 +118,16 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
     redrive.bookmark.leave(&mut redrive.cluster);
     result?;
     print(client.output, &redrive.report)?;
-    // The console shows refusals as part of the result.
-    match redrive.report.refused() {
-        refused @ 1.. if embedded::current().is_none() => Err(Failure::Declined(format!(
-            "the redrive has passed {} that a topic refuses; fix the cause, and repeat the command \
-             with --letters and the letters named above",
-            counted(refused as usize, "record")
-        ))),
-        _ => Ok(()),
+    // The console shows these letters as part of the result.
+    let failures = redrive.report.failures();
+    if failures == 0 || *dry_run || embedded::current().is_some() {
+        return Ok(());
     }
+    Err(Failure::Declined(format!(
+        "skipped {} as refused or mismatched; to send a letter named above, fix the cause or add \
+         --trust, and pass only that letter to --letters",
+        counted(failures as usize, "dead letter")
+    )))
 }
 
 impl Redrive<'_> {
@@ -153,9 +156,17 @@ impl Redrive<'_> {
         let logs = dead_letters::extents(&mut self.cluster, topic, &partitions)?;
         let spans = logs.into_iter().map(|(partition, offsets)| {
             let position = Position::load(committed.get(&partition), &offsets);
-            Span { partition, offsets, position }
+            if position.offset <= offsets.end {
+                return Ok(Span { partition, offsets, position });
+            }
+            let (name, group) = (&topic.name, dead_letters::bookmark(self.letters.group));
+            Err(Failure::Declined(format!(
+                "partition {partition} of `{name}` has lost letters that were sent back, and new \
+                 ones may have their offsets; run `corelog group reset {group} --topic {name} \
+                 --partition {partition} --to TIME` with the time of the last redrive"
+            )))
         });
-        Ok(spans.collect())
+        spans.collect()
     }
 
     fn read_history(&mut self, spans: &[Span]) -> Result<(), Failure> {

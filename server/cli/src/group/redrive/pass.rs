@@ -118,6 +118,9 @@ impl<'a, 'b> Pass<'a, 'b> {
             match verifier.verdict(letter, found, self.redrive.history.of(&key.origin)) {
                 Verdict::Send(content) => {
                     self.redrive.history.note_taken(letter);
+                    if matches!(found, Found::Deleted) {
+                        self.redrive.report.note_copy();
+                    }
                     jobs.push(Job { key, content });
                 }
                 Verdict::Skip(reason) => self.skip(key, reason, None),
@@ -136,7 +139,7 @@ impl<'a, 'b> Pass<'a, 'b> {
     }
 
     fn verifier(&mut self, source: &Source<'_>, letters: &[Letter]) -> Result<Verifier, Failure> {
-        let Redrive { cluster, history, trusts, .. } = &mut *self.redrive;
+        let Redrive { cluster, history, has_copies, trusts, .. } = &mut *self.redrive;
         let lacks_id = |claim: &Claim| claim.topic_id.is_none();
         let needs_time =
             |it: &Letter| lacks_id(&it.claim) || history.of(&it.key.origin).iter().any(lacks_id);
@@ -145,7 +148,13 @@ impl<'a, 'b> Pass<'a, 'b> {
             false => None,
         };
         let topic_id = source.topic.id.to_string();
-        Ok(Verifier { topic_id, began, now: clock::now(), trusts: *trusts })
+        Ok(Verifier {
+            topic_id,
+            began,
+            now: clock::now(),
+            has_copies: *has_copies,
+            trusts: *trusts,
+        })
     }
 
     fn skip(&mut self, key: &Key, reason: Reason, error: Option<String>) {

@@ -52,8 +52,7 @@ impl Position {
 
     /// What is committed for a log with these offsets. Any tool may have committed it.
     pub(super) fn load(committed: Option<&(i64, String)>, log: &Range<i64>) -> Position {
-        // An offset beyond the end belongs to records that the log has lost.
-        let Some((offset, metadata)) = committed.filter(|(offset, _)| *offset <= log.end) else {
+        let Some((offset, metadata)) = committed else {
             return Position::at(log.start);
         };
         let mut position: Position = serde_json::from_str(metadata).unwrap_or_default();

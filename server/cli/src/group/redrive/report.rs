@@ -42,7 +42,9 @@ impl Reason {
             Reason::Aborted => {
                 "the record's transaction was aborted, or is not known to be committed"
             }
-            Reason::Duplicate => "an earlier letter names the same record",
+            Reason::Duplicate => {
+                "an earlier letter names the same record; --letters sends it again"
+            }
             Reason::Refused => "the topic refuses the record",
         }
     }
@@ -125,6 +127,8 @@ pub(super) struct Report {
     dry_run: bool,
     /// The records for each topic.
     sent: BTreeMap<String, u64>,
+    /// Letters whose copy stands in for a deleted original.
+    from_copy: u64,
     #[serde(flatten)]
     counts: BTreeMap<Reason, u64>,
     skipped: Vec<Skipped>,
@@ -157,6 +161,10 @@ impl Report {
         Skipped { letters, origin: key.origin.clone(), reason, error }.append_to(&mut self.unnamed);
     }
 
+    pub(super) fn note_copy(&mut self) {
+        self.from_copy += 1;
+    }
+
     pub(super) fn note_undecided(&mut self, partition: i32, key: &Key) {
         self.undecided.push(LetterRange { partition, first: key.letter, last: key.letter });
     }
@@ -180,8 +188,9 @@ impl Report {
         }
     }
 
-    pub(super) fn refused(&self) -> u64 {
-        self.counts[&Reason::Refused]
+    /// The skipped letters that an operator must look at.
+    pub(super) fn failures(&self) -> u64 {
+        self.counts[&Reason::Refused] + self.counts[&Reason::Mismatched]
     }
 }
 
@@ -192,6 +201,10 @@ impl fmt::Display for Report {
         let mut lines = Vec::new();
         for (topic, count) in &self.sent {
             lines.push(format!("{verb} {} from `{from}` back to `{topic}`", letters(*count)));
+        }
+        if self.from_copy > 0 {
+            let copies = letters(self.from_copy);
+            lines.push(format!("unchecked copies replace the deleted originals of {copies}"));
         }
         for (reason, count) in self.counts.iter().filter(|(_, count)| **count > 0) {
             lines.push(format!("skipped {}: {}", letters(*count), reason.words()));

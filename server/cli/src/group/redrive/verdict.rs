@@ -21,6 +21,8 @@ pub(super) struct Verifier {
     /// The log's first timestamp. Only letters without a topic id need it.
     pub(super) began: Option<Timestamp>,
     pub(super) now: Timestamp,
+    /// Whether brokers write copies for the group. If not, a copy is made up.
+    pub(super) has_copies: bool,
     /// `--trust`
     pub(super) trusts: bool,
 }
@@ -70,7 +72,7 @@ impl Verifier {
         is_same_topic
             && match found {
                 Found::Nothing => false,
-                Found::Deleted => true,
+                Found::Deleted => self.has_copies || claim.copy.is_none(),
                 // A later leader has written the offset again if the log had lost its end.
                 Found::Record(original) => {
                     claim.copy.is_none_or(|copy| copy == original.digest)
