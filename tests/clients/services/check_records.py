@@ -275,7 +275,9 @@ def check_read_committed_omits_aborted_and_open_transactions(site):
     produce(node, topic, [{"value": "4"}])
     eventually(lambda: numbers(consume(node, topic, committed)), [1, 2], "committed", wait_s=60)
     expect(numbers(consume(node, topic)), [0, 1, 2, 3, 4], "the default")
-    assert "open transaction" in node.attempt("consume", topic, committed).stderr
+    for end, warns in ("end", True), ("99", True), ("2100-01-01", True), ("2", False):
+        done = node.attempt("consume", topic, committed, f"--to={end}")
+        expect("open transaction" in done.stderr, warns, f"the warning with --to={end}")
     second_writer.abort_transaction(60)
     for flags, expected in [
         (["--follow", "--count=3"], [1, 2, 4]),

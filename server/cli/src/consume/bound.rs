@@ -59,6 +59,10 @@ impl FromStr for Bound {
 }
 
 impl Bound {
+    pub(super) fn is_relative_to_end(&self) -> bool {
+        matches!(self, Bound::At(Place::End) | Bound::BeforeEnd(_))
+    }
+
     /// Its offset in a partition with these ends; `by_time` is what a search for its time found.
     pub(super) fn offset(&self, partition: i32, earliest: i64, latest: i64, by_time: i64) -> i64 {
         let offset = match *self {

@@ -181,11 +181,10 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     if arguments.skip_offline {
         warn_of_offline(&topic, arguments.partition);
     }
-    cluster.set_isolation(arguments.isolation_level);
-    let reads_to_end = !arguments.follow && arguments.to == Bound::At(Place::End);
-    if arguments.isolation_level == Isolation::ReadCommitted && reads_to_end {
-        warn_of_open_transactions(&mut cluster, &topic, arguments.partition)?;
+    if arguments.isolation_level == Isolation::ReadCommitted && !arguments.follow {
+        warn_of_open_transactions(&mut cluster, &topic, &selection)?;
     }
+    cluster.set_isolation(arguments.isolation_level);
     let decoder = arguments.schemas.decoder(&topic.name, &arguments.client.bootstrap)?;
     let renderer = Renderer::new(style, &arguments.filters, decoder);
     let mut printer = Printer::new(output::stream(), renderer);
@@ -200,6 +199,14 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     match arguments.page() {
         Some(page) => {
             page.print(&mut Reader::new(&mut cluster, topic), &selection, &mut printer)?
+        }
+        None if selection.follow && !selection.from.is_relative_to_end() => {
+            // The first wanted record may be behind an open transaction.
+            cluster.set_isolation(Isolation::ReadUncommitted);
+            let positions = Positions::find(&mut cluster, &topic, &selection)?;
+            cluster.set_isolation(arguments.isolation_level);
+            let mut reader = Reader::new(&mut cluster, topic);
+            reader.read(positions, None, PARTITION_MAX_BYTES, &mut printer)?;
         }
         None => read(&mut cluster, topic, &selection, &mut printer)?,
     }
@@ -219,13 +226,14 @@ fn warn_of_offline(topic: &Topic, only: Option<i32>) {
 fn warn_of_open_transactions(
     cluster: &mut Cluster,
     topic: &Topic,
-    only: Option<i32>,
+    selection: &Selection,
 ) -> Result<(), Failure> {
-    let mut held: Vec<i32> = topic.partitions.iter().map(|it| it.index).collect();
-    held.retain(|index| only.unwrap_or(*index) == *index && topic.leader(*index).is_ok());
     // In this order, so that new records do not look like an open transaction.
-    let (ends, stable) = (cluster.known_ends(topic, &held)?, cluster.stable_offsets(topic, &held)?);
-    held.retain(|index| stable[index].is_some() && stable[index] < ends[index]);
+    let mut spans = positions::spans(cluster, topic, selection)?;
+    let partitions = Vec::from_iter(spans.iter().map(|it| it.partition));
+    let stable = cluster.stable_offsets(topic, &partitions)?;
+    spans.retain(|it| stable[&it.partition].is_some_and(|stable| stable.max(it.from) < it.to));
+    let held = Vec::from_iter(spans.iter().map(|it| it.partition));
     if !held.is_empty() {
         let (count, named) = (output::counted(held.len(), "partition"), named(&held));
         progress::note(format_args!(
