@@ -66,6 +66,8 @@ pub enum ChangeCause {
     Declined,
     /// Followers cannot reach their leaders.
     BrokenLinks,
+    /// Too few replicas reach leaders whose ISRs have shrunk already.
+    IsolatedLeaders,
     /// An ElectLeaders request.
     Election,
     /// An AlterPartitionReassignments request.
@@ -77,6 +79,9 @@ impl PartitionNotice {
     #[must_use]
     pub fn severity(&self) -> Severity {
         match self {
+            PartitionNotice::Changed { cause: ChangeCause::IsolatedLeaders, .. } => {
+                Severity::Warning
+            }
             PartitionNotice::Changed { offline: 0, .. } => Severity::Info,
             PartitionNotice::Changed { .. }
             | PartitionNotice::Unconfirmed { .. }
@@ -143,6 +148,11 @@ impl fmt::Display for ChangeCause {
             ChangeCause::Balance => write!(f, "leader balance"),
             ChangeCause::Declined => write!(f, "damaged replicas give up their leaderships"),
             ChangeCause::BrokenLinks => write!(f, "followers cannot reach their leaders"),
+            ChangeCause::IsolatedLeaders => write!(
+                f,
+                "leaders that too few replicas reach are replaced, which drops the records written \
+                 with acks=0 or acks=1 since their links broke"
+            ),
             ChangeCause::Election => write!(f, "requested election"),
             ChangeCause::Reassignment => write!(f, "requested reassignment"),
         }

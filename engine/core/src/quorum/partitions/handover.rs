@@ -17,14 +17,17 @@ use crate::quorum::partitions::writer::write_all;
 /// Changes a bounded number of partitions. Returns whether more remain.
 pub fn hand_over_unfit(draft: &mut Draft<'_>, shrinks: &Shrinks, now: Timestamp) -> bool {
     let mut has_more = false;
-    for cause in [ChangeCause::BrokenLinks, ChangeCause::Declined] {
+    for cause in [ChangeCause::BrokenLinks, ChangeCause::IsolatedLeaders, ChangeCause::Declined] {
         let planner = Planner::new(draft);
         let plans = Partition::all(planner.image).filter_map(|one| match cause {
             ChangeCause::Declined => replace_declining(&planner, &one),
-            _ => avoid_cuts(&planner, &one).or_else(|| {
+            ChangeCause::BrokenLinks => avoid_cuts(&planner, &one),
+            // The last resort waits until `avoid_cuts` has seen every partition.
+            _ if has_more => None,
+            _ => {
                 let has_left = |id| shrinks.has_left((one.id(), id), planner.image, now);
                 replace_isolated(&planner, &one, has_left)
-            }),
+            }
         });
         let (plans, is_partial) = bounded(plans);
         write_all(draft, cause, plans);
@@ -86,10 +89,12 @@ fn replace_isolated(
     if active().filter(|id| !fitness.is_cut(*id, state.leader)).count() >= min_isr {
         return None;
     }
-    let reaching = |to: BrokerId| active().filter(|id| fitness.reaches(*id, to)).count();
+    // The leader may not have tried its own side of the links, so it does not count.
+    let reaching =
+        |to| active().filter(|id| *id != state.leader && fitness.reaches(*id, to)).count();
     let mut successors = without(state.isr, &[state.leader]);
     successors.extend(state.eligible_leaders.iter().filter(|id| has_lately_left(**id)));
-    successors.retain(|id| reaching(*id) >= min_isr);
+    successors.retain(|id| reaching(*id) >= min_isr && !fitness.declines(*id, partition.id()));
     let turn = partition.index.0 as usize % successors.len().max(1);
     successors.rotate_left(turn);
     successors.sort_by_key(|id| {

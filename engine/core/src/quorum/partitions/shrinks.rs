@@ -10,7 +10,8 @@ use crate::id::{BrokerEpoch, Timestamp, TopicPartition};
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Record};
 
-/// Milliseconds for which a shrink counts. A takeover drops the `acks=1` records since the shrink.
+/// Milliseconds for which a shrink counts. A takeover drops the `acks=1` records that were written
+/// since the links broke.
 const RECENT_MS: i64 = 60_000;
 
 /// Each such replica's broker epoch, and the time of its removal from the ISR.

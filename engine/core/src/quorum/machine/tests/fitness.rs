@@ -136,6 +136,18 @@ fn a_leader_that_has_shrunk_its_isr_before_the_reports_yields_to_a_running_repli
 }
 
 #[test]
+fn a_leader_alone_in_its_isr_stays_unless_the_others_can_take_writes_without_it() {
+    let rows: [(&[i32], &[i32]); 2] = [(&[1, 2], &[]), (&[1, 2, 3], &[2, 3])];
+    for (running, declining) in rows {
+        let mut rig = Rig::cluster(settings());
+        shrink(&mut rig);
+        report(&mut rig, 10_000, running, declining, &[]);
+        report(&mut rig, 10_000, running, declining, &[(2, 1), (3, 1)]);
+        assert_eq!(rig.partition().0, 1, "{running:?} {declining:?}");
+    }
+}
+
+#[test]
 fn a_paused_leader_or_a_passing_report_changes_nothing() {
     for pause_ms in [0, 2_000] {
         let mut rig = Rig::cluster(settings());
