@@ -66,7 +66,10 @@ def all_disks(stage: Stage) -> None:
     queue.writer.finish()
     aborted, committed = (begin_transaction(stage, name) for name in ("aborted", "committed"))
 
-    for disk in disks:
+    # The first broker to fill up is fenced, so every write then needs both of the others.
+    disks[0].leave(FREE_BYTES)
+    stage.admin.await_partitions(TOPIC, lambda one: 1 not in one.isr)
+    for disk in disks[1:]:
         disk.leave(FREE_BYTES)
     until(lambda: require(all("disk is full" in one.log.read_text()
                               for one in stage.cluster.brokers), "a broker has room"))
