@@ -21,7 +21,7 @@ use std::mem::take;
 
 use corelog_core::id::{DirectoryIndex, ShardId, Ticket, TopicPartition};
 use corelog_core::io::effect::{Effects, Notice, SnapshotFault};
-use corelog_core::io::event::{Event, Failure};
+use corelog_core::io::event::Event;
 use corelog_core::io::handover::{HandoverMessage, HandoverStep};
 use corelog_core::io::message::{Message, Pressure};
 use corelog_core::limits::Limit;
@@ -221,15 +221,10 @@ impl World {
         Ok(())
     }
 
-    /// A journal that finds no room at the start keeps its shard offline.
+    /// A partition that goes offline has its unwritten records in a rescue file.
     fn excuse_errors(&mut self, notice: &Notice) {
-        let excuses = &mut self.model.excuses;
-        match notice {
-            Notice::ShardOffline(_, Failure::Full) => excuses.offline |= excuses.full,
-            Notice::PartitionOffline(segment, _) => {
-                excuses.rescued.insert(segment.partition);
-            }
-            _ => {}
+        if let Notice::PartitionOffline(segment, _) = notice {
+            self.model.excuses.rescued.insert(segment.partition);
         }
     }
 

@@ -23,14 +23,14 @@ pub enum Retained {
 
 /// Appends to `out` what is left of `batch`, which is exactly one whose checksum is right, without
 /// the records that `keep` refuses. If tombstones are left that nothing says the end of, or a
-/// marker, that is `horizon`.
+/// marker, that is `horizon`, if one is given.
 ///
 /// # Errors
 /// [`RecordsError`] when the records cannot be read; nothing is appended then.
 pub fn retain(
     header: &BatchHeader,
     batch: &[u8],
-    horizon: Timestamp,
+    horizon: impl Into<Option<Timestamp>>,
     mut keep: impl FnMut(&Record<'_>) -> bool,
     out: &mut Vec<u8>,
 ) -> Result<Retained, RecordsError> {
@@ -47,7 +47,7 @@ pub fn retain(
     if kept.is_empty() {
         return Ok(Retained::None);
     }
-    let horizon = (has_tombstones && header.delete_horizon().is_none()).then_some(horizon);
+    let horizon = horizon.into().filter(|_| has_tombstones && header.delete_horizon().is_none());
     if kept.len() == header.count() as usize && horizon.is_none() {
         out.extend_from_slice(batch);
         return Ok(Retained::All);

@@ -178,11 +178,10 @@ impl Rules {
     ) -> Result<Retained, Uncleanable> {
         let is_aborted = is_aborted(&self.aborted, header);
         let tombstones_go = header.delete_horizon().is_some_and(|horizon| horizon <= self.now);
-        let from = out.len();
         let how = retain(
             header,
             batch,
-            self.horizon,
+            (!self.has_skipped).then_some(self.horizon),
             |record| {
                 let is_latest = record.key.is_some_and(|key| !map.supersedes(key, record.offset));
                 let is_expired = record.value.is_none() && tombstones_go && !self.has_skipped;
@@ -192,12 +191,6 @@ impl Rules {
             out,
         );
         let how = how.map_err(|why| Uncleanable::Unreadable(header.base_offset, why))?;
-        let is_stamped = |kept: BatchHeader| kept.delete_horizon() > header.delete_horizon();
-        if self.has_skipped && BatchHeader::parse(&out[from..]).is_ok_and(is_stamped) {
-            out.truncate(from);
-            out.extend_from_slice(batch);
-            return Ok(Retained::All);
-        }
         if how != Retained::None || !(self.is_last(header) || is_placeholder(header)) {
             return Ok(how);
         }

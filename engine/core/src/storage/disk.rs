@@ -114,15 +114,17 @@ impl DiskRoom {
 
     /// The same for bytes that the directory's shards write together.
     pub(super) fn has_room_in_total(&self, bytes: u64) -> bool {
-        self.grants(bytes, self.room_for_rewrites() >= bytes && !self.is_full())
+        let room = match self.is_open() {
+            true => self.free.saturating_sub(self.kept_back),
+            false => self.room_for_rewrites(),
+        };
+        self.grants(bytes, room >= bytes && !self.is_full())
     }
 
-    /// The most bytes that [`has_room_in_total`](Self::has_room_in_total) grants.
+    /// The room for a segment's measured live records. It includes the reserve even while producers
+    /// are served, or they would take the space that was freed for a compaction.
     pub(super) fn room_for_rewrites(&self) -> u64 {
-        match self.is_open() {
-            true => self.free.saturating_sub(self.kept_back),
-            false => self.room_in_reserve(Claim::Rewrite),
-        }
+        self.room_in_reserve(Claim::Rewrite)
     }
 
     fn room_in_reserve(&self, claim: Claim) -> u64 {

@@ -190,7 +190,7 @@ fn with_room_for_some_segments_nothing_is_lost() {
         let expected_now = BTreeMap::from([(ONCE, 0), (0, 78), (1, 79), (2, 77)]);
         assert_eq!((&latest(&read(&mut again)), &expected), (&expected_now, &expected_now));
     }
-    assert!(cleaned[0] == 0 && !cleaned[1..].contains(&0), "{cleaned:?}");
+    assert!(!cleaned.contains(&0), "{cleaned:?}");
 }
 
 #[test]

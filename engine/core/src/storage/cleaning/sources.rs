@@ -65,7 +65,7 @@ impl Cleaning {
         let (source, bytes) = (merge.sources[0], align_up(merge.file.len() as usize) as u64);
         if !merge.file.differs {
             self.left = mem::take(&mut merge.file.transactions);
-        } else if view.disk.has_room_in_total(bytes) {
+        } else if bytes <= view.disk.room_for_rewrites() {
             return self.begin_file(source, view, cx);
         } else {
             self.needs_room = Some(self.needs_room.map_or(bytes, |least| least.min(bytes)));
