@@ -102,6 +102,8 @@ pub(crate) struct Host {
     manifest_end: u64,
     /// The disk had no room for the last append: a journal file may wait for its name there.
     manifest_refused: bool,
+    /// Whether its files share their blocks with a snapshot, so that overwrites need space.
+    has_snapshot: bool,
     /// The same for the last draft of a manifest.
     draft_refused: bool,
     inbox: VecDeque<Arrived>,
@@ -248,6 +250,7 @@ impl Node {
             manifest: ManifestName { start, shard: id },
             manifest_end,
             manifest_refused: false,
+            has_snapshot: false,
             draft_refused: false,
             inbox: VecDeque::new(),
             turn: false,
@@ -393,8 +396,11 @@ impl Node {
         self.schedule(env, env.now + SPACE_EVERY, NodeDue::Space);
     }
 
-    /// A disk is almost full for a while, then has room again.
+    /// A disk is almost full for a while, then has room again. In every third life, a snapshot of
+    /// the files is taken first.
     fn fill(&mut self, env: &mut Env, on: DirectoryIndex) {
+        let has_snapshot = self.start.is_multiple_of(3);
+        self.hosts.iter_mut().for_each(|host| host.has_snapshot = has_snapshot);
         let disk = &mut self.directories[on].disk;
         let used = disk.used();
         let next = match disk.capacity {
@@ -413,7 +419,7 @@ impl Node {
     }
 
     /// Whether every shard beside the metadata has found room for a journal since it started, and
-    /// for its name.
+    /// for its name, and needs no more room for commits.
     pub(crate) fn has_journals(&self) -> bool {
         let disk = &self.directories[FIRST].disk;
         let bytes = self.geometry.limits.journal_file_bytes;
@@ -428,6 +434,7 @@ impl Node {
         let mut hosts = self.hosts.iter().step_by(usize::from(self.directories.count()));
         // Without room for a word in the manifest no journal file comes free.
         disk.free() >= ONE_APPEND
-            && hosts.all(|host| !host.manifest_refused && has(host.shard.id()))
+            && hosts
+                .all(|host| !host.manifest_refused && !host.has_snapshot && has(host.shard.id()))
     }
 }

@@ -101,9 +101,9 @@ impl Node {
         self.directories[shard].has_faults && env.rng.faults.one_in(odds)
     }
 
-    /// The free bytes that an overwrite needs. In every third life the disks copy on write.
+    /// The free bytes that an overwrite needs.
     pub(super) fn overwrite_needs(&self, bytes: u64) -> u64 {
-        if self.start.is_multiple_of(3) { bytes } else { 0 }
+        if self.hosts.iter().any(|host| host.has_snapshot) { bytes } else { 0 }
     }
 
     fn write_journal(&mut self, env: &mut Env, shard: ShardId, write: &WriteJournal) -> Step<()> {
