@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use clap::Args;
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_producers::ProducerState;
 use corelog_wire::messages::init_producer_id::InitProducerIdRequest;
 use corelog_wire::messages::write_txn_markers::{
@@ -72,14 +73,22 @@ fn fence(cluster: &mut Cluster, id: &str) -> Result<Aborted, Failure> {
     if open.state != "Ongoing" {
         return Err(Failure::NoTransaction { id: id.to_owned(), state: open.state });
     }
-    let request = |_| InitProducerIdRequest {
-        transactional_id: Some(id.into()),
-        transaction_timeout_ms: open.timeout_ms,
-        ..Default::default()
+    let mut begin = |transaction_timeout_ms: i32| {
+        let request = |_| InitProducerIdRequest {
+            transactional_id: Some(id.into()),
+            transaction_timeout_ms,
+            ..Default::default()
+        };
+        cluster.ask_transaction_coordinator(id, request, |response| {
+            let what = || format!("the transaction of `{id}` cannot be aborted");
+            check(response.error_code, None, what)
+        })
     };
-    cluster.ask_transaction_coordinator(id, request, |response| {
-        check(response.error_code, None, || format!("the transaction of `{id}` cannot be aborted"))
-    })?;
+    match begin(open.timeout_ms) {
+        // transaction.max.timeout.ms has been lowered since. The next producer sets its own.
+        Err(refusal) if refusal.has_code(ErrorCode::InvalidTransactionTimeout) => begin(1)?,
+        result => result?,
+    }
     Ok(Aborted { producer_id: open.producer_id, partitions: open.partitions })
 }
 
