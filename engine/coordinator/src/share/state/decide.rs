@@ -11,7 +11,7 @@ use crate::share::key::ShareKey;
 use crate::share::state::batches;
 use crate::share::state::history::LogHistory;
 use crate::share::state::loss::{Gaps, Loss};
-use crate::share::state::record::{Progress, Record, Snapshot, implied_log_epoch};
+use crate::share::state::record::{Progress, Record, Snapshot};
 use crate::share::state::request::{NO_START, Reply, Request, StateBatch, StateError};
 use crate::share::state::table::{State, Table};
 
@@ -124,10 +124,8 @@ impl<'a> Decider<'a> {
         self.require_partition(&key)?;
         let Snapshot { state_epoch, progress, .. } = &state.current;
         let leader_epoch = if epoch > state.fence { epoch } else { progress.leader_epoch };
-        let log_epoch = match log {
-            Some(_) => progress.log_epoch.max(Some(epoch)),
-            None => implied_log_epoch(leader_epoch),
-        };
+        // A Java leader may write on in later epochs without another Read.
+        let log_epoch = log.and(progress.log_epoch.max(Some(epoch)));
         let update = Progress { leader_epoch, log_epoch, batches: Vec::new(), ..*progress };
         let end = log.and_then(|log| log.end_of(progress.log_epoch, epoch));
         if let Some(end) = end.filter(|end| *end < progress.reach()) {

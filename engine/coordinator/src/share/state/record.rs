@@ -12,7 +12,7 @@ const UPDATE: i16 = 1;
 const VERSION: i16 = 0;
 /// The tag of DeliveryCompleteCount, which is left out if it is -1.
 const COUNT_TAG: u32 = 0;
-/// Corelog's own tag of [`Progress::log_epoch`], which is left out if the leader epoch implies it.
+/// Corelog's own tag of [`Progress::log_epoch`], which is left out if that is unknown.
 const LOG_EPOCH_TAG: u32 = 10_000;
 
 /// One record.
@@ -100,11 +100,6 @@ impl Record {
     }
 }
 
-/// A leader epoch of 0 implies nothing: an Initialize stores it in any epoch.
-pub(super) fn implied_log_epoch(leader_epoch: LeaderEpoch) -> Option<LeaderEpoch> {
-    (leader_epoch.0 > 0).then_some(leader_epoch)
-}
-
 fn encode_value(progress: &Progress, snapshot: Option<&Snapshot>) -> Bytes {
     let mut out = BytesMut::with_capacity(56 + 20 * progress.batches.len());
     out.put_i16(VERSION);
@@ -125,11 +120,9 @@ fn encode_value(progress: &Progress, snapshot: Option<&Snapshot>) -> Bytes {
         out.put_i16(batch.delivery_count);
         put_tagged(out, &[]);
     });
-    let implied = implied_log_epoch(progress.leader_epoch);
-    let log_epoch = progress.log_epoch.filter(|epoch| Some(*epoch) != implied);
     let fields = [
         (COUNT_TAG, progress.delivery_complete_count),
-        (LOG_EPOCH_TAG, log_epoch.map_or(-1, |epoch| epoch.0)),
+        (LOG_EPOCH_TAG, progress.log_epoch.map_or(-1, |epoch| epoch.0)),
     ];
     let fields = fields.into_iter().filter(|(_, value)| *value != -1);
     let fields = fields.map(|(tag, value)| (tag, BytesMut::from(&value.to_be_bytes()[..])));
@@ -160,7 +153,7 @@ fn decode_value(kind: i16, value: &[u8]) -> Result<Snapshot, DecodeError> {
         reader.no_tagged()?;
         Ok(StateBatch { first, last, state, delivery_count })
     })?;
-    let (mut delivery_complete_count, mut log_epoch) = (-1, implied_log_epoch(leader_epoch));
+    let (mut delivery_complete_count, mut log_epoch) = (-1, None);
     reader.tagged(|tag, field| {
         if tag == COUNT_TAG {
             delivery_complete_count = field.i32()?;

@@ -258,7 +258,7 @@ fn records_have_kafkas_bytes() {
     let progress = |delivery_complete_count| Progress {
         snapshot_epoch: 1,
         leader_epoch: LeaderEpoch(3),
-        log_epoch: Some(LeaderEpoch(3)),
+        log_epoch: None,
         start: Offset(4),
         delivery_complete_count,
         batches: vec![batch(7, 8, Archived, 9)],

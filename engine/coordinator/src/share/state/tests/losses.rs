@@ -60,10 +60,10 @@ fn a_reset_refers_to_the_log_of_its_time() {
 fn a_state_of_an_unknown_epoch_falls_back_only_to_the_log_end() {
     for (end, start) in [(40, 30), (20, 20)] {
         let mut world = World::new();
-        for request in [initialize(0, 1, 0), read(0, 0), write(0, (1, 0), (30, 0), &[])] {
+        for request in [initialize(0, 1, 0), read(0, 3), write(0, (1, 3), (30, 0), &[])] {
             world.ask(request).unwrap();
         }
-        assert_eq!(world.ask(lead(&[(0, 0), (1, 5)], end)), state(1, start, &[]));
+        assert_eq!(world.ask(lead(&[(3, 0), (4, 5)], end)), state(1, start, &[]));
     }
 }
 
