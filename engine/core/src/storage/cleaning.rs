@@ -57,6 +57,8 @@ pub(super) struct Cleaning {
     left: Left,
     /// Whether the segment is filtered only to learn the size of its new file.
     is_dry_run: bool,
+    /// The number of segments that a dry run has found to fit into the file; 0 without one.
+    measured: usize,
     /// The disk space for the smallest of the segments that were skipped.
     needs_room: Option<u64>,
     /// Effects and jobs that have not ended.
@@ -97,6 +99,7 @@ impl Cleaning {
             rest: VecDeque::new(),
             left: Left::default(),
             is_dry_run: false,
+            measured: 0,
             needs_room: None,
             under_way: 0,
             stopped: None,
@@ -270,7 +273,6 @@ impl Cleaning {
             return Ok(Progress::Waiting);
         }
         match &self.stage {
-            Stage::Writing(_) if self.is_dry_run => self.end_dry_run(view, cx),
             Stage::Writing(_) => self.next_source(view, cx),
             _ => self.next_group(view, cx),
         }
