@@ -60,6 +60,8 @@ pub(super) struct Leadership {
     is_active: bool,
     /// The end of the first decision.
     active_at: Offset,
+    /// The end of the last decision that may have changed a partition's `min.insync.replicas`.
+    minimum_changed_at: Offset,
     pipeline: Pipeline,
     queue: VecDeque<Queued>,
     /// Departures that wait for the silent brokers.
@@ -84,6 +86,7 @@ impl Leadership {
         let mut leadership = Leadership {
             is_active: false,
             active_at: Offset::ZERO,
+            minimum_changed_at: Offset::ZERO,
             pipeline: Pipeline::new(epoch, cx),
             queue: VecDeque::new(),
             held: BTreeMap::new(),
@@ -105,6 +108,7 @@ impl Leadership {
         leadership.pipeline.propose_control(&first, cx);
         leadership.write(cx, |draft| activation::decide(draft, &own, incarnation));
         leadership.active_at = leadership.pipeline.end();
+        leadership.minimum_changed_at = leadership.active_at;
         leadership.start_sessions(predecessor, cx);
         leadership.tasks.on_change(leadership.pipeline.image(), cx.settings, now);
         // A config that allows them may have been committed just before.
@@ -144,8 +148,14 @@ impl Leadership {
             Refused::new(ControllerError::Peer(PeerError::UnknownServerError), error.to_string())
         })?;
         let records = drafted.batches.iter().flatten();
+        let changes_minimum =
+            records.clone().any(|one| partitions::changes_minimum(self.pipeline.image(), one));
         self.tasks.on_decision(records, &drafted.image, cx.settings, cx.now.instant);
-        self.pipeline.propose(drafted, cx).map(|()| value)
+        self.pipeline.propose(drafted, cx)?;
+        if changes_minimum {
+            self.minimum_changed_at = self.pipeline.end();
+        }
+        Ok(value)
     }
 
     /// The same for a decision that no request waits for. `None` if it was dropped, with a notice.

@@ -2,14 +2,15 @@
 
 use crate::id::{BrokerEpoch, TopicPartition};
 use crate::io::peer::{CommittedIsr, IsrChange, PeerError};
-use crate::metadata::Image;
 use crate::metadata::image::PartitionState;
-use crate::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
+use crate::metadata::record::{BrokerId, ConfigResource, DirectoryId, LeaderRecovery};
+use crate::metadata::{Image, Record};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::brokers::is_online;
 use crate::quorum::partitions::builder::Target;
 use crate::quorum::partitions::planner::{Partition, Planner};
 use crate::quorum::partitions::writer::write;
+use crate::quorum::settings::MIN_ISR;
 
 /// One partition of AlterPartition.
 ///
@@ -46,6 +47,27 @@ pub fn alter_isr(
         isr: state.isr.to_vec(),
         recovery: state.recovery,
     })
+}
+
+/// Whether a current change removes replicas from an ISR, and leaves fewer than its minimum.
+#[must_use]
+pub fn shrinks_below_minimum(draft: &Draft<'_>, change: &IsrChange) -> bool {
+    let planner = Planner::new(draft);
+    let removes = |id: &BrokerId| change.isr.iter().all(|(kept, _)| kept != id);
+    Partition::get(planner.image, change.partition).is_ok_and(|one| {
+        change.isr.len() < planner.min_isr(&one)
+            && one.state.isr.iter().any(removes)
+            && one.state.epochs.partition == change.partition_epoch
+    })
+}
+
+/// Whether a record may change `min.insync.replicas` of a partition of the image.
+#[must_use]
+pub fn changes_minimum(image: &Image, record: &Record) -> bool {
+    let Record::Config(config) = record else { return false };
+    config.name == MIN_ISR
+        && (config.resource != ConfigResource::Topic
+            || image.topic(&config.resource_name).is_some())
 }
 
 fn check_epochs(

@@ -2,7 +2,7 @@
 
 use super::{Condition, Leadership, Queued};
 use crate::id::{BrokerEpoch, CallId, ProducerId};
-use crate::io::peer::PeerError;
+use crate::io::peer::{IsrChange, PeerError};
 use crate::metadata::Record;
 use crate::metadata::command::Command;
 use crate::metadata::image::Features;
@@ -82,12 +82,35 @@ impl Leadership {
                 self.decide(cx, |draft, _| registration::unregister_controller(draft, id, own))
                     .map(|()| Response::UnregisterController)
             }
+            Request::AlterPartition(id, epoch, changes) => self.alter_isrs(id, epoch, &changes, cx),
             Request::Admin(command) => self.admin(&command, &[], cx),
             Request::AdminWithFeatures(command, reports) => self.admin(&command, &reports, cx),
             Request::Image => Ok(Response::Image(self.pipeline.image().clone())),
             request => self.decide(cx, |draft, _| decide(draft, request)),
         };
         self.pipeline.respond(call, response, cx);
+    }
+
+    /// A shrink below the minimum puts replicas into the ELR. A leader that still applies a lower
+    /// minimum would commit records without those replicas, so that leader must ask again later.
+    fn alter_isrs(
+        &mut self,
+        leader: BrokerId,
+        epoch: BrokerEpoch,
+        changes: &[IsrChange],
+        cx: &mut Context<'_>,
+    ) -> Result<Response, Refused> {
+        let session = self.sessions.of(registered(self.pipeline.image(), leader, epoch)?);
+        let is_behind = session.metadata_offset < self.minimum_changed_at.plus(-1);
+        self.decide(cx, |draft, _| {
+            let results = changes.iter().map(|one| {
+                if is_behind && partitions::shrinks_below_minimum(draft, one) {
+                    return Err(PeerError::OperationNotAttempted);
+                }
+                partitions::alter_isr(draft, leader, one)
+            });
+            Ok(Response::AlterPartition(results.collect()))
+        })
     }
 
     fn admin(
@@ -109,11 +132,6 @@ impl Leadership {
 /// Decides a request that depends on the metadata alone.
 fn decide(draft: &mut Draft<'_>, request: Request) -> Result<Response, Refused> {
     Ok(match request {
-        Request::AlterPartition(leader, epoch, changes) => {
-            registered(draft.image(), leader, epoch)?;
-            let results = changes.iter().map(|one| partitions::alter_isr(draft, leader, one));
-            Response::AlterPartition(results.collect())
-        }
         Request::AssignDirectories(broker, epoch, all) => {
             registered(draft.image(), broker, epoch)?;
             let assign =

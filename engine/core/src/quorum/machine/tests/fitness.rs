@@ -94,6 +94,11 @@ fn a_leader_whose_links_are_reported_one_by_one_yields_once() {
 
 /// Broker 1 removes its followers from the ISR, because they lag.
 fn shrink(rig: &mut Rig) {
+    ask_to_shrink(rig);
+    assert_eq!(rig.partition(), (1, vec![1], vec![2, 3]));
+}
+
+fn ask_to_shrink(rig: &mut Rig) {
     let epochs = rig.image().partition(PARTITION).expect("the partition exists").epochs;
     let (id, epoch) = (BrokerId(1), rig.broker_epoch(1));
     let change = IsrChange {
@@ -104,7 +109,24 @@ fn shrink(rig: &mut Rig) {
         recovery: LeaderRecovery::Recovered,
     };
     rig.call(Request::AlterPartition(id, epoch, vec![change])).expect("the epoch is current");
-    assert_eq!(rig.partition(), (1, vec![1], vec![2, 3]));
+}
+
+#[test]
+fn a_leader_that_has_not_seen_a_raised_minimum_cannot_shrink_below_it() {
+    for fails_over in [false, true] {
+        let mut rig = Rig::cluster(ControllerSettings { min_insync_replicas: 1, ..settings() });
+        let seen = rig.end().plus(-1);
+        rig.configure("min.insync.replicas", "2");
+        if fails_over {
+            rig.fail_over();
+        }
+        rig.run(500, &[2, 3]);
+        rig.beat(1, |heartbeat| heartbeat.metadata_offset = seen);
+        ask_to_shrink(&mut rig);
+        assert_eq!(rig.partition(), (1, vec![1, 2, 3], vec![]), "{fails_over}");
+        rig.beat(1, |_| {});
+        shrink(&mut rig);
+    }
 }
 
 fn restart(rig: &mut Rig, id: i32) {
