@@ -134,6 +134,7 @@ impl DeadLetterWriter {
             Err(fault) => {
                 let is_given_up = fault != DeadLetterFault::ToBeCreated;
                 if is_given_up {
+                    self.delayed.on_written(&letters.config.topic, letters.key.partition);
                     self.counts.1 += letters.offsets(Offset::ZERO).count() as u64;
                 }
                 self.report(&letters, fault, cx);

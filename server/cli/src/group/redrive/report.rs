@@ -37,7 +37,8 @@ impl Reason {
             Reason::Lost => "the original is deleted, and the letter has no copy",
             Reason::Foreign => "the group does not read the partition that the letter names",
             Reason::Mismatched => {
-                "the offset has another record or none, or the topic was created again"
+                "the offset has another record or none, the topic was created again, or the \
+                 original is deleted and errors.deadletterqueue.copy.record.enable is off"
             }
             Reason::Aborted => {
                 "the record's transaction was aborted, or is not known to be committed"
