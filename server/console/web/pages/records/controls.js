@@ -46,6 +46,22 @@ function chooseMode(mode) {
   search({ mode: mode === "newest" ? null : mode, offset: null, time });
 }
 
+/** @param {{view: RecordsView}} props */
+function ReadOptions({ view }) {
+  return html`<div class="row">
+    <${CheckboxField}
+      label="Committed records only"
+      value=${view.isCommitted}
+      onChange=${(/** @type {boolean} */ isOn) => search({ committed: isOn ? "on" : null })}
+    />
+    <${CheckboxField}
+      label="Decode with the schema registry"
+      value=${view.decodes}
+      onChange=${(/** @type {boolean} */ isOn) => search({ decode: isOn ? null : "off" })}
+    />
+  </div>`;
+}
+
 /** @param {{view: RecordsView, partitions: Partition[], onReload: () => void}} props */
 export function Controls({ view, partitions, onReload }) {
   const { mode, filters } = view;
@@ -97,18 +113,7 @@ export function Controls({ view, partitions, onReload }) {
     </div>
     <div class="spread">
       <${FilterList} filters=${filters} onEdit=${setFilter} />
-      <div class="row">
-        <${CheckboxField}
-          label="Committed records only"
-          value=${view.isCommitted}
-          onChange=${(/** @type {boolean} */ isOn) => search({ committed: isOn ? "on" : null })}
-        />
-        <${CheckboxField}
-          label="Decode with the schema registry"
-          value=${view.decodes}
-          onChange=${(/** @type {boolean} */ isOn) => search({ decode: isOn ? null : "off" })}
-        />
-      </div>
+      <${ReadOptions} view=${view} />
     </div>
   </form>`;
 }
