@@ -104,6 +104,7 @@ impl Broker {
                         false => Ok(self.records_from(fetch.offset)),
                     }
                 }
+                PeerRequest::FetchSnapshot(_) if self.is_slow => Err(PeerFailure::TimedOut),
                 // These never get a response.
                 PeerRequest::Fetch(_)
                 | PeerRequest::AlterPartition(..)

@@ -173,7 +173,14 @@ fn notes_leave_a_cluster_healthy() {
 }
 
 fn report(survey: &mut Survey, broker: i32, kind: &str, topic_id: Uuid) {
-    let finding = NodeFinding { kind: kind.into(), is_fault: true, topic_id, ..Default::default() };
+    let partition = if topic_id.is_zero() { -1 } else { 0 };
+    let finding = NodeFinding {
+        kind: kind.into(),
+        is_fault: true,
+        topic_id,
+        partition,
+        ..Default::default()
+    };
     survey.report_mut(broker).disks.findings.push(finding);
 }
 
@@ -225,9 +232,9 @@ fn users_topics_are_named_before_internal_ones() {
     survey.add_topic("_schemas", &[&[1, 2, 3]]);
     for at in 0..3_u8 {
         let topic = &mut survey.topics[usize::from(at)];
-        topic.id = Uuid([at; 16]);
+        topic.id = Uuid([at + 1; 16]);
         topic.partitions.iter_mut().for_each(|partition| partition.leader = None);
-        report(&mut survey, 1, "segment_damaged", Uuid([at; 16]));
+        report(&mut survey, 1, "segment_damaged", Uuid([at + 1; 16]));
     }
     let found = findings(&survey);
     assert!(found[0].problem.starts_with("broker 1, t"), "{found:?}");
