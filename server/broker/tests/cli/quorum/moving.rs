@@ -214,7 +214,7 @@ fn a_balance_waits_for_the_reassignments_of_internal_topics_too() {
     for topic in ["__consumer_offsets", "t"] {
         until(topic, || reassign(&one, topic, &[1, 2, 4]) == ErrorCode::None);
     }
-    let both = "(__consumer_offsets-0, t-0)";
+    let both = "(t-0, __consumer_offsets-0)";
     let listed = format!("{both} being reassigned");
     status_when(&one, |status| status["findings"].to_string().contains(&listed));
 
