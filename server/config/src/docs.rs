@@ -195,10 +195,14 @@ fn waived() -> String {
 A node that an earlier release has started starts again, unless that would let someone in or lose
 data. So these are ignored with a warning, where the sections above refuse them.
 
+The first start after the upgrade lists their names in the file `waivers` of each data directory.
+Later starts refuse any other, and drop a name from the list once its setting is corrected. If you
+add such a setting after a rollback, delete those files before you upgrade again.
+
 | on | ignored |
 |---|---|
 | every node | {harmless} |
-| a node with data | {of_new_nodes} |
+| an upgraded node | {of_new_nodes} |
 | | In a `server.properties` or a `KAFKA_*` variable, an invalid value of {once_ignored} |
 | | An invalid value of any other `KAFKA_*` variable that does not concern security, listeners, \
 membership, directories, replication or the removal of records |

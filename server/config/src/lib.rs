@@ -49,6 +49,7 @@ mod patterns;
 mod properties;
 mod providers;
 mod toml_file;
+pub mod waiver_record;
 mod waivers;
 mod wurstmeister;
 

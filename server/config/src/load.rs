@@ -28,6 +28,7 @@ use super::security_names::redact;
 use super::setting::{Effect, Kind, Setting};
 use super::settings::{Assigned, Settings};
 use super::value::{Dialect, Raw, Value};
+use super::waiver_record::WaiverRecord;
 use super::waivers::Waivers;
 use super::{cleaner_threads, core_names, host_names, paths, properties, table, toml_file};
 use attempts::load_for;
@@ -99,6 +100,8 @@ pub struct Loaded {
     pub notices: Vec<Notice>,
     /// Why this is a single node, if the settings may be a cluster's.
     pub alone: Option<mode::Alone>,
+    /// The refused settings that the node has brought from an earlier release.
+    pub waived: WaiverRecord,
 }
 
 /// Reads all sources.
@@ -411,7 +414,7 @@ impl Loader {
             Ok((mut config, notices)) => {
                 self.notices.extend(notices);
                 self.notices.extend(closing.and_then(|why| config.close_optional_listener(&why)));
-                Ok(Loaded { config, notices: self.notices, alone })
+                Ok(Loaded { config, notices: self.notices, alone, waived: self.waivers.record() })
             }
             Err(problems) => Err(Rejected { problems, notices: self.notices }),
         }

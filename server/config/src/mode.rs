@@ -80,8 +80,7 @@ impl Owner {
 
     /// Growth changes only the directory with the metadata, so a cluster's outranks the others.
     fn of_all(settings: &Settings) -> Owner {
-        let mut directories = form::directories(settings.text("data.dir")).unwrap_or_default();
-        directories.extend(metadata_directory::configured(settings));
+        let directories = all_directories(settings);
         let rank = |owner: &Owner| match owner {
             Owner::Cluster => 0,
             Owner::EarlierRelease(_) => 1,
@@ -90,6 +89,12 @@ impl Owner {
         };
         directories.iter().map(|path| Owner::of(path)).min_by_key(rank).unwrap_or(Owner::Nobody)
     }
+}
+
+pub(super) fn all_directories(settings: &Settings) -> Vec<PathBuf> {
+    let mut directories = form::directories(settings.text("data.dir")).unwrap_or_default();
+    directories.extend(metadata_directory::configured(settings));
+    directories
 }
 
 /// Whether a data directory is Corelog's already.

@@ -1,5 +1,6 @@
 //! The refusals that an earlier release did not make. A node that such a release has started must
 //! start again, so these become warnings, unless that would let someone in or lose data.
+//! A setting that is added after the upgrade is refused, as on a new node.
 
 use super::container;
 use super::image_variables::Environment;
@@ -7,13 +8,14 @@ use super::notice::Notice;
 use super::origin::Origin;
 use super::patterns::is_among;
 use super::problem::{Problem, Wrong};
+use super::waiver_record::WaiverRecord;
 use super::{bitnami, security_names};
 
 /// Requests that do not concern data, membership or security: every node starts without them.
 pub(super) const HARMLESS: &str = "HOSTNAME_COMMAND PORT_COMMAND KAFKA_CREATE_TOPICS \
     KAFKA_ADVERTISED_PROTOCOL_NAME jdk.net.hosts.file";
 
-/// Requests that only a new node refuses. A node with data has run without them.
+/// Requests that a new node refuses, and that an earlier release has ignored.
 pub(super) const OF_NEW_NODES: &str = "zookeeper.metadata.migration.enable confluent.tier.enable \
     confluent.log.placement.constraints confluent.security.event.router.config enable.fips \
     *ssl.provider *_COMMAND CUSTOM_INIT_SCRIPT com.redhat.fips org.bouncycastle.* \
@@ -36,10 +38,9 @@ const GUARDED: &str = "retention expiration clean flush insync isr replication.f
     delete timestamp auto.create caching";
 
 /// The facts of a rejected load that decide about its problems.
-#[derive(Default)]
 pub(super) struct Circumstances {
-    /// Whether a data directory is Corelog's already.
-    pub(super) has_data: bool,
+    /// The only names that may be waived. `None` at the first start after an upgrade.
+    pub(super) record: Option<WaiverRecord>,
     /// The entries of a `server.properties` and of `KAFKA_*` variables.
     pub(super) kafka_entries: Vec<(Origin, String)>,
 }
@@ -75,6 +76,11 @@ impl Waivers {
         self.0.iter().any(|(problem, ignored)| problem.origin == *origin && ignored == name)
     }
 
+    pub(super) fn record(&self) -> WaiverRecord {
+        let names = self.0.iter().map(|(_, name)| name.as_str());
+        WaiverRecord::of(names.filter(|name| !is_among(HARMLESS, name)))
+    }
+
     pub(super) fn warnings(&self) -> impl Iterator<Item = Notice> {
         self.0.iter().map(|(Problem { origin, wrong }, name)| {
             let why = format!("ignored, as by earlier releases: {wrong}; {}", wrong.remedy());
@@ -103,7 +109,7 @@ impl Circumstances {
     fn may_ignore(&self, problem: &Problem, name: &str, environment: &Environment) -> bool {
         match (&problem.wrong, &problem.origin) {
             (Wrong::Refused { .. } | Wrong::Unusable { .. }, _) if is_among(HARMLESS, name) => true,
-            _ if !self.has_data => false,
+            _ if self.record.as_ref().is_some_and(|record| !record.contains(name)) => false,
             (Wrong::Refused { .. }, _) if name == "KAFKA_PROTOCOL_NAME" => {
                 !mentions_security(environment, "KAFKA_")
             }

@@ -16,7 +16,7 @@ use corelog_quorum::host::{self, Format};
 
 use crate::ownership::{self, Home};
 use crate::refusal::Refusal;
-use crate::{bootstrap, controller, probe, remedy, run_settings};
+use crate::{bootstrap, controller, probe, remedy, run_settings, waivers};
 pub use scram::scram_credentials;
 pub use voter::{QuorumFlag, VoterFlags};
 
@@ -34,7 +34,8 @@ pub fn format(
     check_id(config, cluster_id)?;
     let mut settings = run_settings::for_storage(config);
     settings.cluster_id = Some(cluster_id.to_owned());
-    for one in ownership::check_roles(&settings)? {
+    let earlier = ownership::check_roles(&settings)?;
+    for one in &earlier {
         let fact = format!("{} is formatted for cluster {}", one.path.display(), one.cluster_id);
         let remedy = match (one.cluster_id == cluster_id, ignores_formatted) {
             (true, true) => continue,
@@ -62,7 +63,12 @@ pub fn format(
         ))?;
     }
     let is_in_cluster = config.cluster.is_some();
-    corelog_drive::format(&settings).map_err(|error| remedy::of_run(&error, is_in_cluster))
+    let formatted =
+        corelog_drive::format(&settings).map_err(|error| remedy::of_run(&error, is_in_cluster))?;
+    if earlier.is_empty() {
+        waivers::store_none(&formatted);
+    }
+    Ok(formatted)
 }
 
 /// Whether the credentials of a format take effect.

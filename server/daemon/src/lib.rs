@@ -47,6 +47,7 @@ mod run_settings;
 mod schema_index;
 mod storage;
 mod voter_features;
+mod waivers;
 
 pub mod escape;
 mod json_lines;

@@ -19,7 +19,7 @@ use super::services::Services;
 use super::systemd::Systemd;
 use super::{
     control, cores, directories, grow, initial_topics, join, logging, panic_hook, reload, remedy,
-    run_settings, salvage, signals,
+    run_settings, salvage, signals, waivers,
 };
 use corelog_config::Alone;
 use corelog_config::broker::Config;
@@ -28,6 +28,7 @@ use corelog_config::load::Loaded;
 use corelog_config::notice::Notice;
 use corelog_config::origin::Origin;
 use corelog_config::table;
+use corelog_config::waiver_record::WaiverRecord;
 use corelog_kafka::RestoreCertificates;
 use corelog_metrics::monitor::Monitor;
 use corelog_metrics::version;
@@ -39,7 +40,7 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
     let flush = logging::start(&loaded.config);
     panic_hook::install(flush.lines());
     let security = corelog_config::keys::load(&mut loaded);
-    let Loaded { config, notices, alone } = loaded;
+    let Loaded { config, notices, alone, waived } = loaded;
     for line in Notice::lines(&notices) {
         tracing::warn!("{line}");
     }
@@ -68,7 +69,7 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
         Err(refusal) => return refuse(&[refusal], FAILED),
     };
     let systemd = Systemd::start(monitor.clone(), stop.clone());
-    let node = Node { config, security, restore, dev, monitor, stop, systemd };
+    let node = Node { config, waived, security, restore, dev, monitor, stop, systemd };
     match node.run(settings) {
         Err(refusals) => refuse(&refusals, FAILED),
         Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
@@ -81,6 +82,7 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
 
 struct Node {
     config: Arc<Config>,
+    waived: WaiverRecord,
     security: Arc<NodeSecurity>,
     /// Present if the node uses TLS.
     restore: Option<RestoreCertificates>,
@@ -148,6 +150,7 @@ impl Node {
             &self.security,
             self.stop.clone(),
         )?;
+        waivers::store(&controller.home().directory, &self.waived);
         self.systemd.starting("waiting for a leader of the quorum");
         let ended = match controller.identify(&mut settings, &self.stop) {
             Ok(true) if own.has_broker => self.run_broker(settings, services),
@@ -176,8 +179,7 @@ impl Node {
             self.security.clone(),
             self.restore.clone(),
         );
-        let (dev, service) = (self.dev.as_ref(), (services.attach(service), services));
-        let ended = run(config, settings, stop.clone(), monitor, systemd, dev, service);
+        let ended = run(self, settings, (services.attach(service), services));
         match ended {
             Ok(()) | Err(RunError::Stopped) => Ok(()),
             Err(error) => Err(remedy::of_run(&error, config.cluster.is_some())),
@@ -213,16 +215,13 @@ impl Node {
 }
 
 fn run(
-    config: &Config,
+    Node { config, waived, dev, monitor, stop, systemd, .. }: &Node,
     settings: Settings,
-    stop: Stop,
-    monitor: &Monitor,
-    systemd: &Systemd,
-    dev: Option<&DevSecurity>,
     (service, services): (corelog_kafka::ServiceFactory, &Services),
 ) -> Result<(), RunError> {
     let (seen, stopping) = (settings.clone(), stop.clone());
     let ready = |ready: &Ready| {
+        ready.identity.directories.iter().for_each(|one| waivers::store(&one.path, waived));
         monitor.set_ready(ready);
         match remedy::of_fallback(&ready.io) {
             Some(fallback) => tracing::warn!("{fallback}"),
@@ -234,7 +233,7 @@ fn run(
             return;
         }
         let cores: Vec<usize> = seen.per_core.keys().copied().collect();
-        let dev = dev.map(|dev| (dev, [dev.address(ready.addresses[0].port())]));
+        let dev = dev.as_ref().map(|dev| (dev, [dev.address(ready.addresses[0].port())]));
         if let Some((dev, addresses)) = &dev {
             dev.add_admin(addresses, &stopping);
         }
@@ -251,7 +250,7 @@ fn run(
             _ = announce_console(url, dev.map(|(dev, _)| dev), &mut io::stdout().lock());
         }
     };
-    corelog_kafka::run(settings, stop, &ready, service)
+    corelog_kafka::run(settings, stop.clone(), &ready, service)
 }
 
 /// Whoever waits for a node to be ready may stop the next voter then. Returns `false` if a stop is

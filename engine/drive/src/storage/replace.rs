@@ -13,7 +13,10 @@ use crate::storage::file_system::sync_directory;
 use crate::storage::layout::{Layout, temporary};
 
 /// Replaces a file whole and durably: after a crash it is the old one or the new one.
-pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
+///
+/// # Errors
+/// The system's, of a write, a sync or the rename.
+pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     publish_draft(path, &write_draft(path, 0, bytes)?)
 }
 

@@ -5,6 +5,7 @@ use crate::kafka_environment;
 use crate::mode::{self, Intent};
 use crate::problem::Rejected;
 use crate::settings::Settings;
+use crate::waiver_record::WaiverRecord;
 use crate::waivers::{Circumstances, Waivers};
 
 pub(super) fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
@@ -13,7 +14,11 @@ pub(super) fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Reje
         let mut loader = read(sources, waivers.clone());
         let kafka_entries = std::mem::take(&mut loader.kafka_entries);
         let has_data = intent != Intent::Plan && mode::has_data(&loader.settings);
-        let node = Circumstances { has_data, kafka_entries };
+        let record = match has_data {
+            true => WaiverRecord::read(&mode::all_directories(&loader.settings)),
+            false => Some(WaiverRecord::default()),
+        };
+        let node = Circumstances { record, kafka_entries };
         match loader.finish(sources, intent) {
             Err(rejected) if waivers.add(&rejected.problems, &node, &sources.environment) => {}
             outcome => return outcome,

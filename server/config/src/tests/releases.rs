@@ -1,12 +1,12 @@
 //! A node that an earlier release has started starts again, unless that lets someone in or loses
 //! data.
 
-use super::super::check;
 use super::super::load::Loaded;
 use super::super::problem::Rejected;
+use super::super::{check, waiver_record};
 use super::{Directory, accepted, loaded, properties, value};
 
-/// Whether a new node starts, and whether a node with data does.
+/// Whether a new node starts, and whether a node with an earlier release's data does.
 type Starts = [bool; 2];
 const ALWAYS: Starts = [true, true];
 const WITH_DATA: Starts = [false, true];
@@ -36,6 +36,7 @@ const CASES: &[(&str, Starts)] = &[
     ("group.share.min.session.timeout.ms=1000 group.share.session.timeout.ms=5000", WITH_DATA),
     ("group.streams.num.standby.replicas=3", WITH_DATA),
     ("share.coordinator.state.topic.num.partitions=0", WITH_DATA),
+    ("share.coordinator.state.topic.replication.factor=three", WITH_DATA),
     ("errors.deadletterqueue.auto.create.topics.enable=perhaps", WITH_DATA),
     ("listener.name.plaintext.max.connections=-1", WITH_DATA),
     ("max.decompressed.message.bytes=0", WITH_DATA),
@@ -96,6 +97,18 @@ fn a_later_refusal_is_a_warning_unless_it_protects_access_or_data() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn only_the_settings_of_the_first_start_stay_waived() {
+    let (earlier, upgraded) = (with_data("before-upgrade"), with_data("after-upgrade"));
+    for (words, [is_harmless, _]) in CASES.iter().filter(|(_, starts)| *starts != NEVER) {
+        let own = accepted(node(&earlier.0, words)).waived.encode();
+        for (record, starts) in [(&*own, true), ("", *is_harmless), ("other\n", *is_harmless)] {
+            upgraded.write(waiver_record::FILE, record);
+            assert_eq!(node(&upgraded.0, words).is_ok(), starts, "{words} with {record:?}");
+        }
+    }
 }
 
 #[test]
