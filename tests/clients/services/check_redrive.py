@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import json
+import re
 import subprocess
 import time
 import uuid
@@ -113,6 +114,94 @@ def check_a_refused_letter_is_named_and_passed(site):
     expect([it[-1] for it in values(node, name, 4)], list("abhde"), "the ends of the records")
 
 
+def check_a_refused_job_is_sent_for_a_later_letter(site):
+    node = single(site)
+    name, job = new_queue(node, "retried"), "".join(uuid.uuid4().hex for _ in range(100))
+    fill(node, name, [job, "b"])
+    reject(node, name, 2)
+    again = letters(node, name, 2)
+    write(node, f"dlq.{name}", again)
+    node.cli("config", "set", "topic", name, "max.message.bytes=1000")
+    redrive(node, name, sent=1, refused=1, duplicate=2)
+    node.cli("config", "set", "topic", name, "max.message.bytes=100000")
+    for counts in ({"sent": 1, "duplicate": 1}, {"duplicate": 2}):
+        write(node, f"dlq.{name}", again)
+        redrive(node, name, **counts)
+    expect(values(node, name, 2), ["b", job], "the records")
+
+
+def check_a_copy_is_sent_after_copies_are_turned_off(site):
+    node = single(site)
+    name = new_queue(node, "turned-off", COPIES)
+    fill(node, name, "ab")
+    reject(node, name, 1)
+    node.cli("config", "set", "group", name, COPIES.replace("true", "false"))
+    node.cli("topic", "delete-records", name, "--before", "end")
+    guessed = kafka_letter(name, 1, "forged")
+    guessed["headers"]["__corelog.topic.id"] = ask(node, "topic", "describe", f"dlq.{name}")["id"]
+    write(node, f"dlq.{name}", [guessed])
+    redrive(node, name, sent=1, mismatched=1)
+    expect(values(node, name, 0), ["a"], "the records")
+
+
+def check_a_restored_job_goes_back_but_no_equal_new_one(site):
+    node = single(site)
+    name = new_queue(node, "restored", COPIES)
+    fill(node, name, "a")
+    backup = node.cli("consume", name, "-o", "json")
+    fill(node, name, "b")
+    reject(node, name, 2)
+    node.cli("topic", "delete", name)
+    node.cli("topic", "create", name, "--partitions", "1")
+    node.cli("produce", name, "-f", "json", input=backup)
+    fill(node, name, "b")
+    work(node, name, "-n", "2")
+    redrive(node, name, sent=1, mismatched=1)
+    expect(values(node, name, 2), ["a"], "the records")
+
+
+def check_letters_at_lost_offsets_are_sent(site):
+    node = site.node("redrive-loss", QUICK)
+    name, second = new_queue(node, "loss"), node.data.with_suffix(".second")
+    dead, group = f"dlq.{name}", f"{name}.redrive"
+
+    def restart(settings):
+        node.broker.stop()
+        node.configure(QUICK | settings)
+        node.start()
+
+    def add_letters(*offsets):
+        write(node, dead, [kafka_letter(name, offset) for offset in offsets])
+
+    fill(node, name, "abcdefg")
+    work(node, name, "-n", "7")
+    add_letters(0, 99)
+    redrive(node, name, sent=1, mismatched=1)
+    restart({"log.dirs": f"{node.data},{second}"})
+    target = {"Path": str(second), "Topics": [{"Name": dead, "Partitions": [0]}]}
+    connect(node).send("AlterReplicaLogDirs", 2, Dirs=[target])
+    node.await_log(f"{dead}-0", "moved")
+    add_letters(1)
+    redrive(node, name, sent=1)
+    lost = re.search(r"^directory.id=(.*)", (second / "meta.properties").read_text(), re.M)[1]
+    restart({"lost.log.dirs": lost})
+    add_letters(2, 3, 4)
+    redrive(node, name, sent=3)
+    # As if one more letter had been passed, and lost in the restart.
+    asked = [{"Name": dead, "PartitionIndexes": [0]}]
+    stored = connect(node).send("OffsetFetch", 5, GroupId=group, Topics=asked)["Topics"][0]
+    progress = {"CommittedOffset": 4, "CommittedMetadata": stored["Partitions"][0]["Metadata"]}
+    topics = [{"Name": dead, "Partitions": [progress]}]
+    connect(node).send("OffsetCommit", 8, GroupId=group, Topics=topics)
+    node.broker.restart()
+    add_letters(5, 6, 3)
+    assert "from offset 3 on" in node.attempt("group", "redrive", name, "--dry-run").stderr
+    redrive(node, name, sent=2, duplicate=1)
+    redrive(node, name)
+    expect(values(node, name, 7), list("abcdefg"), "the records")
+    node.kill()
+
+
 def check_batches_fit_their_topic(site):
     node = single(site)
     large = {"compression.type": "zstd", "message.max.bytes": 4 << 20}
@@ -164,7 +253,7 @@ def check_made_up_letters_send_nothing_and_hide_nothing(site):
     # As if the log had lost its end, and a later leader had written the offset again.
     stale = kafka_letter(name, 0)
     stale["headers"]["__corelog.leader.epoch"] = "-1"
-    # More ranges of premature letters than the progress holds.
+    # More ranges of unsent letters than the progress holds.
     apart = [kafka_letter(name, 1), {"value": "no letter"}] * 500
     write(node, f"dlq.{name}", [*forged, stale, kafka_letter(name, 0, topic="x" * 9000), *apart])
     redrive(node, name, mismatched=505, foreign=1)

@@ -61,6 +61,13 @@ impl History {
         }
     }
 
+    /// The topic has refused the job of a taken letter.
+    pub(super) fn forget(&mut self, origin: &Origin, claim: &Claim) {
+        if let Some(claims) = self.passed.get_mut(origin) {
+            claims.retain(|other| other != claim);
+        }
+    }
+
     /// The letters so far that name this origin.
     pub(super) fn of(&self, origin: &Origin) -> &[Claim] {
         self.passed.get(origin).map_or(&[], Vec::as_slice)

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use corelog_core::id::Timestamp;
 use corelog_core::io::dead_letters::{LEADER_EPOCH_HEADER, TOPIC_ID_HEADER, UNCOMMITTED_HEADER};
 use corelog_core::metadata::name;
-use corelog_core::record::Record;
+use corelog_core::record::{BatchHeader, Record};
 use serde::{Deserialize, Serialize};
 
 use super::content::Content;
@@ -38,7 +38,7 @@ pub(super) struct Key {
 }
 
 /// What a letter says about its original.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Claim {
     /// The letter's timestamp.
     pub(super) written: Timestamp,
@@ -93,6 +93,15 @@ impl Letter {
     }
 }
 
+pub(super) struct Chunk {
+    /// Sorted by key.
+    pub(super) letters: Vec<Letter>,
+    /// The offset behind the chunk.
+    pub(super) end: i64,
+    /// No batch of the chunk has a higher leader epoch.
+    pub(super) epoch: Option<i32>,
+}
+
 /// The letters of one group in a dead-letter topic.
 #[derive(Clone, Copy)]
 pub(super) struct Letters<'a> {
@@ -101,28 +110,29 @@ pub(super) struct Letters<'a> {
 }
 
 impl Letters<'_> {
-    /// Passes letters to `take` until that returns `false`.
+    /// Passes letters to `take` until that returns `false`. Returns the highest leader epoch read.
     pub(super) fn scan(
         self,
         cluster: &mut Cluster,
         partition: i32,
         offsets: Range<i64>,
         take: impl FnMut(Letter) -> bool,
-    ) -> Result<(), Failure> {
-        let mut scan = Scan { group: self.group, take, goes_on: true };
-        consume::read_range(cluster, self.topic, partition, offsets, &mut scan)
+    ) -> Result<Option<i32>, Failure> {
+        let mut scan = Scan { group: self.group, take, goes_on: true, epoch: None };
+        consume::read_range(cluster, self.topic, partition, offsets, &mut scan)?;
+        Ok(scan.epoch)
     }
 
-    /// The first letters in `offsets`, sorted by key, and the offset behind the chunk.
+    /// The first letters in `offsets`.
     pub(super) fn chunk(
         self,
         cluster: &mut Cluster,
         partition: i32,
         offsets: Range<i64>,
         most: u64,
-    ) -> Result<(Vec<Letter>, i64), Failure> {
+    ) -> Result<Chunk, Failure> {
         let (mut letters, mut bytes, mut end) = (Vec::new(), 0, offsets.end);
-        self.scan(cluster, partition, offsets, |letter| {
+        let epoch = self.scan(cluster, partition, offsets, |letter| {
             bytes += letter.copy.as_ref().map_or(0, Content::bytes);
             let is_full =
                 letters.len() as u64 + 1 >= most.min(CHUNK_LETTERS) || bytes >= CHUNK_BYTES;
@@ -133,7 +143,7 @@ impl Letters<'_> {
             !is_full
         })?;
         letters.sort_by(|one, other| one.key.cmp(&other.key));
-        Ok((letters, end))
+        Ok(Chunk { letters, end, epoch })
     }
 }
 
@@ -141,9 +151,14 @@ struct Scan<'a, F> {
     group: &'a str,
     take: F,
     goes_on: bool,
+    epoch: Option<i32>,
 }
 
 impl<F: FnMut(Letter) -> bool> Print for Scan<'_, F> {
+    fn batch(&mut self, header: &BatchHeader) {
+        self.epoch = self.epoch.max(Some(header.leader_epoch.0));
+    }
+
     fn record(&mut self, _: i32, record: &Record<'_>) -> Result<bool, Failure> {
         self.goes_on = self.goes_on && Letter::parse(self.group, record).is_none_or(&mut self.take);
         Ok(true)

@@ -32,6 +32,7 @@ use pass::Pass;
 use position::Position;
 use report::{LetterRange, Report};
 use resend::Resender;
+use source::Source;
 
 #[derive(Debug, Args)]
 pub(crate) struct RedriveArguments {
@@ -155,7 +156,14 @@ impl Redrive<'_> {
         let partitions = Vec::from_iter(topic.partitions.iter().map(|one| one.index));
         let logs = dead_letters::extents(&mut self.cluster, topic, &partitions)?;
         let spans = logs.into_iter().map(|(partition, offsets)| {
-            let position = Position::load(committed.get(&partition), &offsets);
+            let mut position = Position::load(committed.get(&partition), &offsets);
+            let log = Source { topic, partition, log: offsets.clone() };
+            if let Some(epoch) = position.epoch
+                && let Some(lost) = log.divergence(&mut self.cluster, epoch, position.read_end())?
+            {
+                position.truncate(lost);
+                self.report.note_loss(partition, lost);
+            }
             if position.offset <= offsets.end {
                 return Ok(Span { partition, offsets, position });
             }
@@ -180,14 +188,15 @@ impl Redrive<'_> {
         if !history.has_waiting() {
             return Ok(());
         }
-        spans.iter().try_for_each(|Span { partition, offsets, position }| {
+        for Span { partition, offsets, position } in spans {
             letters.scan(cluster, *partition, offsets.start..position.offset, |letter| {
-                if !position.is_premature(letter.key.letter) {
+                if !position.is_unsent(letter.key.letter) {
                     history.note_earlier(letter);
                 }
                 true
-            })
-        })
+            })?;
+        }
+        Ok(())
     }
 }
 

@@ -30,13 +30,14 @@ impl<'a, 'b> Pass<'a, 'b> {
             // An interrupted chunk is read again as it was.
             let (until, most) =
                 self.position.chunk_end.map_or((end, *left), |at| (at.min(end), u64::MAX));
-            let (chunk, next) =
+            let chunk =
                 letters.chunk(cluster, self.partition, self.position.offset..until, most)?;
-            self.position.chunk_end = Some(next);
-            if !self.take_chunk(&chunk)? {
+            self.position.chunk_end = Some(chunk.end);
+            self.position.epoch = self.position.epoch.max(chunk.epoch);
+            if !self.take_chunk(&chunk.letters)? {
                 return self.commit();
             }
-            self.position.advance(next);
+            self.position.advance(chunk.end);
             self.commit()?;
         }
         Ok(())
@@ -76,7 +77,7 @@ impl<'a, 'b> Pass<'a, 'b> {
         }
         let is_passed = |letter: &Letter| Some(&letter.key) <= self.position.passed.as_ref();
         let (passed, waiting) = chunk.split_at(chunk.partition_point(is_passed));
-        for letter in passed.iter().filter(|it| !self.position.is_premature(it.key.letter)) {
+        for letter in passed.iter().filter(|it| !self.position.is_unsent(it.key.letter)) {
             self.redrive.history.note_taken(letter);
         }
         let is_same_source = |one: &Letter, next: &Letter| {
@@ -113,7 +114,7 @@ impl<'a, 'b> Pass<'a, 'b> {
             page => page?,
         };
         let (verifier, mut jobs, mut taken) = (self.verifier(&source, letters)?, Vec::new(), 0);
-        for letter @ Letter { key, .. } in letters {
+        for letter @ Letter { key, claim, .. } in letters {
             let Some(found) = page.get(&key.origin.offset) else { break };
             match verifier.verdict(letter, found, self.redrive.history.of(&key.origin)) {
                 Verdict::Send(content) => {
@@ -121,7 +122,13 @@ impl<'a, 'b> Pass<'a, 'b> {
                     if matches!(found, Found::Deleted) {
                         self.redrive.report.note_copy();
                     }
-                    jobs.push(Job { key, content });
+                    jobs.push(Job { key, claim, content, duplicates: Vec::new() });
+                }
+                Verdict::Skip(Reason::Duplicate) => {
+                    if let Some(job) = jobs.last_mut().filter(|job| job.key.origin == key.origin) {
+                        job.duplicates.push(key);
+                    }
+                    self.skip(key, Reason::Duplicate, None);
                 }
                 Verdict::Skip(reason) => self.skip(key, reason, None),
                 Verdict::Wait if taken > 0 => break,
@@ -129,9 +136,6 @@ impl<'a, 'b> Pass<'a, 'b> {
                     self.redrive.report.note_undecided(self.partition, key);
                     break;
                 }
-            }
-            if matches!(found, Found::Nothing) {
-                self.position.note_premature(key.letter);
             }
             taken += 1;
         }
@@ -158,8 +162,19 @@ impl<'a, 'b> Pass<'a, 'b> {
     }
 
     fn skip(&mut self, key: &Key, reason: Reason, error: Option<String>) {
-        self.redrive.left = self.redrive.left.saturating_sub((reason != Reason::Duplicate).into());
+        if reason != Reason::Duplicate {
+            self.redrive.left = self.redrive.left.saturating_sub(1);
+            self.position.note_unsent(key.letter);
+        }
         self.redrive.report.note_skipped(self.partition, key, reason, error);
+    }
+
+    /// Passes the job's duplicates too, or after a kill they would join the batch in doubt.
+    fn pass_refused(&mut self, job: &Job<'_>, why: String) {
+        self.skip(job.key, Reason::Refused, Some(why));
+        self.redrive.history.forget(&job.key.origin, job.claim);
+        job.duplicates.iter().for_each(|key| self.position.note_unsent(key.letter));
+        self.position.pass(job.duplicates.last().unwrap_or(&job.key));
     }
 
     fn count_sent(&mut self, to: &Source<'_>, count: usize) {
@@ -210,10 +225,11 @@ impl<'a, 'b> Pass<'a, 'b> {
         self.position.batch = Some(Intent { stamp, last: last.clone() });
         self.commit()?;
         match self.write(to, jobs, stamp) {
-            Ok(Sent::Written) => self.count_sent(to, jobs.len()),
-            Ok(Sent::Refused(why)) if jobs.len() == 1 => {
-                self.skip(last, Reason::Refused, Some(why))
+            Ok(Sent::Written) => {
+                self.count_sent(to, jobs.len());
+                self.position.pass(last);
             }
+            Ok(Sent::Refused(why)) if jobs.len() == 1 => self.pass_refused(&jobs[0], why),
             Ok(Sent::Refused(_)) => {
                 jobs.chunks(jobs.len().div_ceil(2)).try_for_each(|half| self.send(to, half))?;
             }
@@ -223,7 +239,6 @@ impl<'a, 'b> Pass<'a, 'b> {
             }
             Err(failure) => return Err(failure),
         }
-        self.position.pass(last);
         Ok(())
     }
 

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::letters::Key;
 
-/// Ranges of premature letters. With these, the metadata stay far below Kafka's limit of 4 KiB.
-const PREMATURE_RANGES: usize = 32;
+/// Ranges of unsent letters. With these, the metadata stay far below Kafka's limit of 4 KiB.
+const UNSENT_RANGES: usize = 32;
 
 /// The metadata are JSON, or empty if the offset says everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,9 +22,12 @@ pub(super) struct Position {
     pub(super) passed: Option<Key>,
     /// The batch of the next letters, which may or may not be written.
     pub(super) batch: Option<Intent>,
-    /// The first and last offsets of passed letters that named an offset without a record. Such a
-    /// letter must not make the letter of a later record look like a duplicate.
-    premature: Vec<(i64, i64)>,
+    /// The highest leader epoch that was read in the dead-letter topic. A log that loses its end
+    /// continues in a higher one.
+    pub(super) epoch: Option<i32>,
+    /// The first and last offsets of passed letters whose job was not sent. Such a letter must not
+    /// make a later one look like a duplicate.
+    unsent: Vec<(i64, i64)>,
 }
 
 /// A batch that is about to be sent.
@@ -57,7 +60,7 @@ impl Position {
         };
         let mut position: Position = serde_json::from_str(metadata).unwrap_or_default();
         position.offset = log.start.max(*offset);
-        position.premature.retain(|(_, last)| *last >= log.start);
+        position.unsent.retain(|(_, last)| *last >= log.start);
         if position.chunk_end.is_none_or(|end| end <= position.offset) {
             position.advance(position.offset);
         }
@@ -68,6 +71,22 @@ impl Position {
         match *self == Position::at(self.offset) {
             true => String::new(),
             false => serde_json::to_string(self).expect("numbers and text are valid JSON"),
+        }
+    }
+
+    /// The offset behind the letters that were read.
+    pub(super) fn read_end(&self) -> i64 {
+        self.chunk_end.unwrap_or(self.offset)
+    }
+
+    /// Forgets the letters from `offset` on, which the log has lost.
+    pub(super) fn truncate(&mut self, offset: i64) {
+        assert!(offset < self.read_end(), "no letter from {offset} on was read");
+        self.unsent.retain(|(first, _)| *first < offset);
+        self.unsent.iter_mut().for_each(|(_, last)| *last = (*last).min(offset - 1));
+        match offset <= self.offset {
+            true => self.advance(offset),
+            false => self.chunk_end = Some(offset),
         }
     }
 
@@ -87,20 +106,20 @@ impl Position {
         self.batch.as_ref().is_some_and(|batch| *key <= batch.last)
     }
 
-    pub(super) fn is_premature(&self, letter: i64) -> bool {
-        self.premature.iter().any(|(first, last)| (*first..=*last).contains(&letter))
+    pub(super) fn is_unsent(&self, letter: i64) -> bool {
+        self.unsent.iter().any(|(first, last)| (*first..=*last).contains(&letter))
     }
 
     /// With too many ranges the closest two are joined, which can repeat a job but loses none.
-    pub(super) fn note_premature(&mut self, letter: i64) {
-        if self.is_premature(letter) {
+    pub(super) fn note_unsent(&mut self, letter: i64) {
+        if self.is_unsent(letter) {
             return;
         }
-        let ranges = &mut self.premature;
+        let ranges = &mut self.unsent;
         ranges.insert(ranges.partition_point(|(first, _)| *first < letter), (letter, letter));
         let gaps = (1..ranges.len()).map(|at| (ranges[at].0.abs_diff(ranges[at - 1].1), at));
         if let Some((gap, at)) = gaps.min()
-            && (gap == 1 || ranges.len() > PREMATURE_RANGES)
+            && (gap == 1 || ranges.len() > UNSENT_RANGES)
         {
             let (_, last) = ranges.remove(at);
             ranges[at - 1].1 = last;

@@ -135,6 +135,9 @@ pub(super) struct Report {
     skipped: Vec<Skipped>,
     /// The letters at which partitions have stopped for an open transaction.
     undecided: Vec<LetterRange>,
+    /// By partition of the dead-letter topic, the offset from which passed letters were lost.
+    #[serde(skip)]
+    losses: BTreeMap<i32, i64>,
     #[serde(skip)]
     unnamed: Vec<Skipped>,
 }
@@ -160,6 +163,17 @@ impl Report {
         *self.counts.entry(reason).or_default() += 1;
         let letters = LetterRange { partition, first: key.letter, last: key.letter };
         Skipped { letters, origin: key.origin.clone(), reason, error }.append_to(&mut self.unnamed);
+    }
+
+    /// Names a loss once, on standard error.
+    pub(super) fn note_loss(&mut self, partition: i32, offset: i64) {
+        if self.losses.insert(partition, offset) != Some(offset) {
+            progress::note(format_args!(
+                "partition {partition} of `{}` has lost its end since the last redrive; the \
+                 letters from offset {offset} on are new",
+                self.from
+            ));
+        }
     }
 
     pub(super) fn note_copy(&mut self) {

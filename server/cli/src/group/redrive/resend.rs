@@ -10,7 +10,7 @@ use corelog_core::record::{BatchBuilder, Codec, NewRecord, Sequence};
 use corelog_wire::error_code::ErrorCode;
 
 use super::content::Content;
-use super::letters::Key;
+use super::letters::{Claim, Key};
 use super::position::Stamp;
 use super::source::Source;
 use crate::client::{Cluster, Topic};
@@ -23,7 +23,10 @@ const BATCH_BYTES: usize = 512 << 10;
 /// A record to send, and its letter.
 pub(super) struct Job<'a> {
     pub(super) key: &'a Key,
+    pub(super) claim: &'a Claim,
     pub(super) content: &'a Content,
+    /// The next letters, which were skipped because they name the same record.
+    pub(super) duplicates: Vec<&'a Key>,
 }
 
 /// How many of these jobs make the next batch: at least one.

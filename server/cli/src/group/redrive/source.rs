@@ -49,7 +49,7 @@ pub(super) enum Outcome {
     Undecided,
 }
 
-/// A partition that the group reads.
+/// A partition that the group reads, or one of its dead-letter topic.
 pub(super) struct Source<'a> {
     pub(super) topic: &'a Topic,
     pub(super) partition: i32,
@@ -146,6 +146,22 @@ impl<'a> Source<'a> {
             (header.producer_id.0, header.base_sequence.0) == (stamp.producer_id, stamp.sequence)
         };
         Ok(self.find_batch(cluster, stamp.from, is_wanted)?.is_some())
+    }
+
+    /// The first offset below `end` that was written in a later leader epoch than this one.
+    pub(super) fn divergence(
+        &self,
+        cluster: &mut Cluster,
+        epoch: i32,
+        end: i64,
+    ) -> Result<Option<i64>, Failure> {
+        let is_later = |header: &BatchHeader| header.leader_epoch.0 > epoch;
+        let last = self.find_batch(cluster, end.min(self.log.end) - 1, |_| true)?;
+        if last.is_some_and(|header| !is_later(&header)) {
+            return Ok(None);
+        }
+        let first = self.find_batch(cluster, 0, is_later)?;
+        Ok(first.map(|header| header.base_offset.0.max(self.log.start)).filter(|at| *at < end))
     }
 
     fn find_batch(
