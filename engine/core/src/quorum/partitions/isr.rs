@@ -49,14 +49,16 @@ pub fn alter_isr(
     })
 }
 
-/// Whether a current change removes replicas from an ISR, and leaves fewer than its minimum.
+/// Whether a current change resizes an ISR to below its minimum, with replicas left in the ELR.
 #[must_use]
-pub fn shrinks_below_minimum(draft: &Draft<'_>, change: &IsrChange) -> bool {
+pub fn relies_on_minimum(draft: &Draft<'_>, change: &IsrChange) -> bool {
     let planner = Planner::new(draft);
-    let removes = |id: &BrokerId| change.isr.iter().all(|(kept, _)| kept != id);
+    let omits = |id: &BrokerId| change.isr.iter().all(|(kept, _)| kept != id);
     Partition::get(planner.image, change.partition).is_ok_and(|one| {
+        let grows = change.isr.len() > one.state.isr.len();
         change.isr.len() < planner.min_isr(&one)
-            && one.state.isr.iter().any(removes)
+            && (one.state.isr.iter().any(omits)
+                || grows && one.state.eligible_leaders.iter().any(omits))
             && one.state.epochs.partition == change.partition_epoch
     })
 }

@@ -91,7 +91,7 @@ impl Leadership {
         self.pipeline.respond(call, response, cx);
     }
 
-    /// A shrink below the minimum puts replicas into the ELR. A leader that still applies a lower
+    /// An ISR below the minimum leaves replicas in the ELR. A leader that still applies a lower
     /// minimum would commit records without those replicas, so that leader must ask again later.
     fn alter_isrs(
         &mut self,
@@ -104,7 +104,7 @@ impl Leadership {
         let is_behind = session.metadata_offset < self.minimum_changed_at.plus(-1);
         self.decide(cx, |draft, _| {
             let results = changes.iter().map(|one| {
-                if is_behind && partitions::shrinks_below_minimum(draft, one) {
+                if is_behind && partitions::relies_on_minimum(draft, one) {
                     return Err(PeerError::OperationNotAttempted);
                 }
                 partitions::alter_isr(draft, leader, one)

@@ -94,18 +94,18 @@ fn a_leader_whose_links_are_reported_one_by_one_yields_once() {
 
 /// Broker 1 removes its followers from the ISR, because they lag.
 fn shrink(rig: &mut Rig) {
-    ask_to_shrink(rig);
+    ask_for_isr(rig, &[1]);
     assert_eq!(rig.partition(), (1, vec![1], vec![2, 3]));
 }
 
-fn ask_to_shrink(rig: &mut Rig) {
+fn ask_for_isr(rig: &mut Rig, isr: &[i32]) {
     let epochs = rig.image().partition(PARTITION).expect("the partition exists").epochs;
     let (id, epoch) = (BrokerId(1), rig.broker_epoch(1));
     let change = IsrChange {
         partition: PARTITION,
         leader_epoch: epochs.leader,
         partition_epoch: epochs.partition,
-        isr: vec![(id, epoch)],
+        isr: isr.iter().map(|id| (BrokerId(*id), rig.broker_epoch(*id))).collect(),
         recovery: LeaderRecovery::Recovered,
     };
     rig.call(Request::AlterPartition(id, epoch, vec![change])).expect("the epoch is current");
@@ -122,11 +122,23 @@ fn a_leader_that_has_not_seen_a_raised_minimum_cannot_shrink_below_it() {
         }
         rig.run(500, &[2, 3]);
         rig.beat(1, |heartbeat| heartbeat.metadata_offset = seen);
-        ask_to_shrink(&mut rig);
+        ask_for_isr(&mut rig, &[1]);
         assert_eq!(rig.partition(), (1, vec![1, 2, 3], vec![]), "{fails_over}");
         rig.beat(1, |_| {});
         shrink(&mut rig);
     }
+}
+
+#[test]
+fn a_leader_that_has_not_seen_a_raised_minimum_cannot_expand_to_the_old_one() {
+    let mut rig = Rig::cluster(settings());
+    shrink(&mut rig);
+    rig.configure("min.insync.replicas", "3");
+    ask_for_isr(&mut rig, &[1, 2]);
+    assert_eq!(rig.partition(), (1, vec![1], vec![2, 3]));
+    rig.beat(1, |_| {});
+    ask_for_isr(&mut rig, &[1, 2]);
+    assert_eq!(rig.partition(), (1, vec![1, 2], vec![3]));
 }
 
 fn restart(rig: &mut Rig, id: i32) {
