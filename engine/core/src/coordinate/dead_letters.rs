@@ -295,8 +295,9 @@ impl DeadLetterWriter {
         self.outbox.next_deadline()
     }
 
-    pub(crate) fn add_findings(&self, findings: &mut Findings, now: Instant) {
-        self.delayed.add_findings(findings, now);
+    pub(crate) fn add_findings(&self, findings: &mut Findings, cx: &Context<'_>) {
+        let exists = |source| cx.placement.image().partition(source).is_some();
+        self.delayed.add_findings(findings, exists, cx.now.instant);
     }
 
     /// Calls that are not answered.

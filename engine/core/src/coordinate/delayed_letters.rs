@@ -39,9 +39,16 @@ impl DelayedLetters {
         }
     }
 
-    pub(super) fn add_findings(&self, findings: &mut Findings, now: Instant) {
+    /// Only for sources that exist: a deleted topic has no queue.
+    pub(super) fn add_findings(
+        &self,
+        findings: &mut Findings,
+        exists: impl Fn(TopicPartition) -> bool,
+        now: Instant,
+    ) {
         for (topic, Delay { source, first, last }) in &self.0 {
-            if last.ms_since(*first) >= LASTING_MS && now.ms_since(*last) < ABANDONED_MS {
+            let is_lasting = last.ms_since(*first) >= LASTING_MS;
+            if is_lasting && now.ms_since(*last) < ABANDONED_MS && exists(*source) {
                 let problem = format!(
                     "dead letters cannot be written to {topic}, and the queue stops behind them"
                 );
@@ -49,6 +56,31 @@ impl DelayedLetters {
                               brokers to write to it; the broker's log has the error";
                 findings.add(Finding::fault("dead_letters_delayed", problem, remedy).of(*source));
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::{PartitionIndex, TopicId};
+
+    #[test]
+    fn lasting_failures_are_a_fault_until_they_end_or_the_source_is_deleted() {
+        let source = TopicPartition { topic: TopicId([1; 16]), index: PartitionIndex(0) };
+        for (failing_ms, quiet_ms, exists, expected) in [
+            (LASTING_MS - 1, 0, true, 0),
+            (LASTING_MS, 0, true, 1),
+            (LASTING_MS, ABANDONED_MS, true, 0),
+            (LASTING_MS, 0, false, 0),
+        ] {
+            let (mut delayed, mut findings) = (DelayedLetters::default(), Findings::default());
+            let last = Instant(0).plus_ms(failing_ms);
+            for now in [Instant(0), last] {
+                delayed.on_failed(&"letters".into(), source, now);
+            }
+            delayed.add_findings(&mut findings, |_| exists, last.plus_ms(quiet_ms));
+            assert_eq!(findings.kinds().count(), expected, "{failing_ms} {quiet_ms} {exists}");
         }
     }
 }

@@ -17,7 +17,7 @@ impl Shard {
         self.groups.add_findings(&mut findings);
         self.transactions.add_findings(&mut findings);
         self.share_states.add_findings(&mut findings);
-        self.dead_letters.add_findings(&mut findings, cx.now.instant);
+        self.dead_letters.add_findings(&mut findings, cx);
         self.repairs.add_findings(&mut findings, cx);
         self.lanes.revival().add_findings(&mut findings);
         self.lanes.add_findings(&mut findings, cx.shard);
