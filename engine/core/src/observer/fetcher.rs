@@ -20,7 +20,7 @@ use crate::metadata::image::Address;
 use crate::metadata::record::DirectoryId;
 use crate::observer::buffer::Buffer;
 use crate::observer::download::Download;
-use crate::observer::pieces::{PIECE_BYTES, Pieces};
+use crate::observer::pieces::{PIECE_BYTES, PieceNotices, Pieces};
 use crate::observer::quorum::Quorum;
 
 /// Bytes of one response from the log: as many NoOps as the buffer takes.
@@ -51,6 +51,7 @@ pub(super) struct Fetcher {
     pub(super) buffer: Buffer,
     download: Option<Download>,
     pieces: Option<Pieces>,
+    piece_notices: PieceNotices,
     /// The high watermark of the latest response that had one; `None` again after a snapshot.
     high_watermark: Option<Offset>,
     request: Option<(EffectId, Address)>,
@@ -75,6 +76,7 @@ impl Fetcher {
             buffer: Buffer::new(end),
             download: None,
             pieces: None,
+            piece_notices: PieceNotices::default(),
             high_watermark: None,
             request: None,
             pause: None,
@@ -164,6 +166,12 @@ impl Fetcher {
         cx: &mut Context<'_>,
     ) -> Result<(), ObserverFailure> {
         let (_, from) = self.request.take().expect("a request is in flight");
+        if let Ok(PeerResponse::FetchSnapshot(_, Ok(piece))) = &response
+            && self.pieces.as_ref().is_some_and(|pieces| pieces.batch_at(&from).is_some())
+        {
+            let notice = self.piece_notices.on_piece(&from, piece.size, cx.now.instant);
+            cx.fx.notices.extend(notice.map(Into::into));
+        }
         let notice = self.take_response(from, response, cx.placement.image(), cx.now.instant)?;
         cx.fx.notices.extend(notice.map(Into::into));
         Ok(())

@@ -6,6 +6,8 @@
 //! The batches enter the buffer uncommitted. The next ordinary fetch has no records left to carry,
 //! and brings the high watermark.
 
+use crate::id::Instant;
+use crate::io::notice::observer::ObserverNotice;
 use crate::io::peer::{SnapshotFetch, SnapshotPiece};
 use crate::metadata::image::Address;
 use crate::observer::buffer::Buffer;
@@ -16,6 +18,9 @@ pub(super) const PIECE_BYTES: u32 = 512;
 
 /// Bytes after which an ordinary fetch is tried again, which suits a merely slow link better.
 const ROUND_BYTES: u64 = 256 << 10;
+
+/// Milliseconds between two notices of one kind.
+const NOTICE_MS: u64 = 60_000;
 
 /// The batches from the buffer's end on, from one controller.
 #[derive(Debug)]
@@ -60,12 +65,41 @@ impl Pieces {
     }
 }
 
+/// The earliest time of the next notice of each kind.
+#[derive(Debug, Default)]
+pub(super) struct PieceNotices {
+    fetching: Instant,
+    too_large: Instant,
+}
+
+impl PieceNotices {
+    /// A piece of a batch of `bytes` has arrived. Timeouts alone may mean a stopped controller.
+    pub(super) fn on_piece(
+        &mut self,
+        from: &Address,
+        bytes: u64,
+        now: Instant,
+    ) -> Option<ObserverNotice> {
+        let (controller, limit) = (from.clone(), ROUND_BYTES);
+        let (due, notice) = if bytes > limit {
+            (&mut self.too_large, ObserverNotice::TooLargeForPieces { controller, bytes, limit })
+        } else {
+            (&mut self.fetching, ObserverNotice::FetchingInPieces(controller))
+        };
+        if now < *due {
+            return None;
+        }
+        *due = now.plus_ms(NOTICE_MS);
+        Some(notice)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::id::{Instant, LeaderEpoch, Offset, Timestamp};
+    use crate::id::{LeaderEpoch, Offset, Timestamp};
     use crate::io::cluster::ClusterSettings;
     use crate::io::peer::{
         MetadataFetched, PeerError, PeerFailure, PeerRequest, PeerResponse, QuorumLeader,
@@ -114,6 +148,25 @@ mod tests {
                 Some(PeerResponse::FetchSnapshot(leader, piece))
             }
             _ => None,
+        }
+    }
+
+    #[test]
+    fn pieces_and_their_limit_are_each_reported_at_a_bounded_rate() {
+        let (from, limit) = (Address { host: "host".into(), port: 1 }, ROUND_BYTES);
+        let fetching = ObserverNotice::FetchingInPieces(from.clone());
+        let too_large =
+            ObserverNotice::TooLargeForPieces { controller: from.clone(), bytes: limit + 1, limit };
+        let mut notices = PieceNotices::default();
+        for (ms, bytes, expected) in [
+            (0, limit, Some(&fetching)),
+            (1, limit, None),
+            (2, limit + 1, Some(&too_large)),
+            (NOTICE_MS, limit + 1, None),
+            (NOTICE_MS, 1, Some(&fetching)),
+        ] {
+            let notice = notices.on_piece(&from, bytes, Instant(0).plus_ms(ms));
+            assert_eq!(notice.as_ref(), expected, "{ms} ms, {bytes} bytes");
         }
     }
 

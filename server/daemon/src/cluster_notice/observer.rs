@@ -31,6 +31,17 @@ pub(super) fn words(_image: &Image, notice: &ObserverNotice) -> (Severity, Refus
             let what = format!("installed a snapshot of the metadata at offset {}", id.end);
             (Severity::Info, what, "nothing to do")
         }
+        ObserverNotice::FetchingInPieces(controller) => {
+            let what = format!("metadata fetches from {controller} time out; using small pieces");
+            (Severity::Warn, what, "check the MTU and the speed of the network to that controller")
+        }
+        ObserverNotice::TooLargeForPieces { controller, bytes, limit } => {
+            let what = format!(
+                "metadata fetches from {controller} time out, and a batch of {bytes} bytes exceeds \
+                 the limit of {limit} for a fetch in pieces, so clients get outdated metadata"
+            );
+            (Severity::Warn, what, "check the network's MTU and speed; stop this node meanwhile")
+        }
         ObserverNotice::NoRoom { ms } => {
             let what = format!("new metadata have found no disk space for {} s", ms / 1_000);
             (Severity::Error, what, "free space in the metadata directory")

@@ -33,6 +33,17 @@ pub enum ObserverNotice {
     },
     /// The local metadata log has restarted at the end of this snapshot.
     SnapshotInstalled(SnapshotId),
+    /// This controller serves the log in pieces, after fetches have timed out. At a bounded rate.
+    FetchingInPieces(Address),
+    /// The next batch is too large to be fetched in pieces. At a bounded rate.
+    TooLargeForPieces {
+        /// The controller that has the batch.
+        controller: Address,
+        /// The batch's size.
+        bytes: u64,
+        /// The size of the largest batch that is fetched in pieces.
+        limit: u64,
+    },
     /// New metadata find no disk space. Repeated at a bounded rate.
     NoRoom {
         /// Milliseconds since the first failure.
