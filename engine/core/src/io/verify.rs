@@ -84,7 +84,7 @@ impl DamageNotice {
                      takes up to metadata.log.max.snapshot.interval.ms"
                 .to_owned(),
             Some(_) if self.is_replicated => {
-                "the broker fetches these records from another replica".to_owned()
+                "the broker fetches these records from another replica, which must run".to_owned()
             }
             Some(topic) => format!(
                 "consumers get CORRUPT_MESSAGE there, and there is no other replica: restore the \
