@@ -113,15 +113,19 @@ impl Log {
     }
 
     /// Blocks that a durable commit refers to count as flushed once all before them is.
-    pub fn skip_direct(&mut self) {
+    /// Returns the bytes to subtract from the disk's free space.
+    pub fn skip_direct(&mut self) -> u64 {
+        let before = self.watermarks.flushed();
         while let Some(Range { from, to }) = self.direct.ranges.front().copied() {
             let is_next = self.watermarks.flushed() >= from;
             if !is_next || self.watermarks.durable().position < to {
-                return;
+                break;
             }
             self.direct.ranges.pop_front();
             self.set_flushed(to);
         }
+        let flushed = self.watermarks.flushed();
+        self.direct.room.consume(self.bytes_between(before, flushed), flushed)
     }
 
     /// Whether a commit refers to blocks that do not count as flushed yet.

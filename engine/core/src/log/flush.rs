@@ -85,9 +85,11 @@ impl Log {
     }
 
     /// The write in flight is complete.
-    pub fn written(&mut self) {
-        let to = self.end_write();
+    /// Returns the bytes to subtract from the disk's free space.
+    pub fn written(&mut self) -> u64 {
+        let (from, to) = (self.watermarks.flushed(), self.end_write());
         self.set_flushed(to);
+        self.direct.room.consume(self.bytes_between(from, to), to)
     }
 
     /// The write in flight did not happen and may be tried again (the disk was full).

@@ -25,13 +25,26 @@ pub struct Allocation {
     pub full_len: u64,
 }
 
-/// Up to here the file of a segment has room, and a name that is durable.
+/// The preallocated space of a log.
 #[derive(Debug, Default)]
-pub(super) struct Room(Position);
+pub(super) struct Room {
+    /// Up to here the file of a segment has room, and a name that is durable.
+    end: Position,
+    /// The next so many bytes to be flushed are already subtracted from the disk's free space.
+    charged: u64,
+}
 
 impl Room {
     pub(super) fn reaches(&self, until: Position) -> bool {
-        self.0.segment == until.segment && self.0.at >= until.at
+        self.end.segment == until.segment && self.end.at >= until.at
+    }
+
+    /// So many more bytes are flushed, up to `to`. Returns those that no preallocation has covered.
+    pub(super) fn consume(&mut self, bytes: u64, to: Position) -> u64 {
+        let covered = self.charged.min(bytes);
+        // A closed segment gives back its unused space.
+        self.charged = if self.end > to { self.charged - covered } else { 0 };
+        bytes - covered
     }
 }
 
@@ -55,7 +68,7 @@ impl Log {
     /// begin in a spare file.
     #[must_use]
     pub fn wants_room(&self, limits: DirectLimits) -> Option<Allocation> {
-        let (journaled, room) = (self.watermarks.journaled(), self.direct.room.0);
+        let (journaled, room) = (self.watermarks.journaled(), self.direct.room.end);
         // Until the roll is durable, a crash would leave a file that belongs to no segment.
         if self.watermarks.durable().position.segment != journaled.segment {
             return None;
@@ -98,10 +111,17 @@ impl Log {
         self.segment_id(self.watermarks.journaled().segment) == segment
     }
 
-    /// A segment's file has room up to there, if it still matters.
-    pub fn set_room(&mut self, segment: SegmentId, until: u64) {
-        if self.goes_on_in(segment) {
-            self.direct.room.0 = Position { segment: segment.base, at: until };
+    /// A segment's file has room up to there, if it still matters. Returns the bytes to subtract
+    /// from the disk's free space.
+    pub fn set_room(&mut self, segment: SegmentId, until: u64) -> u64 {
+        if !self.goes_on_in(segment) {
+            return 0;
         }
+        let flushed = self.watermarks.flushed();
+        let end = Position { segment: segment.base, at: until };
+        let before = self.direct.room.charged;
+        let charged = self.bytes_between(flushed, end.max(flushed)).max(before);
+        self.direct.room = Room { end, charged };
+        charged - before
     }
 }

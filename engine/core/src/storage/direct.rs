@@ -97,11 +97,11 @@ impl Storage {
         }
         let Some(stored) = self.logs.get_mut(&slot) else { return };
         let before = stored.log.unflushed();
-        stored.log.skip_direct();
+        let taken = stored.log.skip_direct();
         let flushed = before - stored.log.unflushed();
         if flushed > 0 {
             self.memory.flushed(stored.share, flushed);
-            self.disk_took(flushed);
+            self.disk_took(taken);
             self.flusher.direct_since_barrier += flushed;
             self.commits.routes.iter_mut().for_each(|routes| routes.flushed(flushed));
             self.flushed(slot, cx);

@@ -369,11 +369,10 @@ impl Storage {
             Outcome::Failed(failure) => self.partition_offline(slot, *failure, cx),
             Outcome::Done | Outcome::Read(_) => {
                 let before = partition.log.unflushed();
-                partition.log.written();
-                partition.log.skip_direct();
+                let taken = partition.log.written() + partition.log.skip_direct();
                 let flushed = before - partition.log.unflushed();
                 self.memory.flushed(partition.share, flushed);
-                self.disk_took(flushed);
+                self.disk_took(taken);
                 self.flusher.flushed_since_barrier += flushed;
                 self.commits.routes.iter_mut().for_each(|routes| routes.flushed(flushed));
                 self.flushed(slot, cx);

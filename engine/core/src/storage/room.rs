@@ -100,9 +100,9 @@ impl Storage {
             }
             Outcome::Failed(_) => self.has_more(slot, cx.now),
             Outcome::Done | Outcome::Read(_) => {
-                stored.log.set_room(segment, until);
+                let taken = stored.log.set_room(segment, until);
                 let has_rolled = !stored.log.goes_on_in(segment);
-                self.disk_took(0);
+                self.disk_took(taken);
                 if has_rolled && !self.is_offline() {
                     self.make_room(slot, cx);
                 }

@@ -8,6 +8,8 @@ use crate::io::event::FileName;
 use crate::io::message::Pressure;
 use crate::io::moving::MoveStep;
 use crate::io::verify::Verify;
+use crate::limits::DirectLimits;
+use crate::log::LogConfig;
 use crate::log::spares::{Spare, SpareLimits, SparePool};
 use crate::storage::RepairView;
 
@@ -57,6 +59,49 @@ fn the_limit_is_the_same_for_every_batch_and_is_told_once() {
         assert_eq!(told(&mut world), said.into_iter().collect::<Vec<_>>(), "{free} bytes free");
     }
     assert_eq!(world.produce(append(0, 200_000)), Some(Ok(())));
+}
+
+fn preallocating(segment_bytes: u64) -> World {
+    let mut plan = setup(1, 1);
+    plan.limits.direct = DirectLimits { least: 8 << 10, room: 1 << 20, choice: None };
+    plan.partitions[0].config = Arc::new(LogConfig { segment_bytes, ..LogConfig::default() });
+    World::new(plan)
+}
+
+#[test]
+fn writes_to_preallocated_space_do_not_fill_the_disk() {
+    // Through the journal, and directly.
+    for bytes in [5_000, 20_000] {
+        let mut world = preallocating(1 << 30);
+        // This preallocates twice its size.
+        assert_eq!(world.produce(append(0, 100_000)), Some(Ok(())));
+        world.pass(10_000);
+        world.step(Event::DiskFree(KEPT_BACK));
+        for _ in 0..3 {
+            assert_eq!(world.produce(append(0, bytes)), Some(Ok(())), "{bytes}");
+            world.pass(10_000);
+        }
+        assert_eq!(told(&mut world), [], "{bytes}");
+        assert_eq!(world.produce(append(0, 100_000)), Some(Ok(())), "{bytes}");
+        world.pass(10_000);
+        assert_eq!(world.produce(append(0, 1)), REFUSED.map(Err), "beyond the preallocation");
+    }
+}
+
+#[test]
+fn preallocated_space_is_counted_once_over_many_rolls() {
+    const FREE: u64 = 1 << 30;
+    const SEGMENT: u64 = 400 << 10;
+    let mut world = preallocating(SEGMENT);
+    world.step(Event::DiskFree(FREE));
+    for _ in 0..40 {
+        assert_eq!(world.produce(append(0, 100_000)), Some(Ok(())));
+        world.pass(100);
+    }
+    world.pass(10_000);
+    let storage = world.shard.partitions.storage();
+    let (size, taken) = (storage.logs().next().expect("a log").size(), FREE - storage.disk_free());
+    assert!((size..size + SEGMENT).contains(&taken), "{taken} bytes for a log of {size}");
 }
 
 #[test]
