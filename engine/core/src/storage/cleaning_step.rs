@@ -120,7 +120,8 @@ impl Stopped {
         match self {
             Stopped::Changed | Stopped::NeedsLargerLoan | Stopped::NeedsIdleDirectory => None,
             Stopped::NeedsRoom(bytes) => Some(format!(
-                "the disk has no room for another copy of a segment's live records; free {} MiB",
+                "the disk has no room for another copy of a segment's live records; free {} MiB \
+                 or more, and pause the producers until the log is compacted",
                 bytes.div_ceil(1 << 20)
             )),
             Stopped::Failed(why) => Some(why.clone()),
