@@ -317,8 +317,10 @@ impl RecoveryFiles<'_> {
             *known.entry(segment).or_insert_with(|| !self.layout.segment(segment).exists());
         drop(known);
         // The barrier writes thousands of new files far faster than one by one. A bad block of an
-        // old one is found here, and concerns only its partition.
-        let access = if is_new { Access::Write } else { Access::WriteDirect };
+        // old one is found here, and concerns only its partition. A barrier that opens each file
+        // again may miss a failed writeback.
+        let is_deferred = is_new && !self.layout.syncs_each_file();
+        let access = if is_deferred { Access::Write } else { Access::WriteDirect };
         let (file, _) = segment_file::open_or_make(self.layout, segment, access);
         file::write_all_at(file?, bytes, at)
     }
