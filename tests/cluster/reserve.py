@@ -12,8 +12,9 @@ from .queues import REJECT_EVERY, Queue
 from .scenarios import send
 from .stage import Options, Stage
 
-# A little below `disk.reserve.bytes`.
-FREE_BYTES = 15 << 20
+# A little below `disk.reserve.bytes`. A follower that a busy machine has dropped from the ISR may
+# use only an eighth of the reserve to catch up.
+FREE_BYTES = (16 << 20) - (64 << 10)
 TOPIC = "orders"
 
 
@@ -65,6 +66,7 @@ def all_disks(stage: Stage) -> None:
     queue.writer.await_progress()
     queue.writer.finish()
     aborted, committed = (begin_transaction(stage, name) for name in ("aborted", "committed"))
+    stage.admin.settle()
 
     # The first broker to fill up is fenced, so every write then needs both of the others.
     disks[0].leave(FREE_BYTES)

@@ -33,7 +33,9 @@ const RESERVE: &str = "16MiB";
 const CORES: &str = "0";
 /// The disk is full when nothing was accepted for so long.
 const FULL_AFTER: Duration = Duration::from_secs(2);
-/// A disk is full, and has room again, after so long at most.
+/// Several times the batches that fill the disk.
+const MOST_BATCHES: usize = 20_000;
+/// The longest wait for any progress.
 const SOON: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(5);
 /// What the log says when the disk is full, and when it is over.
@@ -97,6 +99,7 @@ impl Site {
         self.expect_logged("; the largest topics are large (", 1)?;
         let full = self.mount.free_bytes()?;
         self.verify("while the disk is full")?;
+        self.expect_logged(FREED, 0)?;
         let ready = self.kill_and_start()?;
         self.verify("after a crash on the full disk")?;
         self.expect_full(&large)?;
@@ -197,22 +200,25 @@ impl Site {
 
     /// Produces until no batch is accepted any more; gives how many were.
     fn fill(&mut self, partitions: &[Partition]) -> Result<usize, NotPassed> {
-        let (began, mut last, mut accepted) = (Instant::now(), Instant::now(), 0);
-        while last.elapsed() < FULL_AFTER {
+        let (mut last, mut refused_since, mut accepted) = (Instant::now(), None, 0);
+        while last.elapsed() < SOON && accepted < MOST_BATCHES {
             match self.offer(partitions)? {
-                Offered::Accepted => (last, accepted) = (Instant::now(), accepted + 1),
+                Offered::Accepted => {
+                    (last, refused_since, accepted) = (Instant::now(), None, accepted + 1);
+                }
                 Offered::NotYet => {
-                    last = Instant::now();
+                    refused_since = None;
                     sleep(PAUSE);
                 }
-                Offered::NoRoom => sleep(PAUSE),
-            }
-            if began.elapsed() > SOON {
-                let why = format!("after {SOON:?} and {accepted} batches the disk is not full");
-                return Err(NotPassed::Failed(why));
+                Offered::NoRoom => {
+                    if refused_since.get_or_insert_with(Instant::now).elapsed() >= FULL_AFTER {
+                        return Ok(accepted);
+                    }
+                    sleep(PAUSE);
+                }
             }
         }
-        Ok(accepted)
+        Err(NotPassed::Failed(format!("after {accepted} batches the disk is not full")))
     }
 
     /// The first batch after a start may still fit; soon none does.

@@ -4,7 +4,9 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
+use std::sync::atomic::Ordering;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use corelog_tests::live::calls::{self, NewTopic};
 use corelog_tests::live::process::{Broker, Launch};
@@ -84,9 +86,13 @@ fn loaded(launch: &Launch, world: &World, seed: &mut Seed) -> Result<Broker, Not
     let topic = NewTopic { name: "quiet", partitions: PARTITIONS as i32, configs: &[] };
     let id = calls::create_topic(&mut broker.connect(PATIENCE)?, topic)?;
     world.topics().created("quiet", id, PARTITIONS);
+    let (began, is_empty) = (Instant::now(), || world.acknowledged.load(Ordering::Relaxed) == 0);
     load(broker.address, world, &mut writers(seed), None, LOAD, || {
+        while is_empty() && began.elapsed() < READY_WITHIN {
+            sleep(LOAD);
+        }
         world.enter(Phase::Drain);
         Ok(())
     })?;
-    Ok(broker)
+    if is_empty() { Err("no batch was acknowledged".into()) } else { Ok(broker) }
 }
