@@ -113,6 +113,8 @@ pub enum Path {
     ShareAcknowledged,
     /// A worker has found its share-partition empty, and no record skipped.
     QueueDrained,
+    /// A share coordinator has refused another broker's Write.
+    ShareWriteRefused,
     /// A worker's heartbeat has found partitions assigned.
     ShareAssigned,
     /// A share group with hung workers was reset or deleted.

@@ -106,12 +106,17 @@ fn ticket(call: CallId, index: usize) -> Ticket {
 impl Cluster {
     /// A request has reached the machine of a broker.
     pub(super) fn accept(&mut self, packet: Packet) {
+        let refusal = self.draw_refusal(&packet.ask);
         let (broker, env) = (&mut self.brokers[packet.to.0 as usize - 1], &mut self.env);
         if broker.node.start != packet.start || !broker.accepts() {
             return self.reset(packet.call);
         }
         if broker.freeze == Freeze::Process {
             return broker.unread.push(packet);
+        }
+        if let Some(response) = refusal {
+            self.counters.count(Path::ShareWriteRefused);
+            return self.respond(packet.call, Response::Peer(Ok(response)));
         }
         let Packet { call, from, to, home, ask, .. } = packet;
         let home = ShardId((home % broker.images.len() as u64) as u16);

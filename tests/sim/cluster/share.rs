@@ -1,11 +1,16 @@
 //! The choices of a seed for the share workload. Each queue has a group of its own, whose configs
 //! are among the first metadata of Corelog's controllers.
 
+use corelog_core::io::peer::{PeerRequest, PeerResponse};
 use corelog_core::metadata::Record;
+use corelog_core::metadata::group_config::Bounded;
 use corelog_core::metadata::name::{SHARE_GROUP_STATE, TRANSACTION_STATE};
 use corelog_core::metadata::record::{ConfigRecord, ConfigResource};
+use corelog_core::share::state::{Request, StateError};
 
+use super::Cluster;
 use super::faults::Fault;
+use super::front::Ask;
 use super::plan::{COMPACTED, CONSUMER_OFFSETS, DEAD_LETTERS, EXPIRING, PLAIN, Plan, TopicPlan};
 use crate::sim::queue::QueuePlan;
 use crate::sim::rng::Rng;
@@ -16,11 +21,26 @@ pub(super) struct SharePlan {
     pub(super) queues: QueuePlan,
     pub(super) is_read_committed: bool,
     pub(super) has_dead_letters: bool,
+    /// A share coordinator refuses one in so many Writes of other brokers; 0 is none.
+    refusal_odds: u64,
 }
 
 /// The group of a queue.
 pub(super) fn group_of(topic: &str, index: u32) -> String {
     format!("workers-{topic}-{index}")
+}
+
+impl Cluster {
+    /// The response of a share coordinator that fails these Writes. Other faults rarely fail a
+    /// Write while its worker waits, since the persister retries for longer than a fault lasts.
+    pub(super) fn draw_refusal(&mut self, ask: &Ask) -> Option<PeerResponse> {
+        let Ask::Peer(PeerRequest::ShareState(all)) = ask else { return None };
+        let odds = self.plan.share.as_ref()?.refusal_odds;
+        let are_writes = all.iter().all(|one| matches!(**one, Request::Write { .. }));
+        let errors = all.iter().map(|_| Err(StateError::Unknown));
+        (are_writes && !self.is_healed && self.env.rng.faults.one_in(odds))
+            .then(|| PeerResponse::ShareState(errors.collect()))
+    }
 }
 
 impl Plan {
@@ -37,10 +57,12 @@ impl Plan {
             queues: QueuePlan::draw(rng),
             is_read_committed: false,
             has_dead_letters: false,
+            refusal_odds: 0,
         };
         if self.quorum.is_some() {
             self.configure_groups(&mut share, rng);
         }
+        share.refusal_odds = rng.pick(&[0, 0, 0, 5]);
         Plan { share: Some(share), ..self }
     }
 
@@ -65,6 +87,10 @@ impl Plan {
             configs.push(("errors.deadletterqueue.topic.name", DEAD_LETTERS));
             let copies = rng.pick(&["true", "false"]);
             configs.push(("errors.deadletterqueue.copy.record.enable", copies));
+            // Few records are delivered three times before the drain accepts all records.
+            if rng.one_in(3) {
+                share.queues.settings.delivery_limit = Bounded::new(2, 2, 2);
+            }
         }
         let mut records = Vec::new();
         for (topic, index) in self.queues() {
