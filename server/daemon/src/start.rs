@@ -409,7 +409,7 @@ mod tests {
             machine: cores::machine(),
             unknown: UnknownNames::Refused,
         });
-        let config = loaded.expect("a configuration").config;
+        let Loaded { config, waived, .. } = loaded.expect("a configuration");
         panic_hook::install(logging::start(&config).lines());
         let settings = run_settings::of(&config).expect("a machine for it");
         let monitor = Monitor::new(Stop::new());
@@ -422,7 +422,7 @@ mod tests {
             monitor.clone(),
             crate::notice::log,
             schemas.expect("a thread"),
-            security,
+            security.clone(),
             None,
         );
         let broken = move |shard: ShardHandle| {
@@ -431,7 +431,10 @@ mod tests {
         };
         let systemd = Systemd::start(monitor.clone(), Stop::new());
         let service = (Arc::new(broken) as _, &Services::default());
-        run(&config, settings, Stop::new(), &monitor, &systemd, None, service).expect("it goes on");
+        let stop = Stop::new();
+        let node =
+            Node { config, waived, security, restore: None, dev: None, monitor, stop, systemd };
+        run(&node, settings, service).expect("it goes on");
     }
 
     fn backwards() -> Append {
