@@ -34,11 +34,13 @@ from . import (
     quorum,
     registry,
     remedies,
+    replica_remedies,
     reserve,
     scale,
     scenarios,
     secured,
     selftest,
+    slow_disks,
     upgrading,
 )
 from .launch import ARRANGEMENTS, NO_REBALANCE, Arrangement, Cluster, install
@@ -188,6 +190,8 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
         half_broken.run(report, options)
         outages.run(report, options)
         remedies.run(report, options)
+        replica_remedies.run(report, options)
+        slow_disks.run(report, options)
         if options.is_long:
             scale.run(report, options)
     joining.run_static(report, options)

@@ -16,9 +16,9 @@ from typing import Any
 from confluent_kafka import Consumer, Producer
 from report import Report
 
-from . import machine
-from .admin import GROUP, PATIENCE_S, require, until
-from .client import client_settings
+from . import machine, registry
+from .admin import GROUP, PATIENCE_S, NotYet, partitions, require, until
+from .client import LEDGER, client_settings
 from .faults import hosts
 from .growing import SingleNode
 from .half_broken import link
@@ -28,16 +28,19 @@ from .nodes import CorelogNode, Node, kill_together
 from .operating import ask, corelog
 from .queues import Queue
 from .quorum import CLUSTER, UNHEALTHY, await_health
+from .replicas import high_watermark
 from .scenarios import expect_numbers, send, send_all
 from .stage import Options, Stage
 from .voters import standby
 from .watch import ask_status
+from .workload import Workload
 
 ONE_REPLICA = {"offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1,
                "transaction.state.log.min.isr": 1}
 SETTINGS = {"log.cleaner.backoff.ms": 200, "log.retention.check.interval.ms": 1000}
 # How long a transaction may outlive the longest timeout.
 LATE_TRANSACTION_S = 300
+RECENT_ENDS_S = 300
 THROTTLE = "leader.replication.throttled.rate=1000000"
 
 
@@ -47,21 +50,21 @@ def await_finding(stage: Stage, kind: str, problem: str = "", remedy: str = "") 
         exit_code, findings = ask_status(stage.cluster)
         found = [one for one in findings
                  if one["kind"] == kind and problem in one["problem"] and remedy in one["remedy"]]
+        stage.note(f"status has {findings}")
         require(found, f"no {kind} with {problem!r} and {remedy!r} in {findings}")
         assert exit_code == (UNHEALTHY if any(one["is_fault"] for one in findings) else 0), findings
-        stage.note(f"status has {findings}")
         return found[0]
 
     return until(attempt, pause_s=1)
 
 
-def await_none(stage: Stage, kind: str) -> None:
+def await_none(stage: Stage, kind: str, seconds: float = PATIENCE_S) -> None:
     """Until the cluster is healthy, and has no note of this kind."""
     def attempt() -> None:
         exit_code, findings = ask_status(stage.cluster)
         require(exit_code == 0 and all(one["kind"] != kind for one in findings), str(findings))
 
-    until(attempt, pause_s=1)
+    until(attempt, seconds, pause_s=1)
 
 
 def printed_command(finding: Any) -> str:
@@ -102,6 +105,16 @@ def unwritable(stage: Stage, node: Node, path: Path) -> Iterator[None]:
         yield
     finally:
         machine.run("chattr", "-R", "-i", path)
+
+
+@contextlib.contextmanager
+def frozen(node: Node) -> Iterator[None]:
+    """Writes to the node's disk wait."""
+    machine.run("fsfreeze", "--freeze", disk(node).point)
+    try:
+        yield
+    finally:
+        machine.run("fsfreeze", "--unfreeze", disk(node).point)
 
 
 def failed_journal(stage: Stage) -> None:
@@ -161,11 +174,9 @@ def offline_replica(stage: Stage) -> None:
 def hung_disk(stage: Stage) -> None:
     node = standby(stage)
     stage.expect_errors(node, "asks to be fenced")
-    machine.run("fsfreeze", "--freeze", disk(node).point)
-    try:
+    with frozen(node):
+        await_finding(stage, "voter_lagging", f"voter {node.id}", "check its disk")
         await_finding(stage, "broker_fenced", f"broker {node.id}", "check its disk")
-    finally:
-        machine.run("fsfreeze", "--unfreeze", disk(node).point)
     await_health(stage)
 
 
@@ -250,14 +261,20 @@ def kept_tombstones(stage: Stage) -> None:
 
 
 def fetch_sessions(stage: Stage) -> None:
-    slots = "max.incremental.fetch.session.cache.slots"
-    stage.admin.create("followed", [(1, 2, 3)])
-    with misconfigured(stage.cluster.broker(1), slots, 0):
+    leader, slots = stage.cluster.broker(1), "max.incremental.fetch.session.cache.slots"
+    workload = Workload(stage.admin, stage.options.per_tick, is_light=True)
+    # A Java broker lists itself as a new partition's leader before it leads. If it refuses a
+    # producer's first batch meanwhile, it appends a later one at offset 0 (KAFKA-15591).
+    until(lambda: [high_watermark(leader, one) for one in partitions(leader, LEDGER)])
+    with contextlib.closing(workload):
+        workload.start()
+        with misconfigured(leader, slots, 0):
+            stage.admin.settle()
+            await_finding(stage, "fetch_session_refused", "broker 1 has no room", slots)
         stage.admin.settle()
-        await_finding(stage, "fetch_session_refused", "broker 1 has no room", slots)
-    stage.admin.settle()
-    await_write(stage, "followed", 0)
-    await_health(stage)
+        workload.await_progress()
+        await_none(stage, "fetch_session_refused")
+        workload.finish()
 
 
 def replica_memory(stage: Stage) -> None:
@@ -347,6 +364,30 @@ def failed_coordinator(stage: Stage) -> None:
     corelog(stage, reset)
 
 
+def failing_services(stage: Stage) -> None:
+    """The binary loses its permission to run before the registry's first client comes."""
+    node = stage.cluster.broker(1)
+    assert isinstance(node, CorelogNode)
+    stage.expect_errors(node, "the services has failed to start")
+    node.stop()
+    node.binary = Path(shutil.copy(node.binary, node.directory))
+    registry.enable(node)
+    node.start()
+    node.binary.chmod(0o644)
+    with contextlib.suppress(NotYet):
+        raise AssertionError(f"the registry serves {registry.request(node, 'GET', '/subjects')}")
+    await_finding(stage, "services", "cannot start: Permission denied", "see the node's log")
+    assert "Permission denied" in node.output()
+    node.binary.chmod(0o755)
+    await_health(stage)
+    schema = {"schema": '"string"'}
+    code, found = until(lambda: registry.request(node, "POST", "/subjects/any/versions", schema))
+    assert code == 0, found
+    # The failed starts are a note for five minutes.
+    await_finding(stage, "services", "Permission denied", "see the node's log")
+    await_none(stage, "services", RECENT_ENDS_S + PATIENCE_S)
+
+
 def throttles(stage: Stage) -> None:
     corelog(stage, f"config set broker all {THROTTLE}")
     corelog(stage, printed_command(await_finding(stage, "throttle")).replace("ID|", ""))
@@ -370,6 +411,7 @@ def run(report: Report, options: Options) -> None:
                settings=SETTINGS | ONE_REPLICA, **ARRANGEMENTS["combined"]) as stage:
         stage.test("missing-internal-topic", missing_internal_topic, is_checked=False)
         stage.test("failed-coordinator", failed_coordinator, is_checked=False)
+        stage.test("failing-services", failing_services, is_checked=False)
         stage.test("hanging-transaction", hanging_transaction, is_checked=False)
     with Stage(report, options, "java-leads/remedies", is_loaded=False,
                **ARRANGEMENTS["java-leads"]) as stage:
