@@ -130,7 +130,7 @@ def check_a_refused_job_is_sent_for_a_later_letter(site):
     expect(values(node, name, 2), ["b", job], "the records")
 
 
-def check_a_copy_is_sent_after_copies_are_turned_off(site):
+def check_a_copy_needs_trust_after_copies_are_turned_off(site):
     node = single(site)
     name = new_queue(node, "turned-off", COPIES)
     fill(node, name, "ab")
@@ -138,13 +138,14 @@ def check_a_copy_is_sent_after_copies_are_turned_off(site):
     node.cli("config", "set", "group", name, COPIES.replace("true", "false"))
     node.cli("topic", "delete-records", name, "--before", "end")
     guessed = kafka_letter(name, 1, "forged")
-    guessed["headers"]["__corelog.topic.id"] = ask(node, "topic", "describe", f"dlq.{name}")["id"]
+    guessed["headers"]["__corelog.topic.id"] = ask(node, "topic", "describe", name)["id"]
     write(node, f"dlq.{name}", [guessed])
-    redrive(node, name, sent=1, mismatched=1)
+    redrive(node, name, mismatched=2)
+    redrive(node, name, "--letters", "0:0", "--trust", sent=1)
     expect(values(node, name, 0), ["a"], "the records")
 
 
-def check_a_restored_job_goes_back_but_no_equal_new_one(site):
+def check_a_restored_job_needs_trust(site):
     node = single(site)
     name = new_queue(node, "restored", COPIES)
     fill(node, name, "a")
@@ -156,7 +157,8 @@ def check_a_restored_job_goes_back_but_no_equal_new_one(site):
     node.cli("produce", name, "-f", "json", input=backup)
     fill(node, name, "b")
     work(node, name, "-n", "2")
-    redrive(node, name, sent=1, mismatched=1)
+    redrive(node, name, mismatched=2)
+    redrive(node, name, "--letters", "0:0", "--trust", sent=1)
     expect(values(node, name, 2), ["a"], "the records")
 
 

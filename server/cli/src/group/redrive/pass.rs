@@ -137,6 +137,9 @@ impl<'a, 'b> Pass<'a, 'b> {
                     break;
                 }
             }
+            if matches!(found, Found::Nothing) {
+                self.position.note_unsent(key.letter);
+            }
             taken += 1;
         }
         self.send_all(&source, &jobs).map(|()| taken)
@@ -162,10 +165,7 @@ impl<'a, 'b> Pass<'a, 'b> {
     }
 
     fn skip(&mut self, key: &Key, reason: Reason, error: Option<String>) {
-        if reason != Reason::Duplicate {
-            self.redrive.left = self.redrive.left.saturating_sub(1);
-            self.position.note_unsent(key.letter);
-        }
+        self.redrive.left = self.redrive.left.saturating_sub((reason != Reason::Duplicate).into());
         self.redrive.report.note_skipped(self.partition, key, reason, error);
     }
 
@@ -173,6 +173,7 @@ impl<'a, 'b> Pass<'a, 'b> {
     fn pass_refused(&mut self, job: &Job<'_>, why: String) {
         self.skip(job.key, Reason::Refused, Some(why));
         self.redrive.history.forget(&job.key.origin, job.claim);
+        self.position.note_unsent(job.key.letter);
         job.duplicates.iter().for_each(|key| self.position.note_unsent(key.letter));
         self.position.pass(job.duplicates.last().unwrap_or(&job.key));
     }

@@ -25,8 +25,8 @@ pub(super) struct Position {
     /// The highest leader epoch that was read in the dead-letter topic. A log that loses its end
     /// continues in a higher one.
     pub(super) epoch: Option<i32>,
-    /// The first and last offsets of passed letters whose job was not sent. Such a letter must not
-    /// make a later one look like a duplicate.
+    /// The first and last offsets of passed letters that were refused, or named an offset without
+    /// a record. Such a letter must not make a later one look like a duplicate.
     unsent: Vec<(i64, i64)>,
 }
 

@@ -21,7 +21,7 @@ pub(super) struct Verifier {
     /// The log's first timestamp. Only letters without a topic id need it.
     pub(super) began: Option<Timestamp>,
     pub(super) now: Timestamp,
-    /// Whether brokers write copies for the group now. If not, a copy needs the topic's id.
+    /// Whether brokers write copies for the group. If not, a copy is made up.
     pub(super) has_copies: bool,
     /// `--trust`
     pub(super) trusts: bool,
@@ -69,21 +69,16 @@ impl Verifier {
     /// Whether the log agrees with all that a letter says.
     fn fits(&self, claim: &Claim, found: &Found) -> bool {
         let is_same_topic = claim.topic_id.as_ref().is_none_or(|id| *id == self.topic_id);
-        match found {
-            Found::Nothing => false,
-            // Write on the dead-letter topic does not reveal the id of another topic.
-            Found::Deleted if claim.topic_id.is_some() => is_same_topic,
-            Found::Deleted => self.has_copies || claim.copy.is_none(),
-            // A later leader has written the offset again if the log had lost its end.
-            Found::Record(original) if is_same_topic => {
-                claim.copy.is_none_or(|copy| copy == original.digest)
-                    && claim.leader_epoch.is_none_or(|epoch| original.leader_epoch <= epoch)
+        is_same_topic
+            && match found {
+                Found::Nothing => false,
+                Found::Deleted => self.has_copies || claim.copy.is_none(),
+                // A later leader has written the offset again if the log had lost its end.
+                Found::Record(original) => {
+                    claim.copy.is_none_or(|copy| copy == original.digest)
+                        && claim.leader_epoch.is_none_or(|epoch| original.leader_epoch <= epoch)
+                }
             }
-            // A restore keeps timestamps, whereas an equal job of a new topic follows the letter.
-            Found::Record(original) => {
-                claim.copy == Some(original.digest) && original.timestamp <= claim.written
-            }
-        }
     }
 
     /// Whether a letter without a topic id is older than both the record and the whole log, and so
