@@ -15,7 +15,7 @@ from raw import built
 
 from .checks import Anomaly
 from .launch import Cluster
-from .nodes import Node
+from .nodes import JavaBroker, Node
 
 T = TypeVar("T")
 
@@ -28,6 +28,7 @@ MESSAGES = {
 OFFSETS_TOPIC, TRANSACTIONS_TOPIC = "__consumer_offsets", "__transaction_state"
 GROUP, TRANSACTION = 0, 1
 TOPIC_ALREADY_EXISTS = 36
+EARLIEST = -2
 # Kafka's codes in ACLs.
 TOPICS, GROUPS, TRANSACTIONAL_IDS, LITERAL, ALL, ALLOW, ANY = 2, 3, 5, 3, 2, 3, 1
 
@@ -137,6 +138,16 @@ def describe_quorum(node: Node, seconds: float) -> Any:
     return results[0]
 
 
+def require_leading(broker: Node, topic: str) -> None:
+    """The broker serves each partition of which it lists itself as the leader."""
+    parts = [{"partition_index": one.index, "current_leader_epoch": -1, "timestamp": EARLIEST}
+             for one in partitions(broker, topic) if one.leader == broker.id]
+    response = ask(broker, "ListOffsets", 6, replica_id=-1, isolation_level=0,
+                   topics=[{"name": topic, "partitions": parts}])
+    codes = [one.error_code for result in response.topics for one in result.partitions]
+    require(not any(codes), f"{broker} lists the offsets of {topic} with the errors {codes}")
+
+
 class Admin:
     """Each method retries until it succeeds, or raises AssertionError."""
 
@@ -170,7 +181,12 @@ class Admin:
             require(result.error_code in (0, TOPIC_ALREADY_EXISTS), f"creating {topic}: {result}")
 
         until(attempt)
-        self.await_partitions(topic, lambda partition: partition.leader >= 0)
+        created = self.await_partitions(topic, lambda partition: partition.leader >= 0)
+        # A Java broker lists itself as a new partition's leader before it leads. If it refuses a
+        # producer's first batch meanwhile, it appends a later one at offset 0 (KAFKA-15591).
+        for broker in self.running():
+            if isinstance(broker, JavaBroker) and any(one.leader == broker.id for one in created):
+                until(lambda broker=broker: require_leading(broker, topic))
 
     def delete(self, topic: str) -> None:
         def attempt() -> None:

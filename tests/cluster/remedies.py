@@ -17,8 +17,8 @@ from confluent_kafka import Consumer, Producer
 from report import Report
 
 from . import machine, registry
-from .admin import GROUP, PATIENCE_S, NotYet, partitions, require, until
-from .client import LEDGER, client_settings
+from .admin import GROUP, PATIENCE_S, NotYet, require, until
+from .client import client_settings
 from .faults import hosts
 from .growing import SingleNode
 from .half_broken import link
@@ -28,7 +28,6 @@ from .nodes import CorelogNode, Node, kill_together
 from .operating import ask, corelog
 from .queues import Queue
 from .quorum import CLUSTER, UNHEALTHY, await_health
-from .replicas import high_watermark
 from .scenarios import expect_numbers, send, send_all
 from .stage import Options, Stage
 from .voters import standby
@@ -263,9 +262,6 @@ def kept_tombstones(stage: Stage) -> None:
 def fetch_sessions(stage: Stage) -> None:
     leader, slots = stage.cluster.broker(1), "max.incremental.fetch.session.cache.slots"
     workload = Workload(stage.admin, stage.options.per_tick, is_light=True)
-    # A Java broker lists itself as a new partition's leader before it leads. If it refuses a
-    # producer's first batch meanwhile, it appends a later one at offset 0 (KAFKA-15591).
-    until(lambda: [high_watermark(leader, one) for one in partitions(leader, LEDGER)])
     with contextlib.closing(workload):
         workload.start()
         with misconfigured(leader, slots, 0):
