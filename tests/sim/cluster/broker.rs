@@ -106,7 +106,7 @@ impl Broker {
         let clock = Clock { ahead_us: rng.below(1 << 30), skew_ms: rng.below(400) as i64 - 200 };
         let directories = Directories::fresh(rng.within(1..=plan.directories), rng);
         Broker {
-            node: Node::new(id, clock, plan.draw_geometry(rng), directories),
+            node: Node::new(id, clock, plan.draw_geometry(id, rng), directories),
             front: Front::default(),
             refetch: None,
             images: Vec::new(),
@@ -275,7 +275,7 @@ impl Cluster {
         (broker.frozen, broker.unread, broker.refetch) = (Vec::new(), Vec::new(), None);
         broker.boot_id += u128::from(!kernel_runs);
         if env.rng.crash.one_in(2) {
-            broker.node.geometry = self.plan.draw_geometry(&mut env.rng.setup);
+            broker.node.geometry = self.plan.draw_geometry(id, &mut env.rng.setup);
         }
         if ending != Ending::Stopped {
             self.audit.count_crash(id, &mut self.counters);

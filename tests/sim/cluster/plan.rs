@@ -167,12 +167,13 @@ impl Plan {
     }
 
     /// The shards and limits of one life of a broker.
-    pub(super) fn draw_geometry(&self, rng: &mut Rng) -> Geometry {
+    pub(super) fn draw_geometry(&self, broker: BrokerId, rng: &mut Rng) -> Geometry {
         let Geometry { mut limits, defaults, .. } = Geometry::draw(self.sizes, rng);
         limits.cluster = Some(self.settings.clone());
         limits.metadata.snapshot_bytes = rng.pick(&[1_500, 5_000, 1 << 20]);
         if let Some(share) = &self.share {
             limits.groups.share = share.queues.settings.clone();
+            limits.groups.share.broker = broker;
         }
         limits.retention_check_ms = 700;
         limits.cleaner.backoff_ms = 300;
