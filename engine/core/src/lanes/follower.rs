@@ -62,6 +62,8 @@ struct Truncation {
     was_empty: bool,
     /// Batches to append afterwards.
     then: Option<Batches>,
+    /// The offset at which the log restarts empty if damage prevents the truncation.
+    fallback: Option<Offset>,
 }
 
 /// The next thing to do for a follower.
@@ -164,8 +166,8 @@ impl Follower {
         match result {
             Err(PeerError::OffsetOutOfRange) => self.list(LogBound::End),
             Err(error) => refused(error),
-            Ok(ReplicaFetched { diverging: Some(theirs), .. }) => {
-                self.truncate_to(divergence(theirs, log), log)
+            Ok(ReplicaFetched { diverging: Some(theirs), log_start, .. }) => {
+                self.on_diverged(divergence(theirs, log), log_start, log)
             }
             // The leader has deleted all records below this offset, and their epochs with them, so
             // it cannot confirm those above the high watermark.
@@ -186,6 +188,19 @@ impl Follower {
                 self.on_records(fetched.records, log)
             }
         }
+    }
+
+    /// A truncation reads the batches before `offset`, and no repair brings back those that the
+    /// leader has deleted. The log can be dropped if the leader has deleted all that would remain.
+    fn on_diverged(&mut self, offset: Offset, leader_start: Offset, log: &FollowerLog<'_>) -> Step {
+        let step = self.truncate_to(offset, log);
+        if let State::Truncating(truncation) = &mut self.state
+            && leader_start > Offset::ZERO
+            && leader_start >= offset.max(log.high_watermark)
+        {
+            truncation.fallback = Some(offset);
+        }
+        step
     }
 
     fn on_records(&mut self, records: Bytes, log: &FollowerLog<'_>) -> Step {
@@ -294,10 +309,16 @@ impl Follower {
         result: Result<Offset, ReadError>,
     ) -> (Step, Option<FollowerEvent>) {
         self.calls -= 1;
-        let State::Truncating(truncation) = mem::replace(&mut self.state, State::Idle) else {
+        let State::Truncating(mut truncation) = mem::replace(&mut self.state, State::Idle) else {
             unreachable!("a follower that does not truncate is answered {result:?}")
         };
-        let Truncation { range, before: (from, high_watermark), was_empty, then } = *truncation;
+        if matches!(result, Err(ReadError::Damaged | ReadError::Offline))
+            && let Some(offset) = truncation.fallback.take()
+        {
+            truncation.range = DeletedRange::All(offset);
+            return (self.begin_truncation(*truncation), None);
+        }
+        let Truncation { range, before: (from, high_watermark), was_empty, then, .. } = *truncation;
         match (result, then) {
             (Err(error @ (ReadError::Damaged | ReadError::Offline)), _) => {
                 (Step::Fail(Some(FollowerFault::Untruncated(error))), None)
@@ -341,7 +362,12 @@ impl Follower {
         log: &FollowerLog<'_>,
     ) -> Step {
         let (before, was_empty) = ((log.end, log.high_watermark), log.start == log.end);
-        self.state = State::Truncating(Box::new(Truncation { range, before, was_empty, then }));
+        self.begin_truncation(Truncation { range, before, was_empty, then, fallback: None })
+    }
+
+    fn begin_truncation(&mut self, truncation: Truncation) -> Step {
+        let range = truncation.range;
+        self.state = State::Truncating(Box::new(truncation));
         self.calls += 1;
         Step::Truncate(range)
     }
@@ -349,7 +375,7 @@ impl Follower {
     /// Gives `step` now, or when the last call is answered. Unappended batches are dropped.
     fn after_calls(&mut self, step: Step) -> Step {
         match &mut self.state {
-            State::Truncating(truncation) => truncation.then = None,
+            State::Truncating(truncation) => (truncation.then, truncation.fallback) = (None, None),
             _ if self.calls > 0 => self.state = State::Draining(Box::new(step)),
             _ => {
                 self.state = State::Idle;

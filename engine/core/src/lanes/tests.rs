@@ -140,6 +140,37 @@ fn records_that_the_leader_cannot_confirm_are_dropped() {
 }
 
 #[test]
+fn a_log_that_cannot_be_truncated_is_dropped_if_the_leader_has_deleted_the_rest() {
+    let epochs = epochs(&[(3, 0)]);
+    let diverging = Some(EpochEnd { epoch: LeaderEpoch(3), end: Offset(8) });
+    for (name, leader_start, high_watermark, has_new_epoch, is_dropped) in [
+        ("the leader starts at the divergence", 8, 8, false, true),
+        ("the leader starts later", 9, 5, false, true),
+        ("the leader has a common record", 7, 5, false, false),
+        ("a committed record diverges", 8, 9, false, false),
+        ("the leader has changed", 8, 8, true, false),
+    ] {
+        let log = FollowerLog { high_watermark: Offset(high_watermark), ..log(&epochs, 0, 10) };
+        let (mut follower, log_start) = (fetching(&log), Offset(leader_start));
+        let response = ReplicaFetched { log_start, diverging, ..fetched(Vec::new()) };
+        let step = follower.on_fetched(Ok(response), &log);
+        assert_eq!(step, Step::Truncate(DeletedRange::From(Offset(8))), "{name}");
+        if has_new_epoch {
+            follower.reset(LeaderEpoch(6));
+        }
+        let expected = match is_dropped {
+            true => Step::Truncate(DeletedRange::All(Offset(8))),
+            false => Step::Fail(Some(FollowerFault::Untruncated(ReadError::Damaged))),
+        };
+        assert_eq!(follower.on_truncated(Err(ReadError::Damaged)), (expected, None), "{name}");
+        if is_dropped {
+            let event = Some(FollowerEvent::Rebuilding { from: Offset(10) });
+            assert_eq!(follower.on_truncated(Ok(Offset(8))), (Step::Fetch, event), "{name}");
+        }
+    }
+}
+
+#[test]
 fn a_log_that_may_miss_purged_tombstones_is_copied_again() {
     let epochs = epochs(&[(3, 0)]);
     // The log ends at 10. Its start, the two purged offsets, and whether a transaction is open.

@@ -61,7 +61,8 @@ pub enum FollowerEvent {
         /// The log start offset now.
         at: Offset,
     },
-    /// The log was dropped, because it ended below the leader's purged offset.
+    /// The log was dropped, because it ended below the leader's purged offset, or because damage
+    /// below the leader's log start offset prevented a truncation.
     Rebuilding {
         /// The log end offset before.
         from: Offset,
