@@ -109,7 +109,8 @@ fn follower(event: &FollowerEvent) -> (Severity, String, &'static str) {
         FollowerEvent::Rebuilding { from } => (
             Severity::Warn,
             format!(
-                "ends at offset {from}, and the leader has since removed tombstones or markers"
+                "ends at offset {from}, and the leader has since removed tombstones, markers or \
+                 records that are damaged here"
             ),
             "its log was set aside and is copied again, so that deleted records do not return",
         ),
