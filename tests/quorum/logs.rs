@@ -50,12 +50,15 @@ impl Subscriber for Logs {
             return;
         }
         let is_error = is_own(event.metadata()) && *event.metadata().level() == Level::ERROR;
+        let says = |words| is_error && format!("{:?}", Line(event)).contains(words);
         // A model broker that has lost its epoch causes these.
-        let is_error = is_error && !format!("{:?}", Line(event)).contains("unclean election");
+        let is_error = is_error && !says("unclean election");
         world(|w| {
             let host = w.processes[current()].host;
             w.note("log", &[host.into()], &Line(event));
-            check!(!is_error || w.audit.may_have_strays, "node {host} logs {:?}", Line(event));
+            let is_remedied = says("already has a quorum") && w.empty_restored_seed(host);
+            let is_explained = is_remedied || w.audit.may_have_strays;
+            check!(!is_error || is_explained, "node {host} logs {:?}", Line(event));
         });
     }
 

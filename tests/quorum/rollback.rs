@@ -46,6 +46,25 @@ impl World {
         }
     }
 
+    /// A grown node that is restored to the time before its quorum refuses to join, since joining
+    /// would drop its topics. Returns whether this node is one; if so, the operator follows the
+    /// error's remedy, and empties the node's directories.
+    pub(crate) fn empty_restored_seed(&mut self, host: Host) -> bool {
+        let id = self.identity(host);
+        let is_restored = self.audit.forgotten.iter().any(|(voter, _)| Some(*voter) == id);
+        if self.plan.grown != Some(host) || !is_restored {
+            return false;
+        }
+        spawn(HARNESS, async move {
+            world(|w| {
+                if w.identity(host) == id {
+                    w.wipe(host, true);
+                }
+            });
+        });
+        true
+    }
+
     /// The voters that have yet to get their forgotten entries back.
     pub(crate) fn rolled_back(&mut self) -> Vec<VoterId> {
         let mut all = self.audit.forgotten.clone();
