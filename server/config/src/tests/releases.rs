@@ -36,7 +36,12 @@ const CASES: &[(&str, Starts)] = &[
     ("group.share.min.session.timeout.ms=1000 group.share.session.timeout.ms=5000", WITH_DATA),
     ("group.streams.num.standby.replicas=3", WITH_DATA),
     ("share.coordinator.state.topic.num.partitions=0", WITH_DATA),
-    ("share.coordinator.state.topic.replication.factor=three", WITH_DATA),
+    (
+        "process.roles=broker,controller controller.quorum.voters=1@a:2,2@b:2,3@c:2 \
+         listeners=PLAINTEXT://a:1,CONTROLLER://a:2 controller.listener.names=CONTROLLER \
+         share.coordinator.state.topic.replication.factor=three",
+        WITH_DATA,
+    ),
     ("errors.deadletterqueue.auto.create.topics.enable=perhaps", WITH_DATA),
     ("listener.name.plaintext.max.connections=-1", WITH_DATA),
     ("max.decompressed.message.bytes=0", WITH_DATA),
