@@ -166,7 +166,7 @@ def one_way(stage: Stage, node: Node, is_deaf: bool) -> None:
     stage.note(f"{node} loses its {'incoming' if is_deaf else 'outgoing'} "
                f"{'packets' if of_packets else 'connections'}")
     time.sleep(OUTAGE_S)
-    # A node that can connect to all others keeps its session, and the lead of the quorum.
+    # A node that can connect to all others keeps its session.
     if of_packets or not is_deaf:
         await_writes(stage)
     node.link.heal()

@@ -23,6 +23,8 @@ pub enum ControllerNotice {
     Stalled(u64),
     /// It hands the quorum's leadership over, because it is drained.
     HandingOver,
+    /// No other node's broker has reached the controller for so many milliseconds.
+    Unreachable(u64),
     /// The node ids of the voters, after a change.
     Voters(Vec<BrokerId>),
     /// It has taken over the metadata of this single node.
@@ -93,6 +95,7 @@ impl ControllerNotice {
             | Self::Grown(_)
             | Self::Snapshot(..) => Severity::Info,
             Self::Stalled(_)
+            | Self::Unreachable(_)
             | Self::Overloaded(_)
             | Self::BatchTooLarge(..)
             | Self::NoSnapshot(..) => Severity::Warning,
@@ -136,6 +139,11 @@ impl fmt::Display for ControllerNotice {
             Self::HandingOver => {
                 f.write_str("this node is drained, and hands the quorum's leadership over")
             }
+            Self::Unreachable(ms) => write!(
+                f,
+                "no broker of another node has reached this controller for {ms} ms, so it tries \
+                 to hand over; if the brokers run, check the network to this controller's listener"
+            ),
             Self::Voters(nodes) => {
                 let nodes = Vec::from_iter(nodes.iter().map(|node| node.0.to_string()));
                 write!(f, "the voters are now {}", nodes.join(", "))

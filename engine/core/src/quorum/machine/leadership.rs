@@ -256,6 +256,9 @@ impl Leadership {
     pub(super) fn on_timer(&mut self, cx: &mut Context<'_>) {
         let now = cx.now.instant;
         self.expire_sessions(cx);
+        if self.sessions.take_silence(now) {
+            self.hand_over_unreachable(cx);
+        }
         self.observers.on_timer(cx);
         self.expire_voter_change(cx);
         while self.has_room()

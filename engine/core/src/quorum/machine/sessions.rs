@@ -35,6 +35,8 @@ pub(super) struct Session {
 pub(super) struct Sessions {
     all: BTreeMap<BrokerId, Session>,
     last_step: Instant,
+    /// When the other nodes' brokers will all have been silent for [`silence_ms`].
+    silent_at: Option<Instant>,
 }
 
 /// Milliseconds that a broker's session lasts.
@@ -48,9 +50,15 @@ pub(super) fn tick_ms(settings: &ControllerSettings) -> u64 {
     (settings.short_session_ms.min(settings.session_ms) / 6).max(1)
 }
 
+/// Milliseconds without a request from another node's broker, after which the leader may be
+/// unreachable. A third of the shortest session remains for a hand-over.
+pub(super) fn silence_ms(settings: &ControllerSettings) -> u64 {
+    4 * tick_ms(settings)
+}
+
 impl Sessions {
     pub(super) fn new(now: Instant) -> Sessions {
-        Sessions { all: BTreeMap::new(), last_step: now }
+        Sessions { all: BTreeMap::new(), last_step: now, silent_at: None }
     }
 
     /// The state of a registered broker.
@@ -109,6 +117,24 @@ impl Sessions {
         offsets.min().unwrap_or(Offset(i64::MAX))
     }
 
+    /// Another node has sent a heartbeat or a fetch. Only a heartbeat starts the timer, so leaders
+    /// do not hand over in turn while the brokers are down.
+    pub(super) fn note_contact(
+        &mut self,
+        is_heartbeat: bool,
+        now: Instant,
+        settings: &ControllerSettings,
+    ) {
+        if is_heartbeat || self.silent_at.is_some() {
+            self.silent_at = Some(now.plus_ms(silence_ms(settings)));
+        }
+    }
+
+    /// Whether the other nodes' brokers have all fallen silent. True once for each silence.
+    pub(super) fn take_silence(&mut self, now: Instant) -> bool {
+        self.silent_at.take_if(|at| *at <= now).is_some()
+    }
+
     /// Extends all sessions by the time for which this step is overdue: a controller that is paused
     /// or busy cannot have received heartbeats. Returns those milliseconds.
     pub(super) fn note_step(&mut self, now: Instant, settings: &ControllerSettings) -> u64 {
@@ -125,12 +151,14 @@ impl Sessions {
 
     /// Returns whether there is any session.
     fn extend(&mut self, ms: u64) -> bool {
+        self.silent_at = self.silent_at.map(|at| at.plus_ms(ms));
         let all = self.all.values_mut().filter_map(|session| session.expires.as_mut());
         all.map(|expires| *expires = expires.plus_ms(ms)).count() > 0
     }
 
     pub(super) fn next_deadline(&self, settings: &ControllerSettings) -> Option<Instant> {
         let first = self.all.values().filter_map(|session| session.expires).min()?;
+        let first = self.silent_at.map_or(first, |at| at.min(first));
         Some(first.min(self.last_step.plus_ms(tick_ms(settings))))
     }
 

@@ -31,6 +31,12 @@ impl Leadership {
         if let Request::Heartbeat(id, heartbeat) = &request {
             self.touch(*id, heartbeat, connection, cx);
         }
+        if let Request::Heartbeat(id, _) | Request::Fetch(id, _) = &request
+            && *id != cx.node.own.id.node
+        {
+            let is_heartbeat = matches!(request, Request::Heartbeat(..));
+            self.sessions.note_contact(is_heartbeat, cx.now.instant, cx.settings);
+        }
         if self.queue.len() + self.pipeline.deferred() + self.observers.polls() >= MAX_WAITING {
             let notice = ControllerNotice::Overloaded(MAX_WAITING);
             let error = ControllerError::Peer(PeerError::RequestTimedOut);

@@ -7,6 +7,7 @@ use crate::metadata::record::MAX_STRING;
 use crate::quorum::control;
 use crate::quorum::io::Effect;
 use crate::quorum::machine::node::{Context, Node};
+use crate::quorum::machine::sessions::silence_ms;
 use crate::quorum::machine::tasks::{Task, drain_interval_ms};
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::partitions::drained_nodes;
@@ -106,6 +107,20 @@ impl Leadership {
             if !is_leaving {
                 self.notice_rarely(Condition::Drained, ControllerNotice::HandingOver, cx);
             }
+        }
+    }
+
+    /// Asks for one transfer, because no other node's broker reaches this leader. The leader opens
+    /// the connections to its followers, so it would keep its lease and fence healthy brokers.
+    pub(super) fn hand_over_unreachable(&self, cx: &mut Context<'_>) {
+        let (own, brokers) = (cx.node.own.id, self.pipeline.image().brokers());
+        let silent = brokers.filter(|broker| !broker.is_fenced && broker.id != own.node).count();
+        let voters = cx.node.voters.iter().map(|voter| voter.id);
+        let successors = Vec::from_iter(voters.filter(|id| *id != own));
+        // A single silent broker has more likely failed itself.
+        if silent > 1 && !successors.is_empty() && !cx.node.is_changing_voters {
+            cx.notice(ControllerNotice::Unreachable(silence_ms(cx.settings)));
+            cx.effects.push(Effect::TransferLeadership(successors));
         }
     }
 }

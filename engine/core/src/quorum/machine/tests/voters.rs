@@ -1,4 +1,4 @@
-//! Changes of the voters, their description, and the hand-over of a drained leader.
+//! Changes of the voters, their description, and the hand-over of the leadership.
 
 use super::*;
 use crate::quorum::records;
@@ -106,6 +106,47 @@ fn a_drained_leader_keeps_handing_over_to_undrained_voters() {
         rig.wait(5_000);
         assert!(rig.transfers().is_empty());
     }
+}
+
+#[test]
+fn a_leader_that_no_broker_reaches_hands_over_once_before_sessions_expire() {
+    let nothing: Action = |_| {};
+    let fetch: Action = |rig| _ = rig.fetch(rig.fetch_at(rig.end(), rig.epoch));
+    let fence: Action = |rig| _ = rig.beat(3, |beat| beat.wants_fence = true);
+    let shrink: Action = |rig| rig.step(Event::Voters(voter_set(&[1])));
+    let grow: Action = |rig| _ = rig.change(VoterChange::Add(voter(4)));
+    // What happens first; what happens every 500 ms; and the number of transfers.
+    let rows: [(&str, Action, Action, usize); 8] = [
+        ("all are silent", nothing, nothing, 1),
+        ("only its own broker is heard", nothing, |rig| _ = rig.beat(1, |_| {}), 1),
+        ("another broker is heard", nothing, |rig| _ = rig.beat(3, |_| {}), 0),
+        ("fetches arrive", nothing, fetch, 0),
+        ("only one other broker is unfenced", fence, nothing, 0),
+        ("a successor has heard no broker", Rig::fail_over, nothing, 0),
+        ("the only voter", shrink, nothing, 0),
+        ("the voters are changing", grow, nothing, 0),
+    ];
+    for (name, first, repeated, transfers) in rows {
+        let mut rig = Rig::cluster(settings());
+        first(&mut rig);
+        for ms in (500..=6_000).step_by(500) {
+            repeated(&mut rig);
+            rig.wait(500);
+            let expected = vec![vec![2, 3]; if ms == 2_000 { transfers } else { 0 }];
+            assert_eq!(rig.transfers(), expected, "{name}, at {ms} ms");
+            assert_eq!(rig.fenced().contains(&2), ms >= 3_000, "{name}, at {ms} ms");
+        }
+    }
+}
+
+#[test]
+fn a_pause_of_the_leader_does_not_count_as_silence_of_the_brokers() {
+    let mut rig = Rig::cluster(settings());
+    rig.ms += 10_000;
+    rig.wait(1_499);
+    assert!(rig.transfers().is_empty());
+    rig.wait(1);
+    assert_eq!(rig.transfers(), [[2, 3]]);
 }
 
 #[test]
