@@ -65,9 +65,8 @@ class SlowDisk:
         assert self.daemon.stdin is not None
         self.daemon.stdin.write(json.dumps({"execute": command, "arguments": arguments}).encode())
 
-    def throttle(self, bytes_per_s: int = BYTES_PER_S) -> None:
-        """0 is no limit."""
-        self.execute("qom-set", path="limit", property="limits", value={"bps-write": bytes_per_s})
+    def throttle(self) -> None:
+        self.execute("qom-set", path="limit", property="limits", value={"bps-write": BYTES_PER_S})
 
 
 @contextlib.contextmanager
@@ -90,7 +89,6 @@ def slow_broker(stage: Stage) -> Iterator[tuple[Node, SlowDisk, Ledger]]:
         ledger.await_progress()
         ledger.finish()
         ledger.check(stage.admin)
-        disk.throttle(0)
         node.stop()
 
 

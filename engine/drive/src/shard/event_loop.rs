@@ -330,6 +330,7 @@ impl<S: Service> ShardLoop<S> {
 
     fn advance_phase(&mut self, now: Instant) {
         while let Some(step) = self.next_step(now) {
+            self.effect_handler.helpers.files.spares.stop();
             self.turn.phase = match step {
                 ShutdownStep::HandOver => ShutdownPhase::HandingOver(self.ask(Event::Leave)),
                 ShutdownStep::HandedOver => {

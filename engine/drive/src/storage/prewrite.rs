@@ -4,19 +4,20 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use corelog_core::id::Instant;
 use corelog_os::aligned::AlignedBuf;
 use corelog_os::file::{self, Access, Existence};
 use rustix::fs::{major, minor};
 
-/// Bytes of a write. A producer that comes back waits for one at most.
+/// Bytes of a write. A stop, or a producer that comes back, waits for one at most.
 const WRITE_BYTES: u64 = 1 << 20;
 
 /// Bytes of file system metadata that the sync of such a write may add.
 const SYNC_BYTES: u64 = 16 << 10;
 
-/// Writes in one go, which a stop waits for.
+/// Writes in one go.
 const WRITES: usize = 64;
 
 /// A disk is idle if others have moved no more bytes in at least so many milliseconds.
@@ -59,11 +60,16 @@ impl IdleDisk {
     }
 
     /// Continues a file if the disk has been idle since the last call, and while it stays so. A
-    /// complete file is synced.
-    pub(super) fn fill(&mut self, draft: &mut Draft, now: Instant) -> io::Result<()> {
+    /// complete file is synced. No write begins once `is_stopping` is set.
+    pub(super) fn fill(
+        &mut self,
+        draft: &mut Draft,
+        now: Instant,
+        is_stopping: &AtomicBool,
+    ) -> io::Result<()> {
         match self.last {
             Some((at, _)) if now.ms_since(at) < IDLE_MS => return Ok(()),
-            Some((_, before)) if self.is_idle(before) => self.write(draft, before)?,
+            Some((_, before)) if self.is_idle(before) => self.write(draft, before, is_stopping)?,
             _ => {}
         }
         self.last = self.traffic().map(|bytes| (now, bytes));
@@ -74,7 +80,12 @@ impl IdleDisk {
         self.traffic().is_some_and(|bytes| bytes <= known_bytes + IDLE_BYTES)
     }
 
-    fn write(&self, draft: &mut Draft, mut known_bytes: u64) -> io::Result<()> {
+    fn write(
+        &self,
+        draft: &mut Draft,
+        mut known_bytes: u64,
+        is_stopping: &AtomicBool,
+    ) -> io::Result<()> {
         let existence = if draft.written == 0 { Existence::Either } else { Existence::Present };
         let file = file::open(&draft.path, Access::WriteDirect, existence)?;
         let zeros = AlignedBuf::zeroed(WRITE_BYTES as usize);
@@ -82,6 +93,9 @@ impl IdleDisk {
             file::allocate_extending(&file, 0, draft.len)?;
         }
         for _ in 0..WRITES {
+            if is_stopping.load(Ordering::Relaxed) {
+                break;
+            }
             let step = WRITE_BYTES.min(draft.len - draft.written);
             file::write_all_at(&file, &zeros[..step as usize], draft.written)?;
             // Otherwise the next commit's flush would pay for all zeros in the device's cache.

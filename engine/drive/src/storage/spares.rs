@@ -69,6 +69,7 @@ pub(crate) struct Spares {
     state: Mutex<State>,
     draft: Mutex<Option<Draft>>,
     wants_measures: AtomicBool,
+    is_stopping: AtomicBool,
 }
 
 struct State {
@@ -85,9 +86,14 @@ impl Spares {
         limits: SpareLimits,
         clock: Clock,
     ) -> Spares {
-        let (deleted, draft, wants_measures) = Default::default();
+        let (deleted, draft, wants_measures, is_stopping) = Default::default();
         let state = Mutex::new(State { pool: SparePool::new(limits), deleted, has_draft: false });
-        Spares { layout, sweeper, clock, state, draft, wants_measures }
+        Spares { layout, sweeper, clock, state, draft, wants_measures, is_stopping }
+    }
+
+    /// Abandons the work on new spares, which a stop would wait for and no later run could use.
+    pub(crate) fn stop(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -168,7 +174,8 @@ impl Spares {
         let count = self.state().deleted.len();
         for _ in 0..count {
             let (was, path, since) = self.state().deleted[0].clone();
-            let spare = self.need(was.partition).and_then(|need| {
+            let is_stopping = self.is_stopping.load(Ordering::Relaxed);
+            let spare = self.need(was.partition).filter(|_| !is_stopping).and_then(|need| {
                 let warn = |error: &io::Error| {
                     tracing::warn!(path = %path.display(), %error, "cannot recycle a segment");
                 };
@@ -220,6 +227,9 @@ impl Spares {
 
     /// Continues the zeroed file that the pool wants, if the disk is idle.
     pub(crate) fn prewrite(&self, disk: &Mutex<IdleDisk>) {
+        if self.is_stopping.load(Ordering::Relaxed) {
+            return;
+        }
         let mut slot = self.draft.lock().unwrap_or_else(PoisonError::into_inner);
         let wanted = self.change(|state, _| {
             let wanted = state.pool.next_zeroed();
@@ -234,7 +244,7 @@ impl Spares {
         let (Some(len), Ok(mut disk)) = (wanted, disk.try_lock()) else { return };
         let new = || Draft { path: self.sweeper.unused_path(), len, written: 0 };
         let mut draft = slot.take().unwrap_or_else(new);
-        match disk.fill(&mut draft, self.clock.instant()) {
+        match disk.fill(&mut draft, self.clock.instant(), &self.is_stopping) {
             Ok(()) if draft.written < len => *slot = Some(draft),
             Ok(()) => {
                 let spare = Spare { file: draft.path, len, was: None, end: None };

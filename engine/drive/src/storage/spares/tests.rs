@@ -51,7 +51,7 @@ fn a_deleted_file_is_filled_up_and_renamed() {
         s.expire(100 * FULL);
     };
     // What happens before the old segment is removed, and after that; the log's cut.
-    let rows: [(&str, Act, Act, u32, bool); 10] = [
+    let rows: [(&str, Act, Act, u32, bool); 11] = [
         ("the next", nothing, nothing, 0, true),
         ("below a cut", nothing, nothing, 1, true),
         ("cut off", |s| make(s, OLD, LEAST_BYTES, 20), nothing, 1, false),
@@ -61,6 +61,7 @@ fn a_deleted_file_is_filled_up_and_renamed() {
         ("little room", nothing, |s| s.expire(99), 0, false),
         ("demanded by another shard", nothing, demand, 0, false),
         ("demanded earlier", demand, nothing, 0, false),
+        ("stopping", Spares::stop, nothing, 0, false),
         ("gone", nothing, |s| s.forget(LOG), 0, false),
     ];
     for (name, before, after, cut, expected) in rows {
@@ -117,7 +118,7 @@ fn zeros_are_written_only_while_the_disk_is_idle() {
         (3_000, 700, 700, 8192),
     ] {
         fs::write(&stat, format!("1 0 {read} 0 1 0 {written} 0")).expect("written");
-        disk.fill(&mut draft, Instant(0).plus_ms(ms)).expect("filled");
+        disk.fill(&mut draft, Instant(0).plus_ms(ms), &AtomicBool::new(false)).expect("filled");
         assert_eq!(fs::read(&draft.path).unwrap_or_default(), vec![0; expected], "at {ms}");
     }
     let (spares, disk) = (spares(&dir, NEW.generation), Mutex::new(IdleDisk::new(stat)));
@@ -127,4 +128,22 @@ fn zeros_are_written_only_while_the_disk_is_idle() {
     }
     assert!(spares.reuse(NEW, FULL));
     assert_eq!(spares.begun(), SegmentsBegun { recycled: 0, prewritten: 1, new: 1 });
+}
+
+#[test]
+fn a_stop_abandons_a_zeroed_file_and_no_segment_gets_that_file() {
+    let dir = TestDir::new();
+    let (spares, stat) = (spares(&dir, NEW.generation), dir.path().join("stat"));
+    fs::write(&stat, "1 0 0 0 1 0 0 0").expect("written");
+    let mut disk = IdleDisk::new(stat);
+    let mut draft = Draft { path: spares.sweeper.unused_path(), len: FULL, written: 0 };
+    // As if the stop came while a task was running.
+    spares.stop();
+    for ms in [0, 1_000] {
+        disk.fill(&mut draft, Instant(0).plus_ms(ms), &spares.is_stopping).expect("abandoned");
+    }
+    assert_eq!((fs::metadata(&draft.path).expect("allocated").len(), draft.written), (FULL, 0));
+    spares.prewrite(&Mutex::new(disk));
+    assert!(!spares.state().has_draft, "a queued task begins no file");
+    assert!(!spares.reuse(NEW, FULL));
 }
