@@ -268,6 +268,26 @@ def check_made_up_letters_send_nothing_and_hide_nothing(site):
     redrive(node, name, mismatched=1)
 
 
+def check_a_repeat_beyond_the_limit_of_ranges_is_named(site):
+    node, limit = single(site), 32
+    name = new_queue(node, "ranges")
+    fill(node, name, list(range(limit)))
+    work(node, name, "-n", str(limit))
+    # A letter for offset 999 is not sent. The first two ranges are joined, over job 0's letter.
+    apart = [offset for job in range(limit) for offset in (999, job)]
+    for offsets, flags, expected in (
+        (apart, [], (limit, 0, [])),
+        ([998], [], (0, 1, [])),
+        ([0, 1], ["--dry-run"], (1, 0, ["0"])),
+        ([], [], (1, 0, ["0"])),
+    ):
+        write(node, f"dlq.{name}", [kafka_letter(name, offset) for offset in offsets])
+        done = node.attempt("group", "redrive", name, *flags, "-o", "json")
+        sent = json.loads(done.stdout)["sent"].get(name, 0)
+        named = re.findall(r"offset (\d+) .* may be sent twice", done.stderr)
+        expect((sent, done.stderr.count("limit reached"), named), expected, f"after {offsets}")
+
+
 def check_progress_past_the_end_repeats_nothing(site):
     node = single(site)
     name = new_queue(node, "past", COPIES)

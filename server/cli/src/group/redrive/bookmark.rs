@@ -80,6 +80,11 @@ impl<'a> Bookmark<'a> {
         }
     }
 
+    /// Whether commits are stored.
+    pub(super) fn is_member(&self) -> bool {
+        self.member.is_some()
+    }
+
     fn try_join(&mut self, cluster: &mut Cluster, session_ms: i32) -> Result<(), Failure> {
         let topics = BTreeSet::from([self.topic.name.as_str().into()]);
         let join = |_| JoinGroupRequest {

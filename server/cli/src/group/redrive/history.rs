@@ -47,9 +47,13 @@ impl History {
         !self.waiting.0.is_empty()
     }
 
+    pub(super) fn is_waiting(&self, origin: &Origin) -> bool {
+        self.waiting.contains(origin)
+    }
+
     /// Notes a letter below the committed offset.
     pub(super) fn note_earlier(&mut self, letter: Letter) {
-        if self.waiting.contains(&letter.key.origin) {
+        if self.is_waiting(&letter.key.origin) {
             self.passed.entry(letter.key.origin).or_default().push(letter.claim);
         }
     }

@@ -178,7 +178,7 @@ impl Redrive<'_> {
     }
 
     fn read_history(&mut self, spans: &[Span]) -> Result<(), Failure> {
-        let Redrive { cluster, letters, history, .. } = self;
+        let Redrive { cluster, letters, history, report, .. } = self;
         for Span { partition, offsets, position } in spans {
             letters.scan(cluster, *partition, position.offset..offsets.end, |letter| {
                 history.note_waiting(&letter);
@@ -192,6 +192,8 @@ impl Redrive<'_> {
             letters.scan(cluster, *partition, offsets.start..position.offset, |letter| {
                 if !position.is_unsent(letter.key.letter) {
                     history.note_earlier(letter);
+                } else if position.has_overflowed && history.is_waiting(&letter.key.origin) {
+                    report.warn_of_repeat(*partition, &letter.key);
                 }
                 true
             })?;

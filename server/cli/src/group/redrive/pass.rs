@@ -16,11 +16,13 @@ pub(super) struct Pass<'a, 'b> {
     redrive: &'b mut Redrive<'a>,
     partition: i32,
     position: Position,
+    /// Whether this redrive or an earlier one has reported the position's overflow.
+    has_warned: bool,
 }
 
 impl<'a, 'b> Pass<'a, 'b> {
     pub(super) fn new(redrive: &'b mut Redrive<'a>, partition: i32, position: Position) -> Self {
-        Pass { redrive, partition, position }
+        Pass { redrive, partition, has_warned: position.has_overflowed, position }
     }
 
     /// `end` is where the log ended at the start, so a record that fails again stays dead.
@@ -47,6 +49,10 @@ impl<'a, 'b> Pass<'a, 'b> {
     fn commit(&mut self) -> Result<(), Failure> {
         let Redrive { cluster, bookmark, report, .. } = &mut *self.redrive;
         report.name_skipped();
+        if self.position.has_overflowed && !self.has_warned && bookmark.is_member() {
+            self.has_warned = true;
+            report.warn_of_overflow(self.partition);
+        }
         bookmark.commit(cluster, self.partition, &self.position)
     }
 

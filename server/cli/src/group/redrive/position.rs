@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::letters::Key;
 
 /// Ranges of unsent letters. With these, the metadata stay far below Kafka's limit of 4 KiB.
-const UNSENT_RANGES: usize = 32;
+pub(super) const UNSENT_RANGES: usize = 32;
 
 /// The metadata are JSON, or empty if the offset says everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +28,8 @@ pub(super) struct Position {
     /// The first and last offsets of passed letters that were refused, or named an offset without
     /// a record. Such a letter must not make a later one look like a duplicate.
     unsent: Vec<(i64, i64)>,
+    /// Whether there were too many ranges, so that `unsent` may include letters that were sent.
+    pub(super) has_overflowed: bool,
 }
 
 /// A batch that is about to be sent.
@@ -61,6 +63,7 @@ impl Position {
         let mut position: Position = serde_json::from_str(metadata).unwrap_or_default();
         position.offset = log.start.max(*offset);
         position.unsent.retain(|(_, last)| *last >= log.start);
+        position.has_overflowed &= !position.unsent.is_empty();
         if position.chunk_end.is_none_or(|end| end <= position.offset) {
             position.advance(position.offset);
         }
@@ -123,6 +126,7 @@ impl Position {
         {
             let (_, last) = ranges.remove(at);
             ranges[at - 1].1 = last;
+            self.has_overflowed |= gap > 1;
         }
     }
 }

@@ -1,12 +1,13 @@
 //! What a redrive has sent, and which letters it has skipped.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Serialize, Serializer};
 
 use super::letters::{Key, Origin};
+use super::position::UNSENT_RANGES;
 use crate::escape::Escaped;
 use crate::output::counted;
 use crate::progress;
@@ -140,6 +141,9 @@ pub(super) struct Report {
     losses: BTreeMap<i32, i64>,
     #[serde(skip)]
     unnamed: Vec<Skipped>,
+    /// The jobs that were named as possible repeats.
+    #[serde(skip)]
+    repeats: BTreeSet<Origin>,
 }
 
 impl Report {
@@ -172,6 +176,27 @@ impl Report {
                 "partition {partition} of `{}` has lost its end since the last redrive; the \
                  letters from offset {offset} on are new",
                 self.from
+            ));
+        }
+    }
+
+    pub(super) fn warn_of_overflow(&self, partition: i32) {
+        progress::note(format_args!(
+            "limit reached: partition {partition} of `{}` has more than {UNSENT_RANGES} ranges of \
+             refused or mismatched letters, so a later redrive may send a job again for a \
+             duplicate letter; run it with --dry-run first, which names such jobs",
+            self.from
+        ));
+    }
+
+    /// Names a waiting job once, on standard error, whose earlier letter has an unknown outcome.
+    pub(super) fn warn_of_repeat(&mut self, letter_partition: i32, earlier: &Key) {
+        let Key { origin: Origin { topic, partition, offset }, letter } = earlier;
+        if self.repeats.insert(earlier.origin.clone()) {
+            progress::note(format_args!(
+                "offset {offset} of partition {partition} of `{topic}` may be sent twice: with \
+                 more than {UNSENT_RANGES} ranges of skipped letters, the progress does not show \
+                 whether its earlier letter {letter_partition}:{letter} was sent"
             ));
         }
     }
