@@ -28,7 +28,8 @@ MESSAGES = {
 OFFSETS_TOPIC, TRANSACTIONS_TOPIC = "__consumer_offsets", "__transaction_state"
 GROUP, TRANSACTION = 0, 1
 TOPIC_ALREADY_EXISTS = 36
-EARLIEST = -2
+EARLIEST, LATEST = -2, -1
+READ_UNCOMMITTED, READ_COMMITTED = 0, 1
 # Kafka's codes in ACLs.
 TOPICS, GROUPS, TRANSACTIONAL_IDS, LITERAL, ALL, ALLOW, ANY = 2, 3, 5, 3, 2, 3, 1
 
@@ -138,14 +139,22 @@ def describe_quorum(node: Node, seconds: float) -> Any:
     return results[0]
 
 
+def list_offsets(leader: Node, topic: str, indexes: Sequence[int], timestamp: int) -> list[int]:
+    parts = [{"partition_index": index, "current_leader_epoch": -1, "timestamp": timestamp}
+             for index in indexes]
+    response = ask(leader, "ListOffsets", 6, replica_id=-1, isolation_level=READ_UNCOMMITTED,
+                   topics=[{"name": topic, "partitions": parts}])
+    results = [one for result in response.topics for one in result.partitions]
+    for one in results:
+        require(one.error_code == 0,
+                f"{leader} lists {topic}-{one.partition_index} with error {one.error_code}")
+    return [int(one.offset) for one in results]
+
+
 def require_leading(broker: Node, topic: str) -> None:
     """The broker serves each partition of which it lists itself as the leader."""
-    parts = [{"partition_index": one.index, "current_leader_epoch": -1, "timestamp": EARLIEST}
-             for one in partitions(broker, topic) if one.leader == broker.id]
-    response = ask(broker, "ListOffsets", 6, replica_id=-1, isolation_level=0,
-                   topics=[{"name": topic, "partitions": parts}])
-    codes = [one.error_code for result in response.topics for one in result.partitions]
-    require(not any(codes), f"{broker} lists the offsets of {topic} with the errors {codes}")
+    led = [one.index for one in partitions(broker, topic) if one.leader == broker.id]
+    list_offsets(broker, topic, led, EARLIEST)
 
 
 class Admin:

@@ -4,7 +4,7 @@ import struct
 import zlib
 from collections.abc import Iterator
 
-from .admin import Partition, ask, require, until
+from .admin import LATEST, READ_COMMITTED, Partition, ask, list_offsets, require, until
 from .checks import Batch, Replica
 from .nodes import Node
 
@@ -13,18 +13,11 @@ from .nodes import Node
 HEADER = struct.Struct(">qiibIhiqqqhii")
 LENGTH_END = 12
 TRANSACTIONAL, CONTROL = 0x10, 0x20
-READ_UNCOMMITTED, READ_COMMITTED = 0, 1
 FETCH_BYTES = 4 << 20
-LATEST = -1
 
 
 def high_watermark(leader: Node, partition: Partition) -> int:
-    parts = [{"partition_index": partition.index, "current_leader_epoch": -1, "timestamp": LATEST}]
-    response = ask(leader, "ListOffsets", 6, replica_id=-1, isolation_level=READ_UNCOMMITTED,
-                   topics=[{"name": partition.topic, "partitions": parts}])
-    result = response.topics[0].partitions[0]
-    require(result.error_code == 0, f"{leader} lists {partition} with error {result.error_code}")
-    return int(result.offset)
+    return list_offsets(leader, partition.topic, [partition.index], LATEST)[0]
 
 
 def read(node: Node, partition: Partition, end: int) -> Replica:
