@@ -25,6 +25,8 @@ pub(super) struct Follower {
     failures: u32,
     /// From the last response of this epoch that has confirmed the log.
     leader: Option<LeaderLog>,
+    /// The leader's log start offset in the last response of this epoch that has diverged.
+    leader_start: Offset,
 }
 
 /// The offsets of the leader's log.
@@ -87,7 +89,8 @@ pub(super) enum Step {
 
 impl Follower {
     pub(super) fn new(epoch: LeaderEpoch) -> Follower {
-        Follower { epoch, state: State::Idle, calls: 0, failures: 0, leader: None }
+        let leader_start = Offset::ZERO;
+        Follower { epoch, state: State::Idle, calls: 0, failures: 0, leader: None, leader_start }
     }
 
     pub(super) fn epoch(&self) -> LeaderEpoch {
@@ -96,6 +99,10 @@ impl Follower {
 
     pub(super) fn leader(&self) -> Option<LeaderLog> {
         self.leader
+    }
+
+    pub(super) fn leader_start(&self) -> Offset {
+        self.leader_start
     }
 
     /// Whether [`take_batches`](Self::take_batches) has any.
@@ -114,6 +121,7 @@ impl Follower {
     /// is never truncated to the high watermark (KIP-101).
     pub(super) fn reset(&mut self, epoch: LeaderEpoch) -> Step {
         (self.epoch, self.failures, self.leader) = (epoch, 0, None);
+        self.leader_start = Offset::ZERO;
         self.after_calls(Step::Fetch)
     }
 
@@ -193,6 +201,7 @@ impl Follower {
     /// A truncation reads the batches before `offset`, and no repair brings back those that the
     /// leader has deleted. The log can be dropped if the leader has deleted all that would remain.
     fn on_diverged(&mut self, offset: Offset, leader_start: Offset, log: &FollowerLog<'_>) -> Step {
+        self.leader_start = leader_start;
         let step = self.truncate_to(offset, log);
         if let State::Truncating(truncation) = &mut self.state
             && leader_start > Offset::ZERO

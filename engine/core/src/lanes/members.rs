@@ -12,11 +12,12 @@ use crate::io::request::Deletion;
 use crate::lanes::follower::{Follower, Step};
 use crate::lanes::lane::{CLASSES, Lane, LaneKey};
 use crate::lanes::roster::Turn;
+use crate::lanes::untruncated::Remedy;
 use crate::lanes::{Lanes, PIECE};
-use crate::log::Damage;
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 use crate::replica::Role;
+use crate::storage::RepairView;
 
 /// Milliseconds between two checks whether a new log start offset is durable.
 const START_CHECK_MS: u64 = 100;
@@ -159,12 +160,9 @@ impl Lanes {
             Answer::Delete(results) => follower.on_truncated(results[0]),
             other => panic!("a follower is answered {other:?}"),
         };
-        // Known damage restarts the follower when it ends. Nothing would after another read error.
         let step = match step {
-            Step::Fail(fault @ Some(FollowerFault::Untruncated(_)))
-                if !is_damaged(partition, partitions) =>
-            {
-                Step::BackOff(fault)
+            Step::Fail(Some(fault @ FollowerFault::Untruncated(_))) => {
+                self.on_untruncated(partition, fault, partitions, cx)
             }
             step => step,
         };
@@ -182,6 +180,26 @@ impl Lanes {
             self.follow_leader(partition, partitions, cx);
         }
         self.perform(partition, step, partitions, cx);
+    }
+
+    fn on_untruncated(
+        &mut self,
+        partition: TopicPartition,
+        fault: FollowerFault,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) -> Step {
+        let Some(slot) = partitions.slot(partition) else { return Step::BackOff(Some(fault)) };
+        let Ok(log) = partitions.storage().log(slot) else { return Step::BackOff(Some(fault)) };
+        let member = self.member(partition);
+        match Remedy::of(log, member.follower.leader_start(), cx) {
+            Remedy::Repair => Step::Fail(Some(fault)),
+            Remedy::Rebuild if !member.is_retired => {
+                RepairView(partitions.storage_mut()).fail_log(slot, cx);
+                Step::BackOff(Some(fault))
+            }
+            Remedy::Rebuild | Remedy::Retry => Step::BackOff(Some(fault)),
+        }
     }
 
     pub(super) fn perform(
@@ -397,9 +415,4 @@ impl Lanes {
         let leader = self.member(partition).leader;
         self.notices.give(LaneNotice::Follower(partition, leader, event), cx);
     }
-}
-
-fn is_damaged(partition: TopicPartition, partitions: &Partitions) -> bool {
-    let log = partitions.slot(partition).and_then(|slot| partitions.storage().log(slot).ok());
-    log.is_some_and(|log| Damage::of(log).next().is_some())
 }

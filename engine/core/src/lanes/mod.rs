@@ -1,7 +1,7 @@
 //! Fetch lanes: the followers of a shard, by leader and class. All batches of a response go
 //! into this shard's commits, so a lane waits for no other core's disk.
 //!
-//! - `follower`, `batches`: the rules of one partition
+//! - `follower`, `batches`, `untruncated`: the rules of one partition
 //! - `members`: performs a follower's steps, and chooses its lane
 //! - `lane`, `roster`, `session`: the state of one lane
 //! - `requests`, `responses`: its traffic, in bounded pieces
@@ -22,6 +22,7 @@ mod roster;
 mod session;
 #[cfg(test)]
 mod tests;
+mod untruncated;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

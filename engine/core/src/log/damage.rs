@@ -26,8 +26,12 @@ pub struct Damage {
 impl Damage {
     /// The damaged ranges of a log in order, without those of deleted records.
     pub fn of(log: &Log) -> impl Iterator<Item = Damage> {
-        let all = log.segments.iter().flat_map(|segment| &segment.damage);
-        all.copied().filter(|damage| damage.until > log.watermarks.log_start())
+        Damage::with_deleted(log).filter(|damage| damage.until > log.watermarks.log_start())
+    }
+
+    /// The same with those below the log start offset.
+    pub(crate) fn with_deleted(log: &Log) -> impl Iterator<Item = Damage> {
+        log.segments.iter().flat_map(|segment| &segment.damage).copied()
     }
 
     /// The damaged ranges of one segment.

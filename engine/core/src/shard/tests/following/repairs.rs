@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::leader::header;
-use super::{Pair, batch};
+use super::{Pair, batch, directory};
 use crate::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use crate::io::effect::Notice;
 use crate::io::event::Event;
@@ -13,7 +13,9 @@ use crate::io::peer::{PeerError, PeerFailure, PeerRequest};
 use crate::io::request::{Delete, DeletedRange, Deletion, Reply, Request};
 use crate::io::verify::Verify;
 use crate::log::purge;
-use crate::metadata::record::ConfigResource;
+use crate::metadata::Record;
+use crate::metadata::record::{BrokerId, ConfigResource};
+use crate::placement::offline_id;
 use crate::record::batch::stamp;
 use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split};
 
@@ -163,6 +165,39 @@ fn records_are_dropped_only_on_request_and_if_no_replica_in_sync_may_have_them()
         let marker = Marker::of(&header, &substitute).map(|one| (one.end, header.producer_epoch));
         assert_eq!(marker, (lost == 5).then_some((TransactionEnd::Aborted, ProducerEpoch(3))));
         assert_eq!((header.base_offset.0, header.count()), (lost, u32::from(lost == 5)));
+    }
+}
+
+#[test]
+fn a_redundant_follower_is_rebuilt_if_deleted_damage_prevents_its_truncation() {
+    // The leader's log start offset, and the time that the follower has to learn that offset.
+    for (name, start, learning_ms, is_eligible, is_rebuilt) in [
+        ("deleted on the leader", 4, 0, false, true),
+        ("deleted on both", 4, 2_000, false, true),
+        ("an eligible leader", 4, 0, true, false),
+        ("repairable", 3, 0, false, false),
+    ] {
+        let mut pair = Pair::damaged(ALL, (3, 0), "delete");
+        let high_watermark = |pair: &Pair| pair.world.shard.high_watermark(pair.own[0]);
+        pair.theirs(0).start = Offset(start);
+        pair.run(learning_ms);
+        pair.elect(0, 7);
+        pair.produce(0, 2, 10);
+        pair.run(1_500);
+        assert_eq!(pair.end(0), 8, "{name}: a member of the ISR keeps its log");
+        let mut state = pair.state(0, 2, &[2, 1], &[2]);
+        state.eligible_leaders = Some(is_eligible.then_some(BrokerId(1)).into_iter().collect());
+        pair.publish(&[Record::Partition(state)]);
+        pair.run(2_000);
+        assert_eq!(high_watermark(&pair).is_none(), is_rebuilt, "{name}: offline");
+        if is_rebuilt {
+            let mut state = pair.state(0, 2, &[2, 1], &[2]);
+            state.directories[1] = offline_id(directory(1));
+            pair.publish(&[Record::Partition(state)]);
+            pair.run(2_000);
+            assert_eq!(high_watermark(&pair), Some(Offset(9)), "{name}");
+            assert!(pair.repairs().contains(&RepairNotice::Rebuilt), "{name}");
+        }
     }
 }
 
