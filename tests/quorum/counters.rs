@@ -46,6 +46,8 @@ paths! {
     DeadBroker,
     /// A power cut has kept only a part of a write.
     TornWrite,
+    /// A start has failed to sync the erasure of a torn commit.
+    ErasureFailed,
     /// A killed process has left unsynced data.
     UnsyncedAtKill,
     /// A process has crashed before it had started.

@@ -22,6 +22,9 @@ use crate::world::{World, world};
 
 const SECTOR: usize = 512;
 
+/// The bytes of the checksum that begins a sector. The rest of a blank sector is zeros.
+const CHECKSUM: usize = 4;
+
 #[derive(Clone, Default)]
 struct File {
     cached: Bytes,
@@ -31,6 +34,16 @@ struct File {
     /// Whether the file has been synced since its creation.
     is_complete: bool,
     has_durable_name: bool,
+}
+
+impl File {
+    /// Whether a sector reads as blank, and a power cut may bring its former contents back.
+    fn has_unsynced_blank(&self) -> bool {
+        let is_blank = |sector: &[u8]| sector[CHECKSUM..] == [0; SECTOR - CHECKSUM];
+        let (cached, _) = self.cached.as_chunks::<SECTOR>();
+        let (durable, _) = self.durable.as_chunks::<SECTOR>();
+        cached.iter().zip(durable).any(|(cached, durable)| is_blank(cached) && !is_blank(durable))
+    }
 }
 
 fn patched(file: &Bytes, source: &Bytes, sectors: impl IntoIterator<Item = usize>) -> Bytes {
@@ -102,6 +115,11 @@ impl Directory {
 
     pub(crate) fn has_unsynced_data(&self) -> bool {
         self.files.values().any(|file| !file.dirty.is_empty() || !file.is_complete)
+    }
+
+    /// Whether a torn commit is erased only in the page cache.
+    pub(crate) fn has_unsynced_blank(&self) -> bool {
+        self.files.values().any(File::has_unsynced_blank)
     }
 
     /// Keeps a random part of the unsynced changes. Returns whether it has torn a write.
@@ -266,9 +284,23 @@ impl World {
         Ok(self.disturb_for(us) - now())
     }
 
+    /// Whether a start fails to sync the blank sectors that erase a torn commit. The next start
+    /// then finds no torn commit, although the disk still has one.
+    fn fails_erasure(&mut self, disk: SimDisk, write: &Write) -> bool {
+        let is_starting = self.machines[&self.processes[disk.process].host].node.is_none();
+        let file = self.directories[disk.directory].files.get(&write.name);
+        let erases = is_starting && file.is_some_and(File::has_unsynced_blank);
+        let fails = erases && !self.is_healed && self.rng.one_in(2);
+        if fails {
+            self.count(Path::ErasureFailed);
+        }
+        fails
+    }
+
     fn end_write(&mut self, disk: SimDisk, write: &Write) -> io::Result<()> {
         let host = self.processes[disk.process].host;
-        let fails = std::mem::take(&mut self.machine(host).health.fails_once);
+        let fails = std::mem::take(&mut self.machine(host).health.fails_once)
+            || self.fails_erasure(disk, write);
         self.machine(host).has_met_io_error |= fails;
         self.note("sync", &[host.into(), fails.into()], &write.name);
         self.directories[disk.directory].sync(write, fails);

@@ -384,7 +384,12 @@ async fn boot(host: Host, process: ProcessId) -> Result<Node<Simulated>, QuorumE
         w.audit_start(process, &summary);
         w.network.listen(w.address(host), process);
     });
-    Node::start(Arc::new(Simulated(process)), disk, contents, options).await
+    let directory = disk.directory;
+    let node = Node::start(Arc::new(Simulated(process)), disk, contents, options).await?;
+    // After a shorter commit and a power cut, the rest of the torn commit would count as damage.
+    let is_torn = world(|w| w.directories[directory].has_unsynced_blank());
+    check!(!is_torn, "node {host} has started with a torn commit on its disk");
+    Ok(node)
 }
 
 /// Serves an accepted connection, one request at a time. A broker only accepts it.
@@ -541,7 +546,10 @@ impl Platform for Simulated {
             w.audit_effect(self.0, effect);
             match effect {
                 Effect::Propose(..) => w.lapse(self.0),
-                Effect::ChangeVoters(..) => w.ambush(&[w.processes[self.0].host]),
+                Effect::ChangeVoters(change, _) => {
+                    w.favour_removed_voter(change);
+                    w.ambush(&[w.processes[self.0].host]);
+                }
                 _ => {}
             }
             w.reach(self.0, Point::Output);

@@ -1,5 +1,6 @@
 //! The faults. None destroys the directories of a majority, except before a recovery.
 
+use corelog_core::quorum::request::VoterChange;
 use corelog_core::quorum::voters::VoterId;
 
 use crate::counters::Path;
@@ -131,6 +132,25 @@ impl World {
             sleep(us).await;
             world(|w| (!w.is_healed).then(|| w.inject(fault, host)));
         });
+    }
+
+    /// Cuts all links but those of a voter whose removal begins. The leader cannot commit the
+    /// removal then, and only that voter can be elected.
+    pub(crate) fn favour_removed_voter(&mut self, change: &VoterChange) {
+        let VoterChange::Remove(id) = change else { return };
+        if !self.plan.favours_removed_voters || self.is_healed || !self.is_intact(*id) {
+            return;
+        }
+        let (voter, unit) = (id.node.0 as Host, self.plan.unit);
+        // The leader's lease, the voter's lease and an election timeout take up to 4.8 units.
+        let until = now() + self.rng.within(5 * unit..=8 * unit);
+        self.note("favour", &[voter.into(), until], &());
+        let others = Vec::from_iter(self.plan.hosts().filter(|host| *host != voter));
+        for from in &others {
+            for to in others.iter().filter(|to| *to != from) {
+                self.network.cuts.insert((*from, *to, Cut::Packets), until);
+            }
+        }
     }
 
     /// The leader has proposed a batch. If it is to lapse, openraft refuses that batch, and the

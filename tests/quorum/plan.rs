@@ -86,6 +86,8 @@ pub(crate) struct Plan {
     /// Odds of another fault just after a vote, a hand-over, a snapshot or a change of the voters.
     pub(crate) ambush: u64,
     pub(crate) auto_join: Option<bool>,
+    /// Whether cuts get a voter elected during its own removal.
+    pub(crate) favours_removed_voters: bool,
 }
 
 impl Plan {
@@ -128,6 +130,7 @@ impl Plan {
             duration: rng.within(8 * unit..=24 * unit),
             ambush: if style == Style::Storm { rng.pick(&[0, 8, 3]) } else { 0 },
             auto_join: rng.pick(&[None, None, Some(true), Some(false)]),
+            favours_removed_voters: style == Style::Storm && rng.one_in(2),
         }
     }
 

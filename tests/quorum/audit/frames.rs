@@ -15,7 +15,11 @@ impl World {
         }
         let node = from.node.0;
         if let Some(leader) = &self.machines[&(node as Host)].node {
-            self.audit.effective.insert((quorum, term), leader.effective_voters());
+            let voters = leader.effective_voters();
+            if voters.iter().flatten().all(|voter| *voter != from) {
+                self.check_member(from, term);
+            }
+            self.audit.effective.insert((quorum, term), voters);
         }
         match self.audit.senders.insert((quorum, term), from) {
             Some(earlier) => {
@@ -41,6 +45,15 @@ impl World {
             (Kind::Transfer, _) => self.count(Path::Transfer),
             _ => {}
         }
+    }
+
+    /// A removed leader stays a learner, since its followers take its address from the membership.
+    fn check_member(&mut self, leader: VoterId, term: u64) {
+        let node = leader.node.0;
+        let stored = self.stored(node as Host).filter(|it| it.vote == Some((term, leader)));
+        let Some(members) = stored.as_ref().and_then(|it| it.memberships.last()) else { return };
+        let mut all = members.voters.iter().flatten().chain(&members.learners);
+        check!(all.any(|id| *id == leader), "node {node} leads term {term}, and is no member");
     }
 
     /// `voter` has voted for the sender of a request.
