@@ -524,6 +524,13 @@ mod tests {
         check(&failed, Severity::Warn, "-3 has not moved to /a: why", "again");
     }
 
+    #[test]
+    fn an_unrepairable_replica_announces_its_rebuild() {
+        use corelog_core::io::notice::repair::RepairNotice;
+        let notice = Notice::Repair(segment().partition, RepairNotice::Unrepairable);
+        check(&notice, Severity::Error, "-3 is offline on this broker", "rebuilt from its leader");
+    }
+
     fn check(notice: &Notice, severity: Severity, what: &str, remedy: &str) {
         let directories = &["/a", "/b"].map(|path| LogDirectory {
             path: path.into(),

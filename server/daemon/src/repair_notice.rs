@@ -44,6 +44,11 @@ pub(crate) fn words(
             format!("cannot be repaired yet: {obstacle}"),
             obstacle.remedy(&topic, index),
         ),
+        RepairNotice::Unrepairable => (
+            Severity::Error,
+            "is offline on this broker: its damaged batches cannot be repaired".to_owned(),
+            format!("leave its files in place, since it is rebuilt from its leader; {CHECK_DISK}"),
+        ),
         RepairNotice::Rebuilding => (
             Severity::Warn,
             format!(

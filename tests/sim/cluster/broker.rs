@@ -11,7 +11,7 @@ use corelog_core::io::effect::{Effects, Notice, SnapshotFault};
 use corelog_core::io::event::{Event, Failure};
 use corelog_core::io::handover::HandoverStep;
 use corelog_core::io::lifecycle::ClusterFailure;
-use corelog_core::io::notice::repair::RepairNotice::{Copied, Patched, Rebuilt};
+use corelog_core::io::notice::repair::RepairNotice::{Copied, Patched, Rebuilt, Unrepairable};
 use corelog_core::io::peer::{PeerRequest, SendToPeer};
 use corelog_core::io::request::Reply;
 use corelog_core::log::Piece;
@@ -454,6 +454,7 @@ impl Cluster {
             Notice::Damaged(..)
             | Notice::Uncleanable(..)
             | Notice::CoordinatorUnreadable(..)
+            | Notice::Repair(_, Unrepairable)
             | Notice::PartitionOffline(_, Failure::Lost)
                 if has_defects =>
             {
@@ -461,6 +462,7 @@ impl Cluster {
             }
             Notice::ShardOffline(..)
             | Notice::DirectoryOffline(..)
+            | Notice::Repair(_, Unrepairable)
             | Notice::PartitionOffline(..) => {
                 self.fall_ill(id);
                 has_had_disk_faults

@@ -89,10 +89,11 @@ impl Model {
         let last = log.batches.last_key_value().map_or(0, |(base, stored)| base + stored.count);
         let right = match range {
             DeletedRange::From(to) => last <= end && end <= to.0,
-            DeletedRange::All(next) => end == next.0,
+            DeletedRange::All(next) | DeletedRange::Diverged(next) => end == next.0,
             DeletedRange::Before(_) | DeletedRange::Damaged => false,
         };
-        let is_restarted = matches!(range, DeletedRange::All(..)) || end < log.start;
+        let is_restarted =
+            matches!(range, DeletedRange::All(..) | DeletedRange::Diverged(_)) || end < log.start;
         log.high = end;
         if is_restarted {
             log.start = end;
@@ -119,7 +120,7 @@ impl Model {
             let Some(range) = log.cuts.under_way.take() else { continue };
             log.cuts.count += 1;
             let least = match range {
-                DeletedRange::From(to) | DeletedRange::All(to) => to.0,
+                DeletedRange::From(to) | DeletedRange::All(to) | DeletedRange::Diverged(to) => to.0,
                 DeletedRange::Before(_) | DeletedRange::Damaged => 0,
             };
             let deleted = log.delete(log.may_start);

@@ -101,6 +101,9 @@ impl Model {
 fn wanted(deletion: &Deletion) -> Option<i64> {
     match deletion.range {
         DeletedRange::Before(before) => before.map(|before| before.0),
-        DeletedRange::From(_) | DeletedRange::All(..) | DeletedRange::Damaged => None,
+        DeletedRange::From(_)
+        | DeletedRange::All(..)
+        | DeletedRange::Diverged(_)
+        | DeletedRange::Damaged => None,
     }
 }

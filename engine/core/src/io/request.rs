@@ -393,6 +393,8 @@ pub enum DeletedRange {
     From(Offset),
     /// All, and the next one has this offset: a replica has nothing that its leader still has.
     All(Offset),
+    /// The same for a replica that differs from its leader from this offset on.
+    Diverged(Offset),
     /// The damaged ones that no replica has. Alone in its request; the result is their number.
     Damaged,
 }

@@ -324,7 +324,7 @@ impl Follower {
         if matches!(result, Err(ReadError::Damaged | ReadError::Offline))
             && let Some(offset) = truncation.fallback.take()
         {
-            truncation.range = DeletedRange::All(offset);
+            truncation.range = DeletedRange::Diverged(offset);
             return (self.begin_truncation(*truncation), None);
         }
         let Truncation { range, before: (from, high_watermark), was_empty, then, .. } = *truncation;

@@ -159,7 +159,7 @@ fn a_log_that_cannot_be_truncated_is_dropped_if_the_leader_has_deleted_the_rest(
             follower.reset(LeaderEpoch(6));
         }
         let expected = match is_dropped {
-            true => Step::Truncate(DeletedRange::All(Offset(8))),
+            true => Step::Truncate(DeletedRange::Diverged(Offset(8))),
             false => Step::Fail(Some(FollowerFault::Untruncated(ReadError::Damaged))),
         };
         assert_eq!(follower.on_truncated(Err(ReadError::Damaged)), (expected, None), "{name}");

@@ -15,6 +15,8 @@ pub struct Outline {
     end: Offset,
     /// Whether a leader has found this log to be a prefix of its own.
     is_confirmed: bool,
+    /// The offset from which a leader has found this log to differ from its own.
+    divergence: Option<Offset>,
     epochs: Epochs,
     /// The base offsets.
     segments: Vec<Offset>,
@@ -29,6 +31,7 @@ impl Outline {
             high_watermark: log.high_watermark_offset(),
             end: log.watermarks.durable().offset,
             is_confirmed: false,
+            divergence: None,
             epochs: log.epochs.clone(),
             segments: log.segments.iter().map(|segment| segment.base).collect(),
         }
@@ -38,6 +41,13 @@ impl Outline {
     #[must_use]
     pub fn confirmed(log: &Log) -> Outline {
         Outline { is_confirmed: true, ..Outline::of(log) }
+    }
+
+    /// The outline of a log that differs from its leader's from `offset` on. No later comparison
+    /// could show that, once the leader has deleted those offsets.
+    #[must_use]
+    pub fn diverged(log: &Log, offset: Offset) -> Outline {
+        Outline { divergence: Some(offset), ..Outline::of(log) }
     }
 
     /// Counts all records as committed, since a follower's high watermark lags.
@@ -73,6 +83,9 @@ impl Outline {
     }
 
     fn agrees_below(&self, end: Offset, new: &Outline) -> bool {
+        if self.divergence.is_some_and(|offset| offset.max(self.start) < end) {
+            return false;
+        }
         if end <= self.start.max(new.start) {
             return true;
         }
@@ -97,11 +110,13 @@ impl Outline {
             epochs.start(LeaderEpoch(pair[0].try_into().ok()?), Offset(*pair.get(1)?));
         }
         let segments = numbers("segments")?.into_iter().map(Offset).collect();
+        let divergence = numbers("diverged").and_then(|all| all.first().copied()).map(Offset);
         (start >= Offset::ZERO).then_some(Outline {
             start,
             high_watermark,
             end,
             is_confirmed,
+            divergence,
             epochs,
             segments,
         })
@@ -115,6 +130,9 @@ impl fmt::Display for Outline {
         self.epochs.all().iter().try_for_each(|(epoch, at)| write!(f, " {} {}", epoch.0, at.0))?;
         f.write_str("\nsegments")?;
         self.segments.iter().try_for_each(|base| write!(f, " {}", base.0))?;
+        if let Some(offset) = self.divergence {
+            write!(f, "\ndiverged {}", offset.0)?;
+        }
         writeln!(f)
     }
 }
@@ -129,6 +147,24 @@ mod tests {
         let outline = Outline::parse(&text).expect("an outline");
         assert_eq!(outline.to_string(), text);
         outline
+    }
+
+    #[test]
+    fn a_later_log_start_replaces_no_committed_record_that_has_diverged() {
+        let new = &outline("9 20 20", 0, "3 9");
+        // The old log, its divergence, and whether the first segment and the log are replaced.
+        for (offsets, divergence, expected) in [
+            ("0 8 10", 8, [true, true]),
+            ("0 8 10", 7, [true, false]),
+            ("0 8 10", 3, [false, false]),
+            ("8 8 10", 3, [true, true]),
+        ] {
+            let text = format!("{}diverged {divergence}\n", outline(offsets, 0, "0 0"));
+            let old = Outline::parse(&text).expect("an outline");
+            assert_eq!(old.to_string(), text);
+            let found = [old.is_segment_replaced_by(Offset::ZERO, new), old.is_replaced_by(new)];
+            assert_eq!(found, expected, "{text}");
+        }
     }
 
     #[test]

@@ -54,14 +54,18 @@ impl Partitions {
             return;
         };
         match cut.range {
-            DeletedRange::All(next) => {
+            DeletedRange::All(next) | DeletedRange::Diverged(next) => {
                 let Ok(log) = self.storage.log(slot) else { return };
                 let (partition, marks) = (log.partition(), log.watermarks());
                 let is_copied_again = log.is_replicated()
                     && partition != TopicPartition::METADATA
                     && next.max(marks.log_start()) < marks.end().offset;
                 if is_copied_again && cut.to_keep.replace(VecDeque::new()).is_none() {
-                    let change = Quarantine::Dropped(partition, Outline::confirmed(log).into());
+                    let outline = match cut.range {
+                        DeletedRange::Diverged(_) => Outline::diverged(log, next),
+                        _ => Outline::confirmed(log),
+                    };
+                    let change = Quarantine::Dropped(partition, outline.into());
                     let id = cx.next_effect();
                     self.keeping.insert(id, slot);
                     return cx.file(id, FileAction::Quarantine(change));
@@ -81,7 +85,9 @@ impl Partitions {
         let Some(cut) = self.all.get_mut(&slot).and_then(|one| one.cuts.front_mut()) else {
             return;
         };
-        if matches!(cut.range, DeletedRange::All(_)) && cut.to_keep.is_some() {
+        if matches!(cut.range, DeletedRange::All(_) | DeletedRange::Diverged(_))
+            && cut.to_keep.is_some()
+        {
             return self.on_settled(slot, cx);
         }
         let (Some(search), Ok(log)) = (&mut cut.search, self.storage.log(slot)) else { return };

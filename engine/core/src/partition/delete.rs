@@ -68,7 +68,9 @@ impl Partitions {
         let before = match deletion.range {
             DeletedRange::Before(before) => before.unwrap_or(high),
             DeletedRange::Damaged => unreachable!("a skip goes to the repairs"),
-            DeletedRange::From(offset) | DeletedRange::All(offset) => {
+            DeletedRange::From(offset)
+            | DeletedRange::All(offset)
+            | DeletedRange::Diverged(offset) => {
                 if !(Offset::ZERO..=HIGHEST_END).contains(&offset) {
                     return Err(ReadError::OutOfRange { start, end: high });
                 }

@@ -1,6 +1,6 @@
 //! What happens after an I/O error: a failed write or sync is never retried and believed.
 
-use crate::file::RescueFile;
+use crate::file::{RescueFile, SegmentId};
 use crate::id::{DirectoryIndex, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
@@ -72,6 +72,16 @@ impl Storage {
         failure: Failure,
         cx: &mut Context<'_>,
     ) {
+        self.take_log_offline(slot, |segment| Notice::PartitionOffline(segment, failure), cx);
+    }
+
+    /// The same for any cause. `notice` gets the segment that would be written next.
+    pub(super) fn take_log_offline(
+        &mut self,
+        slot: LogSlot,
+        notice: impl FnOnce(SegmentId) -> Notice,
+        cx: &mut Context<'_>,
+    ) {
         let Some(partition) = self.logs.get_mut(&slot) else { return };
         if partition.health == Health::Offline {
             // So is all else: the journal keeps what it has.
@@ -87,7 +97,7 @@ impl Storage {
             .map(|entry| (entry.head, Vec::from_iter(entry.payload(&partition.log))))
             .collect();
         partition.rescue = Rescue::Writing(rescue::encode(&entries).into());
-        cx.notice(Notice::PartitionOffline(segment, failure));
+        cx.notice(notice(segment));
         if segment.partition == TopicPartition::METADATA {
             cx.placement.shards().for_each(|shard| cx.send(shard, Message::ShardOffline));
         }

@@ -3,6 +3,7 @@
 use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Failure, FileName};
+use crate::io::notice::repair::RepairNotice;
 use crate::log::Replacement;
 use crate::storage::{LogSlot, Operation, Storage};
 
@@ -50,6 +51,7 @@ impl RepairView<'_> {
 
     /// Takes a replica offline, so that it is rebuilt from its leader.
     pub(crate) fn fail_log(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
-        self.0.partition_offline(slot, Failure::Lost, cx);
+        let notice = RepairNotice::Unrepairable;
+        self.0.take_log_offline(slot, |segment| Notice::Repair(segment.partition, notice), cx);
     }
 }

@@ -21,6 +21,8 @@ pub enum RepairNotice {
     Skipped(SegmentId, Vec<Range<Offset>>),
     /// A repair has failed several times. It is retried.
     Blocked(Obstacle),
+    /// The replica goes offline for a rebuild, because no repair can end its damage.
+    Unrepairable,
     /// An offline replica starts empty, and fetches its leader's log.
     Rebuilding,
     /// That replica has caught up.

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::leader::header;
 use super::{Pair, batch, directory};
 use crate::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
-use crate::io::effect::Notice;
+use crate::io::effect::{Notice, Quarantine};
 use crate::io::event::Event;
 use crate::io::message::Message;
 use crate::io::notice::repair::{Obstacle, RepairNotice};
@@ -190,6 +190,7 @@ fn a_redundant_follower_is_rebuilt_if_deleted_damage_prevents_its_truncation() {
         pair.publish(&[Record::Partition(state)]);
         pair.run(2_000);
         assert_eq!(high_watermark(&pair).is_none(), is_rebuilt, "{name}: offline");
+        assert_eq!(pair.repairs().contains(&RepairNotice::Unrepairable), is_rebuilt, "{name}");
         if is_rebuilt {
             let mut state = pair.state(0, 2, &[2, 1], &[2]);
             state.directories[1] = offline_id(directory(1));
@@ -199,6 +200,21 @@ fn a_redundant_follower_is_rebuilt_if_deleted_damage_prevents_its_truncation() {
             assert!(pair.repairs().contains(&RepairNotice::Rebuilt), "{name}");
         }
     }
+}
+
+#[test]
+fn a_log_that_is_dropped_in_place_of_a_truncation_keeps_its_diverged_committed_records() {
+    let mut pair = Pair::damaged(ALL, (3, 0), "delete");
+    pair.elect(0, 7);
+    pair.produce(0, 2, 10);
+    pair.theirs(0).start = Offset(8);
+    pair.run(3_000);
+    assert_eq!(pair.end(0), 9);
+    let changes = &pair.world.quarantine[..];
+    let [Quarantine::Dropped(_, old), .., Quarantine::Conclude(_, new)] = changes else {
+        panic!("{changes:?}")
+    };
+    assert!(!old.is_replaced_by(new), "{changes:?}");
 }
 
 /// The damage that zeroes these batches.
