@@ -3,7 +3,7 @@
 import contextlib
 
 from clusters import Cluster
-from programs import JAVA, PATIENCE_S
+from programs import JAVA_4_4, PATIENCE_S
 from report import eventually
 from tools import DUMP_LOG, checked, contains
 
@@ -26,8 +26,8 @@ def read(binary):
         cluster.broker.stop()
         snapshot = max(cluster.data.rglob("0*.checkpoint"))
         for words, wanted in ASKED:
-            shell = [*JAVA, SHELL, "--snapshot", snapshot, *words.split()]
+            shell = [*JAVA_4_4, SHELL, "--snapshot", snapshot, *words.split()]
             # At times the shell answers before it has the image. The file stays the same.
             eventually(lambda: checked(shell, PATIENCE_S).split(), wanted.split(), words, 90)
-        dump = [*JAVA, DUMP_LOG, "--cluster-metadata-decoder", "--files", snapshot]
+        dump = [*JAVA_4_4, DUMP_LOG, "--cluster-metadata-decoder", "--files", snapshot]
         contains(checked(dump, PATIENCE_S), '"name":"kept"', "SnapshotFooter")
