@@ -189,8 +189,15 @@ pub fn describe_group(config: &Config, overrides: &BTreeMap<String, String>) -> 
             source: Source::Group,
         });
         let value = own.or_else(|| inherited(settings, setting));
-        let synonyms = shown.into_iter().chain(inherited_synonyms(settings, setting)).collect();
-        entry(setting, setting.name, value.as_ref(), synonyms)
+        // Unlike a topic's, a setting that the broker lacks lists its own default.
+        let default = setting.default_value().filter(|_| setting.scope.synonyms().is_empty());
+        let default = default.map(|value| SynonymValue {
+            name: setting.name.into(),
+            value: setting.shown(&value),
+            source: Source::Default,
+        });
+        let synonyms = shown.into_iter().chain(inherited_synonyms(settings, setting));
+        entry(setting, setting.name, value.as_ref(), synonyms.chain(default).collect())
     };
     let is_shown =
         |row: &&'static Setting| !INTERNAL.contains(&row.name) || overrides.contains_key(row.name);

@@ -103,6 +103,17 @@ fn a_groups_settings_are_shown_with_where_they_come_from() {
 }
 
 #[test]
+fn a_setting_that_the_broker_lacks_lists_its_own_default() {
+    let (reset, topic) = ("share.auto.offset.reset", "errors.deadletterqueue.topic.name");
+    let entries = describe_group(&properties("").config, &map(&[(reset, "earliest")]));
+    for (name, expected) in [(reset, &[("earliest", 8), ("latest", 5)][..]), (topic, &[("", 5)])] {
+        let synonyms = &entries.iter().find(|entry| entry.name == name).unwrap().synonyms;
+        let found = synonyms.iter().map(|one| (one.value.as_deref().unwrap(), one.source as i8));
+        assert_eq!(Vec::from_iter(found), expected);
+    }
+}
+
+#[test]
 fn one_value_alone_is_judged_by_its_own_bounds() {
     let table = [
         ("consumer.session.timeout.ms", "45000", true),
