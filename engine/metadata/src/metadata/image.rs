@@ -149,7 +149,7 @@ impl Image {
         self.by_id.get(id)
     }
 
-    /// Whether there was a topic of this id, which has been deleted.
+    /// Whether there was a topic of this id, which is among those deleted last.
     #[must_use]
     pub fn was_removed(&self, id: TopicId) -> bool {
         self.removed.get(|(other, _)| other.cmp(&id)).is_some()
@@ -407,7 +407,7 @@ impl Image {
 
     fn replay_removal(&mut self, id: TopicId) -> Result<(), ReplayError> {
         let topic = self.by_id.remove(id).ok_or(ReplayError::UnknownTopicId(id))?;
-        self.removed.insert((id, self.version), |(other, _)| other.cmp(&id));
+        self.remember_removal(id, self.version);
         self.ids.remove(|(other, _)| other.cmp(&topic.name));
         self.collidable.remove(collidable_place(&topic.name));
         self.pins.set(id, None);

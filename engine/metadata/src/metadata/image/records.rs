@@ -12,6 +12,9 @@ use crate::sorted::Sorted;
 /// them to `orphans/`.
 const REMOVED: usize = if cfg!(test) { 3 } else { 50_000 };
 
+/// Further ones that an image may hold, so that the search for the oldest is rare.
+const REMOVED_SLACK: usize = if cfg!(test) { 2 } else { 1_000 };
+
 /// What an image knows of the log before it.
 #[derive(Debug)]
 pub(in crate::metadata) struct History {
@@ -51,10 +54,22 @@ impl Image {
         let vanished = earlier.by_id.iter().map(|topic| (topic.id, self.version - 1));
         for (id, offset) in Vec::from_iter(earlier.removed.iter().copied().chain(vanished)) {
             if self.topic_by_id(id).is_none() {
-                self.removed.insert((id, offset), |(other, _)| other.cmp(&id));
+                self.remember_removal(id, offset);
             }
         }
         self
+    }
+
+    /// Notes that the record at `offset` has deleted a topic, and forgets the oldest deletions.
+    pub(super) fn remember_removal(&mut self, id: TopicId, offset: u64) {
+        self.removed.insert((id, offset), |(other, _)| other.cmp(&id));
+        if self.removed.len() > REMOVED + REMOVED_SLACK {
+            let mut all = Vec::from_iter(self.removed.iter().copied());
+            all.select_nth_unstable_by_key(REMOVED, |(_, offset)| Reverse(*offset));
+            for (oldest, _) in &all[REMOVED..] {
+                self.removed.remove(|(other, _)| other.cmp(oldest));
+            }
+        }
     }
 
     /// The same metadata at a later offset, at which all topics count as changed.

@@ -69,6 +69,17 @@ fn the_topics_that_were_deleted_last_are_remembered() {
 }
 
 #[test]
+fn an_image_forgets_the_oldest_deletions_without_a_snapshot() {
+    let ids = [4, 9, 1, 5, 8, 2, 7, 3, 6];
+    let log = ids.map(|byte| [named("t", byte), Record::RemoveTopic(id(byte))]);
+    for (deleted, forgotten) in [(5, 0), (6, 3), (8, 3), (9, 6)] {
+        let image = image(&log[..deleted].concat());
+        let known = Vec::from_iter(ids.into_iter().filter(|byte| image.was_removed(id(*byte))));
+        assert_eq!(known, ids[forgotten..deleted]);
+    }
+}
+
+#[test]
 fn no_damage_makes_another_image() {
     let image = image(&log());
     let (id, file) = file(&image);
