@@ -33,6 +33,7 @@ SETTINGS = {
     "memory.per.core": "64MiB",
     "memory.share.tail": 1,
     "memory.share.dirty": 5,
+    "metrics.series.max": 50,
     "log.segment.prewrite.bytes": 0,
     "log.segment.delete.delay.ms": 1000,
     "log.retention.check.interval.ms": 10_000,
@@ -68,8 +69,10 @@ def sample(node: Node) -> Sample:
     metrics, process = scrape(node), Path(f"/proc/{node.process.pid}")
     assert "corelog_heap_bytes" in metrics, "only a debug build counts its heap"
     status = dict(re.findall(r"(\w+):\s+(\d+)", (process / "status").read_text()))
-    # The counters of share groups stay until a shard has 1,000 groups, which takes hours here.
+    # The counters of idle share groups leave in bursts, whenever a shard reaches its bound.
     series = sum(not name.startswith("corelog_share_") for name in metrics)
+    series += sum(int(count) for name, count in metrics.items()
+                  if name.startswith("corelog_series_omitted"))
     return Sample(int(metrics["corelog_heap_bytes"]) >> 10, len(os.listdir(process / "fd")),
                   int(status["Threads"]), series, int(status["RssAnon"]))
 

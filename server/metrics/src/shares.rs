@@ -9,7 +9,7 @@ use corelog_core::io::followers::ClusterFacts;
 
 use crate::label::{OTHERS, shortened};
 
-/// Groups that a shard tells apart.
+/// The most groups that a shard tells apart. Each scrape copies their counters on the shard.
 const GROUPS: usize = 1_000;
 
 /// Milliseconds without deliveries and acknowledgements, after which a group may be forgotten.
@@ -44,9 +44,14 @@ pub(crate) struct GroupTotals {
     /// Each with the time of its last use.
     groups: BTreeMap<Arc<str>, (ShareTotals, Instant)>,
     swept: Option<Instant>,
+    capacity: usize,
 }
 
 impl GroupTotals {
+    pub(crate) fn new(max_series: usize) -> GroupTotals {
+        GroupTotals { capacity: max_series.min(GROUPS), ..GroupTotals::default() }
+    }
+
     /// Changes the counters of a group, or those of all groups for which there is no room.
     pub(crate) fn count(&mut self, group: &str, now: Instant, add: impl FnOnce(&mut ShareTotals)) {
         let group = shortened(group);
@@ -62,11 +67,12 @@ impl GroupTotals {
     }
 
     fn make_room(&mut self, now: Instant) -> bool {
-        if self.groups.len() >= GROUPS && self.swept.is_none_or(|at| now.ms_since(at) >= SWEEP_MS) {
+        let is_full = self.groups.len() >= self.capacity;
+        if is_full && self.swept.is_none_or(|at| now.ms_since(at) >= SWEEP_MS) {
             self.swept = Some(now);
             self.groups.retain(|_, (_, used)| now.ms_since(*used) < IDLE_MS);
         }
-        self.groups.len() < GROUPS
+        self.groups.len() < self.capacity
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &ShareTotals)> {
@@ -103,14 +109,18 @@ mod tests {
 
     #[test]
     fn groups_beyond_the_bound_share_counters_until_others_are_idle() {
-        let mut all = GroupTotals::default();
-        let mut count = |group: &str, ms| {
-            all.count(group, Instant(0).plus_ms(ms), |totals| totals.delivered += 1);
-            Vec::from_iter(all.iter().map(|(group, totals)| (group.to_owned(), totals.delivered)))
-        };
-        (0..GROUPS + 2).for_each(|group| drop(count(&group.to_string(), 0)));
-        let full = count("0", IDLE_MS - 1);
-        assert_eq!((full.len(), &full[0]), (GROUPS + 1, &(OTHERS.to_owned(), 2)));
-        assert_eq!(count("new", IDLE_MS), [("0".to_owned(), 2), ("new".to_owned(), 1)]);
+        for (max_series, bound) in [(2, 2), (GROUPS + 1, GROUPS)] {
+            let mut all = GroupTotals::new(max_series);
+            let mut count = |group: &str, ms| {
+                all.count(group, Instant(0).plus_ms(ms), |totals| totals.delivered += 1);
+                Vec::from_iter(
+                    all.iter().map(|(group, totals)| (group.to_owned(), totals.delivered)),
+                )
+            };
+            (0..bound + 2).for_each(|group| drop(count(&group.to_string(), 0)));
+            let full = count("0", IDLE_MS - 1);
+            assert_eq!((full.len(), &full[0]), (bound + 1, &(OTHERS.to_owned(), 2)));
+            assert_eq!(count("new", IDLE_MS), [("0".to_owned(), 2), ("new".to_owned(), 1)]);
+        }
     }
 }

@@ -13,6 +13,7 @@ use corelog_drive::ShardHandle;
 use super::clients::ClientCounters;
 use super::topics::TopicCounters;
 use crate::monitor::Totals;
+use crate::shares::GroupTotals;
 
 /// Shared by the connections of a shard.
 pub struct ShardCounters {
@@ -23,8 +24,10 @@ pub struct ShardCounters {
 }
 
 impl ShardCounters {
-    pub fn new(shard: ShardHandle) -> Rc<ShardCounters> {
-        let (totals, topics, clients) = Default::default();
+    pub fn new(shard: ShardHandle, max_series: usize) -> Rc<ShardCounters> {
+        let (topics, clients) = Default::default();
+        let shares = GroupTotals::new(max_series);
+        let totals = RefCell::new(Totals { shares, ..Totals::default() });
         Rc::new(ShardCounters { shard, totals, topics, clients })
     }
 
