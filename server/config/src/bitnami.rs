@@ -99,8 +99,8 @@ pub(super) struct Derived {
     pub(super) problems: Vec<Problem>,
 }
 
-/// Derives the settings of a node that has a broker's variables.
-pub(super) fn derive(settings: &Settings, environment: &Environment) -> Derived {
+/// Derives the settings of a node that has a broker's variables; those of TLS if `has_tls`.
+pub(super) fn derive(settings: &Settings, environment: &Environment, has_tls: bool) -> Derived {
     let own = listener::specs(settings, "listeners").into_iter().map(|spec| spec.name);
     let mut listeners = Vec::from_iter(own.chain(listener::controller_names(settings)));
     listeners.sort();
@@ -108,7 +108,9 @@ pub(super) fn derive(settings: &Settings, environment: &Environment) -> Derived 
     let protocol = |name: &str| listener::security_protocol(settings, name);
     let mut script = Script { settings, environment, derived: Derived::default() };
     script.membership();
-    script.tls(&Vec::from_iter(listeners.iter().filter(|name| protocol(name).uses_tls())));
+    if has_tls {
+        script.tls(&Vec::from_iter(listeners.iter().filter(|name| protocol(name).uses_tls())));
+    }
     script.sasl(&Vec::from_iter(listeners.iter().filter(|name| protocol(name).uses_sasl())));
     script.derived
 }

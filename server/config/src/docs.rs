@@ -209,6 +209,8 @@ membership, directories, replication or the removal of records |
 | | Without TLS and SASL: `KAFKA_PROTOCOL_NAME`, a `KAFKA_CFG_X` that contradicts `KAFKA_X`, and \
 `KAFKA_CFG_ADVERTISED_LISTENERS` that do not match the listeners |
 | | An unread `server.properties` that sets neither security nor retention |
+| | The TLS defaults of `KAFKA_CFG_PROCESS_ROLES`, if the listeners and the key are set without \
+Bitnami's variables, no truststore is set or mounted, and no setting asks for client certificates |
 "
     )
 }

@@ -9,7 +9,7 @@ use super::origin::Origin;
 use super::patterns::is_among;
 use super::problem::{Problem, Wrong};
 use super::waiver_record::WaiverRecord;
-use super::{bitnami, security_names};
+use super::{bitnami, security_names, stray_roles};
 
 /// Requests that do not concern data, membership or security: every node starts without them.
 pub(super) const HARMLESS: &str = "HOSTNAME_COMMAND PORT_COMMAND KAFKA_CREATE_TOPICS \
@@ -95,8 +95,10 @@ impl Circumstances {
     }
 
     /// The name of the setting, variable, option or file that a problem is about; empty if unknown.
-    fn subject<'a>(&'a self, Problem { origin, wrong }: &'a Problem) -> &'a str {
+    fn subject<'a>(&'a self, problem: &'a Problem) -> &'a str {
+        let Problem { origin, wrong } = problem;
         match (wrong, origin) {
+            _ if *problem == stray_roles::problem() => stray_roles::NAME,
             (Wrong::Refused { name, .. }, _) => name,
             (Wrong::BadValue(bad), _) => &bad.name,
             (Wrong::SetTwice { name, .. }, _) => name,
@@ -110,6 +112,7 @@ impl Circumstances {
         match (&problem.wrong, &problem.origin) {
             (Wrong::Refused { .. } | Wrong::Unusable { .. }, _) if is_among(HARMLESS, name) => true,
             _ if self.record.as_ref().is_some_and(|record| !record.contains(name)) => false,
+            (Wrong::Unusable { .. }, _) if name == stray_roles::NAME => true,
             (Wrong::Refused { .. }, _) if name == "KAFKA_PROTOCOL_NAME" => {
                 !mentions_security(environment, "KAFKA_")
             }

@@ -5,6 +5,7 @@ use crate::kafka_environment;
 use crate::mode::{self, Intent};
 use crate::problem::Rejected;
 use crate::settings::Settings;
+use crate::stray_roles;
 use crate::waiver_record::WaiverRecord;
 use crate::waivers::{Circumstances, Waivers};
 
@@ -19,7 +20,12 @@ pub(super) fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Reje
             false => Some(WaiverRecord::default()),
         };
         let node = Circumstances { record, kafka_entries };
+        let lacks_truststore = stray_roles::lacks_only_truststore(&loader.settings);
         match loader.finish(sources, intent) {
+            Ok(loaded)
+                if lacks_truststore
+                    && stray_roles::needs_truststore(&loaded.config)
+                    && waivers.add(&[stray_roles::problem()], &node, &sources.environment) => {}
             Err(rejected) if waivers.add(&rejected.problems, &node, &sources.environment) => {}
             outcome => return outcome,
         }

@@ -9,7 +9,7 @@ use crate::origin::Origin;
 use crate::patterns::is_among;
 use crate::problem::{Problem, Wrong};
 use crate::security_names as names;
-use crate::{bitnami, jvm, kafka_environment, roles, table, wurstmeister};
+use crate::{bitnami, jvm, kafka_environment, roles, stray_roles, table, wurstmeister};
 
 /// The facts about a node's sources that later steps need.
 #[derive(Default)]
@@ -130,7 +130,8 @@ impl Loader {
             entries.retain(|entry| self.is_default(&entry.name));
             self.level(entries, Names::Any);
         }
-        let derived = bitnami::derive(&self.settings, &environment);
+        let has_tls = !self.waivers.covers(&stray_roles::problem());
+        let derived = bitnami::derive(&self.settings, &environment, has_tls);
         self.problems.extend(derived.problems);
         self.level(derived.entries, Names::Any);
         self.settings.initial.scram_users = derived.scram_users;

@@ -3,7 +3,7 @@
 
 use super::super::load::Loaded;
 use super::super::problem::Rejected;
-use super::super::{check, waiver_record};
+use super::super::{check, keys, waiver_record};
 use super::{Directory, accepted, loaded, properties, value};
 
 /// Whether a new node starts, and whether a node with an earlier release's data does.
@@ -141,6 +141,63 @@ fn an_unread_file_stops_a_node_with_data_only_if_it_protects_access_or_data() {
         data.write("server.properties", text);
         assert_eq!(node(&data.0, &words).is_ok(), starts, "{text}");
     }
+}
+
+/// `unsigning.pem` there has a key usage without digitalSignature, which 0.2.0 accepted.
+const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/files");
+const BROKER: &str = "controller.quorum.voters=2@127.0.0.1:2 controller.listener.names=C \
+    listener.security.protocol.map=C:SSL,SSL:SSL inter.broker.listener.name=SSL";
+
+/// Also reads the stores, as a start does.
+fn tls_node(directory: &str, words: &str) -> Result<Loaded, String> {
+    let key = format!("ssl.keystore.type=PEM ssl.keystore.location={FILES}/unsigning.pem");
+    let mut found =
+        accepted(node(directory, &format!("listeners=SSL://127.0.0.1:1 {key} {words}")));
+    keys::load(&mut found).map_err(|problems| problems[0].to_string())?;
+    Ok(found)
+}
+
+#[test]
+fn bitnamis_roles_need_no_truststore_on_a_node_that_has_run_without_one() {
+    let data = with_data("stray-roles");
+    let words =
+        format!("KAFKA_CFG_PROCESS_ROLES=broker,controller KAFKA_MOUNTED_CONF_DIR={}", data.0);
+    let is_refused = |directory: &str, more: &str| {
+        tls_node(directory, &format!("{words} {more}")).is_err_and(|why| why.contains("truststore"))
+    };
+    assert!(is_refused("/nowhere", ""));
+    for more in [
+        "ssl.client.auth=required",
+        "listener.name.ssl.ssl.client.auth=required",
+        "listener.name.ssl.ssl.truststore.location=/nowhere",
+        "KAFKA_TLS_CLIENT_AUTH=required",
+        "KAFKA_TLS_TRUSTSTORE_FILE=/nowhere",
+        "KAFKA_TLS_TYPE=PEM",
+        "KAFKA_CFG_LISTENERS=SSL://127.0.0.1:1",
+    ] {
+        assert!(is_refused(&data.0, more), "{more}");
+    }
+    assert!(tls_node(&data.0, &format!("{words} ssl.client.auth=none")).is_ok());
+    let upgraded = tls_node(&data.0, &words).unwrap();
+    assert!(upgraded.notices.iter().any(|one| one.why.contains("clients need no certificate")));
+    data.write(waiver_record::FILE, "");
+    assert!(is_refused(&data.0, ""));
+    data.write(waiver_record::FILE, &upgraded.waived.encode());
+    assert!(tls_node(&data.0, &words).is_ok());
+    std::fs::create_dir_all(format!("{}/certs", data.0)).unwrap();
+    data.write("certs/kafka.truststore.jks", "damaged");
+    assert!(is_refused(&data.0, ""));
+}
+
+/// A leader whose followers refuse its certificate would take records that it later drops.
+#[test]
+fn a_newly_refused_own_certificate_stops_only_a_node_of_a_cluster() {
+    let data = with_data("own-certificate");
+    let trust = format!("ssl.truststore.type=PEM ssl.truststore.location={FILES}/unsigning-ca.pem");
+    assert!(tls_node(&data.0, &format!("{trust} ssl.client.auth=required")).is_ok());
+    data.write("meta.properties", "corelog.format=6\nnode.id=1\nprocess.roles=broker\n");
+    let outcome = tls_node(&data.0, &format!("{trust} process.roles=broker {BROKER}"));
+    assert!(outcome.is_err_and(|why| why.contains("without digitalSignature")));
 }
 
 #[test]
