@@ -32,6 +32,7 @@ from . import (
     power,
     queue_faults,
     quorum,
+    reclaiming,
     registry,
     remedies,
     replica_remedies,
@@ -186,6 +187,7 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
         queue_faults.run(report, options, name)
     if "combined" in chosen.arrangement:
         reserve.run(report, options)
+        reclaiming.run(report, options)
         growing.run(report, options)
         half_broken.run(report, options)
         outages.run(report, options)

@@ -1,18 +1,23 @@
 """The faults of a queue's workers, leaders, coordinators and files."""
 
+import collections
+import contextlib
+import json
+import signal
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
-from confluent_kafka import Producer
+from confluent_kafka import AcknowledgeType, Producer, ShareConsumer
 from protocol import Unsupported
 from report import Report, say
 
 from . import replicas
-from .admin import GROUP, PATIENCE_S, ask, partitions, require, until
+from .admin import GROUP, LATEST, PATIENCE_S, ask, list_offsets, partitions, require, until
 from .client import INDEXES, client_settings
 from .launch import ARRANGEMENTS, CORELOG
 from .nodes import CorelogBroker, Node, kill_together
-from .operating import corelog
+from .operating import corelog, lines
 from .queues import Queue
 from .stage import SETTINGS, Options, Stage
 
@@ -28,6 +33,8 @@ QUEUE_SETTINGS = SETTINGS | {
 ARRANGED = ("combined", "corelog-leads", "java-leads")
 QUICK = ("kill/worker", "kill/leader", "pin")
 FILLER = b"-1"
+JOBS_PER_KILL, MAX_KILLS = 500, 10
+RARE_S = 2
 
 
 class QueueStage(Stage):
@@ -211,6 +218,89 @@ def require_sound(stage: QueueStage, topic: str) -> None:
         require(False, str(failure))
 
 
+def open_worker(stage: Stage, name: str, *configs: str, wait_ms: int = 500) -> ShareConsumer:
+    """The only worker of a new queue of one partition, which broker 1 leads."""
+    stage.admin.create(name, [(1, 2, 3)], min_insync_replicas=2)
+    corelog(stage, f"config set group {name} share.auto.offset.reset=earliest {' '.join(configs)}")
+    worker = ShareConsumer(client_settings(stage.cluster, name) | {
+        "group.id": name, "share.acknowledgement.mode": "explicit", "fetch.wait.max.ms": wait_ms})
+    worker.subscribe([name])
+    return worker
+
+
+def work(worker: ShareConsumer, verdict: AcknowledgeType, seconds: float) -> list[int]:
+    """The jobs of one poll."""
+    records = [one for one in worker.poll(seconds) if not one.error()]
+    for one in records:
+        worker.acknowledge(one, verdict)
+    if records:
+        worker.commit_sync(PATIENCE_S)
+    return [int(one.value()) for one in records]
+
+
+def rare_polls(stage: Stage) -> None:
+    """A worker polls for 10 ms every 2 s, and the share coordinator pauses during each poll."""
+    coordinator = stage.cluster.broker(2)
+
+    def require_job(job: int) -> None:
+        coordinator.send(signal.SIGSTOP)
+        polling = pool.submit(work, worker, AcknowledgeType.ACCEPT, 0.01)
+        time.sleep(0.4)
+        coordinator.send(signal.SIGCONT)
+        require(job in polling.result(), f"job {job} is not delivered")
+
+    worker = open_worker(stage, "rare", wait_ms=0)
+    with contextlib.closing(worker), ThreadPoolExecutor() as pool:
+        for job in range(4):
+            corelog(stage, "produce rare", given=f"{job}\n")
+            time.sleep(RARE_S)
+            until(lambda job=job: require_job(job), pause_s=RARE_S)
+            if job == 0:
+                stage.admin.reassign(STATE_TOPIC, [(2, 3, 1)] * 3)
+                stage.admin.settle()
+
+
+def redrive(stage: Stage) -> None:
+    """The leader is killed while it writes letters, until its successor repeats some of them."""
+    node, jobs, letters = stage.cluster.broker(1), 0, 0
+    stage.admin.create("dlq.jobs", [(2, 3)], errors_deadletterqueue_group_enable="true",
+                       max_message_bytes=10_000)
+
+    def count_letters() -> int:
+        return list_offsets(stage.cluster.broker(2), "dlq.jobs", [0], LATEST)[0]
+
+    def kill_at_next_letter() -> None:
+        until(lambda: require(count_letters() > letters, "no letter is written"), pause_s=0.002)
+        node.kill()
+
+    def require_drained() -> None:
+        work(worker, AcknowledgeType.REJECT, 1)
+        row, = json.loads(corelog(stage, "group describe jobs -o json"))["partitions"]
+        require(count_letters() >= jobs and row["depth"] == 0, f"the queue is {row}")
+
+    worker = open_worker(stage, "jobs", "errors.deadletterqueue.topic.name=dlq.jobs")
+    with contextlib.closing(worker), ThreadPoolExecutor() as pool:
+        while letters == jobs:
+            assert jobs < MAX_KILLS * JOBS_PER_KILL, "no kill has repeated a letter"
+            corelog(stage, "produce jobs", given=lines(range(jobs, jobs + JOBS_PER_KILL)))
+            jobs += JOBS_PER_KILL
+            killing = pool.submit(kill_at_next_letter)
+            while not killing.done():
+                work(worker, AcknowledgeType.REJECT, 0.2)
+            killing.result()
+            stage.admin.await_partitions("jobs", lambda one: one.leader in (2, 3))
+            node.start()
+            stage.admin.settle()
+            until(require_drained)
+            letters = until(count_letters)
+    say(f"{stage.name}: {letters} letters for {jobs} jobs")
+    for expected in (({"jobs": jobs}, letters - jobs), ({}, 0)):
+        done = json.loads(corelog(stage, "group redrive jobs -o json"))
+        assert (done["sent"], done["duplicate"]) == expected, f"{done}, not {expected}"
+    sent = collections.Counter(map(int, corelog(stage, f"consume jobs --from {jobs}").split()))
+    assert sent == collections.Counter(range(jobs)), f"the jobs were sent so often: {sent}"
+
+
 FAULTS: dict[str, Callable[[QueueStage], None]] = {
     "kill/worker": kill_workers,
     "kill/leader": of_node(leader),
@@ -233,3 +323,8 @@ def run(report: Report, options: Options, arrangement: str, is_quick: bool = Fal
                     settings=QUEUE_SETTINGS, features=(), **ARRANGEMENTS[arrangement]) as stage:
         for name in QUICK if is_quick else FAULTS:
             stage.test(name, FAULTS[name])
+    if arrangement == "combined" and options.is_long:
+        with Stage(report, options, "combined/queue/one-worker", is_loaded=False, is_isolated=False,
+                   settings=QUEUE_SETTINGS, features=(), **ARRANGEMENTS[arrangement]) as stage:
+            stage.test("rare-polls", rare_polls)
+            stage.test("redrive", redrive)
