@@ -80,6 +80,8 @@ class SeaweedFs:
     REGION = "us-east-1"
 
     def __init__(self, deployment):
+        # Installing can take minutes, which must not count against a wait for records.
+        self.tables = packages.library("pyiceberg", "pyiceberg.table")
         ports = {part: free_port() for part in ("master", "volume", "filer", "s3")}
         self.url, self.key, self.secret = f"http://{HOST}:{ports['s3']}", "s3", secrets.token_hex()
         command = [
@@ -97,8 +99,7 @@ class SeaweedFs:
 
     def iceberg_rows(self, metadata):
         """The rows of the Iceberg table with this metadata file."""
-        tables = packages.library("pyiceberg", "pyiceberg.table")
-        table = tables.StaticTable.from_metadata(metadata, {
+        table = self.tables.StaticTable.from_metadata(metadata, {
             "s3.endpoint": self.url, "s3.region": self.REGION, "s3.resolve-region": "false",
             "s3.access-key-id": self.key, "s3.secret-access-key": self.secret})
         return table.scan().to_arrow().to_pylist()
