@@ -53,7 +53,7 @@ final class Records {
     KafkaProducer<byte[], byte[]> producer(String codec, Map<String, Object> settings) {
         Map<String, Object> all = connecting(bootstrap, settings);
         all.put("compression.type", codec);
-        all.putIfAbsent("max.block.ms", 5_000);
+        all.putIfAbsent("max.block.ms", 15_000);
         return new KafkaProducer<>(all, new ByteArraySerializer(), new ByteArraySerializer());
     }
 
