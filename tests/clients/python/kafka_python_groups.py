@@ -17,12 +17,34 @@ METADATA_MS = 500
 ASSIGNORS = {"range": RangePartitionAssignor, "cooperative-sticky": CooperativeStickyAssignor}
 
 
+def keep_finished_joins(coordinator):
+    """kafka-python 3.0.12 discards a join that ends while no poll waits for it, and joins again.
+    A leader's second join rebalances the group. This keeps the assignment for the next poll."""
+    join, complete = coordinator._do_join_and_sync_async, coordinator._on_join_complete_async
+    assignment = None
+
+    async def join_once():
+        nonlocal assignment
+        if assignment is None:
+            assignment = await join()
+        return assignment
+
+    async def complete_join(*arguments):
+        nonlocal assignment
+        assignment = None
+        await complete(*arguments)
+
+    coordinator._do_join_and_sync_async = join_once
+    coordinator._on_join_complete_async = complete_join
+
+
 class Member(ConsumerRebalanceListener):
-    """Polls in a thread of its own: kafka-python joins again when a join ends between two polls."""
+    """Polls in a thread of its own: after a join, heartbeats start only with the next poll."""
 
     def __init__(self, topics, pattern, settings):
         self.events, self.records, self.failure, self.closing = [], [], None, False
         self.consumer = KafkaConsumer(**settings)
+        keep_finished_joins(self.consumer._coordinator)
         self.consumer.subscribe(topics=topics, pattern=pattern, listener=self)
         self.thread = ThreadPoolExecutor(max_workers=1)
         self.thread.submit(self.poll)

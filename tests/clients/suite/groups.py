@@ -2,6 +2,7 @@
 
 import dataclasses
 import functools
+import time
 from typing import Callable
 
 from members import Group, Member, places, span
@@ -14,6 +15,7 @@ GROUP_SUBSCRIBED_TO_TOPIC = 86
 
 STATIC_SESSION_MS = 20_000  # long enough that nobody misses a member that comes back
 EXPIRY_S = 25  # when the others must have the part of a member that was killed
+DELETION_S = 5  # for a member to give up a deleted topic, which no client is required to do
 
 SCENARIOS = []
 
@@ -226,10 +228,14 @@ def deleted_topic(stage):
     kept = stage.topic(2, records=3, suffix="-kept")
     gone = stage.topic(2, records=3, suffix="-gone")
     group = stage.group
-    stage.open([kept, gone])
+    member = stage.open([kept, gone])
     group.read(span(kept, 2, 0, 3) + span(gone, 2, 0, 3))
     group.commit()
     stage.helper.delete(gone)
+    if group.protocol == "classic":  # an eager rebalance repeats what was read since the commit
+        deadline = time.monotonic() + DELETION_S
+        while member.held != places(kept, 2) and time.monotonic() < deadline:
+            group.poll()
     stage.fill(kept, 2, 3)
     group.read(span(kept, 2, 3, 6))
     eventually(lambda: sorted(stage.offsets()), sorted(places(kept, 2)), "places with an offset")

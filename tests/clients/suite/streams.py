@@ -30,6 +30,7 @@ LINES, LINE_WORDS, PAUSE_S = 60, 5, 0.05
 LIFE = 1_000, 2_000  # counts until it is killed: two lives fill a segment
 LATE_S = 1
 PATIENCE_S = 50
+START_S = 60  # on top of that, for a JVM to start and join on a busy machine
 
 
 class WordCount:
@@ -66,10 +67,12 @@ class WordCount:
 
     def work(self):
         """Until it has counted some words; there are always more."""
+        patience = PATIENCE_S
         if self.process is None:
+            patience += START_S
             self.process = subprocess.Popen(self.command, stdout=self.log, stderr=self.log)
         wanted = self.ends() + self.chance.randrange(*LIFE)
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + patience
         while (ends := self.ends()) < wanted:
             if (status := self.process.poll()) is not None or time.monotonic() > deadline:
                 raise AssertionError(f"{ends} counts instead of {wanted}; exit status {status}")
