@@ -19,7 +19,11 @@ type wire struct {
 	bootstrap string
 	format    *kmsg.RequestFormatter
 	conn      net.Conn // that of the last request: a fetch session may be known to it alone
+	used      time.Time
 }
+
+// maxIdle lies below the broker's connections.max.idle.ms.
+const maxIdle = 5 * time.Minute
 
 func newWire(bootstrap string) *wire {
 	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID("wire"))
@@ -44,6 +48,11 @@ func (w *wire) ask(r request) (any, error) {
 }
 
 func (w *wire) exchange(frame []byte, answer kmsg.Response) (err error) {
+	if w.conn != nil && time.Since(w.used) > maxIdle {
+		w.conn.Close()
+		w.conn = nil
+	}
+	w.used = time.Now()
 	if w.conn == nil {
 		if w.conn, err = net.DialTimeout("tcp", w.bootstrap, requestTimeout); err != nil {
 			return err
