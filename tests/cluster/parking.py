@@ -41,6 +41,8 @@ class IdleTopic:
         self.producer = Producer(client_settings(stage.cluster, name) | {
             "enable.idempotence": True, "request.timeout.ms": 4000,
             "allow.auto.create.topics": False})
+        # A Java follower may need longer than the lag to create its logs.
+        self.check()
         self.write(ALL[::2])
 
     def write(self, indexes: Iterable[int]) -> None:
