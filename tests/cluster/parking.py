@@ -41,8 +41,6 @@ class IdleTopic:
         self.producer = Producer(client_settings(stage.cluster, name) | {
             "enable.idempotence": True, "request.timeout.ms": 4000,
             "allow.auto.create.topics": False})
-        # A Java follower may need longer than the lag to create its logs.
-        self.check()
         self.write(ALL[::2])
 
     def write(self, indexes: Iterable[int]) -> None:
@@ -74,15 +72,18 @@ def await_parking() -> None:
 
 
 @contextlib.contextmanager
-def parked(stage: Stage, name: str) -> Iterator[IdleTopic]:
+def parked(stage: Stage, name: str, keeps_isr: bool = False) -> Iterator[IdleTopic]:
     """Afterwards all partitions must replicate a further record."""
     topic = IdleTopic(stage, name)
     topic.await_isr(1, 2, 3)
+    # Not earlier: a Java follower may need longer than the lag to create its logs.
+    before = shrinks(stage)
     await_parking()
     yield topic
     topic.write(ALL)
     topic.check()
     stage.admin.delete(name)
+    assert not keeps_isr or shrinks(stage) == before, "a follower has left an ISR"
 
 
 def shrinks(stage: Stage) -> float:
@@ -91,22 +92,18 @@ def shrinks(stage: Stage) -> float:
 
 def write(stage: Stage) -> None:
     """A write wakes its partition. Otherwise it would be acknowledged only by a smaller ISR."""
-    before = shrinks(stage)
-    with parked(stage, "woken") as topic:
+    with parked(stage, "woken", keeps_isr=True) as topic:
         for indexes in ([0], [COUNT - 1], FEW):
             topic.write(indexes)
             await_parking()
         topic.check()
-    assert shrinks(stage) == before, "a follower has left an ISR"
 
 
 def idle(stage: Stage) -> None:
     """Followers stay in sync while idle for longer than the lag, and at the first write then."""
-    before = shrinks(stage)
-    with parked(stage, "idle") as topic:
+    with parked(stage, "idle", keeps_isr=True) as topic:
         time.sleep(2 * LAG_S)
         topic.await_isr(1, 2, 3)
-    assert shrinks(stage) == before, "a follower has left an ISR"
 
 
 def paused_follower(stage: Stage) -> None:
