@@ -21,7 +21,7 @@ QUICK = NO_SERVICES | {
     "share.coordinator.state.topic.num.partitions": 1,
     "transaction.state.log.num.partitions": 1,
 }
-REASONS = ("lost", "foreign", "mismatched", "aborted", "duplicate", "refused")
+REASONS = ("lost", "foreign", "mismatched", "aborted", "duplicate", "refused", "uncertain")
 PRODUCE, OFFSET_COMMIT = 0, 8
 GROUP_RESOURCE, TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED = 32, 29, 30
 
@@ -83,7 +83,8 @@ def values(node, name, first):
 def redrive(node, name, *flags, sent=0, **skipped):
     """Expects these counts, and returns the names of the skipped letters."""
     done = node.attempt("group", "redrive", name, *flags, "-o", "json")
-    fails = bool({"refused", "mismatched"} & skipped.keys()) and "--dry-run" not in flags
+    failures = {"refused", "mismatched", "uncertain"} & skipped.keys()
+    fails = bool(failures) and "--dry-run" not in flags
     assert done.stdout and done.returncode == int(fails), done
     report = json.loads(done.stdout)
     counts = {reason: report[reason] for reason in REASONS if report.get(reason)}
@@ -268,7 +269,7 @@ def check_made_up_letters_send_nothing_and_hide_nothing(site):
     redrive(node, name, mismatched=1)
 
 
-def check_a_repeat_beyond_the_limit_of_ranges_is_named(site):
+def check_no_job_is_repeated_beyond_the_limit_of_ranges(site):
     node, limit = single(site), 32
     name = new_queue(node, "ranges")
     fill(node, name, list(range(limit)))
@@ -278,13 +279,14 @@ def check_a_repeat_beyond_the_limit_of_ranges_is_named(site):
     for offsets, flags, expected in (
         (apart, [], (limit, 0, [])),
         ([998], [], (0, 1, [])),
-        ([0, 1], ["--dry-run"], (1, 0, ["0"])),
-        ([], [], (1, 0, ["0"])),
+        ([0, 1], ["--dry-run"], (0, 0, ["0:65"])),
+        ([], [], (0, 0, ["0:65"])),
+        ([], ["--letters", "0:65"], (1, 0, [])),
     ):
         write(node, f"dlq.{name}", [kafka_letter(name, offset) for offset in offsets])
         done = node.attempt("group", "redrive", name, *flags, "-o", "json")
         sent = json.loads(done.stdout)["sent"].get(name, 0)
-        named = re.findall(r"offset (\d+) .* may be sent twice", done.stderr)
+        named = re.findall(r"letter (\S+), .* does not show whether", done.stderr)
         expect((sent, done.stderr.count("limit reached"), named), expected, f"after {offsets}")
 
 

@@ -1,9 +1,10 @@
 //! Finds the earlier letters of a job. A broker writes a letter again if it cannot know that the
 //! first one has arrived, and a redrive may have run in between.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::letters::{Claim, Letter, Origin};
+use super::position::Fate;
 
 /// A set of origins, as a bitmap for each 64 offsets.
 #[derive(Default)]
@@ -32,6 +33,8 @@ pub(super) struct History {
     /// The origins of several waiting letters.
     repeated: Origins,
     passed: BTreeMap<Origin, Vec<Claim>>,
+    /// The dead-letter partitions in which a job has a passed letter of unknown fate.
+    uncertain: BTreeMap<Origin, BTreeSet<i32>>,
 }
 
 impl History {
@@ -47,15 +50,31 @@ impl History {
         !self.waiting.0.is_empty()
     }
 
-    pub(super) fn is_waiting(&self, origin: &Origin) -> bool {
-        self.waiting.contains(origin)
+    /// Notes a letter that an earlier redrive has passed. A job's letters come in their order.
+    pub(super) fn note_earlier(&mut self, partition: i32, letter: &Letter, fate: Fate) {
+        let origin = &letter.key.origin;
+        if !self.waiting.contains(origin) {
+            return;
+        }
+        match fate {
+            Fate::Taken => {
+                self.passed.entry(origin.clone()).or_default().push(letter.claim.clone())
+            }
+            Fate::Unknown => {
+                self.uncertain.entry(origin.clone()).or_default().insert(partition);
+            }
+            // This letter was no duplicate, so none of the job's letters before it was sent.
+            Fate::Unsent => {
+                if let Some(partitions) = self.uncertain.get_mut(origin) {
+                    partitions.remove(&partition);
+                }
+            }
+        }
     }
 
-    /// Notes a letter below the committed offset.
-    pub(super) fn note_earlier(&mut self, letter: Letter) {
-        if self.is_waiting(&letter.key.origin) {
-            self.passed.entry(letter.key.origin).or_default().push(letter.claim);
-        }
+    /// Whether an earlier redrive may or may not have sent this job.
+    pub(super) fn is_uncertain(&self, origin: &Origin) -> bool {
+        self.uncertain.get(origin).is_some_and(|partitions| !partitions.is_empty())
     }
 
     /// A waiting letter is taken.

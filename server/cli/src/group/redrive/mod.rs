@@ -125,8 +125,8 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::Declined(format!(
-        "skipped {} as refused or mismatched; to send a letter named above, fix the cause or add \
-         --trust, and pass only that letter to --letters",
+        "skipped {} as refused, mismatched or uncertain; to send a letter named above, fix the \
+         cause or add --trust, and pass only that letter to --letters",
         counted(failures as usize, "dead letter")
     )))
 }
@@ -178,7 +178,7 @@ impl Redrive<'_> {
     }
 
     fn read_history(&mut self, spans: &[Span]) -> Result<(), Failure> {
-        let Redrive { cluster, letters, history, report, .. } = self;
+        let Redrive { cluster, letters, history, .. } = self;
         for Span { partition, offsets, position } in spans {
             letters.scan(cluster, *partition, position.offset..offsets.end, |letter| {
                 history.note_waiting(&letter);
@@ -190,11 +190,7 @@ impl Redrive<'_> {
         }
         for Span { partition, offsets, position } in spans {
             letters.scan(cluster, *partition, offsets.start..position.offset, |letter| {
-                if !position.is_unsent(letter.key.letter) {
-                    history.note_earlier(letter);
-                } else if position.has_overflowed && history.is_waiting(&letter.key.origin) {
-                    report.warn_of_repeat(*partition, &letter.key);
-                }
+                history.note_earlier(*partition, &letter, position.fate(letter.key.letter));
                 true
             })?;
         }

@@ -83,8 +83,9 @@ impl<'a, 'b> Pass<'a, 'b> {
         }
         let is_passed = |letter: &Letter| Some(&letter.key) <= self.position.passed.as_ref();
         let (passed, waiting) = chunk.split_at(chunk.partition_point(is_passed));
-        for letter in passed.iter().filter(|it| !self.position.is_unsent(it.key.letter)) {
-            self.redrive.history.note_taken(letter);
+        for letter in passed {
+            let fate = self.position.fate(letter.key.letter);
+            self.redrive.history.note_earlier(self.partition, letter, fate);
         }
         let is_same_source = |one: &Letter, next: &Letter| {
             let (one, next) = (&one.key.origin, &next.key.origin);
@@ -123,6 +124,10 @@ impl<'a, 'b> Pass<'a, 'b> {
         for letter @ Letter { key, claim, .. } in letters {
             let Some(found) = page.get(&key.origin.offset) else { break };
             match verifier.verdict(letter, found, self.redrive.history.of(&key.origin)) {
+                Verdict::Send(_) if self.redrive.history.is_uncertain(&key.origin) => {
+                    self.redrive.history.note_taken(letter);
+                    self.skip(key, Reason::Uncertain, None);
+                }
                 Verdict::Send(content) => {
                     self.redrive.history.note_taken(letter);
                     if matches!(found, Found::Deleted) {

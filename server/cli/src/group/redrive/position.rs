@@ -32,6 +32,16 @@ pub(super) struct Position {
     pub(super) has_overflowed: bool,
 }
 
+/// What the position shows of a passed letter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fate {
+    /// A later letter for the same job is a duplicate.
+    Taken,
+    Unsent,
+    /// The letter is inside a range that may have been joined.
+    Unknown,
+}
+
 /// A batch that is about to be sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Intent {
@@ -109,13 +119,19 @@ impl Position {
         self.batch.as_ref().is_some_and(|batch| *key <= batch.last)
     }
 
-    pub(super) fn is_unsent(&self, letter: i64) -> bool {
-        self.unsent.iter().any(|(first, last)| (*first..=*last).contains(&letter))
+    pub(super) fn fate(&self, letter: i64) -> Fate {
+        match self.unsent.iter().find(|(first, last)| (*first..=*last).contains(&letter)) {
+            None => Fate::Taken,
+            Some((first, last)) if self.has_overflowed && *first < letter && letter < *last => {
+                Fate::Unknown
+            }
+            Some(_) => Fate::Unsent,
+        }
     }
 
-    /// With too many ranges the closest two are joined, which can repeat a job but loses none.
+    /// With too many ranges the closest two are joined.
     pub(super) fn note_unsent(&mut self, letter: i64) {
-        if self.is_unsent(letter) {
+        if self.fate(letter) != Fate::Taken {
             return;
         }
         let ranges = &mut self.unsent;

@@ -1,6 +1,6 @@
 //! What a redrive has sent, and which letters it has skipped.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
@@ -25,12 +25,13 @@ pub(super) enum Reason {
     Aborted,
     Duplicate,
     Refused,
+    Uncertain,
 }
 
 impl Reason {
-    const ALL: [Reason; 6] = {
-        use Reason::{Aborted, Duplicate, Foreign, Lost, Mismatched, Refused};
-        [Lost, Foreign, Mismatched, Aborted, Duplicate, Refused]
+    const ALL: [Reason; 7] = {
+        use Reason::{Aborted, Duplicate, Foreign, Lost, Mismatched, Refused, Uncertain};
+        [Lost, Foreign, Mismatched, Aborted, Duplicate, Refused, Uncertain]
     };
 
     fn words(self) -> &'static str {
@@ -48,6 +49,10 @@ impl Reason {
                 "an earlier letter names the same record; --letters sends it again"
             }
             Reason::Refused => "the topic refuses the record",
+            Reason::Uncertain => {
+                "an earlier letter names the same record, and the progress does not show whether \
+                 that letter was sent; --letters sends the record"
+            }
         }
     }
 }
@@ -141,9 +146,6 @@ pub(super) struct Report {
     losses: BTreeMap<i32, i64>,
     #[serde(skip)]
     unnamed: Vec<Skipped>,
-    /// The jobs that were named as possible repeats.
-    #[serde(skip)]
-    repeats: BTreeSet<Origin>,
 }
 
 impl Report {
@@ -183,22 +185,10 @@ impl Report {
     pub(super) fn warn_of_overflow(&self, partition: i32) {
         progress::note(format_args!(
             "limit reached: partition {partition} of `{}` has more than {UNSENT_RANGES} ranges of \
-             refused or mismatched letters, so a later redrive may send a job again for a \
-             duplicate letter; run it with --dry-run first, which names such jobs",
+             refused or mismatched letters, so a later redrive skips a second letter for a job \
+             in those ranges as uncertain",
             self.from
         ));
-    }
-
-    /// Names a waiting job once, on standard error, whose earlier letter has an unknown outcome.
-    pub(super) fn warn_of_repeat(&mut self, letter_partition: i32, earlier: &Key) {
-        let Key { origin: Origin { topic, partition, offset }, letter } = earlier;
-        if self.repeats.insert(earlier.origin.clone()) {
-            progress::note(format_args!(
-                "offset {offset} of partition {partition} of `{topic}` may be sent twice: with \
-                 more than {UNSENT_RANGES} ranges of skipped letters, the progress does not show \
-                 whether its earlier letter {letter_partition}:{letter} was sent"
-            ));
-        }
     }
 
     pub(super) fn note_copy(&mut self) {
@@ -230,7 +220,10 @@ impl Report {
 
     /// The skipped letters that an operator must look at.
     pub(super) fn failures(&self) -> u64 {
-        self.counts[&Reason::Refused] + self.counts[&Reason::Mismatched]
+        [Reason::Refused, Reason::Mismatched, Reason::Uncertain]
+            .iter()
+            .map(|it| self.counts[it])
+            .sum()
     }
 }
 

@@ -9,7 +9,10 @@ import { Members } from "./tables.js";
 
 /** @typedef {import("./types.js").ShareGroup} ShareGroup */
 /** @typedef {import("./types.js").Queue} Queue */
-/** @typedef {"lost" | "foreign" | "mismatched" | "aborted" | "duplicate" | "refused"} Reason */
+/**
+ * @typedef {"lost" | "foreign" | "mismatched" | "aborted" | "duplicate" | "refused"
+ *   | "uncertain"} Reason
+ */
 /** @typedef {{letters: string, reason: Reason, error: string | null}} Skipped */
 /**
  * @typedef {Record<Reason, number> &
@@ -123,6 +126,7 @@ const REASONS = [
   ["lost", "The original is deleted, and the letter has no copy."],
   ["foreign", "The group does not read the partition that the letter names."],
   ["mismatched", "The offset has another record or none, or the topic was created again."],
+  ["uncertain", "An earlier letter names the same record, and may or may not have been sent."],
   ["aborted", "The record's transaction was aborted, or is not known to be committed."],
   ["duplicate", "An earlier letter names the same record."],
   ["refused", "The topic refuses the record. Fix the cause, then use group redrive --letters."],
