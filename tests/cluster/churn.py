@@ -34,6 +34,7 @@ SETTINGS = {
     "memory.share.tail": 1,
     "memory.share.dirty": 5,
     "metrics.series.max": 50,
+    "metrics.share.groups.max": 50,
     "log.segment.prewrite.bytes": 0,
     "log.segment.delete.delay.ms": 1000,
     "log.retention.check.interval.ms": 10_000,

@@ -99,8 +99,12 @@ pub(super) struct Derived {
     pub(super) problems: Vec<Problem>,
 }
 
-/// Derives the settings of a node that has a broker's variables; those of TLS if `has_tls`.
-pub(super) fn derive(settings: &Settings, environment: &Environment, has_tls: bool) -> Derived {
+/// Derives the settings of a node that has a broker's variables.
+pub(super) fn derive(
+    settings: &Settings,
+    environment: &Environment,
+    with_tls_defaults: bool,
+) -> Derived {
     let own = listener::specs(settings, "listeners").into_iter().map(|spec| spec.name);
     let mut listeners = Vec::from_iter(own.chain(listener::controller_names(settings)));
     listeners.sort();
@@ -108,7 +112,7 @@ pub(super) fn derive(settings: &Settings, environment: &Environment, has_tls: bo
     let protocol = |name: &str| listener::security_protocol(settings, name);
     let mut script = Script { settings, environment, derived: Derived::default() };
     script.membership();
-    if has_tls {
+    if with_tls_defaults {
         script.tls(&Vec::from_iter(listeners.iter().filter(|name| protocol(name).uses_tls())));
     }
     script.sasl(&Vec::from_iter(listeners.iter().filter(|name| protocol(name).uses_sasl())));

@@ -6,8 +6,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use corelog_core::group::GroupSettings;
-use corelog_core::group::assignor::Assignor;
-use corelog_core::group::settings::{ConsumerSettings, ConsumerTimes, Migration, TimeBounds};
 use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::dynamic::LEAST_PIECE_BYTES;
 use corelog_core::io::setup::MetadataLimits;
@@ -99,6 +97,8 @@ pub struct Config {
     pub http_listener: Option<SocketAddr>,
     /// Series of one metric, at most.
     pub max_series: usize,
+    /// Share groups with their own counters, on each shard.
+    pub max_counted_share_groups: usize,
     /// Bounds of the metrics that clients push.
     pub telemetry: TelemetryLimits,
     /// The level of Kafka's `metadata.version` feature.
@@ -314,6 +314,7 @@ impl Config {
             log_level: log_level(s.text("log.level")),
             http_listener: s.text("http.listener").parse().ok(),
             max_series: s.count32("metrics.series.max") as usize,
+            max_counted_share_groups: s.count32("metrics.share.groups.max") as usize,
             telemetry: TelemetryLimits {
                 bytes: s.count32("telemetry.max.bytes"),
                 series: s.count32("telemetry.series.max") as usize,
@@ -385,35 +386,6 @@ fn cores(text: &str) -> Cores {
     }
 }
 
-fn consumer_groups(s: &Settings) -> ConsumerSettings {
-    let whole = |name| i32::try_from(s.number(name)).unwrap_or(i32::MAX);
-    let assignors = s.list("group.consumer.assignors");
-    ConsumerSettings {
-        times: ConsumerTimes {
-            session_ms: whole("group.consumer.session.timeout.ms"),
-            heartbeat_ms: whole("group.consumer.heartbeat.interval.ms"),
-            assignment_interval_ms: whole("group.consumer.assignment.interval.ms"),
-        },
-        bounds: TimeBounds {
-            session: whole("group.consumer.min.session.timeout.ms")
-                ..=whole("group.consumer.max.session.timeout.ms"),
-            heartbeat: whole("group.consumer.min.heartbeat.interval.ms")
-                ..=whole("group.consumer.max.heartbeat.interval.ms"),
-            assignment_interval: whole("group.consumer.min.assignment.interval.ms")
-                ..=whole("group.consumer.max.assignment.interval.ms"),
-        },
-        quick_heartbeat_ms: whole("group.consumer.quick.heartbeat.interval.ms"),
-        max_size: s.count32("group.consumer.max.size") as usize,
-        assignors: assignors.iter().filter_map(|name| Assignor::named(name)).collect(),
-        migration: match s.text("group.consumer.migration.policy") {
-            "upgrade" => Migration::Upgrade,
-            "downgrade" => Migration::Downgrade,
-            "disabled" => Migration::Disabled,
-            _ => Migration::Bidirectional,
-        },
-    }
-}
-
 fn groups(s: &Settings) -> Groups {
     let whole = |name| i32::try_from(s.number(name)).unwrap_or(i32::MAX);
     let coordinator = GroupSettings {
@@ -424,7 +396,7 @@ fn groups(s: &Settings) -> Groups {
         max_metadata: s.count32("offset.metadata.max.bytes") as usize,
         retention_ms: s.count("offsets.retention.minutes").saturating_mul(60_000),
         expiry_interval_ms: s.count("offsets.retention.check.interval.ms"),
-        consumer: consumer_groups(s),
+        consumer: group_types::consumer_groups(s),
         share: group_types::share(s, LEAST_SEGMENT_BYTES),
         streams: group_types::streams(s),
         broker: BrokerId(whole("node.id")),

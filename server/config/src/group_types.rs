@@ -1,6 +1,9 @@
-//! Parses the settings of share groups and streams groups into the engine's types.
+//! Parses the settings of consumer, share and streams groups into the engine's types.
 
-use corelog_core::group::settings::StreamsSettings;
+use corelog_core::group::assignor::Assignor;
+use corelog_core::group::settings::{
+    ConsumerSettings, ConsumerTimes, Migration, StreamsSettings, TimeBounds,
+};
 use corelog_core::metadata::group_config::Bounded;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::share::settings::{ShareSettings, StateSettings, TopicDefaults};
@@ -146,5 +149,34 @@ pub(super) fn streams(s: &Settings) -> StreamsSettings {
         acceptable_recovery_lag: s.number("group.streams.acceptable.recovery.lag"),
         rack_aware_tags: s.list("group.streams.rack.aware.assignment.tags").to_vec(),
         max_size: s.count32("group.streams.max.size") as usize,
+    }
+}
+
+pub(super) fn consumer_groups(s: &Settings) -> ConsumerSettings {
+    let whole = |name| i32::try_from(s.number(name)).unwrap_or(i32::MAX);
+    let assignors = s.list("group.consumer.assignors");
+    ConsumerSettings {
+        times: ConsumerTimes {
+            session_ms: whole("group.consumer.session.timeout.ms"),
+            heartbeat_ms: whole("group.consumer.heartbeat.interval.ms"),
+            assignment_interval_ms: whole("group.consumer.assignment.interval.ms"),
+        },
+        bounds: TimeBounds {
+            session: whole("group.consumer.min.session.timeout.ms")
+                ..=whole("group.consumer.max.session.timeout.ms"),
+            heartbeat: whole("group.consumer.min.heartbeat.interval.ms")
+                ..=whole("group.consumer.max.heartbeat.interval.ms"),
+            assignment_interval: whole("group.consumer.min.assignment.interval.ms")
+                ..=whole("group.consumer.max.assignment.interval.ms"),
+        },
+        quick_heartbeat_ms: whole("group.consumer.quick.heartbeat.interval.ms"),
+        max_size: s.count32("group.consumer.max.size") as usize,
+        assignors: assignors.iter().filter_map(|name| Assignor::named(name)).collect(),
+        migration: match s.text("group.consumer.migration.policy") {
+            "upgrade" => Migration::Upgrade,
+            "downgrade" => Migration::Downgrade,
+            "disabled" => Migration::Disabled,
+            _ => Migration::Bidirectional,
+        },
     }
 }

@@ -109,7 +109,7 @@ impl BrokerService {
         log: LogNotice,
         schemas: &Arc<dyn SchemaIndex>,
     ) -> BrokerService {
-        let counters = ShardCounters::new(shard.clone(), config.max_series);
+        let counters = ShardCounters::new(shard.clone(), config.max_counted_share_groups);
         let live = Rc::new(LiveConfig::new(config.clone(), &shard));
         let core = shard.identity().shards[usize::from(shard.shard().0)].core.0;
         let view = |payer: Payer| {

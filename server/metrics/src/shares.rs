@@ -9,9 +9,6 @@ use corelog_core::io::followers::ClusterFacts;
 
 use crate::label::{OTHERS, shortened};
 
-/// The most groups that a shard tells apart. Each scrape copies their counters on the shard.
-const GROUPS: usize = 1_000;
-
 /// Milliseconds without deliveries and acknowledgements, after which a group may be forgotten.
 const IDLE_MS: u64 = 600_000;
 
@@ -48,8 +45,8 @@ pub(crate) struct GroupTotals {
 }
 
 impl GroupTotals {
-    pub(crate) fn new(max_series: usize) -> GroupTotals {
-        GroupTotals { capacity: max_series.min(GROUPS), ..GroupTotals::default() }
+    pub(crate) fn new(capacity: usize) -> GroupTotals {
+        GroupTotals { capacity, ..GroupTotals::default() }
     }
 
     /// Changes the counters of a group, or those of all groups for which there is no room.
@@ -109,8 +106,8 @@ mod tests {
 
     #[test]
     fn groups_beyond_the_bound_share_counters_until_others_are_idle() {
-        for (max_series, bound) in [(2, 2), (GROUPS + 1, GROUPS)] {
-            let mut all = GroupTotals::new(max_series);
+        for bound in [2, 5] {
+            let mut all = GroupTotals::new(bound);
             let mut count = |group: &str, ms| {
                 all.count(group, Instant(0).plus_ms(ms), |totals| totals.delivered += 1);
                 Vec::from_iter(

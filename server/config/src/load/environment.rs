@@ -130,8 +130,8 @@ impl Loader {
             entries.retain(|entry| self.is_default(&entry.name));
             self.level(entries, Names::Any);
         }
-        let has_tls = !self.waivers.covers(&stray_roles::problem());
-        let derived = bitnami::derive(&self.settings, &environment, has_tls);
+        let with_tls_defaults = !self.waivers.covers(&stray_roles::problem());
+        let derived = bitnami::derive(&self.settings, &environment, with_tls_defaults);
         self.problems.extend(derived.problems);
         self.level(derived.entries, Names::Any);
         self.settings.initial.scram_users = derived.scram_users;

@@ -24,6 +24,10 @@ pub(crate) const OPERATION: &[Setting] = &[
         "How many topics, partitions, groups and partitions of groups have series in `/metrics`, \
          of each kind: the largest, and those that lag most.",
     ),
+    row("metrics.share.groups.max", int(0, 10_000).of(Unit::Count)).default("1000").doc(
+        "How many share groups have their own counters on each shard; the rest are counted as \
+         `(others)`. Each scrape copies these counters on the shard.",
+    ),
     row("telemetry.max.bytes", int(1, INT_MAX).of(Unit::Bytes))
         .default("1MiB")
         .doc("The most that a client may push of its metrics at a time, compressed or not."),

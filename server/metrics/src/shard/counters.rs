@@ -24,9 +24,9 @@ pub struct ShardCounters {
 }
 
 impl ShardCounters {
-    pub fn new(shard: ShardHandle, max_series: usize) -> Rc<ShardCounters> {
+    pub fn new(shard: ShardHandle, max_share_groups: usize) -> Rc<ShardCounters> {
         let (topics, clients) = Default::default();
-        let shares = GroupTotals::new(max_series);
+        let shares = GroupTotals::new(max_share_groups);
         let totals = RefCell::new(Totals { shares, ..Totals::default() });
         Rc::new(ShardCounters { shard, totals, topics, clients })
     }
