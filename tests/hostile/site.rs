@@ -120,6 +120,7 @@ impl Site {
         let launch = Launch::new(&options.broker, dir)?.set(memory).set(creation);
         let http = free_address()?;
         let launch = launch.set(format!("http.listener={http}")).set("metrics.series.max=10");
+        let launch = launch.set("metrics.share.groups.max=10");
         let (broker, _) = change(launch).ready(size.cores, READY_WITHIN)?;
         let mut client = broker.connect(SOON)?;
         let topic = NewTopic { name: BYSTANDER, partitions: 1, configs: &[] };

@@ -276,18 +276,15 @@ def check_no_job_is_repeated_beyond_the_limit_of_ranges(site):
     work(node, name, "-n", str(limit))
     # A letter for offset 999 is not sent. The first two ranges are joined, over job 0's letter.
     apart = [offset for job in range(limit) for offset in (999, job)]
-    for offsets, flags, expected in (
-        (apart, [], (limit, 0, [])),
-        ([998], [], (0, 1, [])),
-        ([0, 1], ["--dry-run"], (0, 0, ["0:65"])),
-        ([], [], (0, 0, ["0:65"])),
-        ([], ["--letters", "0:65"], (1, 0, [])),
-    ):
+    for offsets, expected in ((apart, (limit, 0)), ([998], (0, 1))):
         write(node, f"dlq.{name}", [kafka_letter(name, offset) for offset in offsets])
-        done = node.attempt("group", "redrive", name, *flags, "-o", "json")
+        done = node.attempt("group", "redrive", name, "-o", "json")
         sent = json.loads(done.stdout)["sent"].get(name, 0)
-        named = re.findall(r"letter (\S+), .* does not show whether", done.stderr)
-        expect((sent, done.stderr.count("limit reached"), named), expected, f"after {offsets}")
+        expect((sent, done.stderr.count("limit reached")), expected, f"after {offsets}")
+    write(node, f"dlq.{name}", [kafka_letter(name, offset) for offset in (0, 1)])
+    redrive(node, name, "--dry-run", uncertain=1, duplicate=1)
+    expect(redrive(node, name, uncertain=1, duplicate=1), ["0:65", "0:66"], "the skipped letters")
+    expect(len(values(node, name, 0)), 2 * limit, "the records")
 
 
 def check_progress_past_the_end_repeats_nothing(site):
@@ -360,6 +357,29 @@ def check_an_aborted_record_stays_aborted(site):
     node.cli("topic", "delete-records", "deleted", "--before", "end")
     redrive(node, "deleted", sent=1, aborted=2)
     expect(values(node, "deleted", 0), ["committed"], "the copies")
+
+
+def check_two_interrupted_partitions_send_their_common_job_once(site):
+    node = single(site)
+    name = queue(node, "both", *dead_letters(node, "both"), partitions=2)
+    node.cli("topic", "grow", f"dlq.{name}", "--partitions", "2")
+    write(node, name, [{"value": "common", "partition": 1}])
+    producer = Producer(node.kafka_config() | {"transactional.id": name, "log_level": 0})
+    producer.list_topics(name, WAIT_S)
+    producer.init_transactions(WAIT_S)
+    producer.begin_transaction()
+    for partition in (0, 1):
+        producer.produce(name, f"open-{partition}", partition=partition)
+    producer.flush(WAIT_S)
+    work(node, name, "-n", "3")
+    # The open transaction stops partition 0 before the common job, and partition 1 after that job.
+    write(node, f"dlq.{name}", [
+        kafka_letter(name, offset, partition=source) | {"partition": partition}
+        for partition, source, offset in ((0, 0, 0), (0, 1, 0), (1, 1, 0), (1, 1, 1))])
+    redrive(node, name, sent=1)
+    producer.commit_transaction(WAIT_S)
+    eventually(lambda: ask(node, "group", "redrive", name)["undecided"], [], "the waiting letters")
+    expect(sorted(values(node, name, 0)), sorted(["common", "open-0", "open-1"] * 2), "the records")
 
 
 @contextlib.contextmanager

@@ -1,7 +1,7 @@
 //! Finds the earlier letters of a job. A broker writes a letter again if it cannot know that the
 //! first one has arrived, and a redrive may have run in between.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::letters::{Claim, Letter, Origin};
 use super::position::Fate;
@@ -33,8 +33,8 @@ pub(super) struct History {
     /// The origins of several waiting letters.
     repeated: Origins,
     passed: BTreeMap<Origin, Vec<Claim>>,
-    /// The dead-letter partitions in which a job has a passed letter of unknown fate.
-    uncertain: BTreeMap<Origin, BTreeSet<i32>>,
+    /// The passed letters of unknown fate, each with its partition.
+    uncertain: BTreeMap<Origin, Vec<(i32, Claim)>>,
 }
 
 impl History {
@@ -52,29 +52,28 @@ impl History {
 
     /// Notes a letter that an earlier redrive has passed. A job's letters come in their order.
     pub(super) fn note_earlier(&mut self, partition: i32, letter: &Letter, fate: Fate) {
-        let origin = &letter.key.origin;
+        let (origin, claim) = (&letter.key.origin, &letter.claim);
         if !self.waiting.contains(origin) {
             return;
         }
         match fate {
-            Fate::Taken => {
-                self.passed.entry(origin.clone()).or_default().push(letter.claim.clone())
-            }
+            Fate::Taken => self.passed.entry(origin.clone()).or_default().push(claim.clone()),
             Fate::Unknown => {
-                self.uncertain.entry(origin.clone()).or_default().insert(partition);
+                self.uncertain.entry(origin.clone()).or_default().push((partition, claim.clone()));
             }
-            // This letter was no duplicate, so none of the job's letters before it was sent.
+            // This letter was no duplicate, so no equal letter before it was sent.
             Fate::Unsent => {
-                if let Some(partitions) = self.uncertain.get_mut(origin) {
-                    partitions.remove(&partition);
+                if let Some(earlier) = self.uncertain.get_mut(origin) {
+                    let own = (partition, claim.copy, &claim.topic_id);
+                    earlier.retain(|(at, other)| (*at, other.copy, &other.topic_id) != own);
                 }
             }
         }
     }
 
-    /// Whether an earlier redrive may or may not have sent this job.
-    pub(super) fn is_uncertain(&self, origin: &Origin) -> bool {
-        self.uncertain.get(origin).is_some_and(|partitions| !partitions.is_empty())
+    /// The letters for this origin that an earlier redrive may or may not have sent.
+    pub(super) fn uncertain(&self, origin: &Origin) -> Vec<Claim> {
+        self.uncertain.get(origin).into_iter().flatten().map(|(_, claim)| claim.clone()).collect()
     }
 
     /// A waiting letter is taken.

@@ -125,8 +125,8 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::Declined(format!(
-        "skipped {} as refused, mismatched or uncertain; to send a letter named above, fix the \
-         cause or add --trust, and pass only that letter to --letters",
+        "skipped {} as refused, mismatched or uncertain; if a job named above is missing, fix the \
+         cause or add --trust, and pass only its letter to --letters",
         counted(failures as usize, "dead letter")
     )))
 }
@@ -144,7 +144,11 @@ impl Redrive<'_> {
         }
         self.read_history(&spans)?;
         // Another partition may have duplicates of an interrupted chunk's letters.
-        spans.sort_by_key(|span| span.position.chunk_end.is_none());
+        for Span { partition, offsets, position } in &mut spans {
+            *position = Pass::new(self, *partition, position.clone()).recover(offsets.end)?;
+        }
+        spans
+            .sort_by_key(|span| (span.position.batch.is_none(), span.position.chunk_end.is_none()));
         spans.into_iter().try_for_each(|Span { partition, offsets, position }| {
             Pass::new(self, partition, position).run(offsets.end)
         })

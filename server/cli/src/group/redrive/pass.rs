@@ -25,6 +25,34 @@ impl<'a, 'b> Pass<'a, 'b> {
         Pass { redrive, partition, has_warned: position.has_overflowed, position }
     }
 
+    /// Adds the passed letters of an interrupted chunk to the history. Returns the position, which
+    /// is past the batch in doubt if that batch was written.
+    pub(super) fn recover(mut self, end: i64) -> Result<Position, Failure> {
+        let Some(chunk_end) = self.position.chunk_end else { return Ok(self.position) };
+        if let Some(batch) = self.position.batch.clone()
+            && self.is_written(&batch)?
+        {
+            self.position.pass(&batch.last);
+        }
+        let Redrive { cluster, letters, history, .. } = &mut *self.redrive;
+        letters.scan(
+            cluster,
+            self.partition,
+            self.position.offset..chunk_end.min(end),
+            |letter| {
+                if self.position.has_passed(&letter.key) {
+                    history.note_earlier(
+                        self.partition,
+                        &letter,
+                        self.position.fate(letter.key.letter),
+                    );
+                }
+                true
+            },
+        )?;
+        Ok(self.position)
+    }
+
     /// `end` is where the log ended at the start, so a record that fails again stays dead.
     pub(super) fn run(mut self, end: i64) -> Result<(), Failure> {
         while self.position.offset < end && self.redrive.left > 0 {
@@ -76,17 +104,7 @@ impl<'a, 'b> Pass<'a, 'b> {
 
     /// Returns whether all letters are passed.
     fn take_chunk(&mut self, chunk: &[Letter]) -> Result<bool, Failure> {
-        if let Some(batch) = self.position.batch.clone()
-            && self.is_written(&batch)?
-        {
-            self.position.pass(&batch.last);
-        }
-        let is_passed = |letter: &Letter| Some(&letter.key) <= self.position.passed.as_ref();
-        let (passed, waiting) = chunk.split_at(chunk.partition_point(is_passed));
-        for letter in passed {
-            let fate = self.position.fate(letter.key.letter);
-            self.redrive.history.note_earlier(self.partition, letter, fate);
-        }
+        let waiting = &chunk[chunk.partition_point(|it| self.position.has_passed(&it.key))..];
         let is_same_source = |one: &Letter, next: &Letter| {
             let (one, next) = (&one.key.origin, &next.key.origin);
             (&one.topic, one.partition) == (&next.topic, next.partition)
@@ -123,8 +141,13 @@ impl<'a, 'b> Pass<'a, 'b> {
         let (verifier, mut jobs, mut taken) = (self.verifier(&source, letters)?, Vec::new(), 0);
         for letter @ Letter { key, claim, .. } in letters {
             let Some(found) = page.get(&key.origin.offset) else { break };
+            let uncertain = self.redrive.history.uncertain(&key.origin);
+            let may_be_sent = matches!(
+                verifier.verdict(letter, found, &uncertain),
+                Verdict::Skip(Reason::Duplicate)
+            );
             match verifier.verdict(letter, found, self.redrive.history.of(&key.origin)) {
-                Verdict::Send(_) if self.redrive.history.is_uncertain(&key.origin) => {
+                Verdict::Send(_) if may_be_sent => {
                     self.redrive.history.note_taken(letter);
                     self.skip(key, Reason::Uncertain, None);
                 }

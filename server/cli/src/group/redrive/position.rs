@@ -30,6 +30,8 @@ pub(super) struct Position {
     unsent: Vec<(i64, i64)>,
     /// Whether there were too many ranges, so that `unsent` may include letters that were sent.
     pub(super) has_overflowed: bool,
+    /// Whether such ranges were truncated, so that one may end with a letter that was sent.
+    is_truncated: bool,
 }
 
 /// What the position shows of a passed letter.
@@ -74,6 +76,7 @@ impl Position {
         position.offset = log.start.max(*offset);
         position.unsent.retain(|(_, last)| *last >= log.start);
         position.has_overflowed &= !position.unsent.is_empty();
+        position.is_truncated &= position.has_overflowed;
         if position.chunk_end.is_none_or(|end| end <= position.offset) {
             position.advance(position.offset);
         }
@@ -96,6 +99,7 @@ impl Position {
     pub(super) fn truncate(&mut self, offset: i64) {
         assert!(offset < self.read_end(), "no letter from {offset} on was read");
         self.unsent.retain(|(first, _)| *first < offset);
+        self.is_truncated |= self.has_overflowed;
         self.unsent.iter_mut().for_each(|(_, last)| *last = (*last).min(offset - 1));
         match offset <= self.offset {
             true => self.advance(offset),
@@ -114,19 +118,21 @@ impl Position {
         self.passed = Some(key.clone());
     }
 
+    /// Whether a letter of the chunk is passed.
+    pub(super) fn has_passed(&self, key: &Key) -> bool {
+        Some(key) <= self.passed.as_ref()
+    }
+
     /// Whether a letter is among those of the batch in doubt.
     pub(super) fn is_in_doubt(&self, key: &Key) -> bool {
         self.batch.as_ref().is_some_and(|batch| *key <= batch.last)
     }
 
     pub(super) fn fate(&self, letter: i64) -> Fate {
-        match self.unsent.iter().find(|(first, last)| (*first..=*last).contains(&letter)) {
-            None => Fate::Taken,
-            Some((first, last)) if self.has_overflowed && *first < letter && letter < *last => {
-                Fate::Unknown
-            }
-            Some(_) => Fate::Unsent,
-        }
+        let range = self.unsent.iter().find(|(first, last)| (*first..=*last).contains(&letter));
+        let Some(&(first, last)) = range else { return Fate::Taken };
+        let is_inside = first < letter && (letter < last || self.is_truncated);
+        if self.has_overflowed && is_inside { Fate::Unknown } else { Fate::Unsent }
     }
 
     /// With too many ranges the closest two are joined.
@@ -144,5 +150,21 @@ impl Position {
             ranges[at - 1].1 = last;
             self.has_overflowed |= gap > 1;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sent_letter_in_a_joined_range_never_reads_as_unsent() {
+        let mut position = Position::at(1_000);
+        (0..=UNSENT_RANGES as i64).for_each(|range| position.note_unsent(2 * range));
+        let fates = [0, 1, 2, 3].map(|letter| position.fate(letter));
+        assert_eq!(fates, [Fate::Unsent, Fate::Unknown, Fate::Unsent, Fate::Taken]);
+        position.truncate(2);
+        let loaded = Position::load(Some(&(2, position.metadata())), &(0..2));
+        assert_eq!([0, 1].map(|letter| loaded.fate(letter)), [Fate::Unsent, Fate::Unknown]);
     }
 }

@@ -51,7 +51,7 @@ impl Reason {
             Reason::Refused => "the topic refuses the record",
             Reason::Uncertain => {
                 "an earlier letter names the same record, and the progress does not show whether \
-                 that letter was sent; --letters sends the record"
+                 that letter was sent; use --letters only if the job is missing"
             }
         }
     }
