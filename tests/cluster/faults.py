@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable
 from protocol import Unsupported
 
 from . import checks, voters
+from .admin import require, until
 from .launch import APACHE, ARRANGEMENTS, LAG_S, SESSION_S
 from .machine import ALL, CLIENT_HOST, Disk, Link
 from .nodes import ApacheController, CorelogBroker, CorelogNode, Node, kill_together
@@ -166,9 +167,12 @@ def one_way(stage: Stage, node: Node, is_deaf: bool) -> None:
     stage.note(f"{node} loses its {'incoming' if is_deaf else 'outgoing'} "
                f"{'packets' if of_packets else 'connections'}")
     time.sleep(OUTAGE_S)
-    # A node that can connect to all others keeps its session.
-    if of_packets or not is_deaf:
+    # A broker that can connect to all others keeps its session.
+    if of_packets or not is_deaf or node not in stage.cluster.brokers:
         await_writes(stage)
+    if is_deaf and node not in stage.cluster.brokers:
+        until(lambda: require(stage.admin.active_controller() is not node,
+                              f"{node} leads the quorum, although no broker reaches it"))
     node.link.heal()
 
 
