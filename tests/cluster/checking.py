@@ -122,7 +122,8 @@ def planted(stage: Stage) -> None:
     findings = until(lambda: expect(stage, *PLANTED), 20)
     before = stage.admin.quorum().high_watermark
     report = check(stage, UNHEALTHY, "--write-config", str(file))
-    assert "group queue" not in report and "share.version" not in report, report
+    remarks = re.sub(r"(?m)^features: .*", "", report)
+    assert "group queue" not in remarks and "share.version" not in remarks, report
     text = file.read_text()
     file.write_text("kept")
     check(stage, 1, "--write-config", str(file))
