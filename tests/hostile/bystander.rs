@@ -108,7 +108,8 @@ fn work(
         let place = Place { topic, partition: 0, offset };
         let data = calls::fetch(&mut client, place, LIMITS)?;
         let read = data.records.as_ref().and_then(|records| records.as_bytes());
-        if read.is_none_or(|read| read.get(16..) != Some(&batch[16..])) {
+        // Wide requests name this topic, so their transaction markers may follow the batch.
+        if read.is_none_or(|read| read.get(16..batch.len()) != Some(&batch[16..])) {
             return Err(CallError::Missing);
         }
         let took = began.elapsed();
