@@ -322,6 +322,7 @@ impl Queue {
             (Some(Sent::Summary(end)), Reply::ShareState(result)) => {
                 if matches!(result, Ok(state::Reply::Summary { start, .. }) if start >= end) {
                     self.is_at_work = false;
+                    self.finish_in_flight();
                     return Ok(Progress::Drained(end));
                 }
             }
@@ -399,6 +400,17 @@ impl Queue {
             entry.may_be_accepted |= *kind == AcknowledgeType::Accept;
             entry.confirmed = entry.confirmed.or(is_confirmed.then_some(self.requests));
         }
+    }
+
+    /// An acknowledgement whose response is still due may have taken effect.
+    fn finish_in_flight(&mut self) {
+        let mut all = Vec::new();
+        for worker in &self.workers {
+            if let Some(Sent::Acknowledge(finished)) = &worker.sent {
+                all.extend_from_slice(finished);
+            }
+        }
+        self.finish(&all, false);
     }
 
     /// Q2 for a record below the start offset that neither retention nor compaction has removed.
