@@ -285,6 +285,18 @@ def check_no_job_is_repeated_beyond_the_limit_of_ranges(site):
     redrive(node, name, "--dry-run", uncertain=1, duplicate=1)
     expect(redrive(node, name, uncertain=1, duplicate=1), ["0:65", "0:66"], "the skipped letters")
     expect(len(values(node, name, 0)), 2 * limit, "the records")
+    redrive(node, name, "--letters", "0:65", sent=1)
+    # Two more ranges extend the joined range over job 2's only letter.
+    write(node, f"dlq.{name}", [kafka_letter(name, offset) for offset in (999, 0, 999)])
+    redrive(node, name, mismatched=2, duplicate=1)
+    expect(values(node, name, 2 * limit), ["0"], "the job of the uncertain letter")
+    node.cli("topic", "delete", name)
+    node.cli("topic", "create", name, "--partitions", "1")
+    fill(node, name, "xyz")
+    work(node, name, "-n", "2")
+    reject(node, name, 1)
+    redrive(node, name, sent=1)
+    expect(values(node, name, 3), ["z"], "the new topic's job 2")
 
 
 def check_progress_past_the_end_repeats_nothing(site):

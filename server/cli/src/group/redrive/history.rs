@@ -72,8 +72,8 @@ impl History {
     }
 
     /// The letters for this origin that an earlier redrive may or may not have sent.
-    pub(super) fn uncertain(&self, origin: &Origin) -> Vec<Claim> {
-        self.uncertain.get(origin).into_iter().flatten().map(|(_, claim)| claim.clone()).collect()
+    pub(super) fn uncertain(&self, origin: &Origin) -> impl Iterator<Item = &Claim> {
+        self.uncertain.get(origin).into_iter().flatten().map(|(_, claim)| claim)
     }
 
     /// A waiting letter is taken.

@@ -141,13 +141,8 @@ impl<'a, 'b> Pass<'a, 'b> {
         let (verifier, mut jobs, mut taken) = (self.verifier(&source, letters)?, Vec::new(), 0);
         for letter @ Letter { key, claim, .. } in letters {
             let Some(found) = page.get(&key.origin.offset) else { break };
-            let uncertain = self.redrive.history.uncertain(&key.origin);
-            let may_be_sent = matches!(
-                verifier.verdict(letter, found, &uncertain),
-                Verdict::Skip(Reason::Duplicate)
-            );
-            match verifier.verdict(letter, found, self.redrive.history.of(&key.origin)) {
-                Verdict::Send(_) if may_be_sent => {
+            match verifier.verdict(letter, found, &self.redrive.history) {
+                Verdict::Skip(Reason::Uncertain) => {
                     self.redrive.history.note_taken(letter);
                     self.skip(key, Reason::Uncertain, None);
                 }
@@ -182,8 +177,11 @@ impl<'a, 'b> Pass<'a, 'b> {
     fn verifier(&mut self, source: &Source<'_>, letters: &[Letter]) -> Result<Verifier, Failure> {
         let Redrive { cluster, history, has_copies, trusts, .. } = &mut *self.redrive;
         let lacks_id = |claim: &Claim| claim.topic_id.is_none();
-        let needs_time =
-            |it: &Letter| lacks_id(&it.claim) || history.of(&it.key.origin).iter().any(lacks_id);
+        let needs_time = |letter: &Letter| {
+            let origin = &letter.key.origin;
+            lacks_id(&letter.claim)
+                || history.of(origin).iter().chain(history.uncertain(origin)).any(lacks_id)
+        };
         let began = match letters.iter().any(needs_time) {
             true => source.first_timestamp(cluster)?,
             false => None,

@@ -4,6 +4,7 @@
 use corelog_core::id::Timestamp;
 
 use super::content::Content;
+use super::history::History;
 use super::letters::{Claim, Letter};
 use super::report::Reason;
 use super::source::{Found, Outcome};
@@ -28,14 +29,13 @@ pub(super) struct Verifier {
 }
 
 impl Verifier {
-    /// `earlier` are the passed letters with the same origin.
     pub(super) fn verdict<'a>(
         &self,
         letter: &'a Letter,
         found: &'a Found,
-        earlier: &[Claim],
+        history: &History,
     ) -> Verdict<'a> {
-        let claim = &letter.claim;
+        let (origin, claim) = (&letter.key.origin, &letter.claim);
         let predates = self.predates(claim, found);
         // An equal copy outweighs timestamps, which come from different clocks.
         let is_match = self.fits(claim, found) && (claim.copy.is_some() || !predates);
@@ -49,19 +49,23 @@ impl Verifier {
             };
             is_same_log && other.copy.zip(claim.copy).is_none_or(|(one, other)| one == other)
         };
-        if earlier.iter().any(is_same_job) {
+        if history.of(origin).iter().any(is_same_job) {
             return Verdict::Skip(Reason::Duplicate);
         }
+        let send = |content: &'a Content| match history.uncertain(origin).any(is_same_job) {
+            true => Verdict::Skip(Reason::Uncertain),
+            false => Verdict::Send(content),
+        };
         match (found, &letter.copy) {
             (Found::Record(original), _) if claim.copy.is_none_or(|it| it == original.digest) => {
                 match original.outcome {
-                    Outcome::Committed => Verdict::Send(&original.content),
+                    Outcome::Committed => send(&original.content),
                     Outcome::Aborted => Verdict::Skip(Reason::Aborted),
                     Outcome::Undecided => Verdict::Wait,
                 }
             }
             _ if claim.is_uncommitted && !self.trusts => Verdict::Skip(Reason::Aborted),
-            (_, Some(copy)) => Verdict::Send(copy),
+            (_, Some(copy)) => send(copy),
             (_, None) => Verdict::Skip(Reason::Lost),
         }
     }
