@@ -42,6 +42,7 @@ pub(crate) struct GroupTotals {
     groups: BTreeMap<Arc<str>, (ShareTotals, Instant)>,
     swept: Option<Instant>,
     capacity: usize,
+    has_warned: bool,
 }
 
 impl GroupTotals {
@@ -55,7 +56,12 @@ impl GroupTotals {
         let (totals, used) = match self.groups.get_mut(&*group) {
             Some(known) => known,
             None => {
-                let name = if self.make_room(now) { &*group } else { OTHERS };
+                let name = if self.make_room(now) {
+                    &*group
+                } else {
+                    self.warn_once();
+                    OTHERS
+                };
                 self.groups.entry(name.into()).or_insert((ShareTotals::default(), now))
             }
         };
@@ -70,6 +76,17 @@ impl GroupTotals {
             self.groups.retain(|_, (_, used)| now.ms_since(*used) < IDLE_MS);
         }
         self.groups.len() < self.capacity
+    }
+
+    fn warn_once(&mut self) {
+        if !std::mem::replace(&mut self.has_warned, true) {
+            tracing::warn!(
+                limit = "share-group-metrics",
+                "limit reached: a shard's metrics have room for {} share groups, and count further \
+                 groups as {OTHERS}; raise metrics.share.groups.max",
+                self.capacity
+            );
+        }
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &ShareTotals)> {

@@ -8,6 +8,7 @@ import subprocess
 import time
 import uuid
 
+from check_validation import NO_SERVICES
 from confluent_kafka import Producer
 from connection import Connection
 from console_support import Console
@@ -222,6 +223,21 @@ def check_reset_makes_and_moves_a_share_group(site):
     node.cli("group", "reset", name, "--topic", name, "--to", "0")
     done = node.attempt("consume", name, "--share-group", name)
     assert done.returncode == 1 and "GROUP_ID_NOT_FOUND" in done.stderr, done
+
+
+def check_share_groups_series_have_their_own_bound(site):
+    bound, metric = "metrics.share.groups.max", "corelog_share_delivered_records_total"
+    quick = NO_SERVICES | {"share.coordinator.state.topic.num.partitions": 1}
+    node = site.node("queue-series", quick | {"metrics.series.max": 1, bound: 2})
+    for name in "abcd":
+        fill(node, queue(node, name), ["job"])
+        work(node, name, "-n", "1")
+    lines = node.metrics.get("/metrics").body.decode().splitlines()
+    series = sorted(line.removeprefix(metric) for line in lines if line.startswith(metric))
+    expect(series, ['{group="(others)"} 2', '{group="a"} 1', '{group="b"} 1'], "the deliveries")
+    node.await_log("limit reached", bound)
+    expect(node.logged().count("share-group-metrics"), 1, "the warnings")
+    node.kill()
 
 
 def check_dead_letters_go_back_once_with_their_headers(site):
