@@ -7,7 +7,7 @@ use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use corelog_core::record::{BatchBuilder, Codec, NewRecord};
+use corelog_core::record::{BatchBuilder, BatchHeader, Codec, FrameError, NewRecord};
 use corelog_tests::live::calls::{self, CallError, Limits, Place};
 use corelog_tests::live::client::Client;
 use corelog_wire::uuid::Uuid;
@@ -92,6 +92,19 @@ impl Drop for Bystander {
     }
 }
 
+/// Whether a fetch has only control batches from this position on. Only the fetch's size limit may
+/// cut the last batch off.
+fn are_markers(read: &[u8], mut position: usize) -> bool {
+    while position < read.len() {
+        match BatchHeader::parse(&read[position..]) {
+            Ok(header) if header.is_control() => position += header.total_len(),
+            Err(FrameError::Truncated { .. }) => break,
+            _ => return false,
+        }
+    }
+    position == read.len() || read.len() >= LIMITS.max_bytes as usize
+}
+
 fn work(
     address: SocketAddr,
     topic: Uuid,
@@ -109,7 +122,10 @@ fn work(
         let data = calls::fetch(&mut client, place, LIMITS)?;
         let read = data.records.as_ref().and_then(|records| records.as_bytes());
         // Wide requests name this topic, so their transaction markers may follow the batch.
-        if read.is_none_or(|read| read.get(16..batch.len()) != Some(&batch[16..])) {
+        let is_right = |read: &[u8]| {
+            read.get(16..batch.len()) == Some(&batch[16..]) && are_markers(read, batch.len())
+        };
+        if read.is_none_or(|read| !is_right(read)) {
             return Err(CallError::Missing);
         }
         let took = began.elapsed();
