@@ -163,7 +163,9 @@ async fn admit_wide<R: Request>(
         if let Some(charge) = shard.charge_work(bytes) {
             return Ok((request, charge));
         }
-        drop((request, permit));
+        // A wide request takes milliseconds to free. The work thread drops it, run or not.
+        drop(shard.offload(move || drop(request)));
+        drop(permit);
         shard.work_released().await;
     }
 }

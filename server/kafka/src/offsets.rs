@@ -51,6 +51,8 @@ pub(crate) async fn commit(
         if count == 0 {
             return results;
         }
+        // Without a coordinator the answer is ready at once.
+        broker.shard.yield_if_needed().await;
         let question = Request::Commit(CommitRequest { offsets, ..commit.clone() });
         match groups::ask(broker, group, question).await {
             Ok(Reply::Commit(Ok(each))) => results.extend(each),

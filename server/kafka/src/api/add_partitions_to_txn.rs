@@ -92,10 +92,12 @@ async fn add(
     let all_exist = codes.iter().all(|code| *code == ErrorCode::None);
     let mut pending = None;
     if all_exist && producer.transactional_id.is_empty() {
+        broker.shard.free(names).await;
         codes.fill(ErrorCode::InvalidRequest);
     } else if all_exist {
         pending = Some(transactions::add(broker, producer, names, missing));
     } else {
+        broker.shard.free(names).await;
         // The others are not added either.
         for code in codes.iter_mut().filter(|code| **code == ErrorCode::None) {
             *code = ErrorCode::OperationNotAttempted;
@@ -166,13 +168,13 @@ async fn respond(
     let mut results = Vec::with_capacity(topics.len());
     for AddPartitionsToTxnTopic { name, partitions } in topics {
         broker.shard.yield_if_needed().await;
-        let of_topic = partitions.into_iter().zip(codes.by_ref());
-        let results_by_partition = of_topic
-            .map(|(partition_index, partition_error_code)| AddPartitionsToTxnPartitionResult {
-                partition_index,
-                partition_error_code,
-            })
-            .collect();
+        let mut results_by_partition = Vec::with_capacity(partitions.len());
+        for (partition_index, partition_error_code) in partitions.into_iter().zip(codes.by_ref()) {
+            broker.shard.yield_if_needed().await;
+            let result =
+                AddPartitionsToTxnPartitionResult { partition_index, partition_error_code };
+            results_by_partition.push(result);
+        }
         results.push(AddPartitionsToTxnTopicResult { name, results_by_partition });
     }
     results

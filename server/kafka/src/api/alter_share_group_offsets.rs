@@ -77,6 +77,7 @@ async fn alter(
     found.sort_by_key(|(_, topic)| topic.is_ok());
     let mut responses = Vec::with_capacity(found.len());
     for (wanted, topic) in found {
+        broker.shard.yield_if_needed().await;
         let response = topic_response(call, wanted, topic, &failures).await;
         if response.partitions.iter().any(|one| one.error_code == ErrorCode::None) {
             let topic = &wanted.topic_name;

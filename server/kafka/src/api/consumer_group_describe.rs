@@ -45,7 +45,7 @@ impl Handler for ConsumerGroupDescribeRequest {
                 error_message: Some(Str::from_static(groups::NO_CONSUMER_PROTOCOL)),
                 ..DescribedConsumerGroup::default()
             };
-            let groups = self.group_ids.into_iter().map(refused).collect();
+            let groups = call.broker.shard.map(self.group_ids, refused).await;
             return call
                 .respond(ConsumerGroupDescribeResponse { groups, ..Default::default() })
                 .await;

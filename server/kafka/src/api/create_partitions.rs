@@ -41,34 +41,41 @@ impl Handler for CreatePartitionsRequest {
             shard.yield_if_needed().await;
             *times.entry(topic.name.clone()).or_default() += 1;
         }
-        let once = |topic: CreatePartitionsTopic| {
-            (times.get(&topic.name) == Some(&1)).then(|| growth(topic))
-        };
-        let topics: Vec<Growth> =
-            shard.map(self.topics, once).await.into_iter().flatten().collect();
-        let named_twice = named_twice();
-        let twice = times.into_iter().filter(|(_, count)| *count > 1);
-        let refused = |(name, _)| result(name, Some(named_twice.clone()));
-        let mut results = shard.map(twice.collect(), refused).await;
+        let mut once = Vec::with_capacity(times.len());
+        for topic in self.topics {
+            shard.yield_if_needed().await;
+            if times.get(&topic.name) == Some(&1) {
+                once.push(growth(topic));
+            }
+        }
+        let (mut results, named_twice) = (Vec::with_capacity(times.len()), named_twice());
+        for (name, count) in times {
+            shard.yield_if_needed().await;
+            if count > 1 {
+                results.push(result(name, Some(named_twice.clone())));
+            }
+        }
         let mut mutations = Mutations::begin(&call.client.throttle, call.header.version >= 3);
         let access = call.access();
-        let admit = |topic: Growth| {
+        let mut topics = Vec::with_capacity(once.len());
+        let mut names = Vec::with_capacity(once.len());
+        for topic in once {
+            shard.yield_if_needed().await;
             let cost = |now| added(&topic, now);
             let allowed = access.require(Operation::Alter, ResourceType::Topic, &topic.name);
             let name = TopicRef::ByName(topic.name.clone());
             if let Err(error) = allowed.and_then(|()| mutations.admit(name, cost)) {
                 results.push(result(Str::from(topic.name.to_string()), Some(error)));
-                return None;
+                continue;
             }
-            Some(topic)
-        };
-        let topics: Vec<Growth> = shard.map(topics, admit).await.into_iter().flatten().collect();
+            names.push(topic.name.clone());
+            topics.push(topic);
+        }
         if !topics.is_empty() {
-            let names = topics.iter().map(|topic| topic.name.clone()).collect();
             let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
             let command =
                 CreatePartitions { topics, mode, limits: topic_creation::limits(&call.broker) };
-            results.append(&mut grow(&call, names, command).await);
+            shard.map(grow(&call, names, command).await, |grown| results.push(grown)).await;
         }
         mutations.end().await;
         call.respond(CreatePartitionsResponse { results, ..Default::default() }).await
@@ -82,21 +89,21 @@ async fn grow(
     command: CreatePartitions,
 ) -> Vec<CreatePartitionsTopicResult> {
     let (shard, access, mode) = (&call.broker.shard, call.access(), command.mode);
-    let errors = match call.change_metadata(Command::CreatePartitions(command)).await {
-        Reply::Metadata(Ok(Outcome::Grown(grown))) => {
-            shard.map(grown, |grown| grown.err().as_ref().map(translate::grow)).await
-        }
-        Reply::Metadata(Err(error)) => vec![Some(translate::metadata(&error)); names.len()],
-        _ => vec![Some(ApiError::from(ErrorCode::UnknownServerError)); names.len()],
+    let (grown, failure) = match call.change_metadata(Command::CreatePartitions(command)).await {
+        Reply::Metadata(Ok(Outcome::Grown(grown))) => (grown, None),
+        Reply::Metadata(Err(error)) => (Vec::new(), Some(translate::metadata(&error))),
+        _ => (Vec::new(), Some(ApiError::from(ErrorCode::UnknownServerError))),
     };
-    let results = names.into_iter().zip(errors).collect();
-    let finish = |(name, error): (Arc<str>, Option<ApiError>)| {
+    let mut grown = grown.into_iter();
+    let finish = |name: Arc<str>| {
+        let refusal = grown.next().and_then(Result::err);
+        let error = refusal.as_ref().map(translate::grow).or_else(|| failure.clone());
         if error.is_none() && mode == Mode::Apply {
             access.audit_change(format_args!("added partitions to topic {name}"));
         }
         result(Str::from(name.to_string()), error)
     };
-    shard.map(results, finish).await
+    shard.map(names, finish).await
 }
 
 /// The error of a topic that a request names more than once.

@@ -109,7 +109,12 @@ async fn describe(
             fill(&call.broker, (&group, has_lag), some, &mut known).await;
         }
     }
-    Ok(known.into_iter().chain(unknown).chain(denied).collect())
+    known.reserve(unknown.len() + denied.len());
+    for topic in unknown.into_iter().chain(denied) {
+        call.broker.shard.yield_if_needed().await;
+        known.push(topic);
+    }
+    Ok(known)
 }
 
 /// The partitions for which a group has state, in the topics that the client may describe.

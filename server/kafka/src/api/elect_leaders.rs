@@ -46,6 +46,7 @@ impl Handler for ElectLeadersRequest {
             }
             return respond(call, unknown, results).await;
         };
+        results.reserve(topics.len());
         for asked in topics {
             shard.yield_if_needed().await;
             let mut partitions = Vec::with_capacity(asked.partitions.len());

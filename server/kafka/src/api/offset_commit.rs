@@ -6,8 +6,8 @@ use corelog_core::group::request::CommitRequest;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::offset_commit::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-    OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitResponse,
+    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 
 use crate::api::Handler;
@@ -24,14 +24,7 @@ const IDS_FROM: i16 = 10;
 impl Handler for OffsetCommitRequest {
     const DENIAL: Option<Denial<Self>> = Some(Denial {
         resource: |request, _| &*request.group_id,
-        refuse: |request, _, error| {
-            let refuse = |topic: OffsetCommitRequestTopic| {
-                let codes = vec![error.code; topic.partitions.len()];
-                topic_response(topic, codes)
-            };
-            let topics = request.topics.into_iter().map(refuse).collect();
-            OffsetCommitResponse { topics, ..Default::default() }
-        },
+        refuse: |request, _, error| refuse(request, error.code),
     });
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
@@ -48,9 +41,9 @@ async fn commit(
     has_moved: bool,
 ) -> OffsetCommitResponse {
     let (broker, version) = (&call.broker, call.header.version);
-    let mut wanted = Vec::new();
+    let mut wanted = Vec::with_capacity(call.elements);
     // For each offset, the indexes of its topic and partition in the response.
-    let mut places = Vec::new();
+    let mut places = Vec::with_capacity(call.elements);
     let mut answer = Vec::with_capacity(request.topics.len());
     let image = broker.image();
     for (at, topic) in request.topics.into_iter().enumerate() {
@@ -59,10 +52,10 @@ async fn commit(
             true => Err(ErrorCode::UnknownTopicId),
             false => call.find_topic(Operation::Read, &image, topic.topic_id, &topic.name).cloned(),
         };
-        let mut codes = Vec::with_capacity(topic.partitions.len());
-        for (nth, partition) in topic.partitions.iter().enumerate() {
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for (nth, partition) in topic.partitions.into_iter().enumerate() {
             broker.shard.yield_if_needed().await;
-            codes.push(match offsets::check(found.as_ref(), &requested(partition)) {
+            let error_code = match offsets::check(found.as_ref(), &requested(&partition)) {
                 Ok(_) if has_moved => ErrorCode::NotCoordinator,
                 Ok(offset) => {
                     wanted.push(offset);
@@ -70,9 +63,12 @@ async fn commit(
                     ErrorCode::None
                 }
                 Err(code) => code,
-            });
+            };
+            let partition_index = partition.partition_index;
+            partitions.push(OffsetCommitResponsePartition { partition_index, error_code });
         }
-        answer.push(topic_response(topic, codes));
+        let (name, topic_id) = (topic.name, topic.topic_id);
+        answer.push(OffsetCommitResponseTopic { name, topic_id, partitions });
     }
     let response = |topics| OffsetCommitResponse { topics, ..OffsetCommitResponse::default() };
     if wanted.is_empty() {
@@ -105,13 +101,15 @@ fn requested(partition: &OffsetCommitRequestPartition) -> RequestedOffset<'_> {
     }
 }
 
-fn topic_response(
-    topic: OffsetCommitRequestTopic,
-    codes: Vec<ErrorCode>,
-) -> OffsetCommitResponseTopic {
-    let partitions = topic.partitions.iter().zip(codes).map(|(partition, error_code)| {
-        OffsetCommitResponsePartition { partition_index: partition.partition_index, error_code }
+fn refuse(request: OffsetCommitRequest, error_code: ErrorCode) -> OffsetCommitResponse {
+    let partition = |one: &OffsetCommitRequestPartition| OffsetCommitResponsePartition {
+        partition_index: one.partition_index,
+        error_code,
+    };
+    let topics = request.topics.into_iter().map(|topic| OffsetCommitResponseTopic {
+        name: topic.name,
+        topic_id: topic.topic_id,
+        partitions: topic.partitions.iter().map(partition).collect(),
     });
-    let partitions = partitions.collect();
-    OffsetCommitResponseTopic { name: topic.name, topic_id: topic.topic_id, partitions }
+    OffsetCommitResponse { topics: topics.collect(), ..OffsetCommitResponse::default() }
 }

@@ -38,13 +38,14 @@ impl Handler for Update {
 }
 
 async fn store(call: &Call, request: Update) -> Result<(), ApiError> {
-    streams::check_enabled(&call.broker.image())?;
     let Update { group_id, member_id, topology_epoch, topology_description } = request;
+    // Before any refusal, so that the work thread frees the description.
+    let graph = call.broker.shard.offload(move || encode(topology_description)).await;
+    streams::check_enabled(&call.broker.image())?;
     if group_id.trim().is_empty() || member_id.trim().is_empty() {
         let why = "GroupId and MemberId can't be empty.";
         return Err(ApiError::new(ErrorCode::InvalidRequest, why));
     }
-    let graph = call.broker.shard.offload(move || encode(topology_description)).await;
     let fits = graph.is_some();
     let request = StreamsRequest::Graph { member: (*member_id).into(), topology_epoch, graph };
     streams::ask(&call.broker, &group_id, request).await?;

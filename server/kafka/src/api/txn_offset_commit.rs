@@ -38,7 +38,10 @@ impl Handler for TxnOffsetCommitRequest {
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let response = commit(&call, &self).await;
-        call.broker.shard.free(self.topics).await;
+        for topic in self.topics {
+            call.broker.shard.yield_if_needed().await;
+            call.broker.shard.free(topic.partitions).await;
+        }
         call.respond(response).await
     }
 }
@@ -58,7 +61,9 @@ fn refuse(request: TxnOffsetCommitRequest, error_code: ErrorCode) -> TxnOffsetCo
 
 async fn commit(call: &Call, request: &TxnOffsetCommitRequest) -> TxnOffsetCommitResponse {
     let (broker, version) = (&call.broker, call.header.version);
-    let (image, mut wanted, mut places) = (broker.image(), Vec::new(), Vec::new());
+    let image = broker.image();
+    let mut wanted = Vec::with_capacity(call.elements);
+    let mut places = Vec::with_capacity(call.elements);
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
         broker.shard.yield_if_needed().await;
@@ -90,9 +95,9 @@ async fn commit(call: &Call, request: &TxnOffsetCommitRequest) -> TxnOffsetCommi
         Ok(within) => {
             let commit = commit_request(version, request, within);
             let results = offsets::commit(broker, &request.group_id, &commit, wanted).await;
-            results.into_iter().map(translate::group_result).collect()
+            broker.shard.map(results, translate::group_result).await
         }
-        Err(code) => vec![code; places.len()],
+        Err(code) => broker.shard.map(wanted, |_| code).await,
     };
     for ((topic, partition), code) in places.into_iter().zip(codes) {
         broker.shard.yield_if_needed().await;

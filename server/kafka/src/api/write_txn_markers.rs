@@ -1,6 +1,7 @@
 //! WriteTxnMarkers: ends transactions of producers on partitions, whatever their coordinator knows.
 
 use std::collections::BTreeMap;
+use std::mem;
 
 use corelog_core::id::{Instant, ProducerEpoch, ProducerId};
 use corelog_core::io::request::{Append, Reply, Request};
@@ -16,7 +17,7 @@ use corelog_wire::messages::write_txn_markers::{
 
 use crate::api::Handler;
 use crate::authorization::{Access, Denial, is_broker};
-use crate::broker::Broker;
+use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
 use crate::cost::Cost;
 use crate::peers::MARKER_SENDER;
@@ -60,6 +61,10 @@ impl Handler for WriteTxnMarkersRequest {
                 }
             }
         }
+        for marker in self.markers {
+            broker.shard.yield_if_needed().await;
+            broker.shard.free(marker.topics).await;
+        }
         call.respond(WriteTxnMarkersResponse { markers }).await
     }
 }
@@ -92,7 +97,8 @@ struct Submitted {
     result: WritableTxnMarkerResult,
     /// For each append, the indexes of its topic and partition in the result.
     places: Vec<(usize, usize)>,
-    pending: PendingReply,
+    /// One reply for every [`AT_ONCE`] appends, as far as they were submitted in time.
+    pending: Vec<PendingReply>,
 }
 
 /// An admin's markers go to the audit log first: they take effect even if the response is late.
@@ -104,7 +110,9 @@ async fn submit(
 ) -> Submitted {
     let (image, mut appends, mut places) = (broker.image(), Vec::new(), Vec::new());
     let mut topics = Vec::with_capacity(marker.topics.len());
+    let mut pending = Vec::new();
     for topic in &marker.topics {
+        broker.shard.yield_if_needed().await;
         let mut partitions = Vec::with_capacity(topic.partition_indexes.len());
         for index in &topic.partition_indexes {
             broker.shard.yield_if_needed().await;
@@ -124,29 +132,40 @@ async fn submit(
                 }
                 Err(code) => code,
             };
+            if appends.len() == AT_ONCE {
+                pending.extend(submit_in_time(broker, mem::take(&mut appends), deadline));
+            }
             let partition_index = *index;
             partitions.push(WritableTxnMarkerPartitionResult { partition_index, error_code });
         }
         topics.push(WritableTxnMarkerTopicResult { name: topic.name.clone(), partitions });
     }
-    // The sender may have retried by now, and a late marker could end the next transaction.
-    if deadline.is_some_and(|deadline| deadline <= broker.shard.instant()) {
-        appends.clear();
-    }
+    pending.extend(submit_in_time(broker, appends, deadline));
     let result = WritableTxnMarkerResult { producer_id: marker.producer_id, topics };
-    Submitted { result, places, pending: broker.shard.submit(Request::Produce(appends)) }
+    Submitted { result, places, pending }
+}
+
+/// After the deadline the sender may have retried, and a marker could end the next transaction.
+fn submit_in_time(
+    broker: &Broker,
+    appends: Vec<Append>,
+    deadline: Option<Instant>,
+) -> Option<PendingReply> {
+    let is_late = deadline.is_some_and(|deadline| deadline <= broker.shard.instant());
+    (!is_late && !appends.is_empty()).then(|| broker.shard.submit(Request::Produce(appends)))
 }
 
 impl Submitted {
     /// Waits until the marker is on all in-sync replicas.
     async fn result(self, broker: &Broker, deadline: Option<Instant>) -> WritableTxnMarkerResult {
         let Submitted { mut result, places, pending } = self;
-        let reply = match deadline {
-            Some(deadline) => broker.shard.until(deadline, pending).await,
-            None => Some(pending.await),
-        };
-        if let Some(Reply::Produce(appended)) = reply {
-            for ((topic, partition), appended) in places.into_iter().zip(appended) {
+        for (places, pending) in places.chunks(AT_ONCE).zip(pending) {
+            let reply = match deadline {
+                Some(deadline) => broker.shard.until(deadline, pending).await,
+                None => Some(pending.await),
+            };
+            let Some(Reply::Produce(appended)) = reply else { continue };
+            for (&(topic, partition), appended) in places.iter().zip(appended) {
                 broker.shard.yield_if_needed().await;
                 let error = appended.err().map(|error| translate::append(&error).code);
                 result.topics[topic].partitions[partition].error_code =
