@@ -19,6 +19,9 @@ pub fn keep_freed_memory() {
         (libc::M_TRIM_THRESHOLD, libc::c_int::MAX),
         (libc::M_MMAP_THRESHOLD, OWN_MAPPING),
         (libc::M_TOP_PAD, GROWTH),
+        // No fast bins: one allocation merges all their blocks, which stalls a shard after a wide
+        // request.
+        (libc::M_MXFAST, 0),
     ] {
         // SAFETY: sets a number that the allocator reads under its own lock. A refusal leaves it
         // as it was.
