@@ -47,7 +47,7 @@ from . import (
 from .launch import ARRANGEMENTS, NO_REBALANCE, Arrangement, Cluster, install
 from .migration import drill
 from .nodes import JARS, NEWEST_KAFKA, CorelogNode, kill_all
-from .stage import Options, Stage
+from .stage import SETTINGS, Options, Stage
 
 # The short form: faults and scenarios of each arrangement. Scenarios joined by + share one check.
 QUICK = {
@@ -64,6 +64,9 @@ QUICK_SECURE = "combined"
 QUICK_POWER_CUTS = 3
 # Every node syncs and replays each NoOp record, which Kafka writes twice a second.
 FEW_NO_OPS = {"metadata.max.idle.interval.ms": 10_000}
+# A Java broker finds a new controller after three of these timeouts. The tests' session is 4/9 of
+# Kafka's default, and so is this value.
+JAVA_DISCOVERY = {"controller.quorum.request.timeout.ms": 900}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -158,6 +161,7 @@ def run_faults(report: Report, options: Options, chosen: argparse.Namespace) -> 
                  if fault in (chosen.fault or [fault]) and target in (chosen.target or [target])]
         order = random.Random(f"{options.seed} {number} {name}").sample(pairs, len(pairs))
         with Stage(report, options, f"round-{number}/{name}", **ARRANGEMENTS[name],
+                   settings=SETTINGS | (JAVA_DISCOVERY if name == "java-under-corelog" else {}),
                    controller_settings={} if name in quorum.ARRANGED else FEW_NO_OPS,
                    security="SSL" if chosen.secure else None) as stage:
             if chosen.secure:
