@@ -103,7 +103,7 @@ pub struct ShareMetadata {
     /// The client's address, in Java's notation.
     pub client_host: Arc<str>,
     /// The subscribed topics.
-    pub topics: BTreeSet<Arc<str>>,
+    pub topics: Arc<BTreeSet<Arc<str>>>,
 }
 
 impl Value for ShareMetadata {
@@ -120,7 +120,7 @@ impl Value for ShareMetadata {
             rack: value.nullable_string()?.map(Arc::from),
             client_id: value.string()?.into(),
             client_host: value.string()?.into(),
-            topics: names(value)?,
+            topics: Arc::new(names(value)?),
         };
         value.no_tagged()?;
         Ok(metadata)

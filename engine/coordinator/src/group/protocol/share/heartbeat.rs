@@ -1,5 +1,7 @@
 //! How members of a share group join, stay and leave.
 
+use std::sync::Arc;
+
 use crate::group::history::{Cause, Client, Who};
 use crate::group::name::{Epoch, MemberId};
 use crate::group::protocol::Turn;
@@ -147,16 +149,16 @@ fn who(id: &MemberId, metadata: &ShareMetadata, software: &str) -> Who {
 /// The member's metadata after a heartbeat, if they differ from the known ones.
 fn changed_metadata(known: Option<&ShareMetadata>, beat: &ShareHeartbeat) -> Option<ShareMetadata> {
     let rack = beat.rack.as_ref().or_else(|| known?.rack.as_ref());
-    let topics = beat.topics.as_ref().or_else(|| Some(&known?.topics));
+    let topics = || beat.topics.clone().map(Arc::new).or_else(|| Some(known?.topics.clone()));
     let is_same = |known: &ShareMetadata| {
         (&known.client_id, &known.client_host) == (&beat.client_id, &beat.client_host)
             && known.rack.as_ref() == rack
-            && beat.topics.as_ref().is_none_or(|topics| *topics == known.topics)
+            && beat.topics.as_ref().is_none_or(|topics| *topics == *known.topics)
     };
     (!known.is_some_and(is_same)).then(|| ShareMetadata {
         rack: rack.cloned(),
         client_id: beat.client_id.clone(),
         client_host: beat.client_host.clone(),
-        topics: topics.cloned().unwrap_or_default(),
+        topics: topics().unwrap_or_default(),
     })
 }

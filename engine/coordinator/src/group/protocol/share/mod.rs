@@ -37,6 +37,9 @@ const RESUME_MS: i32 = 1_000;
 /// persister's deadline, and a margin.
 const LATE_DELETES_MS: u64 = 15_000;
 
+/// A search for one topic's subscribers takes as long as merging so many topics in order.
+const SEARCH_COST: usize = 4;
+
 #[derive(Clone, Debug, Default)]
 struct Member {
     metadata: ShareMetadata,
@@ -123,16 +126,34 @@ impl ShareGroup {
     }
 
     fn count_subscriber(&mut self, before: &BTreeSet<Arc<str>>, after: &BTreeSet<Arc<str>>) {
-        for name in after.difference(before) {
-            *self.subscribers.entry(name.clone()).or_default() += 1;
+        if before == after {
+            return;
         }
-        for name in before.difference(after) {
-            let count = self.subscribers.get_mut(name).expect("the subscriber is counted");
-            *count -= 1;
-            if *count == 0 {
-                self.subscribers.remove(name);
+        let mut added = after.difference(before).peekable();
+        let mut removed = before.difference(after).peekable();
+        if (before.len() + after.len()) * SEARCH_COST < self.subscribers.len() {
+            added.for_each(|name| *self.subscribers.entry(name.clone()).or_default() += 1);
+            for name in removed {
+                let count = self.subscribers.get_mut(name).expect("the subscriber is counted");
+                *count -= 1;
+                if *count == 0 {
+                    self.subscribers.remove(name);
+                }
             }
+            return;
         }
+        let mut merged = Vec::with_capacity(self.subscribers.len() + after.len());
+        for (name, mut count) in std::mem::take(&mut self.subscribers) {
+            while let Some(new) = added.next_if(|new| **new < name) {
+                merged.push((new.clone(), 1));
+            }
+            count += usize::from(added.next_if(|new| **new == name).is_some());
+            count -= usize::from(removed.next_if(|old| **old == name).is_some());
+            merged.extend((count > 0).then_some((name, count)));
+        }
+        assert!(removed.next().is_none(), "the subscriber is counted");
+        merged.extend(added.map(|new| (new.clone(), 1)));
+        self.subscribers = merged.into_iter().collect();
     }
 
     /// Applies a record that undoes one that could not be written.
@@ -254,7 +275,7 @@ impl ShareGroup {
         assert!(self.target_epoch.epoch <= self.epoch.epoch, "{self:?}");
         assert!(self.targets.keys().all(|id| self.members.contains_key(id)), "{self:?}");
         let mut subscribers = BTreeMap::new();
-        for name in self.members.values().flat_map(|member| &member.metadata.topics) {
+        for name in self.members.values().flat_map(|member| member.metadata.topics.iter()) {
             *subscribers.entry(name.clone()).or_default() += 1;
         }
         assert_eq!(subscribers, self.subscribers);

@@ -19,6 +19,10 @@ use crate::share::settings::ShareGroupConfig;
 impl ShareGroup {
     /// The subscribed topics that exist, by name.
     pub(super) fn subscribed<'a>(&self, image: &'a Image) -> Vec<&'a Arc<Topic>> {
+        if image.topic_count() < self.subscribers.len() {
+            let is_subscribed = |topic: &&Arc<Topic>| self.subscribers.contains_key(&topic.name);
+            return image.topics().filter(is_subscribed).collect();
+        }
         self.subscribers.keys().filter_map(|name| image.topic(name)).collect()
     }
 
