@@ -98,15 +98,13 @@ async fn delete(call: &Call, topics: Vec<TopicRef>) -> Vec<DeletableTopicResult>
         Reply::Metadata(Ok(Outcome::Deleted(results))) => {
             shard.free(topics).await;
             let access = call.access();
-            for deleted in &results {
-                shard.yield_if_needed().await;
+            let finish = |deleted: DeleteResult| {
                 if let (Some(name), Ok(())) = (&deleted.name, &deleted.result) {
                     access.audit_change(format_args!("deleted topic {name}"));
                 }
-            }
-            // Texts in the shard's heap would be freed all at once with the response, and the
-            // shard's next large allocation would take milliseconds to merge their blocks.
-            shard.offload(move || results.into_iter().map(answer).collect::<Vec<_>>()).await
+                answer(deleted)
+            };
+            shard.map(results, finish).await
         }
         Reply::Metadata(Err(error)) => {
             let error = translate::metadata(&error);
