@@ -114,6 +114,8 @@ def parse_arguments() -> argparse.Namespace:
     schemas.add_argument("--rounds", type=int, default=1)
     churning = test("churn", "new topics, groups and connections, which must leak nothing", 3)
     churning.add_argument("--minutes", type=float, default=60)
+    churning.add_argument("--round-seconds", type=float, default=1.5,
+                          help="the least time of a round (default: 1.5)")
     test("manual", "the commands of the README and the guides, and all links", 3)
     test("quick", "a selection of the tests above", 1)
     migration = test("migration", "the drill: from Apache Kafka to Corelog alone, and back", 3)
@@ -256,7 +258,7 @@ def main() -> int:
     selftest.run(report)
     run = {"faults": run_faults, "scenarios": run_scenarios, "power": run_power,
            "registry": lambda *_: registry.run(report, options, chosen.rounds),
-           "churn": lambda *_: churn.run(report, options, chosen.minutes),
+           "churn": lambda *_: churn.run(report, options, chosen.minutes, chosen.round_seconds),
            "manual": lambda *_: manual.run(report, options),
            "quick": run_quick, "migration": lambda *_: drill.run(report, options, chosen.kafka),
            "upgrade": lambda *_: upgrading.run(report, options)}[chosen.command]

@@ -25,7 +25,6 @@ from .stage import Options, Stage
 
 LASTING = "lasting"
 PARTITIONS, RECORDS, CONNECTIONS = 3, 12, 10
-ROUND_S = 1.5
 PERIODS = 12
 SET, DELETE = 0, 1
 GROUP_ID_NOT_FOUND = 69
@@ -210,14 +209,14 @@ def read_all(group: str, topic: str, poll: Callable[[], list[Any]]) -> None:
     until(attempt, pause_s=0)
 
 
-def level_off(stage: Stage, minutes: float) -> None:
+def level_off(stage: Stage, minutes: float, round_s: float) -> None:
     churn, nodes = Churn(stage.admin), stage.admin.running()
     periods: dict[Node, list[Sample]] = {node: [] for node in nodes}
     began = time.monotonic()
     for period in range(1, PERIODS + 1):
         minute, taken = minutes * period / PERIODS, []
         while not taken or time.monotonic() < began + 60 * minute:
-            due = time.monotonic() + ROUND_S
+            due = time.monotonic() + round_s
             churn.play_round()
             time.sleep(max(0, due - time.monotonic()))
             taken.append([sample(node) for node in nodes])
@@ -229,10 +228,10 @@ def level_off(stage: Stage, minutes: float) -> None:
     assert not found, "; ".join(found)
 
 
-def run(report: Report, options: Options, minutes: float) -> None:
+def run(report: Report, options: Options, minutes: float, round_s: float) -> None:
     def play(name: str, make: type[Cluster]) -> None:
         with Stage(report, options, f"churn/{name}", is_loaded=False, is_isolated=False, make=make,
                    settings=SETTINGS, **ARRANGEMENTS["combined"]) as stage:
-            stage.test("levels-off", lambda _: level_off(stage, minutes), is_checked=False)
+            stage.test("levels-off", lambda _: level_off(stage, minutes, round_s), is_checked=False)
 
     side_by_side([lambda: play("single-node", SingleNode), lambda: play("cluster", Cluster)])
