@@ -1,5 +1,6 @@
 """Reads the batches of one replica with Fetch requests, as a consumer in its rack would."""
 
+import functools
 import struct
 import zlib
 from collections.abc import Iterator
@@ -37,7 +38,8 @@ def read(node: Node, partition: Partition, end: int) -> Replica:
             require(response.responses, f"{node} responds with error {response.error_code}")
             result = response.responses[0].partitions[0]
             is_numbered = not partition.topic.startswith("__")
-            batches = list(parse(bytes(result.records or b""), is_numbered))
+            data = bytes(result.records or b"")
+            batches = parser_at(data[:HEADER.size], is_numbered).batches(data)
             require(batches, (
                 f"{node} serves {partition} up to offset {offset} of {end}: error "
                 f"{result.error_code}, high watermark {result.high_watermark}, last stable offset "
@@ -49,6 +51,30 @@ def read(node: Node, partition: Partition, end: int) -> Replica:
 
     until(read_on)
     return replica
+
+
+class Parser:
+    """Every check reads each replica from its start. Only bytes that are new need parsing."""
+
+    def __init__(self, is_numbered: bool) -> None:
+        self.is_numbered = is_numbered
+        self.known: tuple[bytes, list[Batch]] = (b"", [])
+
+    def batches(self, data: bytes) -> list[Batch]:
+        prefix, batches = self.known
+        if not data.startswith(prefix):
+            prefix, batches = b"", []
+        at, new = len(prefix), list(parse(data[len(prefix):], self.is_numbered))
+        for _ in new:
+            at += LENGTH_END + HEADER.unpack_from(data, at)[1]
+        batches = batches + new
+        self.known = (data[:at], batches)
+        return batches
+
+
+@functools.lru_cache(maxsize=64)
+def parser_at(_first_header: bytes, is_numbered: bool) -> Parser:
+    return Parser(is_numbered)
 
 
 def parse(data: bytes, is_numbered: bool) -> Iterator[Batch]:
