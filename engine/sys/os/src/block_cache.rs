@@ -4,10 +4,12 @@
 //! and only the environment of a process can change that. Each further block takes the arena's
 //! lock, and is merged with its neighbours and split off again.
 
-use std::alloc::{GlobalAlloc, Layout, System};
+use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 use std::marker::PhantomData;
 use std::ptr;
+
+use crate::padded::{Padded, relocate};
 
 /// Sizes are rounded up to 24, 40, 56 and so on, as glibc does itself.
 const SMALLEST: usize = 24;
@@ -68,7 +70,7 @@ impl FreeLists {
     }
 
     /// # Safety
-    /// The caller gives up `block`, which `System` has allocated with the layout of `class`.
+    /// The caller gives up `block`, which `Padded` has allocated with the layout of `class`.
     #[inline]
     unsafe fn push(&self, class: usize, block: *mut u8) {
         if self.bytes.get() + weight(class) > MAX_BYTES {
@@ -84,7 +86,7 @@ impl FreeLists {
         for class in 0..CLASSES {
             while let Some(block) = self.pop(class) {
                 // SAFETY: see `push`.
-                unsafe { System.dealloc(block, layout_of(class)) }
+                unsafe { Padded.dealloc(block, layout_of(class)) }
             }
         }
     }
@@ -115,37 +117,30 @@ impl Drop for BlockCache {
 /// The system allocator behind the threads' caches.
 pub(crate) struct Cached;
 
-// SAFETY: every block comes from `System` with the rounded layout, which is no smaller and no less
+// SAFETY: every block comes from `Padded` with the rounded layout, which is no smaller and no less
 // aligned than the caller's, and returns with it. A list holds only freed blocks of one layout.
 unsafe impl GlobalAlloc for Cached {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let cached = class_of(layout).and_then(|class| FREE.with(|free| free.pop(class)));
         // SAFETY: the size is not zero.
-        cached.unwrap_or_else(|| unsafe { System.alloc(rounded(layout)) })
+        cached.unwrap_or_else(|| unsafe { Padded.alloc(rounded(layout)) })
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         // SAFETY: the size is not zero.
-        unsafe { System.alloc_zeroed(rounded(layout)) }
+        unsafe { Padded.alloc_zeroed(rounded(layout)) }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         // SAFETY: the caller guarantees a valid size and a live block of `layout`. Without a class
-        // a layout is not rounded. A new block does not overlap a live one.
+        // a layout is not rounded.
         unsafe {
             let wanted = Layout::from_size_align_unchecked(size, layout.align());
             match (class_of(layout), class_of(wanted)) {
-                (None, None) => System.realloc(block, layout, size),
+                (None, None) => Padded.realloc(block, layout, size),
                 (from, to) if from == to => block,
-                _ => {
-                    let moved = self.alloc(wanted);
-                    if !moved.is_null() {
-                        moved.copy_from_nonoverlapping(block, size.min(layout.size()));
-                        self.dealloc(block, layout);
-                    }
-                    moved
-                }
+                _ => relocate(self, block, layout, size),
             }
         }
     }
@@ -156,7 +151,7 @@ unsafe impl GlobalAlloc for Cached {
         FREE.with(|free| unsafe {
             match class_of(layout) {
                 Some(class) if free.is_enabled.get() => free.push(class, block),
-                _ => System.dealloc(block, rounded(layout)),
+                _ => Padded.dealloc(block, rounded(layout)),
             }
         });
     }

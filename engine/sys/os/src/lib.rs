@@ -27,6 +27,7 @@ pub mod block_cache;
 pub mod cpu;
 pub mod memory;
 pub mod numa;
+mod padded;
 pub mod process;
 
 pub mod preflight;
