@@ -310,6 +310,29 @@ fn the_markers_of_one_producer_share_a_result() {
     }
 }
 
+#[test]
+fn each_partition_of_a_wide_marker_gets_its_own_result() {
+    let mut producer = Producer::start();
+    let mut mark = |producer_epoch, partition_indexes| {
+        let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes }];
+        let marker =
+            WritableTxnMarker { producer_id: 9, producer_epoch, topics, ..Default::default() };
+        let request = WriteTxnMarkersRequest { markers: vec![marker] };
+        let response = producer.connection.call(1, &request);
+        Vec::from_iter(response.markers[0].topics[0].partitions.iter().map(|one| one.error_code))
+    };
+    assert_eq!(mark(5, vec![0]), [ErrorCode::None]);
+    let pattern = [
+        (0, ErrorCode::InvalidProducerEpoch),
+        (1, ErrorCode::None),
+        (9, ErrorCode::UnknownTopicOrPartition),
+        (1, ErrorCode::None),
+    ];
+    // The appends are submitted in portions, each of which begins at another place in the pattern.
+    let (indexes, expected): (Vec<_>, Vec<_>) = pattern.repeat(700).into_iter().unzip();
+    assert_eq!(mark(4, indexes), expected);
+}
+
 /// The requests and the hang-up arrive together, as after a network partition.
 fn deliver_late(broker: &BrokerProcess, send_requests: impl FnOnce(&mut RawConnection)) {
     let mut abandoned = RawConnection::open(broker.address());
