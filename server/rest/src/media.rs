@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) const JSON: &str = "application/json";
 pub(crate) const V2: &str = "application/vnd.kafka.v2+json";
+pub(crate) const TEXT: &str = "text/plain";
 pub(crate) const EVENT_STREAM: &str = "text/event-stream";
 
 /// How a key or a value is embedded in JSON.

@@ -361,6 +361,7 @@ def check_bad_input(site):
         ("PUT /config/registry-bad", {"compatibility": "SOME"}, 42203),
         ("PUT /mode/registry-bad", {"mode": "FORWARD"}, 42204),
         ("PUT /mode/registry-bad", {}, 42204),
+        ("PUT /mode/registry-bad?force=maybe", {"mode": None}, 400),
         ("PUT /subjects", 405),
         ("GET /exporters", 404),
         ("POST /subjects/a/versions/1/tags", 404),

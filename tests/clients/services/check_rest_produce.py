@@ -168,6 +168,16 @@ def check_a_stream_answers_each_record_at_once(site):
     connection.close()
 
 
+def check_a_body_without_a_record_gets_no_line(site):
+    proxy = Proxy(site.plain)
+    path = f"{proxy.v3}/topics/{proxy.topic()}/records"
+    for body, lines, kind in [(b"\n", 0, "text/plain"), (b" \r\n\t", 0, "text/plain"),
+                              (b"\n{}\n", 1, "application/json"), (b"\f", 1, "application/json")]:
+        response = site.plain.rest.post(path, body)
+        found = (response.status, len(response.body.splitlines()), response.headers["Content-Type"])
+        expect(found, (200, lines, kind), body)
+
+
 def check_a_long_stream_keeps_its_order(site):
     proxy = Proxy(site.plain)
     topic, web = proxy.topic(), site.plain.rest

@@ -54,6 +54,11 @@ fn operation(route: &Route, schemas: &mut Schemas) -> Value {
                 page["content"][media::EVENT_STREAM] = json!({});
                 page
             }
+            "Receipt|Error" => {
+                let mut lines = reply("A line for each record", &usual, &schemas.of(kind));
+                lines["content"][media::TEXT] = json!({"example": ""});
+                lines
+            }
             _ => reply("OK", &usual, &schemas.of(kind)),
         };
         responses.insert(status.to_owned(), response);

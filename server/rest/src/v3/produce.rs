@@ -9,7 +9,7 @@
 
 use std::collections::HashSet;
 
-use axum::body::BodyDataStream;
+use axum::body::{Body, BodyDataStream};
 use axum::http::StatusCode;
 use bytes::Bytes;
 use corelog_http::service::{ApiError, Reservation, compute, reserve};
@@ -50,6 +50,11 @@ pub(crate) async fn stream(call: Call) -> Reply {
     let first = next(&mut chunks, false, Instant::now()).await?.ok_or_else(|| {
         ApiError::new(error::INVALID_PAYLOAD, "the request has no body; send a JSON object")
     })?;
+    let length = call.header("content-length").and_then(|text| text.parse().ok());
+    if length == Some(first.len()) && first.iter().all(|byte| b" \t\r\n".contains(byte)) {
+        // No record gives no line, and an empty body is not JSON.
+        return Ok(respond(StatusCode::OK, media::TEXT, Body::empty()));
+    }
     let (outlet, body) = Outlet::new(OUTPUT);
     tokio::spawn(async move {
         let (sender, receiver) = mpsc::unbounded_channel();
