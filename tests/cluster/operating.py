@@ -202,6 +202,7 @@ def records(stage: Stage) -> None:
     feeder = threading.Thread(target=feed)
     feeder.start()
     try:
+        until(lambda: require_output(stage, "consume stream -n 3", lines(range(3))))
         for _ in range(2):
             time.sleep(1)
             partition, = stage.admin.await_partitions("stream", lambda one: len(one.isr) == 3)
