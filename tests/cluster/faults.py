@@ -154,11 +154,11 @@ def partition(stage: Stage, node: Node) -> None:
     node.link.heal()
 
 
-def one_way(stage: Stage, node: Node, is_deaf: bool) -> None:
+def one_way(stage: Stage, node: Node, is_deaf: bool, share_of_packets: float = 0.5) -> None:
     """In one direction, the node loses either all packets or all connections of other servers."""
     if not isinstance(node.link, Link):
         raise node.link
-    others, of_packets = hosts(stage.cluster.nodes, node), stage.chance.random() < 0.5
+    others, of_packets = hosts(stage.cluster.nodes, node), stage.chance.random() < share_of_packets
     if of_packets:
         node.link.cut(others, *((ALL, None) if is_deaf else (None, ALL)))
     else:
@@ -183,6 +183,7 @@ def hosts(nodes: Iterable[Node], but: Node) -> list[str]:
 FAULTS: dict[str, Callable[[Stage, Node], None]] = {
     "kill": kill, "stop": stop, "pause": pause, "wipe": wipe, "full": full, "partition": partition,
     "deaf": functools.partial(one_way, is_deaf=True),
+    "unreachable": functools.partial(one_way, is_deaf=True, share_of_packets=0),
     "mute": functools.partial(one_way, is_deaf=False),
     "damage": damage, "kill-all": kill_all}
 # The findings that name a node which is down or cut off, as opposed to the effects on partitions.
@@ -194,7 +195,7 @@ EVERYWHERE = list(itertools.product(
     ("leader", "follower", "coordinator", "controller")))
 OF_OWN_CONTROLLERS = [
     *itertools.product(("deaf", "mute", "damage"), ("controller", "standby")),
-    ("wipe", "standby"), ("kill-all", "controller")]
+    ("wipe", "standby"), ("kill-all", "controller"), ("unreachable", "controller")]
 
 
 def applicable(arrangement: str) -> list[tuple[str, str]]:
@@ -210,7 +211,8 @@ def inflict(fault: str, target: str, stage: Stage) -> None:
     node = TARGETS[target](stage)
     stage.note(f"{fault}: {node}")
     assert stage.workload.reader is not None
-    stage.workload.reader.may_read_stale = fault in ("pause", "partition", "deaf", "mute")
+    stage.workload.reader.may_read_stale = fault in (
+        "pause", "partition", "deaf", "unreachable", "mute")
     is_full = fault == "full" and isinstance(node, CorelogBroker)
     stage.watch.causes = frozenset({"disk_full"}) if is_full else ABSENT
     FAULTS[fault](stage, node)

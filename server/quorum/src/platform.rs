@@ -31,6 +31,12 @@ pub trait Platform: Send + Sync + 'static {
     /// Resolves a controller's address and connects to it. The caller sets the time limit.
     fn connect(&self, address: &Address) -> Boxed<Result<Box<dyn Connection>, NetworkError>>;
 
+    /// If a new connection needs its peer to connect back: the interval of requests that keeps a
+    /// dropped connection open for the next caller.
+    fn keep_alive_ms(&self) -> Option<u64> {
+        None
+    }
+
     /// Finds out whether a broker's port is open, without sending anything.
     fn probe(&self, address: &Address) -> Boxed<Result<(), NetworkError>> {
         let connection = self.connect(address);

@@ -34,6 +34,9 @@ const PER_ADDRESS: usize = 8;
 /// The time for which an idle connection is kept, and one whose response nobody awaits.
 const IDLE: Duration = Duration::from_secs(if cfg!(test) { 60 } else { 2 });
 
+/// Requests at this interval keep a connection from being idle for [`IDLE`].
+pub(super) const KEEP_ALIVE_MS: u64 = IDLE.as_secs() * 1000 / 4;
+
 /// The time for which a login or a challenge is taken over before another begins beside it.
 const PATIENCE: Duration = Duration::from_secs(if cfg!(test) { 60 } else { 2 });
 

@@ -8,7 +8,7 @@ use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
 use tokio::runtime::Handle;
 
-use super::outbound::Connector;
+use super::outbound::{Connector, KEEP_ALIVE_MS};
 use super::random::random;
 use crate::error::QuorumError;
 use crate::platform::{Boxed, Connection, NetworkError, Platform, Thread, lock};
@@ -68,6 +68,10 @@ impl Platform for System {
         Box::pin(
             async move { Ok(Box::new(connector.connect(&address).await?) as Box<dyn Connection>) },
         )
+    }
+
+    fn keep_alive_ms(&self) -> Option<u64> {
+        self.connector.challenger.is_some().then_some(KEEP_ALIVE_MS)
     }
 
     fn probe(&self, address: &Address) -> Boxed<Result<(), NetworkError>> {

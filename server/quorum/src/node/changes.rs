@@ -312,9 +312,16 @@ pub(super) fn voter_ids<P: Platform>(shared: &Shared<P>) -> Vec<VoterId> {
     ids.unwrap_or_default()
 }
 
+pub(super) fn live_followers<P: Platform>(shared: &Shared<P>) -> Vec<NodeId> {
+    let voters = voter_ids(shared);
+    let live = shared.replication().into_iter().filter(|it| it.is_live).map(|it| it.id);
+    live.filter(|id| *id != shared.id() && voters.contains(&id.0)).collect()
+}
+
 /// Hands the leadership to the most advanced of these voters that has caught up and is able to
 /// lead. Returns whether there was one.
 pub(super) async fn transfer<P: Platform>(shared: &Shared<P>, candidates: &[VoterId]) -> bool {
+    let _spares = shared.spare_connections.read().await;
     let (Some(term), Some(raft)) = (shared.leading_term(), shared.raft.get()) else { return false };
     let (mut members, voters) = (shared.replication(), voter_ids(shared));
     members.retain(|it| it.id != shared.id() && it.is_live && it.has_committed);

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use openraft::AsyncRuntime;
 
-use super::changes::voter_ids;
+use super::changes::{live_followers, voter_ids};
 use super::shared::{Shared, millis};
 use crate::network::drops_large_requests;
 use crate::platform::Platform;
@@ -59,12 +59,6 @@ fn first_uncommitted<P: Platform>(shared: &Shared<P>) -> Option<(u64, u64)> {
     let (committed, last) = shared.metrics(|it| (it.local_committed, it.last_log_index))?;
     let next = committed.map_or(0, |id| id.index + 1);
     shared.leading_term().zip((next <= last?).then_some(next))
-}
-
-fn live_followers<P: Platform>(shared: &Shared<P>) -> Vec<NodeId> {
-    let voters = voter_ids(shared);
-    let live = shared.replication().into_iter().filter(|it| it.is_live).map(|it| it.id);
-    live.filter(|id| *id != shared.id() && voters.contains(&id.0)).collect()
 }
 
 /// Returns the voter if the probe is lost.

@@ -19,6 +19,7 @@ mod receive;
 mod rejoin;
 mod restart;
 mod shared;
+mod spare_connections;
 mod startup;
 mod survey;
 mod tasks;
@@ -91,6 +92,9 @@ impl<P: Platform> Node<P> {
         shared.spawn(survey::run(shared.clone()));
         shared.spawn(survey::report_rivals(shared.clone()));
         shared.spawn(large_packets::watch(shared.clone()));
+        if let Some(ms) = shared.platform.keep_alive_ms() {
+            shared.spawn(spare_connections::keep_alive(shared.clone(), ms));
+        }
         shared.spawn(moves::report(shared.clone()));
         shared.spawn(survey::resolve_new_voters(shared.clone()));
         shared.spawn(restart::refuse_clone(shared.clone()));

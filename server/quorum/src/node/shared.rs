@@ -139,6 +139,8 @@ pub(super) struct Shared<P: Platform> {
     pub(super) joining: tokio::sync::Mutex<()>,
     /// Held while the membership changes.
     pub(super) changing: Arc<tokio::sync::Mutex<()>>,
+    /// Transfers read, and the keep-alive writes: both need the idle connections to the followers.
+    pub(super) spare_connections: tokio::sync::RwLock<()>,
     /// Wakes the survey: the view has changed, or another controller has asked.
     pub(super) survey: Notify,
     /// A connection of the leader has ended.
@@ -168,6 +170,7 @@ impl<P: Platform> Shared<P> {
             raft: OnceLock::new(),
             joining: tokio::sync::Mutex::new(()),
             changing: Arc::default(),
+            spare_connections: tokio::sync::RwLock::default(),
             survey: Notify::new(),
             suspicion: Notify::new(),
             volatile: Mutex::default(),
