@@ -68,26 +68,39 @@ mod tests {
     use futures_lite::future::{block_on, poll_once};
     use std::pin::pin;
 
+    /// Longer than any test runs.
+    const DAY_MS: u64 = 86_400_000;
+
     #[test]
     fn waits_end_in_order_and_are_forgotten_when_dropped() {
         let timers = Rc::new(Timers::new(Clock::start()));
-        let (mut long, mut short) = (pin!(timers.sleep_ms(100_000)), Box::pin(timers.sleep_ms(1)));
+        let mut long = pin!(timers.sleep_ms(2 * DAY_MS));
+        let mut short = pin!(timers.sleep_ms(DAY_MS));
         assert!(timers.next().is_none(), "nobody has asked");
         assert!(block_on(poll_once(&mut long)).is_none());
         let until_long = timers.next();
         assert!(block_on(poll_once(&mut short)).is_none());
         let until_short = timers.next();
         assert!(until_short < until_long);
-        while timers.clock.instant() < until_short.expect("one waits") {
-            std::thread::yield_now();
-        }
         timers.wake(timers.clock.instant());
+        assert_eq!(timers.next(), until_short, "none is due");
+        timers.wake(until_short.expect("one waits"));
         assert_eq!(timers.next(), until_long);
-        assert!(block_on(poll_once(&mut short)).is_some());
-        let dropped = Box::pin(timers.sleep_ms(5));
-        let mut dropped = dropped;
+        let mut dropped = Box::pin(timers.sleep_ms(DAY_MS));
         assert!(block_on(poll_once(&mut dropped)).is_none());
+        assert!(timers.next() < until_long);
         drop(dropped);
         assert_eq!(timers.next(), until_long);
+    }
+
+    #[test]
+    fn a_wait_ends_when_the_clock_reaches_it() {
+        let timers = Rc::new(Timers::new(Clock::start()));
+        let wait = timers.sleep_ms(1);
+        let end = timers.clock.instant().plus_ms(1);
+        while timers.clock.instant() < end {
+            std::thread::yield_now();
+        }
+        assert!(block_on(poll_once(wait)).is_some());
     }
 }
