@@ -63,8 +63,13 @@ fn a_segment_that_vanishes_takes_its_partition_offline_and_no_other() {
         });
         assert_eq!(size(&written[0]), left, "nothing was written there");
         assert_eq!(client.append(spared, &batch(1, LEN)), Ok(0));
-        let rescued = fs::read_dir(dir.path().join("rescue")).expect("readable").count();
-        assert_eq!(rescued, 1, "what the segment did not take");
+        // The refusal does not wait for the file: the journal has the records until it is durable.
+        let rescued = || fs::read_dir(dir.path().join("rescue")).expect("readable");
+        eventually("a rescue file is complete", || {
+            let mut paths = rescued().map(|entry| entry.expect("readable").path());
+            paths.any(|path| path.extension().is_some_and(|extension| extension == "rescue"))
+        });
+        assert_eq!(rescued().count(), 1, "what the segment did not take");
         broker.stop();
 
         // What is lost is not passed over in silence by the next start either.
