@@ -8,7 +8,7 @@ import io
 
 from batches import batch
 from codec import read_varint
-from connection import until
+from connection import Connection, until
 from interview import cases
 
 from cases.configs import GROUP
@@ -162,9 +162,15 @@ def sessions(b):
     session.ask("replaced session keeps its locks", (0, 5, ACCEPT))
     session.ask("epoch repeated", ShareSessionEpoch=1)
     session = holding(b)
+    # When a group's last session disconnects, Kafka drops its share-partitions, and may load them
+    # again before the release is stored. Another member's session keeps them.
+    bystander = Connection(b.address)
+    response = bystander.send("ShareFetch", 2, **Session(b, session.group).request("ShareFetch"))
+    assert response["ErrorCode"] == 0 and not acquired(response), response
     b.disconnect()
     b.note("disconnect: released, described", released(b, session.group))
     session.ask("after a disconnect", (0, 1, ACCEPT))
+    bystander.disconnect()
 
 
 @cases("ShareFetch")
