@@ -109,10 +109,11 @@ class Broker:
         self.process.kill()
         self.process.wait()
         # With io_uring each shard's socket listens for some milliseconds more. One that closes
-        # resets a connection, while another may still accept the next.
+        # resets a connection, while another may still accept the next. A reset that follows a FIN
+        # fails `connect` with EPIPE.
         with contextlib.suppress(ConnectionRefusedError):
             while True:
-                with contextlib.suppress(ConnectionResetError):
+                with contextlib.suppress(ConnectionResetError, BrokenPipeError):
                     socket.create_connection(self.address).close()
 
     def crash(self):

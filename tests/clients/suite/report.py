@@ -6,6 +6,7 @@ import fnmatch
 import socket
 import threading
 import time
+import traceback
 
 from protocol import KafkaFailure, Unsupported
 
@@ -55,6 +56,9 @@ class Report:
             self.count("skipped", f"skipped {name}: {error}")
         except Exception as error:
             why = f"{type(error).__name__}: {' '.join(str(error).split())[:600]}"
+            if isinstance(error, OSError):  # its message does not say what was tried
+                frames = traceback.extract_tb(error.__traceback__)[1:]
+                why += " in " + " > ".join(f"{frame.name}:{frame.lineno}" for frame in frames)
             self.count("failed", f"FAILED {name}: {why}")
             self.need_broker()
         else:
