@@ -1,0 +1,26 @@
+"""The exception to Schemathesis's checks that its configuration cannot express."""
+
+import schemathesis
+from schemathesis.openapi.checks import AcceptedNegativeData
+
+
+@schemathesis.hook
+def filter_failure(context, failure, case, response):
+    """A null mode ignores `force`, since programs written against 0dccbc55 may send any value.
+
+    OpenAPI cannot make a parameter's type depend on the body, so the document says it in words.
+    """
+    is_ignored_force = (
+        isinstance(failure, AcceptedNegativeData)
+        and case.operation.label in ("PUT /mode", "PUT /mode/{subject}")
+        and response.status_code == 200
+        and isinstance(case.body, dict)
+        and case.body.get("mode", "") is None
+        and (case.query or {}).get("force", "") not in ("", "true", "false")
+        and invalid_parts(case) == ["query"]
+    )
+    return not is_ignored_force
+
+
+def invalid_parts(case):
+    return [part.value for part, made in case.meta.components.items() if made.mode.is_negative]
