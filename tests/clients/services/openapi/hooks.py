@@ -1,7 +1,7 @@
 """The exception to Schemathesis's checks that its configuration cannot express."""
 
 import schemathesis
-from schemathesis.openapi.checks import AcceptedNegativeData
+from schemathesis.core.failures import AcceptedNegativeData
 
 
 @schemathesis.hook
