@@ -109,6 +109,7 @@ def check_a_refused_letter_is_named_and_passed(site):
     refused = redrive(node, name, sent=2, refused=3)
     expect(refused, ["0:0", "0:2-3"], "the refused letters")
     redrive(node, name)
+    redrive(node, name, "--letters", ",".join(refused), refused=3)
     node.cli("config", "set", "topic", name, f"{VALUES}=false")
     redrive(node, name, "--letters", ",".join(refused), sent=3)
     redrive(node, name)
@@ -395,7 +396,7 @@ def check_two_interrupted_partitions_send_their_common_job_once(site):
 
 
 @contextlib.contextmanager
-def interrupted(site, name, api, number):
+def interrupted(site, name, api, number, *flags):
     """A redrive of four batches whose request is held back. In the end each job is back once."""
     node, relay = relayed(site)
     queue(node, name, *dead_letters(node, name), partitions=2)
@@ -404,25 +405,32 @@ def interrupted(site, name, api, number):
         fill(node, name, jobs[partition::2], "--partition", str(partition))
     reject(node, name, 8)
     node.cli("config", "set", "topic", name, "max.message.bytes=1000")
+    if "--letters" in flags:
+        node.cli("group", "reset", f"{name}.redrive", "--topic", f"dlq.{name}", "--to", "8")
     relay.hold(api, number)
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
-    with subprocess.Popen(node.command("group", "redrive", name), text=True, **pipes) as process:
+    command = node.command("group", "redrive", name, *flags)
+    with subprocess.Popen(command, text=True, **pipes) as process:
         try:
             yield node, process, relay.await_held()
         finally:
             process.kill()
-    redrive(node, name)
+    redrive(node, name, *flags)
     expect(sorted(map(int, values(node, name, 0))), sorted([*range(8)] * 2), f"the jobs of {name}")
 
 
+# The first and the fourth produce are refused as too large. The last commit is the seventh.
+KILLS = (
+    (PRODUCE, 3, False, 4),
+    (PRODUCE, 3, True, 6),
+    (OFFSET_COMMIT, 5, False, 4),
+    (OFFSET_COMMIT, 7, True, 0),
+    (OFFSET_COMMIT, 7, False, 0),
+)
+
+
 def check_a_killed_redrive_repeats_nothing(site):
-    # The first and the fourth produce are refused as too large. The last commit is the seventh.
-    for api, number, is_late, sent in (
-        (PRODUCE, 3, False, 4),
-        (PRODUCE, 3, True, 6),
-        (OFFSET_COMMIT, 5, False, 4),
-        (OFFSET_COMMIT, 7, True, 0),
-    ):
+    for api, number, is_late, sent in KILLS:
         name = f"killed-{api}-{number}-{is_late}"
         with interrupted(site, name, api, number) as (node, process, deliver):
             process.kill()
@@ -431,6 +439,23 @@ def check_a_killed_redrive_repeats_nothing(site):
             redrive(node, name, "--dry-run", sent=sent)
             redrive(node, name, sent=sent)
             deliver()
+
+
+def check_a_killed_redrive_of_named_letters_repeats_nothing(site):
+    flags = ("--letters", "0:3-7,0:0-2")
+    for api, number, is_late, sent in KILLS:
+        name = f"named-{api}-{number}-{is_late}"
+        with interrupted(site, name, api, number, *flags) as (node, process, deliver):
+            process.kill()
+            if not is_late:
+                deliver()
+            # A plain redrive commits in between, and neither loses the other's progress.
+            write(node, f"dlq.{name}", letters(node, name, 1))
+            redrive(node, name, duplicate=1)
+            redrive(node, name, *flags, "--dry-run", sent=sent)
+            redrive(node, name, *flags, sent=sent)
+            deliver()
+            redrive(node, name)
 
 
 def check_a_second_redrive_fences_the_first(site):

@@ -12,6 +12,7 @@ use corelog_core::record::{BatchHeader, Record};
 use serde::{Deserialize, Serialize};
 
 use super::content::Content;
+use super::report::LetterRange;
 use crate::client::{Cluster, Topic};
 use crate::consume::{self, Print, schema_header as last_header};
 use crate::failure::Failure;
@@ -107,6 +108,8 @@ pub(super) struct Chunk {
 pub(super) struct Letters<'a> {
     pub(super) group: &'a str,
     pub(super) topic: &'a Topic,
+    /// Unless this is empty, other letters are ignored.
+    pub(super) only: &'a [LetterRange],
 }
 
 impl Letters<'_> {
@@ -116,8 +119,14 @@ impl Letters<'_> {
         cluster: &mut Cluster,
         partition: i32,
         offsets: Range<i64>,
-        take: impl FnMut(Letter) -> bool,
+        mut take: impl FnMut(Letter) -> bool,
     ) -> Result<Option<i32>, Failure> {
+        let is_wanted = |at: i64| {
+            let has =
+                |it: &LetterRange| it.partition == partition && (it.first..=it.last).contains(&at);
+            self.only.is_empty() || self.only.iter().any(has)
+        };
+        let take = |letter: Letter| !is_wanted(letter.key.letter) || take(letter);
         let mut scan = Scan { group: self.group, take, goes_on: true, epoch: None };
         consume::read_range(cluster, self.topic, partition, offsets, &mut scan)?;
         Ok(scan.epoch)

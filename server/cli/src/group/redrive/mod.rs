@@ -12,6 +12,7 @@ mod pass;
 mod position;
 mod report;
 mod resend;
+mod selection;
 mod source;
 mod verdict;
 
@@ -25,6 +26,7 @@ use crate::client::{ClientArguments, Cluster, Topic, connect};
 use crate::embedded;
 use crate::failure::Failure;
 use crate::output::{counted, print};
+use crate::progress;
 use bookmark::Bookmark;
 use history::History;
 use letters::Letters;
@@ -32,6 +34,7 @@ use pass::Pass;
 use position::Position;
 use report::{LetterRange, Report};
 use resend::Resender;
+use selection::Selection;
 use source::Source;
 
 #[derive(Debug, Args)]
@@ -64,6 +67,8 @@ struct Redrive<'a> {
     /// topic can name others.
     sources: &'a [Topic],
     bookmark: Bookmark<'a>,
+    /// `None` without `--letters`.
+    selection: Option<Selection<'a>>,
     history: History,
     /// `None` in a dry run.
     resender: Option<Resender>,
@@ -106,16 +111,17 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
     let mut redrive = Redrive {
         has_copies: dead_letters::may_have_copies(&mut cluster, group, &from)?,
         cluster,
-        letters: Letters { group, topic: &dead },
+        letters: Letters { group, topic: &dead, only: &arguments.letters },
         sources: &sources,
         bookmark: Bookmark::new(group, &dead),
+        selection: Selection::new(&arguments.letters, arguments.trust),
         history: History::default(),
         resender,
         trusts: arguments.trust,
         left: arguments.count.unwrap_or(u64::MAX),
         report: Report::new(group.clone(), from, *dry_run),
     };
-    let result = redrive.run(&arguments.letters);
+    let result = redrive.run();
     redrive.bookmark.leave(&mut redrive.cluster);
     result?;
     print(client.output, &redrive.report)?;
@@ -132,11 +138,15 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
 }
 
 impl Redrive<'_> {
-    fn run(&mut self, chosen: &[LetterRange]) -> Result<(), Failure> {
+    fn run(&mut self) -> Result<(), Failure> {
         let mut spans = self.spans()?;
-        if !chosen.is_empty() {
-            spans = chosen.iter().map(|range| passed(&spans, *range)).collect::<Result<_, _>>()?;
-        } else if self.left == 0 || spans.iter().all(|it| it.position.offset >= it.offsets.end) {
+        if self.selection.as_ref().is_some_and(Selection::is_resumed) {
+            progress::note(format_args!(
+                "continuing an earlier run with the same --letters; to retry letters that it \
+                 skipped, name only those"
+            ));
+        }
+        if self.left == 0 || spans.iter().all(|it| it.position.offset >= it.offsets.end) {
             return Ok(());
         } else if self.resender.is_some() {
             self.bookmark.join(&mut self.cluster)?;
@@ -154,20 +164,42 @@ impl Redrive<'_> {
         })
     }
 
-    /// All partitions of the dead-letter topic.
+    /// The partitions that this redrive reads.
     fn spans(&mut self) -> Result<Vec<Span>, Failure> {
+        let all = self.all_spans()?;
+        let Some(selection) = &mut self.selection else { return Ok(all) };
+        let mut spans = selection.narrow(all)?;
+        for Span { partition, offsets, position } in &mut spans {
+            self.forget_lost(*partition, offsets, position)?;
+        }
+        Ok(spans)
+    }
+
+    /// Moves a position back to where the dead-letter topic has lost its end, if it has.
+    fn forget_lost(
+        &mut self,
+        partition: i32,
+        offsets: &Range<i64>,
+        position: &mut Position,
+    ) -> Result<(), Failure> {
+        let log = Source { topic: self.letters.topic, partition, log: offsets.clone() };
+        if let Some(epoch) = position.epoch
+            && let Some(lost) = log.divergence(&mut self.cluster, epoch, position.read_end())?
+        {
+            position.truncate(lost);
+            self.report.note_loss(partition, lost);
+        }
+        Ok(())
+    }
+
+    /// All partitions of the dead-letter topic.
+    fn all_spans(&mut self) -> Result<Vec<Span>, Failure> {
         let (committed, topic) = (self.bookmark.load(&mut self.cluster)?, self.letters.topic);
         let partitions = Vec::from_iter(topic.partitions.iter().map(|one| one.index));
         let logs = dead_letters::extents(&mut self.cluster, topic, &partitions)?;
         let spans = logs.into_iter().map(|(partition, offsets)| {
             let mut position = Position::load(committed.get(&partition), &offsets);
-            let log = Source { topic, partition, log: offsets.clone() };
-            if let Some(epoch) = position.epoch
-                && let Some(lost) = log.divergence(&mut self.cluster, epoch, position.read_end())?
-            {
-                position.truncate(lost);
-                self.report.note_loss(partition, lost);
-            }
+            self.forget_lost(partition, &offsets, &mut position)?;
             if position.offset <= offsets.end {
                 return Ok(Span { partition, offsets, position });
             }
@@ -199,20 +231,5 @@ impl Redrive<'_> {
             })?;
         }
         Ok(())
-    }
-}
-
-/// The span of `--letters`. A letter that still waits would be sent again by the next redrive.
-fn passed(spans: &[Span], range: LetterRange) -> Result<Span, Failure> {
-    let LetterRange { partition, first, last } = range;
-    let has_passed = |span: &Span| {
-        span.partition == partition && span.offsets.start <= first && last < span.position.offset
-    };
-    match spans.iter().any(has_passed) {
-        true => Ok(Span { partition, offsets: first..last + 1, position: Position::at(first) }),
-        false => Err(Failure::Declined(format!(
-            "letters {range} are not all in the dead-letter topic and passed; a redrive without \
-             --letters sends those that wait"
-        ))),
     }
 }

@@ -32,6 +32,7 @@ impl<'a, 'b> Pass<'a, 'b> {
         if let Some(batch) = self.position.batch.clone()
             && self.is_written(&batch)?
         {
+            self.position.has_sent = true;
             self.position.pass(&batch.last);
         }
         let Redrive { cluster, letters, history, .. } = &mut *self.redrive;
@@ -75,8 +76,12 @@ impl<'a, 'b> Pass<'a, 'b> {
 
     /// No commit passes a skipped letter before that is named.
     fn commit(&mut self) -> Result<(), Failure> {
-        let Redrive { cluster, bookmark, report, .. } = &mut *self.redrive;
+        let Redrive { cluster, bookmark, report, selection, .. } = &mut *self.redrive;
         report.name_skipped();
+        if let Some(selection) = selection {
+            let position = selection.wrap(self.partition, &self.position);
+            return bookmark.commit(cluster, self.partition, &position);
+        }
         if self.position.has_overflowed && !self.has_warned && bookmark.is_member() {
             self.has_warned = true;
             report.warn_of_overflow(self.partition);
@@ -211,6 +216,7 @@ impl<'a, 'b> Pass<'a, 'b> {
     }
 
     fn count_sent(&mut self, to: &Source<'_>, count: usize) {
+        self.position.has_sent = true;
         self.redrive.left = self.redrive.left.saturating_sub(count as u64);
         self.redrive.report.note_sent(&to.topic.name, count);
     }

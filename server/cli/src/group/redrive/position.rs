@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::letters::Key;
 
-/// Ranges of unsent letters. With these, the metadata stay far below Kafka's limit of 4 KiB.
+/// Ranges of unsent letters. With these, a position and its [`Selected`] fit Kafka's 4 KiB.
 pub(super) const UNSENT_RANGES: usize = 32;
 
 /// The metadata are JSON, or empty if the offset says everything.
@@ -32,6 +32,20 @@ pub(super) struct Position {
     pub(super) has_overflowed: bool,
     /// Whether such ranges were truncated, so that one may end with a letter that was sent.
     is_truncated: bool,
+    /// Whether any batch is known to be written.
+    pub(super) has_sent: bool,
+    /// The progress of the partition's last `--letters`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) selected: Option<Box<Selected>>,
+}
+
+/// A position among selected letters. It outlives its run, as a kill may follow the last commit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Selected {
+    pub(super) digest: u64,
+    /// The offset of `position`, whose JSON has none.
+    pub(super) offset: i64,
+    pub(super) position: Position,
 }
 
 /// What the position shows of a passed letter.
@@ -72,15 +86,19 @@ impl Position {
         let Some((offset, metadata)) = committed else {
             return Position::at(log.start);
         };
-        let mut position: Position = serde_json::from_str(metadata).unwrap_or_default();
-        position.offset = log.start.max(*offset);
-        position.unsent.retain(|(_, last)| *last >= log.start);
-        position.has_overflowed &= !position.unsent.is_empty();
-        position.is_truncated &= position.has_overflowed;
-        if position.chunk_end.is_none_or(|end| end <= position.offset) {
-            position.advance(position.offset);
+        serde_json::from_str::<Position>(metadata).unwrap_or_default().resume(*offset, log)
+    }
+
+    /// Gives a stored position its offset, and forgets the letters before the log's start.
+    pub(super) fn resume(mut self, offset: i64, log: &Range<i64>) -> Position {
+        self.offset = log.start.max(offset);
+        self.unsent.retain(|(_, last)| *last >= log.start);
+        self.has_overflowed &= !self.unsent.is_empty();
+        self.is_truncated &= self.has_overflowed;
+        if self.chunk_end.is_none_or(|end| end <= self.offset) {
+            self.advance(self.offset);
         }
-        position
+        self
     }
 
     pub(super) fn metadata(&self) -> String {
