@@ -12,7 +12,7 @@ use corelog_core::record::{BatchHeader, Record};
 use serde::{Deserialize, Serialize};
 
 use super::content::Content;
-use super::report::LetterRange;
+use super::range::LetterRange;
 use crate::client::{Cluster, Topic};
 use crate::consume::{self, Print, schema_header as last_header};
 use crate::failure::Failure;
