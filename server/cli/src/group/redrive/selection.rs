@@ -71,10 +71,11 @@ impl<'a> Selection<'a> {
     /// A letter that still waits would be sent again by the next plain redrive.
     fn check_passed(&self, spans: &[Span], range: LetterRange) -> Result<(), Failure> {
         let has_passed = |span: &Span| {
+            // Retention must not keep an interrupted run from its remaining letters.
+            let is_resumed = self.earlier(span.partition, &span.position).is_some();
             span.partition == range.partition
                 && range.last < span.position.offset
-                // Retention must not keep an interrupted run from its remaining letters.
-                && (span.offsets.start <= range.first || self.earlier(span.partition, &span.position).is_some())
+                && (span.offsets.start <= range.first || is_resumed)
         };
         match spans.iter().any(has_passed) {
             true => Ok(()),
