@@ -35,6 +35,7 @@ from . import (
     reclaiming,
     registry,
     remedies,
+    repair_remedies,
     replica_remedies,
     reserve,
     scale,
@@ -199,6 +200,7 @@ def run_scenarios(report: Report, options: Options, chosen: argparse.Namespace) 
         outages.run(report, options)
         remedies.run(report, options)
         replica_remedies.run(report, options)
+        repair_remedies.run(report, options)
         slow_disks.run(report, options)
         if options.is_long:
             scale.run(report, options)

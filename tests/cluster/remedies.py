@@ -5,6 +5,7 @@ stop the clients for long.
 """
 
 import contextlib
+import json
 import re
 import shutil
 import subprocess
@@ -384,6 +385,47 @@ def failing_services(stage: Stage) -> None:
     await_none(stage, "services", RECENT_ENDS_S + PATIENCE_S)
 
 
+def write_large_schema(producer: Producer, number: int) -> None:
+    """A record of another registry, with a field that is far larger in memory than on the disk."""
+    place = {"subject": f"large-{number}", "version": 1}
+    value = place | {"id": number, "schema": registry.schema(f"f{number}"),
+                     "annotations": [{"n": 0}] * 50_000}
+    key = {"keytype": "SCHEMA", **place, "magic": 1}
+    producer.produce(registry.TOPIC, json.dumps(value), json.dumps(key))
+    assert producer.flush(PATIENCE_S) == 0
+
+
+def services_memory(stage: Stage) -> None:
+    """The schemas outgrow the memory of the registry's process."""
+    node, setting = stage.cluster.broker(1), "services.memory.bytes"
+    stage.expect_errors(node, "the process of the services")
+    registry.enable(node)
+    node.settings[setting] = "4GiB"
+
+    def register(name: str) -> int:
+        body = {"schema": registry.schema(name)}
+        return int(registry.call(node, "POST", f"/subjects/{name}/versions", body)["id"])
+
+    def grow() -> None:
+        ids.append(ids[-1] + 1)
+        write_large_schema(producer, ids[-1])
+        with contextlib.suppress(NotYet):
+            registry.request(node, "GET", "/subjects")
+        require(setting in str(ask_status(stage.cluster)), f"status does not name {setting}")
+
+    with misconfigured(node, setting, "256MiB"):
+        ids, producer = [register("before")], Producer(client_settings(stage.cluster, "schemas"))
+        until(grow, RECENT_ENDS_S, pause_s=0)
+        await_finding(stage, "services", "has ended", f"raise {setting}")
+        assert "memory allocation" in node.output()
+        with contextlib.suppress(NotYet):
+            raise AssertionError(f"it serves {registry.request(node, 'GET', '/subjects')}")
+    assert {f"large-{one}" for one in ids[1:]} <= set(registry.call(node, "GET", "/subjects"))
+    assert register("after") == ids[-1] + 1
+    assert registry.CHILD_ENDED not in node.output()
+    await_none(stage, "services")
+
+
 def throttles(stage: Stage) -> None:
     corelog(stage, f"config set broker all {THROTTLE}")
     corelog(stage, printed_command(await_finding(stage, "throttle")).replace("ID|", ""))
@@ -409,6 +451,7 @@ def run(report: Report, options: Options) -> None:
         stage.test("failed-coordinator", failed_coordinator, is_checked=False)
         stage.test("failing-services", failing_services, is_checked=False)
         stage.test("hanging-transaction", hanging_transaction, is_checked=False)
+        stage.test("services-memory", services_memory, is_checked=False)
     with Stage(report, options, "java-leads/remedies", is_loaded=False,
                **ARRANGEMENTS["java-leads"]) as stage:
         stage.test("fetch-sessions", fetch_sessions)

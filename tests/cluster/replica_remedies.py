@@ -48,22 +48,31 @@ def expect_service(stage: Stage, topic: str, first: int = 0) -> None:
     stage.admin.delete(topic)
 
 
+def evict(stage: Stage, topic: str, *nodes: Node) -> None:
+    """The records leave the journal and the memory, so that the nodes notice and log damage."""
+    for node in nodes:
+        stage.expect_errors(node, f"{topic}-0")
+        node.stop()
+        node.start()
+        stage.admin.settle()
+
+
+def damage(*paths: Path) -> None:
+    """Changes the first record of each segment."""
+    for path in paths:
+        with open(path, "r+b") as file:
+            file.seek(replicas.HEADER.size)
+            file.write(b"\xff")
+
+
 def block_repair(stage: Stage, topic: str, *absent: Node) -> Any:
     """Damages the first record on brokers 1 and 2, while the other replicas are down."""
     nodes = stage.cluster.brokers[:2]
     create(stage, topic, *nodes, *absent)
-    for node in nodes:
-        stage.expect_errors(node, f"{topic}-0")
-        # The records leave the journal and the memory.
-        node.stop()
-        node.start()
-        stage.admin.settle()
+    evict(stage, topic, *nodes)
     for node in absent:
         node.stop()
-    for path in [segments(stage, node, topic)[0] for node in nodes]:
-        with open(path, "r+b") as file:
-            file.seek(replicas.HEADER.size)
-            file.write(b"\xff")
+    damage(*(segments(stage, node, topic)[0] for node in nodes))
     return await_finding(stage, "repair_blocked", f"{topic}-0", "start the brokers of the other")
 
 
