@@ -154,11 +154,12 @@ def partition(stage: Stage, node: Node) -> None:
     node.link.heal()
 
 
-def one_way(stage: Stage, node: Node, is_deaf: bool, share_of_packets: float = 0.5) -> None:
+def one_way(stage: Stage, node: Node, is_deaf: bool, packet_cut_probability: float = 0.5) -> None:
     """In one direction, the node loses either all packets or all connections of other servers."""
     if not isinstance(node.link, Link):
         raise node.link
-    others, of_packets = hosts(stage.cluster.nodes, node), stage.chance.random() < share_of_packets
+    others = hosts(stage.cluster.nodes, node)
+    of_packets = stage.chance.random() < packet_cut_probability
     if of_packets:
         node.link.cut(others, *((ALL, None) if is_deaf else (None, ALL)))
     else:
@@ -183,7 +184,7 @@ def hosts(nodes: Iterable[Node], but: Node) -> list[str]:
 FAULTS: dict[str, Callable[[Stage, Node], None]] = {
     "kill": kill, "stop": stop, "pause": pause, "wipe": wipe, "full": full, "partition": partition,
     "deaf": functools.partial(one_way, is_deaf=True),
-    "unreachable": functools.partial(one_way, is_deaf=True, share_of_packets=0),
+    "unreachable": functools.partial(one_way, is_deaf=True, packet_cut_probability=0),
     "mute": functools.partial(one_way, is_deaf=False),
     "damage": damage, "kill-all": kill_all}
 # The findings that name a node which is down or cut off, as opposed to the effects on partitions.
