@@ -11,6 +11,8 @@ import vendor
 
 # Files of this release are exempt.
 BASE = "fc2dec7"
+# This package needs two hundred crates of its own, so it is linted only on request.
+STREAMS = "bench/streams/"
 
 
 def run(*command: str, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
@@ -68,13 +70,12 @@ def rustfmt(files: list[str]) -> str:
 
 
 def clippy(files: list[str]) -> str:
-    findings = clippy_of(["--workspace"], files)
-    # That package needs two hundred crates of its own.
-    if any(path.startswith("bench/streams/") for path in files):
-        own = [path.removeprefix("bench/streams/") for path in files]
-        manifest = "--manifest-path=bench/streams/Cargo.toml"
-        findings += clippy_of([manifest, "--target-dir=target"], own)
-    return findings
+    return clippy_of(["--workspace"], files)
+
+
+def streams(files: list[str]) -> str:
+    own = [path.removeprefix(STREAMS) for path in files]
+    return clippy_of([f"--manifest-path={STREAMS}Cargo.toml", "--target-dir=target"], own)
 
 
 def clippy_of(packages: list[str], files: list[str]) -> str:
@@ -135,6 +136,7 @@ def vendored(_files: list[str]) -> str:
 LINTERS: dict[str, tuple[str, Callable[[list[str]], str]]] = {
     "rustfmt": (".rs", rustfmt),
     "clippy": (".rs", clippy),
+    "streams": (".rs", streams),
     "ruff": (".py", ruff),
     "mypy": (".py", mypy),
     "vet": (".go", vet),
@@ -158,6 +160,8 @@ def main(names: list[str]) -> int:
     for name in names:
         suffix, lint = LINTERS[name]
         files = [path for path, found in languages.items() if found == suffix]
+        if name in ("clippy", "streams"):
+            files = [path for path in files if path.startswith(STREAMS) == (name == "streams")]
         if name == "mypy":
             files = [path for path in files if "tests" not in Path(path).parts]
         if name in ("tsc", "vendor"):
@@ -176,4 +180,4 @@ def main(names: list[str]) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:] or list(LINTERS)))
+    sys.exit(main(sys.argv[1:] or [name for name in LINTERS if name != "streams"]))
