@@ -1,5 +1,6 @@
 //! Tests of GSSAPI against MIT's KDC on loopback, from Debian's package `krb5-kdc`.
 
+use std::io::Write;
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use crate::sasl::tests::{Directory, NOW_MS, Stored, client, login, server};
 use crate::sasl::{Mechanism, SaslClient, SaslServer};
 
 const MODULE: &str = "com.sun.security.auth.module.Krb5LoginModule required serviceName=kafka";
+const PROGRAM_PATH: &str = "/usr/sbin:/usr/bin";
 
 /// A realm with a keytab for each of its principals.
 struct Realm {
@@ -48,13 +50,12 @@ impl Realm {
     fn command(&self, program: &str) -> Command {
         let (mut command, config) = (Command::new(program), self.directory.path("krb5.conf"));
         command.env("KRB5_CONFIG", &config).env("KRB5_KDC_PROFILE", config);
-        command.env("PATH", "/usr/sbin:/usr/bin");
+        command.env("PATH", PROGRAM_PATH);
         command
     }
 
     fn run(&self, program: &str, arguments: &[&str]) {
-        let output = self.command(program).args(arguments).output();
-        let output = output.expect("install the packages krb5-kdc, krb5-admin-server, krb5-user");
+        let output = self.command(program).args(arguments).output().unwrap();
         assert!(output.status.success(), "{program}: {output:?}");
     }
 
@@ -87,9 +88,25 @@ fn user(options: &str) -> Arc<SaslClient> {
     client(&[("sasl.jaas.config", &format!("{MODULE} {options};"))]).unwrap()
 }
 
+/// Whether MIT's programs are missing. With `REQUIRE_KDC`, which `scripts/test` sets, that fails.
+fn skips_without_kdc() -> bool {
+    let exists = |name: &str| std::env::split_paths(PROGRAM_PATH).any(|at| at.join(name).exists());
+    if ["krb5kdc", "kdb5_util", "kadmin.local", "kinit"].into_iter().all(exists) {
+        return false;
+    }
+    let reason = "the Kerberos test needs the packages krb5-kdc, krb5-admin-server and krb5-user";
+    assert!(std::env::var_os("REQUIRE_KDC").is_none(), "{reason}");
+    // The harness hides what a passing test prints with `eprintln!`.
+    std::io::stderr().write_all(format!("skipped: {reason}\n").as_bytes()).unwrap();
+    true
+}
+
 /// One test, as a process has one `krb5.conf`.
 #[test]
 fn logins_with_a_real_kdc() {
+    if skips_without_kdc() {
+        return;
+    }
     let realm = Realm::start();
     let service = realm.keytab("kafka", "kafka/localhost@TEST");
     let server = realm.server(&service, "").unwrap();
