@@ -179,6 +179,7 @@ fn helper_setup(
         numa_node: context.shard(shard.id).numa_node,
         clock: context.clock,
         journal_bytes: shard.limits.journal_file_bytes,
+        tail_bytes: shard.limits.tail_bytes,
         start: shard.start,
         shards: shard.shards.into(),
         chunks: context.fetch_memory(shard.id).chunks,

@@ -109,7 +109,7 @@ impl<S: Service> ShardLoop<S> {
     /// # Errors
     /// As [`run`](Self::run).
     pub(crate) async fn register(&mut self) -> io::Result<()> {
-        self.effect_handler.helpers.files.measure();
+        self.effect_handler.helpers.files.measure(self.shard.slabs() as u64);
         let now = self.clock.now();
         self.shard.start(now, &mut self.turn.effects);
         if let Some(recorder) = &mut self.recorder {
@@ -279,7 +279,7 @@ impl<S: Service> ShardLoop<S> {
         if now.ms_since(self.turn.measured) >= MEASURE_MS {
             self.turn.measured = now;
             self.state.free_images();
-            self.effect_handler.helpers.files.measure();
+            self.effect_handler.helpers.files.measure(self.shard.slabs() as u64);
         }
     }
 

@@ -17,7 +17,7 @@ use corelog_core::file::{JournalFile, ManifestName, SegmentId};
 use corelog_core::id::TopicPartition;
 use corelog_core::io::effect::{FileAction, FileEffect};
 use corelog_core::log::{FileLease, Pages};
-use corelog_mem::{give_back_freed_slabs, prefaulted_within};
+use corelog_mem::{Reserve, give_back_freed_slabs};
 use corelog_os::SharedFd;
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::lock::{LockError, Patience, lock_exclusive};
@@ -63,6 +63,7 @@ pub(crate) struct FilesSetup {
     /// How many there are.
     pub(crate) shards: u16,
     pub(crate) journal_bytes: u64,
+    pub(crate) tail_bytes: u64,
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) bulk: BulkThread,
     pub(crate) unsynced: Arc<UnsyncedFiles>,
@@ -84,7 +85,7 @@ struct SharedWorker {
     /// Never contended: the queue runs one command at a time.
     worker: Mutex<FilesWorker>,
     allocator: Allocator,
-    /// Whether truncations or detached files wait for the next measurement.
+    /// Whether truncations, detached files or reserved slabs wait for the next measurement.
     wants_measures: AtomicBool,
 }
 
@@ -122,10 +123,11 @@ impl FilesThread {
         self.allocations.push(move || shared.allocator.run());
     }
 
-    /// Asks how much disk and memory are free.
-    pub(crate) fn measure(&self) {
-        self.send(|worker| {
-            worker.measure();
+    /// Asks how much disk and memory are free. Called by the shard, which has so many bytes of slabs.
+    pub(crate) fn measure(&self, slabs: u64) {
+        let reserve = Reserve::of_this_thread().expect("a shard has a pool");
+        self.send(move |worker| {
+            worker.measure(&reserve, slabs);
             None
         });
     }
@@ -146,7 +148,7 @@ impl FilesThread {
             let mut worker = shared.worker.lock().unwrap_or_else(PoisonError::into_inner);
             let reply = command(&mut worker);
             // Before the reply, which wakes the shard.
-            let is_waiting = !worker.truncations.is_empty() || !worker.detached.is_empty();
+            let is_waiting = !worker.truncations.is_empty() || !worker.detached.is_empty() || worker.growth.has_reserve();
             shared.wants_measures.store(is_waiting, Ordering::Release);
             if let Some(reply) = reply {
                 worker.setup.mailbox.send(reply);
@@ -186,7 +188,7 @@ struct FilesWorker {
 }
 
 impl FilesWorker {
-    fn measure(&mut self) {
+    fn measure(&mut self, reserve: &Reserve, slabs: u64) {
         self.truncations.run(&self.setup.layout);
         self.detached.free_unread(&self.setup.sweeper);
         let free = file::free_bytes(&self.root);
@@ -207,10 +209,10 @@ impl FilesWorker {
             let kept_free = total / KEPT_FREE;
             give_back_freed_slabs(available < 2 * kept_free);
             let spare = available.cast_signed() - kept_free.cast_signed();
-            let growth = prefaulted_within(self.growth.next_budget());
-            let growth = i64::try_from(growth).unwrap_or(i64::MAX);
             let each = spare / i64::from(self.setup.shards);
-            self.setup.mailbox.send(MailboxMessage::MemoryFree(each.min(growth)));
+            let unused = self.setup.tail_bytes.saturating_sub(slabs);
+            let growth = self.growth.measure(reserve, unused, each);
+            self.setup.mailbox.send(MailboxMessage::MemoryFree(growth));
         }
     }
 

@@ -50,6 +50,7 @@ pub(crate) struct HelperSetup {
     pub(crate) numa_node: Option<u16>,
     pub(crate) clock: Clock,
     pub(crate) journal_bytes: u64,
+    pub(crate) tail_bytes: u64,
     pub(crate) start: u32,
     pub(crate) shards: usize,
     /// Chunks of files that each may have in memory.
@@ -151,6 +152,7 @@ impl HelperThreads {
             layout: setup.layouts.own().clone(),
             shards: u16::try_from(setup.shards).unwrap_or(u16::MAX),
             journal_bytes: setup.journal_bytes,
+            tail_bytes: setup.tail_bytes,
             mailbox: mailbox.clone(),
             bulk: bulk.clone(),
             unsynced,

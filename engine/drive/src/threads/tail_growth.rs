@@ -1,9 +1,13 @@
-//! The CPU time that the growth of a tail may take. Beyond it the tail reuses its oldest slabs.
+//! How fast a tail may grow. Beyond that the tail reuses its oldest slabs.
 //!
-//! A longer tail helps only consumers that lag, so it grows fast only after one has read a file.
+//! A tail grows freely into the reserve that idle cores have prefaulted. Further growth takes CPU
+//! time from clients and helps only consumers that lag, so it is fast only after one has read a file.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
+
+use corelog_mem::{Reserve, prefaulted_within};
+use corelog_os::cpu::run_only_when_idle;
 
 /// The time between two measures, a second apart, with and without lagging consumers.
 const FAST: Duration = Duration::from_millis(50);
@@ -11,6 +15,9 @@ const SLOW: Duration = Duration::from_millis(5);
 
 /// Measures for which the growth stays fast after a read.
 const FAST_MEASURES: u32 = 600;
+
+/// Measures without a demand for slabs, after which the reserve is freed.
+const QUIET_MEASURES: u32 = 600;
 
 /// Of all shards, since a response is sent by its connection's shard and not by the tail's.
 static FILE_READS: AtomicU64 = AtomicU64::new(0);
@@ -25,12 +32,45 @@ pub(crate) fn count_file_read() {
 pub(super) struct TailGrowth {
     file_reads: u64,
     fast_measures: u32,
+    /// Bytes of the pooled slabs that were taken since the reserve was last freed.
+    demand: u64,
+    /// The most of those in one measure.
+    peak: u64,
+    quiet_measures: u32,
+    has_reserve: bool,
 }
 
 impl TailGrowth {
-    /// The CPU time until the next measure.
-    pub(super) fn next_budget(&mut self) -> Duration {
-        self.budget_after(FILE_READS.load(Relaxed))
+    /// Bytes by which the tail may grow until the next measure. The tail is `unused` bytes below
+    /// its limit, and the machine can `spare` so many more, or wants them back.
+    pub(super) fn measure(&mut self, reserve: &Reserve, unused: u64, spare: i64) -> i64 {
+        let (ready, total) = (reserve.ready(), self.total_after(reserve.take_demand()));
+        // The reserve may never be used, so it leaves as much memory free as it takes.
+        let most_free = if spare < 0 { 0 } else { (ready + spare.unsigned_abs()) / 2 };
+        self.has_reserve = reserve.resize(total, unused.min(most_free), || {
+            if let Err(error) = run_only_when_idle() {
+                tracing::debug!(%error, "memory is prefaulted at the usual priority");
+            }
+        });
+        let paced = prefaulted_within(self.budget_after(FILE_READS.load(Relaxed)));
+        // The pool's thread replaces its few slabs at the usual priority.
+        let reserved = ready.saturating_sub(Reserve::USUAL_BYTES);
+        spare.min(i64::try_from(paced).unwrap_or(i64::MAX)).saturating_add_unsigned(reserved)
+    }
+
+    /// Whether time or a lack of memory could free a reserve.
+    pub(super) fn has_reserve(&self) -> bool {
+        self.has_reserve
+    }
+
+    /// Bytes of slabs to keep prefaulted: enough to repeat the load so far, and to stay ahead of it.
+    fn total_after(&mut self, demand: u64) -> u64 {
+        self.quiet_measures = if demand == 0 { self.quiet_measures.saturating_add(1) } else { 0 };
+        (self.demand, self.peak) = match self.quiet_measures {
+            QUIET_MEASURES.. => (0, 0),
+            _ => (self.demand + demand, self.peak.max(demand)),
+        };
+        2 * (self.demand + self.peak)
     }
 
     fn budget_after(&mut self, file_reads: u64) -> Duration {
@@ -45,6 +85,17 @@ impl TailGrowth {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_reserve_grows_with_the_load_and_ends_after_a_quiet_time() {
+        let mut growth = TailGrowth::default();
+        for (demand, measures, expected) in
+            [(0, 9, 0), (10, 1, 40), (5, 2, 60), (0, QUIET_MEASURES - 1, 60), (0, 1, 0), (1, 1, 4)]
+        {
+            let total = (0..measures).fold(0, |_, _| growth.total_after(demand));
+            assert_eq!(total, expected, "{demand} for {measures} measures");
+        }
+    }
 
     #[test]
     fn a_tail_grows_fast_for_a_while_after_a_file_was_read() {

@@ -19,7 +19,7 @@ use rustix::mm::{Advice, madvise};
 use rustix::param::page_size;
 
 use pool::{Mapping, Pool};
-pub use pool::{POOLED_BYTES, pooled_bytes, prefaulted_within, use_pool};
+pub use pool::{POOLED_BYTES, Reserve, pooled_bytes, prefaulted_within, use_pool};
 
 /// What O_DIRECT asks of memory, positions and lengths, in bytes.
 pub const BLOCK: usize = 4096;

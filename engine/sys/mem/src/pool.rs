@@ -2,20 +2,25 @@
 //!
 //! The first touch of a page is a fault: up to 2.5 ms a megabyte in a virtual machine. A pool moves
 //! that cost to a thread of its own, and gets huge pages, which O_DIRECT pins in one step. The
-//! thread runs only while slabs are taken quickly, and leaves the pool empty when it ends.
+//! thread runs only while slabs are taken quickly, and leaves only the [`Reserve`] when it ends.
 //!
 //! The heap keeps the pages of freed slabs. While it has many, new slabs come from there: otherwise
 //! the process would hold a tail's memory twice.
 
+mod reserve;
+
 use std::cell::RefCell;
 use std::ptr::{self, NonNull};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::mm::{Advice, MapFlags, ProtFlags, madvise, mmap_anonymous, munmap};
 use rustix::time::{ClockId, clock_gettime};
+
+pub use reserve::Reserve;
 
 /// Bytes of a pooled slab. Slabs of other sizes come from the heap.
 pub const POOLED_BYTES: usize = 1 << 20;
@@ -83,9 +88,10 @@ impl Mapping {
         // SAFETY: a new mapping at an address that the kernel chooses.
         let all = unsafe { mmap_anonymous(ptr::null_mut(), len, access, MapFlags::PRIVATE) };
         let Some(all) = all.ok().and_then(NonNull::new) else { return Vec::new() };
-        // SAFETY: advice about the new mapping. After a refusal its pages are small.
-        let _ = unsafe { madvise(all.as_ptr(), len, Advice::LinuxHugepage) };
         let head = all.addr().get().next_multiple_of(HUGE_PAGE) - all.addr().get();
+        // The ends get no advice, so regions do not merge: a merge waits for page faults.
+        // SAFETY: advice about the new mapping. After a refusal its pages are small.
+        let _ = unsafe { madvise(all.as_ptr().byte_add(head), REGION_BYTES, Advice::LinuxHugepage) };
         let starts = (head..head + REGION_BYTES).step_by(POOLED_BYTES).rev();
         // SAFETY: the slabs lie in the mapping, and do not overlap.
         starts.map(|at| Mapping(unsafe { all.cast::<u8>().add(at) })).collect()
@@ -137,9 +143,26 @@ struct State {
     misses: Option<(Instant, usize)>,
     /// Heap slabs whose pages may be released: one for each pooled slab taken, up to [`MOST`].
     releases: usize,
+    in_use: usize,
+    /// Slabs that were taken since the reserve last asked.
+    demand: usize,
+    /// So many slabs, in use or free, keep their pages.
+    kept: usize,
+    /// The slabs of the reserve's thread, while that runs.
+    prefaulting: Option<Receiver<Mapping>>,
 }
 
 impl State {
+    /// The free slabs that stay when the thread ends.
+    fn reserved(&self) -> usize {
+        self.kept.saturating_sub(self.in_use)
+    }
+
+    /// The free slabs to release.
+    fn surplus(&self) -> usize {
+        self.free.len().saturating_sub(self.reserved() + if self.is_running { MOST } else { 0 })
+    }
+
     /// Counts a miss; whether there are enough to start the thread.
     fn miss(&mut self, now: Instant) -> bool {
         let recent = self.misses.filter(|(since, _)| now.duration_since(*since) < IDLE);
@@ -198,6 +221,8 @@ impl Pool {
         state.is_wanted = true;
         let slab = state.free.pop();
         TAKEN.fetch_add(usize::from(slab.is_some()), Relaxed);
+        state.in_use += usize::from(slab.is_some());
+        state.demand += usize::from(slab.is_some());
         state.releases = MOST.min(state.releases + usize::from(slab.is_some()));
         if state.is_running && state.free.len() < FEWEST {
             self.changed.notify_one();
@@ -211,12 +236,18 @@ impl Pool {
     pub(crate) fn give_back(self: Arc<Self>, slab: Mapping) {
         let mut state = self.state();
         TAKEN.fetch_sub(1, Relaxed);
+        state.in_use -= 1;
         state.free.push(slab);
-        if state.free.len() > MOST {
-            match state.is_running {
-                true => self.changed.notify_one(),
-                false => self.start(&mut state),
-            }
+        if state.free.len() > state.reserved() + MOST {
+            self.release_surplus(&mut state);
+        }
+    }
+
+    fn release_surplus(self: &Arc<Self>, state: &mut State) {
+        match (state.surplus(), state.is_running) {
+            (0, _) => {}
+            (_, true) => self.changed.notify_one(),
+            (_, false) => self.start(state),
         }
     }
 
@@ -242,14 +273,13 @@ impl Pool {
             }
         }
         state.is_running = false;
-        let free = std::mem::take(&mut state.free);
-        drop(self.release(state, free));
+        drop(self.balance(state, false));
     }
 
     /// Releases surplus slabs, and prefaults missing ones if any `is_wanted`, without the lock.
     fn balance<'a>(&'a self, mut state: Locked<'a>, is_wanted: bool) -> Locked<'a> {
         loop {
-            let surplus = state.free.len().saturating_sub(MOST);
+            let surplus = state.surplus();
             if surplus > 0 {
                 let oldest = state.free.drain(..surplus).collect();
                 state = self.release(state, oldest);

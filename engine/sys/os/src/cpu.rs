@@ -43,6 +43,20 @@ pub fn yield_to_others() -> io::Result<()> {
     Ok(())
 }
 
+/// Lets this thread run only while its core has no other work (`SCHED_IDLE`).
+///
+/// # Errors
+/// What the kernel says.
+pub fn run_only_when_idle() -> io::Result<()> {
+    // SAFETY: the parameters are integers, which this policy wants to be zero.
+    let parameters: libc::sched_param = unsafe { mem::zeroed() };
+    // SAFETY: the call only reads the parameters.
+    match unsafe { libc::pthread_setschedparam(libc::pthread_self(), libc::SCHED_IDLE, &parameters) } {
+        0 => Ok(()),
+        code => Err(io::Error::from_raw_os_error(code)),
+    }
+}
+
 /// The same set as the kernel's own structure, for calls that take it raw.
 pub(crate) fn kernel_mask(cores: &[CoreId]) -> io::Result<libc::cpu_set_t> {
     // SAFETY: a `cpu_set_t` is an array of integers, for which zeros are a value: no core.
