@@ -13,6 +13,7 @@ use crate::io::job::Finished;
 use crate::io::message::Message;
 use crate::io::peer::{PeerFailure, PeerResponse};
 use crate::io::request::Request;
+use crate::log::spares::SpareOffer;
 use crate::log::{LogConfig, LogImage, ManifestEntry};
 use crate::position::LogVersion;
 
@@ -39,6 +40,8 @@ pub enum Event {
     /// Bytes of memory that the shard may take for slabs beside those that it has; if negative, it
     /// is to give back so many.
     MemoryFree(i64),
+    /// A zeroed file is ready for a log whose segment's file grows.
+    Spare(SpareOffer),
     /// Time has passed; sent when `Shard::next_deadline` is reached.
     Tick,
     /// To shard 0, before [`Event::Stop`]: hand over all leaderships, then reply to the ticket.

@@ -191,9 +191,10 @@ impl Log {
     }
 
     fn roll_if_due(&mut self, now: Now, batch: Incoming) {
-        let filled = self.watermarks.end().position.at;
+        let Position { segment, at: filled } = self.watermarks.end().position;
+        let is_early = filled > 0 && self.direct.room.closes_early(segment);
         let config = self.config.clone();
-        if self.active().should_roll(&config, now, filled, batch) {
+        if is_early || self.active().should_roll(&config, now, filled, batch) {
             self.roll();
         }
     }

@@ -314,6 +314,23 @@ mod tests {
     }
 
     #[test]
+    fn a_log_rolls_early_for_a_spare_that_suits_its_segments() {
+        use crate::log::spares::SpareOffer;
+
+        let full_len = LogConfig::default().segment_bytes;
+        for (base, len, rolls) in [(0, full_len, true), (0, 3 * full_len, false), (7, 1, false)] {
+            let mut world = World::new();
+            world.append_durably(20_000);
+            let segment = world.log.segment_id(crate::id::Offset(base));
+            crate::log::consider_offer(&mut world.log, SpareOffer { segment, len });
+            world.append_durably(100);
+            world.append(20_000);
+            let wanted = world.log.wants_room(LIMITS).map(|it| (it.segment.base.0, it.full_len));
+            assert_eq!(wanted, rolls.then_some((1, full_len)), "{len} bytes for segment {base}");
+        }
+    }
+
+    #[test]
     fn without_room_the_journal_has_everything() {
         let mut world = World::new();
         let segment = world.log.segment_id(crate::id::Offset::ZERO);

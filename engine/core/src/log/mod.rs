@@ -107,7 +107,7 @@ pub use read::{FileLease, Piece, ReadError};
 pub use replacement::{CopiedHistory, Replacement};
 pub use retention::Expired;
 pub use room::Allocation;
-pub(crate) use room::lacks_file;
+pub(crate) use room::{consider_offer, lacks_file};
 pub(crate) use scan::{Scan, Scanned};
 pub use segment::{Segment, SegmentWrite};
 pub use tail::Growth;

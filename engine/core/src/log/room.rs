@@ -3,9 +3,10 @@
 use corelog_mem::{BLOCK, align_up};
 
 use crate::file::SegmentId;
-use crate::id::TopicPartition;
+use crate::id::{Offset, TopicPartition};
 use crate::limits::DirectLimits;
 use crate::log::Log;
+use crate::log::spares::SpareOffer;
 use crate::position::Position;
 
 /// Room on the disk for what is to be written to a segment.
@@ -32,9 +33,15 @@ pub(super) struct Room {
     end: Position,
     /// The next so many bytes to be flushed are already subtracted from the disk's free space.
     charged: u64,
+    /// The base of the last segment that was to close early, for a spare.
+    early: Option<Offset>,
 }
 
 impl Room {
+    pub(super) fn closes_early(&self, segment: Offset) -> bool {
+        self.early == Some(segment)
+    }
+
     pub(super) fn reaches(&self, until: Position) -> bool {
         self.end.segment == until.segment && self.end.at >= until.at
     }
@@ -52,6 +59,16 @@ impl Room {
 pub(crate) fn lacks_file(log: &Log) -> bool {
     let start = Position::start_of(log.watermarks.durable().position.segment);
     log.watermarks.flushed() == start && !log.direct.room.reaches(start.plus(1))
+}
+
+/// Lets the next append roll, if the file suits the log's segments and no roll is near.
+pub(crate) fn consider_offer(log: &mut Log, SpareOffer { segment, len }: SpareOffer) {
+    let (end, full_len) = (log.watermarks.end().position, log.config.segment_bytes);
+    let is_worthwhile = len / 2 <= full_len && end.at <= full_len / 2;
+    let is_active = log.segment_id(end.segment) == segment;
+    if is_worthwhile && is_active && log.partition != TopicPartition::METADATA {
+        log.direct.room.early = Some(segment.base);
+    }
 }
 
 impl Log {
@@ -82,6 +99,7 @@ impl Log {
             return None;
         }
         let previous = self.segments.iter().rev().find(|one| one.base < journaled.segment);
+        let is_early = previous.is_some_and(|one| self.direct.room.closes_early(one.base));
         let previous = previous.and_then(|one| one.end).map_or(0, |end| end.bytes);
         if run.is_none() && (limits.room == 0 || previous < limits.room / 4) {
             return None;
@@ -100,7 +118,7 @@ impl Log {
         let reach = self.reach(segment).max(if is_named { room.at } else { 0 });
         // A log that rolls by time fills no spare of `segment.bytes`.
         let likely = align_up(2 * previous as usize) as u64;
-        let full_len = if previous == 0 { full_len } else { full_len.min(likely) };
+        let full_len = if previous == 0 || is_early { full_len } else { full_len.min(likely) };
         let allocation = Allocation { segment, until, reach, is_named, has_directory, full_len };
         (!has_room).then_some(allocation)
     }
@@ -121,7 +139,7 @@ impl Log {
         let end = Position { segment: segment.base, at: until };
         let before = self.direct.room.charged;
         let charged = self.bytes_between(flushed, end.max(flushed)).max(before);
-        self.direct.room = Room { end, charged };
+        self.direct.room = Room { end, charged, ..self.direct.room };
         charged - before
     }
 }

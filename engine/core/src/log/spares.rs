@@ -20,6 +20,21 @@ const PAUSE_MS: u64 = 60_000;
 /// Zeroed files are freed when no log has been busy for so many milliseconds.
 const IDLE_MS: u64 = 30 * 60_000;
 
+/// A log is offered a zeroed file once its own file has grown by so many steps.
+const GROWN_STEPS: u64 = 8;
+
+/// Steps of the zeroed files that growing logs ask for. Several fit in the default limit.
+const GROWTH_FILE_STEPS: u64 = 256;
+
+/// A zeroed file for which the log of a growing segment may roll early.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SpareOffer {
+    /// The segment to close.
+    pub segment: SegmentId,
+    /// Bytes of the file.
+    pub len: u64,
+}
+
 /// How many spares there may be.
 #[derive(Clone, Copy, Debug)]
 pub struct SpareLimits {
@@ -86,6 +101,10 @@ struct KnownLog<F> {
     counted: Option<(u32, Offset)>,
     /// The length of the active segment's file, if that was a spare.
     taken: u64,
+    /// Whether the last roll found a recycled file.
+    recycles: bool,
+    /// The last segment with an offer.
+    offered: Option<SegmentId>,
     /// Oldest first.
     spares: Vec<(Instant, Spare<F>)>,
 }
@@ -98,8 +117,10 @@ pub struct SparePool<F> {
     allowance: u64,
     logs: BTreeMap<TopicPartition, KnownLog<F>>,
     zeroed: Vec<Spare<F>>,
-    /// The lengths of the zeroed files to write: one for each roll without a recycled file.
+    /// The lengths of the zeroed files to write.
     missed: Vec<u64>,
+    /// The logs that may be rolling for a zeroed file, and when their offers expire.
+    offers: Vec<(TopicPartition, Instant)>,
     /// Bytes that busy logs have written.
     written: u64,
     /// The last write of a busy log.
@@ -117,8 +138,18 @@ impl<F> SparePool<F> {
     /// It wants no file before [`expire`](Self::expire) has told of the disk.
     #[must_use]
     pub fn new(limits: SpareLimits) -> SparePool<F> {
-        let (logs, zeroed, missed, last_busy, begun) = Default::default();
-        SparePool { limits, allowance: 0, logs, zeroed, missed, written: 0, last_busy, begun }
+        let (logs, zeroed, missed, offers, last_busy, begun) = Default::default();
+        SparePool {
+            limits,
+            allowance: 0,
+            logs,
+            zeroed,
+            missed,
+            offers,
+            written: 0,
+            last_busy,
+            begun,
+        }
     }
 
     /// The counts since the start.
@@ -141,7 +172,15 @@ impl<F> SparePool<F> {
         if steps == 0 || segment.generation.cleaning > 0 {
             return;
         }
-        let new = KnownLog { until: now, full_len: 0, counted: None, taken: 0, spares: Vec::new() };
+        let new = KnownLog {
+            until: now,
+            full_len: 0,
+            counted: None,
+            taken: 0,
+            recycles: false,
+            offered: None,
+            spares: Vec::new(),
+        };
         let log = self.logs.entry(segment.partition).or_insert(new);
         log.until = log.until.max(now).plus_ms(steps * STEP_MS).min(now.plus_ms(PAUSE_MS));
         if log.is_busy(now) {
@@ -152,6 +191,46 @@ impl<F> SparePool<F> {
         if key > log.counted {
             (log.counted, log.taken) = (key, 0);
             self.begun.new += u64::from(bytes.start < step);
+        }
+    }
+
+    /// Follows [`note_write`](Self::note_write) for the same bytes. Plans zeroed files for a busy log
+    /// that recycles none, of at most four times its writes, and offers one if the log's file grows.
+    pub fn note_growth(
+        &mut self,
+        segment: SegmentId,
+        bytes: Range<u64>,
+        now: Instant,
+    ) -> Option<SpareOffer> {
+        let (step, key) = (self.limits.step, Some((segment.generation.cut, segment.base)));
+        let log = self.logs.get_mut(&segment.partition)?;
+        let is_active = log.counted == key && segment.generation.cleaning == 0;
+        if !is_active || !log.is_busy(now) || log.recycles || !log.spares.is_empty() {
+            return None;
+        }
+        self.offers.retain(|(_, until)| *until > now);
+        let is_due = bytes.end >= log.taken + GROWN_STEPS * step
+            && log.offered != Some(segment)
+            && self.offers.len() < self.zeroed.len();
+        let shortest = is_due.then(|| self.zeroed.iter().map(|spare| spare.len).min()).flatten();
+        if is_due {
+            log.offered = Some(segment);
+            self.offers.push((segment.partition, now.plus_ms(STEP_MS)));
+        }
+        let len = GROWTH_FILE_STEPS * step;
+        let files_for = |end: u64| (end / step * step).saturating_sub(len / 4).div_ceil(len);
+        // A log with shorter segments asks at its rolls.
+        if files_for(bytes.end) > files_for(bytes.start) && !(1..=len).contains(&log.full_len) {
+            self.plan_zeroed(len);
+        }
+        shortest.map(|len| SpareOffer { segment, len })
+    }
+
+    fn plan_zeroed(&mut self, len: u64) {
+        let planned: u64 = self.zeroed.iter().map(|one| &one.len).chain(&self.missed).sum();
+        let len = len.min(self.limits.prewritten);
+        if len > 0 && planned + len <= self.limits.prewritten {
+            self.missed.push(len);
         }
     }
 
@@ -186,14 +265,15 @@ impl<F> SparePool<F> {
             fitting.max_by_key(|(_, spare)| spare.len.min(full_len)).map(|(at, _)| at)
         };
         let recycled = best(&mut log.spares.iter().map(|(_, spare)| spare));
+        log.recycles = recycled.is_some();
         if let Some(at) = recycled {
             return Some(log.spares.remove(at).1);
         }
         let spare = best(&mut self.zeroed.iter()).map(|at| self.zeroed.remove(at));
-        let planned: u64 = self.zeroed.iter().map(|one| &one.len).chain(&self.missed).sum();
-        let len = full_len.min(self.limits.prewritten);
-        if len > 0 && planned + len <= self.limits.prewritten {
-            self.missed.push(len);
+        match self.offers.iter().position(|(log, _)| *log == segment.partition) {
+            // An early roll shows no need for a whole segment.
+            Some(at) => drop(self.offers.remove(at)),
+            None => self.plan_zeroed(full_len),
         }
         spare
     }

@@ -58,6 +58,7 @@ use crate::shard::pressure::FullShards;
 use crate::shard::registration::Registering;
 use crate::shard::takeover::Takeovers;
 use crate::share::state::StateCoordinator;
+use crate::storage::room;
 use crate::transaction::TransactionCoordinator;
 
 /// One core's share of the broker.
@@ -199,6 +200,11 @@ impl Shard {
             Event::Peer(id, result) => shard.on_peer(id, result, cx),
             Event::DiskFree(bytes) => shard.partitions.storage_mut().on_disk_free(bytes, cx),
             Event::MemoryFree(bytes) => shard.partitions.storage_mut().on_memory_free(bytes),
+            Event::Spare(offer) => {
+                if let Some(slot) = shard.partitions.slot(offer.segment.partition) {
+                    room::offer_spare(shard.partitions.storage_mut(), slot, offer);
+                }
+            }
             Event::Tick => shard.on_tick(cx),
             Event::Leave(ticket) => shard.on_leave(ticket, cx),
             Event::Stop(ticket) => shard.on_stop(ticket, cx),

@@ -62,7 +62,7 @@ mod repair;
 pub(crate) mod reserve;
 mod retention;
 mod retention_report;
-mod room;
+pub(crate) mod room;
 mod route;
 mod steady_time;
 mod suspects;

@@ -5,7 +5,8 @@ use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Failure, FileName, Health, Outcome};
 use crate::journal::commit::largest_batch;
-use crate::log::{Allocation, lacks_file};
+use crate::log::spares::SpareOffer;
+use crate::log::{Allocation, consider_offer, lacks_file};
 use crate::storage::{LogSlot, Operation, Storage};
 
 /// A sync has failed: what the kernel forgot is not known.
@@ -24,6 +25,13 @@ pub(super) fn awaits_file(storage: &Storage, slot: LogSlot) -> bool {
     storage.making_room.contains(&slot)
         && !storage.lacking_room.contains(&slot)
         && storage.logs.get(&slot).is_some_and(|stored| lacks_file(&stored.log))
+}
+
+/// A zeroed file is ready for a log's next segment.
+pub(crate) fn offer_spare(storage: &mut Storage, slot: LogSlot, offer: SpareOffer) {
+    if let Some(stored) = storage.logs.get_mut(&slot) {
+        consider_offer(&mut stored.log, offer);
+    }
 }
 
 impl Storage {

@@ -14,6 +14,7 @@ use corelog_core::io::event::Outcome;
 use corelog_core::io::job::Finished;
 use corelog_core::io::message::Message;
 use corelog_core::io::peer::{PeerFailure, PeerResponse};
+use corelog_core::log::spares::SpareOffer;
 
 use crate::removed::Removals;
 use crate::runtime::thread_waker::ThreadWaker;
@@ -37,6 +38,8 @@ pub(crate) enum MailboxMessage {
     DiskFree(u64),
     /// Bytes of memory that the shard may take, or is to give back.
     MemoryFree(i64),
+    /// A log may roll early.
+    Spare(SpareOffer),
     /// Another shard hands over a connection, whose type depends on the service; or another thread
     /// a local one.
     Connection(Box<dyn Any + Send>),

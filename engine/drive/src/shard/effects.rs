@@ -43,7 +43,10 @@ impl<S: Service> EffectHandler<S> {
             ring.flush()?;
         }
         let wakes_bulk = !effects.segments.is_empty() || !effects.indexes.is_empty();
-        effects.segments.iter().for_each(|write| self.helpers.files.spares.note_write(write));
+        let spares = &self.helpers.files.spares;
+        for offer in effects.segments.iter().filter_map(|write| spares.note_write(write)) {
+            self.state.mailbox().send(MailboxMessage::Spare(offer));
+        }
         // A shard that goes offline may have begun runs without their commit.
         if let Some(commits) = shared.filter(|commits| !commits.is_empty()) {
             let runs = effects.segments.extract_if(.., |write| is_run(write)).collect();

@@ -199,6 +199,7 @@ impl<S: Service> ShardLoop<S> {
                 }
                 MailboxMessage::DiskFree(bytes) => Event::DiskFree(bytes),
                 MailboxMessage::MemoryFree(bytes) => Event::MemoryFree(bytes),
+                MailboxMessage::Spare(offer) => Event::Spare(offer),
                 MailboxMessage::Removed(all) => {
                     ring.forget(&all);
                     self.effect_handler.helpers.files.spares.note_removed(&all);

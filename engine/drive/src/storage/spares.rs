@@ -15,7 +15,7 @@ use corelog_core::file::SegmentId;
 use corelog_core::id::{Instant, ShardId, TopicPartition};
 use corelog_core::io::effect::WriteSegment;
 use corelog_core::io::setup::ShardSetup;
-use corelog_core::log::spares::{Need, SegmentsBegun, Spare, SpareLimits, SparePool};
+use corelog_core::log::spares::{Need, SegmentsBegun, Spare, SpareLimits, SpareOffer, SparePool};
 use corelog_core::record::stale::{FILLER, end_offset, filled_len};
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::pagecache;
@@ -131,11 +131,14 @@ impl Spares {
         self.state().pool.synced_len(segment)
     }
 
-    pub(crate) fn note_write(&self, write: &WriteSegment) {
+    pub(crate) fn note_write(&self, write: &WriteSegment) -> Option<SpareOffer> {
         let end = write.at + write.bytes.iter().map(|piece| piece.len() as u64).sum::<u64>();
-        if end / STEP_BYTES > write.at / STEP_BYTES {
-            self.state().pool.note_write(write.segment, write.at..end, self.clock.instant());
+        if end / STEP_BYTES == write.at / STEP_BYTES {
+            return None;
         }
+        let (pool, now) = (&mut self.state().pool, self.clock.instant());
+        pool.note_write(write.segment, write.at..end, now);
+        pool.note_growth(write.segment, write.at..end, now)
     }
 
     /// See [`SparePool::note_closed`].

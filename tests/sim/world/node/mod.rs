@@ -379,6 +379,7 @@ impl Node {
             Event::Peer(id, _) => ("peer", [shard, id.0]),
             Event::DiskFree(bytes) => ("free", [shard, *bytes]),
             Event::MemoryFree(bytes) => ("memory", [shard, bytes.unsigned_abs()]),
+            Event::Spare(offer) => ("offer", [shard, offer.len]),
             Event::Tick => ("tick", [shard, 0]),
             Event::Leave(ticket) => ("leave", [shard, ticket.0]),
             Event::Stop(ticket) => ("stop", [shard, ticket.0]),

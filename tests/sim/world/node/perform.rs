@@ -151,8 +151,7 @@ impl Node {
         let name = Name::Segment(write.segment);
         let len = self.disk(shard).len(name).unwrap_or(0);
         let end = write.at + bytes.len() as u64;
-        let now = corelog_core::id::Instant(env.now);
-        self.host(shard).spares.note_write(write.segment, write.at..end, now);
+        self.offer_spare(env, shard, write.segment, write.at..end);
         let is_durable = write.durability != Durability::AtBarrier;
         let writing = &mut self.host(shard).writing;
         let alone = writing.iter().filter(|other| other.segment == write.segment).all(|other| {

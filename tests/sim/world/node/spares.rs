@@ -1,9 +1,12 @@
 //! The driver's part of a shard's spare files. They are in memory, since a start frees them.
 
+use std::ops::Range;
+
 use corelog_core::file::SegmentId;
 use corelog_core::id::{Instant, ShardId};
+use corelog_core::io::event::Event;
 use corelog_core::log::Allocation;
-use corelog_core::log::spares::{Spare, SpareLimits};
+use corelog_core::log::spares::{Spare, SpareLimits, SpareOffer};
 use corelog_core::record::split;
 use corelog_core::record::stale::{FILLER, end_offset, filled_len};
 
@@ -20,6 +23,23 @@ fn filled(mut file: Vec<u8>) -> Vec<u8> {
 }
 
 impl Node {
+    /// Tells the pool of a write, and the shard of an offer. The pool makes few, so some writes get
+    /// an offer without a file.
+    pub(super) fn offer_spare(
+        &mut self,
+        env: &mut Env,
+        shard: ShardId,
+        segment: SegmentId,
+        bytes: Range<u64>,
+    ) {
+        let (pool, now) = (&mut self.host(shard).spares, Instant(env.now));
+        pool.note_write(segment, bytes.clone(), now);
+        let empty = env.now.is_multiple_of(31).then_some(SpareOffer { segment, len: 0 });
+        if let Some(offer) = pool.note_growth(segment, bytes, now).or(empty) {
+            self.arrive(env, shard, Event::Spare(offer), Vec::new());
+        }
+    }
+
     /// Offers the pool the file of a segment that is about to be removed.
     pub(super) fn keep_spare(&mut self, env: &Env, shard: ShardId, was: SegmentId) {
         let now = Instant(env.now);

@@ -149,3 +149,31 @@ fn zeroed_files_are_freed_after_half_an_hour_without_a_busy_log() {
         assert!(pool.is_settled(), "{bytes}");
     }
 }
+
+/// Writes so many steps to the first segment of a log. Returns the steps that got an offer.
+fn grow(pool: &mut Pool, index: u32, steps: u64) -> Vec<u64> {
+    let partition = TopicPartition { index: PartitionIndex(index), ..LOG };
+    let first = SegmentId { partition, ..segment(0, 0, 0) };
+    let has_offer = |step: &u64| {
+        let bytes = (step - 1) * MIB..step * MIB;
+        pool.note_write(first, bytes.clone(), at(0));
+        pool.note_growth(first, bytes, at(0)).is_some()
+    };
+    (1..=steps).filter(has_offer).collect()
+}
+
+#[test]
+fn growing_logs_earn_zeroed_files_and_each_file_is_offered_to_one_log() {
+    // Logs, the steps of each, and the files that they earn.
+    for row @ (logs, steps, files) in [(9, 64, 0), (3, 200, 3), (1, 321, 2), (9, 65, 4)] {
+        let mut pool = after_writing(0);
+        (1..=logs).for_each(|index| assert!(grow(&mut pool, index, steps).is_empty(), "{row:?}"));
+        while let Some(len) = pool.next_zeroed() {
+            assert_eq!(pool.add(Spare { file: (), len, was: None, end: None }, at(0)), None);
+        }
+        let offers = [0, 11, 12, 13, 14].map(|index| grow(&mut pool, index, 20)).concat();
+        assert_eq!(offers, vec![GROWN_STEPS; files], "{row:?}");
+        assert_eq!(pool.take(segment(1, 0, 0), 512 * MIB, at(0)).is_some(), files > 0, "{row:?}");
+        assert_eq!(pool.next_zeroed().is_none(), files > 0, "an early roll earns none: {row:?}");
+    }
+}
