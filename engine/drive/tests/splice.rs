@@ -5,6 +5,7 @@ use std::fs;
 use std::io::Read;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
@@ -116,6 +117,77 @@ fn only_what_is_read_again_goes_through_the_page_cache() {
         }
         // The last chunk of a file that does not end with one is never read past the page cache.
         assert!(all.contains(&cached().count()), "{} cached, {all:?}", cached().count());
+    }
+}
+
+/// Bytes that this process has read from devices.
+fn device_bytes() -> usize {
+    let counters = fs::read_to_string("/proc/self/io").expect("proc");
+    let count = counters.lines().find_map(|line| line.strip_prefix("read_bytes: "));
+    count.expect("a counter").parse().expect("a number")
+}
+
+/// Reads a file on two shards, with so many batches in the fetches of each reader. All fetch the
+/// first batch, and then each pauses `lag` rounds longer than the one before. Exactly the fetches
+/// with the `damaged` byte must fail. Returns the bytes that were read from the device.
+fn read_together(batches: &[u64], lag: usize, damaged: Option<u64>) -> usize {
+    const END: u64 = LEN as u64;
+    let dir = TestDir::new();
+    let broker = Broker::start(Settings { answer_bytes: 256 << 20, ..settings(dir.path(), 2) });
+    let (partition, bytes) = make_cold_file(&dir);
+    if let Some(at) = damaged {
+        let file = fs::File::options().write(true).open(segment(&dir, partition)).expect("a file");
+        file::write_all_at(&file, &[!bytes[at as usize]], at).expect("written");
+        file.sync_all().and_then(|()| pagecache::evict(&file)).expect("evicted");
+    }
+    let connect = |index: usize| Client::connect_to_shard(broker.address(), index as u16 % 2);
+    let mut clients = Vec::from_iter((0..batches.len()).map(connect));
+    let (mut positions, mut round, before) = (vec![0_u64; batches.len()], 0, device_bytes());
+    while positions.iter().any(|at| *at < END) {
+        let mut asked = Vec::new();
+        for (index, at) in positions.iter_mut().enumerate() {
+            if *at < END && (round == 0 || round > index * lag) {
+                let count = if round == 0 { 1 } else { batches[index] };
+                let end = END.min(*at + count * FILE_BATCH);
+                clients[index].send(&flushed_body(partition, 0, [*at, end - *at, END]));
+                asked.push((index, *at..end));
+                *at = end;
+            }
+        }
+        for (index, range) in asked {
+            let is_sound = damaged.is_none_or(|at| !range.contains(&at));
+            let expected = is_sound.then_some(&bytes[range.start as usize..range.end as usize]);
+            assert!(clients[index].receive().ok().as_deref() == expected, "{index} {range:?}");
+        }
+        round += 1;
+    }
+    device_bytes() - before
+}
+
+#[test]
+fn neighbours_on_any_shard_read_the_device_once() {
+    // The kernel counts for the whole process, so the test needs one to itself.
+    const NAME: &str = "splice::neighbours_on_any_shard_read_the_device_once";
+    if std::env::var_os("IS_ONLY_TEST").is_none() {
+        let mut command = Command::new(std::env::current_exe().expect("a path"));
+        command.args(["--exact", NAME]).env("IS_ONLY_TEST", "1");
+        let output = command.output().expect("it starts");
+        let printed = String::from_utf8_lossy(&output.stdout);
+        assert!(printed.contains("ok. 1 passed"), "{printed}");
+        return;
+    }
+    let rows: [(&[u64], usize); 4] =
+        [(&[10], 0), (&[10; 4], 0), (&[10; 4], 4), (&[7, 10, 9, 13], 1)];
+    for (batches, lag) in rows {
+        let read = read_together(batches, lag, None);
+        assert!((LEN * 9 / 10..LEN * 3 / 2).contains(&read), "{batches:?} {lag}: {read}");
+    }
+}
+
+#[test]
+fn damage_fails_each_neighbour_that_asks_for_it_and_no_other() {
+    for (batches, lag) in [([10; 4], 0), ([10; 4], 2), ([10, 5, 9, 7], 0)] {
+        read_together(&batches, lag, Some(8 * FILE_BATCH + 500));
     }
 }
 

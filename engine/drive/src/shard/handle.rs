@@ -27,6 +27,7 @@ use crate::shard::usage::{MemoryUsage, Usage};
 use crate::storage::identity::{Identity, random};
 use crate::threads::authentication::AuthQueue;
 use crate::threads::bulk::BulkThread;
+use crate::threads::bulk::file_range::FileRange;
 
 /// Submits requests to a shard's core. Cheap to clone; stays on the shard's thread.
 #[derive(Clone)]
@@ -43,8 +44,9 @@ impl ShardHandle {
         ShardHandle(self.0.clone(), payer)
     }
 
-    pub(super) fn bulk(&self) -> &BulkThread {
-        &self.0.bulk
+    /// The thread that loads a range. It may be another shard's.
+    pub(super) fn bulk_for(&self, range: &FileRange) -> BulkThread {
+        self.0.routes.choose(range, &self.0.bulk, self.instant())
     }
 
     fn work_budget(&self) -> &Arc<Budget> {

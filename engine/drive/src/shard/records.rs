@@ -81,12 +81,12 @@ impl ShardHandle {
             {
                 self.yield_if_needed().await;
                 let pieces = result.as_ref().map_or(&[][..], |fetched| &fetched.pieces);
-                if let Some(range) = pieces.first().and_then(FileRange::of)
-                    && !self.bulk().is_verified(&range, self.instant())
-                {
+                let Some(range) = pieces.first().and_then(FileRange::of) else { continue };
+                let bulk = self.bulk_for(&range);
+                if !bulk.is_verified(&range, self.instant()) {
                     let rest = pieces.iter().filter_map(Piece::memory).cloned().collect();
                     let has_memory = charge.grow_if_plenty(range.len());
-                    loads.push_back((result, self.bulk().load(Load { range, rest, has_memory })));
+                    loads.push_back((result, bulk.load(Load { range, rest, has_memory })));
                 }
             }
             let Some((result, load)) = loads.pop_front() else { return failed };

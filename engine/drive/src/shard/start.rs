@@ -219,6 +219,7 @@ fn prepare<S: Service>(
     let ring = Rc::new(RefCell::new(open_ring(&parts)?));
     let ShardParts { context, setup, helpers, listeners, .. } = parts;
     let (clock, budgets) = (context.clock, context.budgets(&setup));
+    helpers.bulk.set_budget(budgets.records.clone());
     let mailbox = context.mailboxes[usize::from(setup.id.0)].clone();
     let stall_detector = Rc::new(StallDetector::new(setup.id, clock));
     let tasks = Rc::new(Tasks::new(context.backend, mailbox, stall_detector.clone()));
@@ -286,6 +287,7 @@ fn shard_state(
         loads: Loads::new(context.loads.clone(), setup.id),
         budgets: budgets.clone(),
         bulk: helpers.bulk.clone(),
+        routes: helpers.routes.clone(),
         spares: helpers.files.spares.clone(),
         work: helpers.work.clone(),
         tasks: tasks.clone(),

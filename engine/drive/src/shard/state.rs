@@ -27,6 +27,7 @@ use crate::storage::identity::Identity;
 use crate::storage::spares::Spares;
 use crate::threads::authentication::AuthThreads;
 use crate::threads::bulk::BulkThread;
+use crate::threads::bulk::routes::Routes;
 use crate::threads::work::WorkThread;
 
 /// State that the event loop shares with the tasks.
@@ -52,6 +53,7 @@ pub(crate) struct ShardState {
     pub(super) budgets: Budgets,
     pub(super) work: WorkThread,
     pub(super) bulk: BulkThread,
+    pub(super) routes: Arc<Routes<BulkThread>>,
     pub(super) spares: Arc<Spares>,
     pub(super) auth: Rc<AuthThreads>,
     pub(super) tasks: Rc<Tasks>,
@@ -71,6 +73,7 @@ pub(crate) struct ShardStateSetup {
     pub(crate) budgets: Budgets,
     pub(crate) work: WorkThread,
     pub(crate) bulk: BulkThread,
+    pub(crate) routes: Arc<Routes<BulkThread>>,
     pub(crate) spares: Arc<Spares>,
     pub(crate) tasks: Rc<Tasks>,
     pub(crate) timers: Rc<Timers>,
@@ -96,6 +99,7 @@ impl ShardState {
             directory: setup.directory,
             timers: setup.timers,
             bulk: setup.bulk,
+            routes: setup.routes,
             spares: setup.spares,
             identity,
             clock,

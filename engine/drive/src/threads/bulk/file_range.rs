@@ -6,6 +6,9 @@ use corelog_core::log::{Expected, Piece};
 
 use crate::storage::layout::SegmentFile;
 
+/// Shorter file ranges are read into memory: measured, that costs less than a splice.
+pub(super) const MIN_SPLICE_BYTES: u64 = 64 << 10;
+
 /// Part of a segment's file.
 #[derive(Clone, Debug)]
 pub(crate) struct FileRange {
@@ -32,5 +35,25 @@ impl FileRange {
 
     pub(crate) fn len(&self) -> u64 {
         self.end - self.at
+    }
+
+    /// Whether it is worth a splice, a read-ahead, or sharing.
+    pub(super) fn is_long(&self) -> bool {
+        self.len() >= MIN_SPLICE_BYTES
+    }
+}
+
+#[cfg(test)]
+impl FileRange {
+    /// Bytes of an endless segment with this base offset.
+    pub(super) fn example(base: i64, bytes: std::ops::Range<u64>) -> FileRange {
+        use corelog_core::file::SegmentId;
+        use corelog_core::id::Offset;
+
+        let segment = SegmentId::new(Default::default(), Offset(base));
+        let (at, end, offsets) = (bytes.start, bytes.end, Offset(base)..Offset(i64::MAX));
+        let expected =
+            Arc::new(Expected { segment, bytes, offsets, points: vec![], epochs: vec![] });
+        FileRange { segment: (Default::default(), segment), at, end, flushed: u64::MAX, expected }
     }
 }

@@ -3,6 +3,9 @@
 //! A range that is read for the first time goes past the page cache, and is sent from the buffers
 //! in which it was verified. A range that is cached or was read recently, or for which the response
 //! has no memory, is verified in the page cache and then spliced. Both ways read the device once.
+//!
+//! Readers that are near each other stay out of the page cache. They share the buffers instead, by
+//! joining a load in flight or through [`super::shared_ranges`].
 
 use std::io;
 use std::sync::Arc;
@@ -17,18 +20,17 @@ use corelog_os::{SharedFd, pagecache};
 
 use super::BulkOp;
 use super::chunk_reads::{ChunkReads, ReadId};
-use super::file_range::FileRange;
+use super::file_range::{FileRange, MIN_SPLICE_BYTES};
 use super::read_ahead::ReadAhead;
+use super::shared_ranges::SharedRanges;
 use super::verified::VerifiedRanges;
+use crate::memory::budget::Budget;
 use crate::memory::fetch_memory::CHUNK_BYTES;
 use crate::removed::Removed;
 use crate::runtime::oneshot::Sender;
 use crate::storage::aligned::{aligned_len, block_start};
 use crate::storage::fd_cache::FdCache;
 use crate::storage::layout::{Layouts, SegmentFile};
-
-/// Shorter file ranges are read into memory: measured, that costs less than a splice.
-const MIN_SPLICE_BYTES: u64 = 64 << 10;
 
 /// Descriptors kept open for the next range.
 const OPEN_FILES: usize = 16;
@@ -66,16 +68,22 @@ struct ActiveLoad {
     loaded: Loaded,
     /// Off after a failed read, which may have failed beyond this range.
     reads_ahead: bool,
+    has_neighbour: bool,
+    /// Whether other loads may have its bytes, once those have passed.
+    is_shared: bool,
+    /// The loads that wait for its bytes.
+    joined: Vec<ActiveLoad>,
     since: Instant,
 }
 
-/// All loads of a shard.
+/// All loads of a bulk thread.
 pub(super) struct Loads {
     layouts: Layouts,
     /// By segment and whether the file is open for direct reads.
     files: FdCache<(SegmentFile, bool)>,
     reads: ChunkReads,
     ahead: ReadAhead,
+    shared: SharedRanges,
     verified: Arc<VerifiedRanges>,
     waiting: Vec<(ReadId, ActiveLoad)>,
     /// Transfers whose loads have ended, and whether those have passed.
@@ -86,13 +94,20 @@ impl Loads {
     /// Keeps so many chunks for read-ahead, and as many unused buffers.
     pub(super) fn new(layouts: Layouts, chunks: usize, verified: Arc<VerifiedRanges>) -> Loads {
         let (reads, ahead) = (ChunkReads::new(chunks), ReadAhead::new(chunks));
-        let files = FdCache::new(OPEN_FILES);
-        Loads { layouts, files, reads, ahead, verified, waiting: Vec::new(), reloaded: Vec::new() }
+        let (files, shared) = (FdCache::new(OPEN_FILES), SharedRanges::new(Budget::new(0)));
+        let (waiting, reloaded) = (Vec::new(), Vec::new());
+        Loads { layouts, files, reads, ahead, shared, verified, waiting, reloaded }
+    }
+
+    pub(super) fn set_budget(&mut self, budget: Arc<Budget>) {
+        self.shared = SharedRanges::new(budget);
     }
 
     pub(super) fn start(&mut self, load: Load, requester: Requester, now: Instant) {
         let (range, check) = (&load.range, BatchCheck::new(load.range.expected.clone()));
-        let is_direct = load.has_memory && self.is_for_memory(range);
+        let has_neighbour =
+            matches!(requester, Requester::Task(_)) && self.shared.note_reader(range, now);
+        let is_direct = load.has_memory && self.is_for_memory(range, has_neighbour);
         let Ok(file) = self.open(range.segment, is_direct) else {
             return self.answer(requester, Err(Verify::after(&check)));
         };
@@ -104,24 +119,70 @@ impl Loads {
         }
         let loaded = if is_direct { Loaded::Memory(Vec::new()) } else { Loaded::PageCache };
         let has_device = !self.layouts.of(range.segment).recycles_pages();
-        let reads_ahead = is_direct && has_device && range.len() >= MIN_SPLICE_BYTES;
-        self.advance(
-            ActiveLoad { load, requester, file, check, loaded, reads_ahead, since: now },
-            now,
-        );
+        let is_shared = is_direct && range.is_long();
+        let active = ActiveLoad {
+            load,
+            requester,
+            file,
+            check,
+            loaded,
+            reads_ahead: is_shared && has_device,
+            has_neighbour,
+            is_shared,
+            joined: Vec::new(),
+            since: now,
+        };
+        self.take_shared(active, now);
     }
 
-    fn is_for_memory(&mut self, range: &FileRange) -> bool {
+    /// Begins a load with what others have verified or are loading, and reads only the rest.
+    fn take_shared(&mut self, mut active: ActiveLoad, now: Instant) {
+        let Loaded::Memory(parts) = &mut active.loaded else { return self.advance(active, now) };
+        let range = &active.load.range;
+        let mut at = range.at + parts.iter().map(|part| part.len() as u64).sum::<u64>();
+        while let Some(part) = self.shared.get(range, at) {
+            at += part.len() as u64;
+            parts.push(part);
+        }
+        self.ahead.taken(range.segment, range.at..at, false);
+        if at >= range.expected.bytes.end {
+            return self.answer(active.requester, Ok(active.loaded));
+        }
+        if at < range.end
+            && let Some(first) = self.in_flight(range.segment, at)
+        {
+            return first.joined.push(active);
+        }
+        // A check cannot begin in the middle of its range.
+        match parts.iter().try_for_each(|part| active.check.feed(part)) {
+            Ok(()) => self.advance(active, now),
+            Err(_) => self.finish(active, false, now),
+        }
+    }
+
+    /// The load that will share this byte.
+    fn in_flight(&mut self, segment: SegmentFile, at: u64) -> Option<&mut ActiveLoad> {
+        self.waiting.iter_mut().map(|(_, active)| active).find(|active| {
+            let range = &active.load.range;
+            active.is_shared && range.segment == segment && (range.at..range.end).contains(&at)
+        })
+    }
+
+    fn is_for_memory(&mut self, range: &FileRange, has_neighbour: bool) -> bool {
         let FileRange { segment, at, flushed, .. } = *range;
-        let is_copied = range.len() < MIN_SPLICE_BYTES || self.layouts.of(segment).recycles_pages();
-        if is_copied || self.ahead.find(segment, at).is_some() {
+        let is_copied = !range.is_long() || self.layouts.of(segment).recycles_pages();
+        if is_copied
+            || self.ahead.find(segment, at).is_some()
+            || self.shared.get(range, at).is_some()
+            || self.in_flight(segment, at).is_some()
+        {
             return true;
         }
         // Nobody goes past a file's unfinished last chunk, so it would never count as recent.
         let is_last = (at + 1).next_multiple_of(CHUNK_BYTES as u64) > flushed;
         let is_cached = |file| pagecache::holds(file, at, MIN_SPLICE_BYTES as u32);
         !(is_last
-            || self.ahead.is_recent(segment, at)
+            || (!has_neighbour && self.ahead.was_read_alone(segment, at))
             || self.open(segment, false).is_ok_and(is_cached))
     }
 
@@ -142,15 +203,17 @@ impl Loads {
     /// Ends a load, or gets its next bytes.
     fn advance(&mut self, mut active: ActiveLoad, now: Instant) {
         let (range, at) = (&active.load.range, active.check.position().at);
-        if matches!(&active.requester, Requester::Task(task) if !task.is_wanted()) {
+        if active.joined.is_empty()
+            && matches!(&active.requester, Requester::Task(task) if !task.is_wanted())
+        {
             return;
         }
         if active.reads_ahead {
-            self.ahead.extend((range, &active.file), at, &mut self.reads, now);
+            self.ahead.extend((range, &active.file), at, self.shared.files(), &mut self.reads, now);
         }
         if at >= range.end {
             let fed = active.load.rest.iter().try_for_each(|bytes| active.check.feed(bytes));
-            return self.finish(active, fed.is_ok());
+            return self.finish(active, fed.is_ok(), now);
         }
         let read = match self.ahead.find(range.segment, at).filter(|_| active.reads_ahead) {
             Some(chunk) => match chunk.bytes.clone() {
@@ -176,15 +239,15 @@ impl Loads {
         if end <= at {
             return match std::mem::take(&mut active.reads_ahead) {
                 true => self.advance(active, now),
-                false => self.finish(active, false),
+                false => self.finish(active, false, now),
             };
         }
         let part = bytes.slice((at - start) as usize..(end - start) as usize);
         if active.check.feed(&part).is_err() {
-            return self.finish(active, false);
+            return self.finish(active, false, now);
         }
         if let Loaded::Memory(parts) = &mut active.loaded {
-            self.ahead.taken(range.segment, at..end);
+            self.ahead.taken(range.segment, at..end, !active.has_neighbour);
             // A part is charged by its length, so a short one must not keep a whole buffer.
             let is_short = part.len() < bytes.len() / 4;
             parts.push(if is_short { Bytes::copy_from_slice(&part) } else { part });
@@ -192,15 +255,27 @@ impl Loads {
         self.advance(active, now);
     }
 
-    fn finish(&mut self, active: ActiveLoad, has_passed: bool) {
+    /// Ends a load. If it has failed, those that joined it read for themselves: their batches may
+    /// be sound.
+    fn finish(&mut self, mut active: ActiveLoad, has_passed: bool, now: Instant) {
+        let joined = std::mem::take(&mut active.joined);
+        self.report(active, has_passed);
+        for next in joined {
+            self.take_shared(next, now);
+        }
+    }
+
+    fn report(&mut self, active: ActiveLoad, has_passed: bool) {
         if !(has_passed && active.check.is_complete()) {
             // The device may have the right bytes, so the next try must find no cached ones.
             self.forget(Removed::Segment(active.load.range.segment.1));
             let _ = pagecache::evict(&active.file);
             return self.answer(active.requester, Err(Verify::after(&active.check)));
         }
-        if matches!(active.loaded, Loaded::PageCache) {
-            self.verified.add(&active.load.range, active.since);
+        match &active.loaded {
+            Loaded::PageCache => self.verified.add(&active.load.range, active.since),
+            Loaded::Memory(parts) if active.is_shared => self.shared.add(&active.load.range, parts),
+            Loaded::Memory(_) => {}
         }
         self.answer(active.requester, Ok(active.loaded));
     }
@@ -221,6 +296,16 @@ impl Loads {
         }
     }
 
+    /// Frees the shared bytes that are not needed or have no room.
+    pub(super) fn expire(&mut self, now: Instant) {
+        self.shared.trim(now);
+    }
+
+    /// When [`expire`](Self::expire) is due, if nothing else happens before.
+    pub(super) fn next_expiry(&self) -> Option<Instant> {
+        self.shared.next_expiry()
+    }
+
     /// Submits the reads that may run.
     pub(super) fn submit(&mut self, is_writing: bool, ring: &mut Ring<BulkOp>) {
         self.reads.submit(is_writing, ring);
@@ -236,5 +321,13 @@ impl Loads {
         self.files.forget(|((_, segment), _)| removed.covers(segment));
         self.ahead.forget(removed);
         self.verified.forget(removed);
+        self.shared.forget(removed);
+        // A partition that returns to this broker uses the names of its files again.
+        for (_, active) in &mut self.waiting {
+            if removed.covers(active.load.range.segment.1) {
+                active.is_shared = false;
+                active.joined.iter_mut().for_each(|next| next.is_shared = false);
+            }
+        }
     }
 }

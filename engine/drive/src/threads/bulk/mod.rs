@@ -10,7 +10,9 @@ mod overwrites;
 pub(crate) mod pipes;
 pub(crate) mod progress;
 mod read_ahead;
+pub(crate) mod routes;
 mod segment_writes;
+mod shared_ranges;
 pub(crate) mod transfers;
 mod verified;
 
@@ -32,6 +34,7 @@ use crossbeam_queue::SegQueue;
 
 use crate::clock::Clock;
 use crate::error::{IoContext, RunError};
+use crate::memory::budget::Budget;
 use crate::removed::{Removals, Removed};
 use crate::ring::workers::WorkerWarning;
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
@@ -84,6 +87,7 @@ enum BulkCommand {
     Commit(Vec<SharedCommit>, Vec<WriteSegment>),
     Transfer(Transfer),
     Load(Load, Sender<LoadResult>),
+    SetBudget(Arc<Budget>),
     ReadIndex(ReadIndex),
     /// Close removed files. Answered once no write to them is in flight.
     Forget(Removed, SyncSender<()>),
@@ -155,6 +159,11 @@ impl BulkThread {
     /// Wakes the thread if it sleeps.
     pub(crate) fn wake(&self) {
         self.0.waker.wake();
+    }
+
+    /// Names the budget that pays for the ranges which readers share.
+    pub(crate) fn set_budget(&self, budget: Arc<Budget>) {
+        self.send(BulkCommand::SetBudget(budget));
     }
 
     /// Whether a range may be sent without a [`load`](Self::load).
@@ -270,6 +279,7 @@ impl BulkWorker {
             self.segments.wake_shard();
             self.transfers.expire(now);
             self.transfers.advance(&mut self.loads, &mut self.ring);
+            self.loads.expire(now);
             self.loads.submit(self.segments.is_busy(now), &mut self.ring);
             self.answer_forgets();
             self.sleep()?;
@@ -287,6 +297,7 @@ impl BulkWorker {
             BulkCommand::Load(load, task) => {
                 self.loads.start(load, Requester::Task(task), self.clock.instant());
             }
+            BulkCommand::SetBudget(budget) => self.loads.set_budget(budget),
             BulkCommand::ReadIndex(ReadIndex { id, segment }) => {
                 let outcome = match fs::read(self.layout.index(segment)) {
                     Ok(bytes) => Outcome::Read(Bytes::from(bytes)),
@@ -356,7 +367,8 @@ impl BulkWorker {
         let waited = if idle && !settled {
             let now = self.clock.instant();
             let until = |at: Instant| Duration::from_micros(at.0.saturating_sub(now.0));
-            let limit = self.transfers.next_expiry().map(until);
+            let expiries = [self.transfers.next_expiry(), self.loads.next_expiry()];
+            let limit = expiries.into_iter().flatten().min().map(until);
             self.ring.wait(limit)
         } else {
             self.ring.flush()

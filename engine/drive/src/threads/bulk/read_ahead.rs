@@ -3,7 +3,7 @@
 //! A consumer that catches up reads everything once. Through the page cache it would push out what
 //! others need, and the kernel's read-ahead would delay journal writes.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -18,8 +18,8 @@ use crate::storage::aligned::block_start;
 use crate::storage::layout::SegmentFile;
 
 const CHUNK: u64 = CHUNK_BYTES as u64;
-/// Chunks for one reader, including the one that it is at.
-const READ_AHEAD: usize = 5;
+/// Chunks for one reader, including the one that it is at: at least and at most.
+const READ_AHEAD: (usize, usize) = (3, 5);
 /// Milliseconds after which a chunk that nobody has taken gives up its place.
 const ABANDONED_MS: u64 = 1_000;
 /// Chunks that count as read recently: 2 GiB.
@@ -39,13 +39,14 @@ pub(super) struct Chunk {
 pub(super) struct ReadAhead {
     chunks: Vec<Chunk>,
     max_chunks: usize,
-    recent: HashSet<(SegmentFile, u64)>,
+    /// With whether the last reader had no neighbour.
+    recent: HashMap<(SegmentFile, u64), bool>,
     order: VecDeque<(SegmentFile, u64)>,
 }
 
 impl ReadAhead {
     pub(super) fn new(max_chunks: usize) -> ReadAhead {
-        ReadAhead { chunks: Vec::new(), max_chunks, recent: HashSet::new(), order: VecDeque::new() }
+        ReadAhead { chunks: Vec::new(), max_chunks, recent: HashMap::new(), order: VecDeque::new() }
     }
 
     /// The chunk that has this byte.
@@ -53,24 +54,26 @@ impl ReadAhead {
         self.chunks.iter().find(|chunk| chunk.segment == segment && chunk.blocks.contains(&at))
     }
 
-    /// Whether a reader has recently gone past this byte.
-    pub(super) fn is_recent(&self, segment: SegmentFile, at: u64) -> bool {
-        self.recent.contains(&(segment, at / CHUNK))
+    /// Whether a reader without a neighbour has recently gone past this byte.
+    pub(super) fn was_read_alone(&self, segment: SegmentFile, at: u64) -> bool {
+        self.recent.get(&(segment, at / CHUNK)) == Some(&true)
     }
 
     /// Reads on from `at` as far as there is room, if the bytes before were read recently.
+    /// The room is divided among so many `files`.
     pub(super) fn extend(
         &mut self,
         (range, file): (&FileRange, &SharedFd),
         mut at: u64,
+        files: usize,
         reads: &mut ChunkReads,
         now: Instant,
     ) {
         let (segment, end) = (range.segment, block_start(range.flushed));
-        if at < CHUNK || !self.is_recent(segment, at - CHUNK) {
+        if at < CHUNK || !self.recent.contains_key(&(segment, at / CHUNK - 1)) {
             return;
         }
-        for _ in 0..READ_AHEAD {
+        for _ in 0..(self.max_chunks / files.max(1)).clamp(READ_AHEAD.0, READ_AHEAD.1) {
             if let Some(chunk) = self.find(segment, at) {
                 at = chunk.blocks.end;
                 continue;
@@ -97,10 +100,10 @@ impl ReadAhead {
     }
 
     /// A reader has taken these bytes. A chunk that ends among them is dropped.
-    pub(super) fn taken(&mut self, segment: SegmentFile, bytes: Range<u64>) {
+    pub(super) fn taken(&mut self, segment: SegmentFile, bytes: Range<u64>, is_alone: bool) {
         self.chunks.retain(|one| one.segment != segment || !bytes.contains(&(one.blocks.end - 1)));
         for number in bytes.start / CHUNK..bytes.end / CHUNK {
-            if self.recent.insert((segment, number)) {
+            if self.recent.insert((segment, number), is_alone).is_none() {
                 self.order.push_back((segment, number));
             }
             if self.order.len() > MAX_RECENT {

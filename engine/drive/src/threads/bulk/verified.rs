@@ -44,7 +44,7 @@ impl VerifiedFile {
     }
 }
 
-/// Written by a shard's bulk thread. The shard reads it too, which spares a hot fetch two wake-ups.
+/// Written by a bulk thread. Shards read it too, which spares a hot fetch two wake-ups.
 #[derive(Default)]
 pub(super) struct VerifiedRanges(Mutex<HashMap<SegmentFile, VerifiedFile>>);
 
