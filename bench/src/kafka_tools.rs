@@ -1,5 +1,5 @@
-//! `producer-perf-test` and `e2e-latency`: runs Kafka's own tools, and turns their output into a
-//! report.
+//! `producer-perf-test`, `consumer-perf-test` and `e2e-latency`: runs Kafka's own tools, and turns
+//! their output into a report.
 
 use std::io::{self, Read};
 use std::path::PathBuf;
@@ -28,7 +28,7 @@ const JVM: [&str; 7] = [
     "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 ];
 
-/// Flags of both tools.
+/// Flags of all tools.
 #[derive(Args, Clone, Debug, Serialize)]
 pub(crate) struct ToolArgs {
     #[command(flatten)]
@@ -39,7 +39,7 @@ pub(crate) struct ToolArgs {
     /// Records to measure
     #[arg(long, value_parser = clap::value_parser!(u32).range(2..))]
     records: u32,
-    /// Bytes of a record's value
+    /// Bytes of a produced record's value
     #[arg(long, default_value = "100", value_parser = units::bytes)]
     record_size: u64,
     #[command(flatten)]
@@ -70,6 +70,7 @@ pub(crate) fn producer_perf_test(args: &PerfTestArgs) -> Result<(), Failure> {
     let tool = &args.tool;
     let total = u64::from(tool.records) + u64::from(args.warm_up_records);
     let mut command = tool.command("ProducerPerformance", total)?;
+    command.args(["--record-size", &tool.record_size.to_string()]);
     command.args(["--throughput", "-1", "--warmup-records", &args.warm_up_records.to_string()]);
     if !args.properties.is_empty() {
         command.arg("--command-property").args(&args.properties);
@@ -78,13 +79,25 @@ pub(crate) fn producer_perf_test(args: &PerfTestArgs) -> Result<(), Failure> {
     tool.run(command, total, report, |output| perf_test_readings(output, tool))
 }
 
+/// Runs `kafka-consumer-perf-test` from the start of a topic, and reports.
+///
+/// # Errors
+/// The tool fails, or the topic has too few records.
+pub(crate) fn consumer_perf_test(args: &ToolArgs) -> Result<(), Failure> {
+    let mut command = args.command("ConsumerPerformance", args.records.into())?;
+    // The default of 10 s includes the creation of the offsets topic and the first rebalance.
+    command.args(["--timeout", "60000"]);
+    let report = args.result.report("consumer-perf-test", args);
+    args.run(command, args.records.into(), report, |output| consumer_readings(output, args.records))
+}
+
 /// Runs `kafka-e2e-latency` with `acks=all`, and reports.
 ///
 /// # Errors
 /// The tool fails.
 pub(crate) fn e2e_latency(args: &ToolArgs) -> Result<(), Failure> {
     let mut command = args.command("EndToEndLatency", args.records.into())?;
-    command.args(["--producer-acks", "all"]);
+    command.args(["--producer-acks", "all", "--record-size", &args.record_size.to_string()]);
     let report = args.result.report("e2e-latency", args);
     args.run(command, args.records.into(), report, e2e_readings)
 }
@@ -99,11 +112,10 @@ impl ToolArgs {
         command.arg(format!("org.apache.kafka.tools.{class}")).args(security);
         command.args(["--bootstrap-server", &self.topic.bootstrap.to_string()]);
         command.args(["--topic", &self.topic.topic, "--num-records", &records.to_string()]);
-        command.args(["--record-size", &self.record_size.to_string()]);
         Ok(command)
     }
 
-    /// The broker's costs cover the whole run of the tool, which sends `records`.
+    /// The broker's costs cover the whole run of the tool, which sends or reads `records`.
     fn run(
         &self,
         mut command: Command,
@@ -165,6 +177,22 @@ fn perf_test_readings(output: &str, args: &ToolArgs) -> Option<Vec<Reading>> {
     (sent == f64::from(args.records)).then_some(readings)
 }
 
+/// The rates without the time of the rebalance. `None` unless the tool has read `records`.
+fn consumer_readings(output: &str, records: u32) -> Option<Vec<Reading>> {
+    let header = output.lines().find(|line| line.starts_with("start.time"))?;
+    let summary = output.lines().next_back()?;
+    let field = |name: &str| -> Option<f64> {
+        let column = header.split(',').position(|label| label.trim() == name)?;
+        summary.split(',').nth(column)?.trim().parse().ok()
+    };
+    let readings = vec![
+        ("records", field("fetch.nMsg.sec")?, "/s"),
+        ("throughput", field("fetch.MB.sec")? * 1_048_576.0 / 1e6, "MB/s"),
+        ("rebalance", field("rebalance.time.ms")? * 1e3, "us"),
+    ];
+    (field("data.consumed.in.nMsg")? >= f64::from(records)).then_some(readings)
+}
+
 fn e2e_readings(output: &str) -> Option<Vec<Reading>> {
     let micros = |label: &str| -> Option<f64> {
         let (_, rest) = output.split_once(label)?;
@@ -210,6 +238,21 @@ mod tests {
             (window.to_owned(), None),
         ] {
             assert_eq!(values(perf_test_readings(&output, &args)), expected, "{output}");
+        }
+    }
+
+    #[test]
+    fn a_consumers_rates_exclude_the_rebalance_and_need_all_records() {
+        let header = "start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, \
+                      nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec\n";
+        let summary = "10:00:00:000, 10:00:04:000, 1.0, 0.25, 1000, 250.0, 3000, 1000, 1.0, 1000\n";
+        for (summary, records, expected) in [
+            (summary, 1000, Some(vec![1000.0, 1.048_576, 3e6])),
+            (summary, 1001, None),
+            ("", 1000, None),
+        ] {
+            let output = format!("{header}{summary}");
+            assert_eq!(values(consumer_readings(&output, records)), expected, "{output}");
         }
     }
 

@@ -59,6 +59,8 @@ pub(crate) enum Measurement {
     Bound(bound::BoundArgs),
     /// Run Kafka's kafka-producer-perf-test
     ProducerPerfTest(kafka_tools::PerfTestArgs),
+    /// Run Kafka's kafka-consumer-perf-test
+    ConsumerPerfTest(kafka_tools::ToolArgs),
     /// Run Kafka's kafka-e2e-latency
     #[command(name = "e2e-latency")]
     E2eLatency(kafka_tools::ToolArgs),
@@ -98,6 +100,7 @@ impl Measurement {
             Measurement::Raw(args) => raw::run(args),
             Measurement::Bound(args) => bound::run(args),
             Measurement::ProducerPerfTest(args) => kafka_tools::producer_perf_test(args),
+            Measurement::ConsumerPerfTest(args) => kafka_tools::consumer_perf_test(args),
             Measurement::E2eLatency(args) => kafka_tools::e2e_latency(args),
             Measurement::Start(args) => start::run(args),
         }
