@@ -1,13 +1,12 @@
 """The report's saved results, as Markdown and as the README's chart."""
 
 import json
-import subprocess
 import sys
 from collections.abc import Iterable
 from pathlib import Path
 from statistics import median
 
-from .common import ROOT
+from .goals import MATRIX
 from .matrix import (
     BASELINE,
     CACHING,
@@ -47,7 +46,6 @@ from .scenarios import (
 )
 from .table import Result, number
 
-BEGIN, END = "<!-- BEGIN scripts/compare --report -->", "<!-- END scripts/compare --report -->"
 RATE, P50, P99 = "records/s", "answer p50, ms", "answer p99, ms"
 CPU = "CPU of all brokers per request, µs"
 TITLES = {
@@ -69,6 +67,8 @@ CHECKS = {
 
 # A row, a column and a system.
 Cell = tuple[str, str, str]
+# The chart's headings, each with its titles and their rounds' ratios.
+Bars = list[tuple[str, list[tuple[str, list[float]]]]]
 
 
 def figure(value: float) -> str:
@@ -103,14 +103,15 @@ def pair(name: str, column: str) -> tuple[Cell, Cell]:
 
 class Saved:
     def __init__(self, path: Path) -> None:
-        self.runs: list[str] = []
+        # The commands, by part of the report.
+        self.runs: dict[str, list[str]] = {}
         self.has_defaults = True
         self.results: dict[tuple[str, str], dict[int, Readings]] = {}
         for line, text in enumerate(path.read_bytes().splitlines(), 1):
             try:
                 fields = json.loads(text)
                 if "run" in fields:
-                    self.runs.append(fields["run"])
+                    self.runs.setdefault(fields.get("part", MATRIX), []).append(fields["run"])
                     self.has_defaults &= fields["has_defaults"]
                 else:
                     one = Result(**fields)
@@ -175,7 +176,7 @@ class Saved:
         return middle(ratios) + (" †" if ratios and self.pair_flaws(name, column) else "")
 
     def setup(self) -> list[str]:
-        lines = list(dict.fromkeys(self.runs))
+        lines = list(dict.fromkeys(self.runs[MATRIX]))
         if self.raw(RAW_WRITE):
             lines.append(f"The raw disk writes {middle(self.raw(RAW_WRITE))} MB/s, and a durable"
                          f" 4 KiB write takes {middle(self.raw(RAW_SYNC))} µs.")
@@ -254,12 +255,7 @@ class Saved:
                         for cell in pair(name, STEADY)
                         for seconds in self.values(cell, MEASURED_FOR)))
 
-    def publish(self, bench: Path) -> None:
-        page = ROOT / "bench/RESULTS.md"
-        before, _, rest = page.read_text().partition(BEGIN)
-        _, end, after = rest.partition(END)
-        if not end:
-            sys.exit(f"{page} needs the lines {BEGIN} and {END}")
+    def bars(self) -> Bars:
         # The other columns show only the rows that lose.
         titles = CHARTED | {one: f"{TITLES[one]}, where Kafka leads" for one in (GROWING, TMPFS)}
         groups = [
@@ -267,7 +263,4 @@ class Saved:
                      for name, row in ROWS.items() if (ratios := self.ratios(*pair(name, column)))
                      and (column in CHARTED or median(ratios) < 1)])
             for column, title in titles.items()]
-        subprocess.run(
-            [bench, "chart", "--ratios", "/dev/stdin", "--out", ROOT / "bench/ratios.svg"],
-            input=json.dumps([group for group in groups if group[1]]), text=True, check=True)
-        page.write_text(f"{before}{BEGIN}\n\n{self.markdown()}\n\n{END}{after}")
+        return [group for group in groups if group[1]]

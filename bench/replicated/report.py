@@ -3,54 +3,42 @@
 import argparse
 import contextlib
 import itertools
-import json
 import os
 import re
 import shlex
-import shutil
 import subprocess
 import sys
-import tempfile
-import time
-from collections.abc import Callable, Collection, Iterator
-from dataclasses import asdict
+from collections.abc import Callable, Collection
 from pathlib import Path
 from statistics import geometric_mean
 
-from cluster.admin import NotYet
 from cluster.nodes import NEWEST_KAFKA
 
-from .common import OUT, check_options, log, lto_build, pgo_build
-from .jit import CompilerMeter, compilers_first
+from .common import OUT, check_options, log
+from .first_hour import FirstHour
+from .goals import GROUPS, MATRIX, PARTS
 from .matrix import (
     BASELINE,
     COLUMNS,
-    COMPILING,
     CORELOG,
     EQUALISED,
     GROWING,
-    IS_WARM,
     KAFKA,
-    LAST_RISE,
     PROFILES,
     RAW_DISK,
     ROWS,
     STEADY,
     TMPFS,
-    WARMED_FOR,
-    profile_settings,
 )
-from .render import Saved, brief
+from .publish import parts_of, publish
+from .render import Saved
+from .runner import Runner
 from .scenarios import BOUND, IN_FLIGHT, Readings, measure_disk
-from .systems import CORES, MACHINE_MIB, BenchCluster, Setup, default_memory_mib
-from .table import Result
+from .systems import CORES, MACHINE_MIB, BenchCluster
 from .topics import Topic
 
-# The launcher reports a node that does not start as an AssertionError.
-FAILURES = (AssertionError, NotYet, OSError, subprocess.CalledProcessError)
-# Kafka is warm after two passes over the rows that beat no earlier one by more than this factor, if
-# its compilers took at most this percentage of the cores in the last.
-PASS_S, WARM_RISE, WARM_COMPILING = 10, 1.03, 10
+# One pass of Kafka's warm-up over the rows.
+PASS_S = 10
 
 
 def names_of(known: Collection[str]) -> Callable[[str], list[str]]:
@@ -65,11 +53,13 @@ def names_of(known: Collection[str]) -> Callable[[str], list[str]]:
 def parse_options(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="scripts/compare --report",
-        description="Compares Corelog with Kafka in steady state. A complete run rewrites"
+        description="Compares Corelog with Kafka. A complete run of the default rows rewrites"
         " bench/RESULTS.md and bench/ratios.svg. Relative paths start at the repository's root.")
     add = parser.add_argument
-    add("rows", nargs="*", type=names_of(ROWS), metavar="ROW",
-        help=f"{', '.join(ROWS)} (default: all)")
+    further = list(itertools.chain(*PARTS.values()))
+    add("rows", nargs="*", type=names_of([*ROWS, *further, *GROUPS]), metavar="ROW",
+        help=f"{', '.join(ROWS)} (default: these). Without columns: {', '.join(further)};"
+        f" or their groups: {', '.join(GROUPS)}")
     add("--column", type=names_of(COLUMNS), default=list(COLUMNS), metavar="NAME,...",
         help=f"{', '.join(COLUMNS)} (default: all)")
     add("--system", type=names_of((CORELOG, KAFKA)), default=[CORELOG, KAFKA], metavar="NAME,...",
@@ -92,7 +82,8 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
     add("--results", type=Path, metavar="FILE",
         help="add to these results; a repeated measurement replaces the earlier one")
     add("--render", action="store_true", help="measure nothing, and show --results")
-    add("--publish", action="store_true", help="rewrite both files even after a partial run")
+    add("--publish", action="store_true",
+        help="rewrite the measured parts of both files, even after a partial run")
     options = parser.parse_intermixed_args(arguments)
     check_options(parser, options, {"scale": 0.01, "seconds": 1, "jvm_warm_up": 1, "rounds": 1},
                   (options.corelog, options.bench, options.baseline))
@@ -123,21 +114,11 @@ def machine() -> str:
             f" dirty pages expire after {expiry_s} s")
 
 
-class Report:
+class Report(Runner):
     def __init__(self, arguments: list[str]) -> None:
+        super().__init__(parse_options(arguments))
         self.arguments = arguments
-        self.options = options = parse_options(arguments)
-        self.path: Path = options.results or OUT / time.strftime("report-%Y%m%d-%H%M%S.jsonl")
-        self.bench: Path = (options.bench or lto_build("corelog-bench")).resolve()
-        self.binaries: dict[str, Path] = {}
-        if CORELOG in options.system and not options.render:
-            self.binaries[CORELOG] = (options.corelog or pgo_build()).resolve()
-        if options.baseline:
-            self.binaries[BASELINE] = options.baseline.resolve()
-        self.systems = [*self.binaries, *([KAFKA] if KAFKA in options.system else [])]
-        self.failures: list[str] = []
         self.topic_numbers = itertools.count()
-        self.round = 1
         # The warm Kafka, and the stack that stops it.
         self.kafka: BenchCluster | None = None
         self.kafka_stack = contextlib.ExitStack()
@@ -146,11 +127,24 @@ class Report:
         if self.options.render:
             return
         log(f"results go to {self.path}")
-        self.save({"run": self.description(),
-                   "has_defaults": not (self.options.corelog_set or self.options.no_consumer)})
+        named = list(itertools.chain(*self.options.rows)) or list(ROWS)
+        chosen = {row for name in named for row in GROUPS.get(name, [name])}
+        for part, rows in ({MATRIX: list(ROWS)} | PARTS).items():
+            if not (names := [name for name in rows if name in chosen]):
+                continue
+            self.round = 1
+            self.save({"run": self.description(), "part": part,
+                       "has_defaults": not (self.options.corelog_set or self.options.no_consumer)})
+            with self.attempt(part):
+                if part == MATRIX:
+                    self.measure_matrix(names)
+                else:
+                    FirstHour(self, names).run()
+
+    def measure_matrix(self, chosen: list[str]) -> None:
         if KAFKA in self.systems:
-            self.measure_raw()
-        chosen = list(itertools.chain(*self.options.rows)) or list(ROWS)
+            with self.attempt("the raw disk"):
+                self.record_values(RAW_DISK, RAW_DISK, self.raw_disk())
         for nodes in sorted({ROWS[name].nodes for name in chosen}):
             names = [name for name, row in ROWS.items() if name in chosen and row.nodes == nodes]
             with self.kafka_stack:
@@ -170,59 +164,11 @@ class Report:
                        shlex.join(["--report", *self.arguments]))
         return f"`scripts/compare {flags}`: {'; '.join(builds)}. {machine()}."
 
-    def save(self, line: object) -> None:
-        with self.path.open("a") as file:
-            file.write(f"{json.dumps(line)}\n")
-
-    def record(self, scenario: str, system: str, readings: Readings) -> None:
-        self.save(asdict(Result(scenario, system, self.round, readings)))
-        log(f"round {self.round}, {scenario}, {system}: {brief(readings)}")
-
-    @contextlib.contextmanager
-    def attempt(self, what: str) -> Iterator[None]:
-        try:
-            yield
-        except FAILURES as error:
-            self.failures.append(f"{what}, round {self.round}: {error}")
-            log(f"failed: {self.failures[-1]}")
-
-    def measure_raw(self) -> None:
-        size = max(round(512 * min(self.options.scale, 1)), 16)
-        with self.attempt("the raw disk"):
-            found = measure_disk(self.bench, OUT, "raw", "--writes", "2000",
-                                 "--sequential-bytes", f"{size}MiB")
-            self.record(RAW_DISK, RAW_DISK, {name: [value] for name, value in found.items()})
-
     def measure_bound(self, name: str, load: Readings) -> None:
         found = measure_disk(
             self.bench, OUT, "bound", "--bytes-in-flight", f"{load[IN_FLIGHT][0]:.0f}",
             "--replicas", str(ROWS[name].nodes), "--seconds", f"{0.5 * self.options.scale:.3f}s")
         self.record(f"{name}/{STEADY}", RAW_DISK, {BOUND: [found["durable bound"]]})
-
-    @contextlib.contextmanager
-    def cluster(self, system: str, nodes: int, has_tmpfs: bool,
-                profile: str | None = None) -> Iterator[BenchCluster]:
-        """Deletes its data afterwards, and its logs too unless a measurement has failed."""
-        settings = profile_settings(profile) if profile else {}
-        if system == CORELOG:
-            settings |= dict(setting.split("=", 1) for setting in self.options.corelog_set)
-        setup = Setup(self.binaries.get(system, Path()), default_memory_mib(nodes), settings)
-        directory = Path(tempfile.mkdtemp(prefix=f"report-{system}-", dir=OUT))
-        earlier_failures = len(self.failures)
-        with contextlib.ExitStack() as stack:
-            cluster = BenchCluster(system, setup, directory, is_idle=False, nodes=nodes)
-            if has_tmpfs:
-                scratch = tempfile.TemporaryDirectory(prefix="corelog-", dir=self.options.tmpfs)
-                cluster.tmpfs = Path(stack.enter_context(scratch)).resolve()
-            try:
-                cluster.start()
-                yield cluster
-            finally:
-                cluster.close()
-                for node in cluster.nodes:
-                    shutil.rmtree(node.data, ignore_errors=True)
-        if len(self.failures) == earlier_failures:
-            shutil.rmtree(directory)
 
     def topic(self, cluster: BenchCluster, name: str, column: str) -> Topic:
         topic = Topic(self.bench, cluster, f"bench{next(self.topic_numbers)}", ROWS[name],
@@ -236,29 +182,18 @@ class Report:
         nodes, has_tmpfs = ROWS[names[0]].nodes, TMPFS in self.options.column
         kafka = self.kafka_stack.enter_context(self.cluster(KAFKA, nodes, has_tmpfs))
         column, scale = TMPFS if has_tmpfs else STEADY, self.options.scale
-        seconds, started = PASS_S * scale / len(names), time.monotonic()
+        seconds = PASS_S * scale / len(names)
         # Code that was compiled before the first flush or deletion would be compiled again.
         for name in names[0], names[-1]:
             topic = self.topic(kafka, name, column)
             topic.alter(EQUALISED[KAFKA][1])
             topic.load(scale)
             topic.delete()
-        topics, rates = [self.topic(kafka, name, column) for name in names], list[float]()
-        with compilers_first(kafka.brokers):
-            while True:
-                meter = CompilerMeter(kafka.brokers)
-                rates.append(geometric_mean(one.load(seconds)["requests/s"][0] for one in topics))
-                compiling, elapsed = meter.percent_of_cores(), time.monotonic() - started
-                log(f"warming Kafka: {rates[-1]:,.0f} requests/s, compilers {compiling:.0f} %")
-                if len(rates) > 2:
-                    rise = max(rates[-2:]) / max(rates[:-2])
-                    is_warm = rise <= WARM_RISE and compiling <= WARM_COMPILING
-                    if is_warm or elapsed >= self.options.jvm_warm_up * scale:
-                        break
+        topics = [self.topic(kafka, name, column) for name in names]
+        self.warm(kafka, str(nodes),
+                  lambda: geometric_mean(one.load(seconds)["requests/s"][0] for one in topics))
         for topic in topics:
             topic.delete()
-        self.record(f"warm-up/{nodes}", KAFKA, {
-            WARMED_FOR: [elapsed], IS_WARM: [is_warm], LAST_RISE: [rise], COMPILING: [compiling]})
         return kafka
 
     def measure_row(self, name: str, group: list[str]) -> None:
@@ -320,10 +255,11 @@ class Report:
     def report(self) -> None:
         if self.path.exists():
             saved = Saved(self.path)
-            print(saved.markdown())
+            parts = parts_of(saved)
+            print("\n\n".join(part.markdown() for part in parts.values()))
             if self.options.publish or saved.is_complete():
                 with self.attempt("publishing"):
-                    saved.publish(self.bench)
+                    publish(self.bench, parts if self.options.publish else {MATRIX: saved})
                     log("wrote bench/RESULTS.md and bench/ratios.svg")
             log(f"the results are in {self.path}")
         for failure in self.failures:

@@ -1,6 +1,7 @@
 """The compared clusters: the cluster tests' launcher, with production settings."""
 
 import os
+import socket
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -26,6 +27,10 @@ SINGLE_NODE_WIRING = {"node.id", "log.dirs", "http.listener"}
 RETENTION: Settings = {"log.retention.check.interval.ms": 1000, "log.segment.delete.delay.ms": 1000}
 # By default Kafka deletes nothing in its first 30 s. The delay is also that of deleted topics.
 KAFKA_DELETION: Settings = {"log.initial.task.delay.ms": 500, "log.segment.delete.delay.ms": 100}
+# The length of a latency measurement beside background work. As by default, Kafka keeps a deleted
+# topic's files beyond that time, but the next load need not wait a minute for their removal.
+PROBE_S = 6
+KAFKA_LATE_DELETION = KAFKA_DELETION | {"log.segment.delete.delay.ms": (PROBE_S + 2) * 1000}
 # As in bench/rivals/kafka/start.
 PRODUCTION_JVM = [
     "java", "-XX:MetaspaceSize=96m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
@@ -42,11 +47,17 @@ def default_memory_mib(nodes: int = BROKERS) -> int:
     return max(min(MACHINE_MIB // nodes // 4, 6144), MIN_CORE_MIB * CORES)
 
 
+def unused_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        return int(server.getsockname()[1])
+
+
 @dataclass(frozen=True)
 class Setup:
     corelog: Path
     memory_mib: int
     corelog_settings: Settings
+    has_default_retention: bool = False
 
 
 class BenchCluster(Cluster):
@@ -84,23 +95,28 @@ class BenchCluster(Cluster):
         super().prepare()
         self.tool_host.stop()
 
+    def retention(self) -> Settings:
+        if self.setup.has_default_retention:
+            return KAFKA_LATE_DELETION if self.is_kafka else {}
+        return {} if self.is_idle else RETENTION | (KAFKA_DELETION if self.is_kafka else {})
+
     def configure(self, node: Node) -> None:
         super().configure(node)
         node.settings = {name: value for name, value in node.settings.items() if name in WIRING}
         mib = self.setup.memory_mib
-        if not self.is_idle:
-            node.settings |= RETENTION | (KAFKA_DELETION if self.is_kafka else {})
+        node.settings |= self.retention()
         if self.tmpfs:
             path = self.log_dir(node, is_on_tmpfs=True)
             node.settings["log.dirs"] = f"{node.data},{path}" if self.is_kafka else path
         if isinstance(node, JavaBroker):
+            node.settings["offsets.topic.replication.factor"] = len(self.kinds)
             # A fixed heap would decide an idle broker's resident size.
             initial_heap = [] if self.is_idle else [f"-Xms{mib}m"]
             node.jvm = [*PRODUCTION_JVM, *initial_heap, f"-Xmx{mib}m", LOG_READY_LINE]
         elif len(self.kinds) == 1:
             node.settings = {name: node.settings[name] for name in SINGLE_NODE_WIRING}
             node.settings["listeners"] = f"PLAINTEXT://{node.address}"
-            node.settings |= RETENTION | self.setup.corelog_settings
+            node.settings |= self.retention() | self.setup.corelog_settings
         else:
             node.settings["memory.per.core"] = f"{mib // CORES}MiB"
             node.settings |= self.setup.corelog_settings

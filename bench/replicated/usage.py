@@ -1,4 +1,4 @@
-"""CPU time, context switches, resident size and steal, from /proc."""
+"""CPU time, context switches, resident size, steal and device traffic, from /proc and /sys."""
 
 import contextlib
 import os
@@ -46,6 +46,13 @@ def machine_ticks() -> list[int]:
     return [int(field) for field in Path("/proc/stat").read_text().split()[1:9]]
 
 
+def device_bytes() -> tuple[int, int]:
+    """Read and written. Stacked devices and NVMe's hidden paths would count twice."""
+    stats = [(disk / "stat").read_text().split() for disk in Path("/sys/block").iterdir()
+             if (disk / "device").exists() and (disk / "hidden").read_text().strip() != "1"]
+    return 512 * sum(int(one[2]) for one in stats), 512 * sum(int(one[6]) for one in stats)
+
+
 @dataclass(frozen=True)
 class Usage:
     seconds: float
@@ -53,6 +60,8 @@ class Usage:
     steal_percent: float
     switches: int
     idle_percent: float
+    read_bytes: int
+    written_bytes: int
 
 
 class Meter:
@@ -61,11 +70,12 @@ class Meter:
     def __init__(self, nodes: list[Node]) -> None:
         self.nodes, self.started = nodes, time.monotonic()
         self.cpu, self.ticks = [cpu_seconds(node) for node in nodes], machine_ticks()
-        self.switches = context_switches(nodes)
+        self.switches, self.device = context_switches(nodes), device_bytes()
 
     def read(self) -> Usage:
         cpu = [cpu_seconds(node) - then for node, then in zip(self.nodes, self.cpu, strict=True)]
         ticks = [now - then for now, then in zip(machine_ticks(), self.ticks, strict=True)]
+        read, written = (now - then for now, then in zip(device_bytes(), self.device, strict=True))
         return Usage(time.monotonic() - self.started, cpu, 100 * ticks[-1] / max(sum(ticks), 1),
                      context_switches(self.nodes) - self.switches,
-                     100 * sum(ticks[3:5]) / max(sum(ticks), 1))
+                     100 * sum(ticks[3:5]) / max(sum(ticks), 1), read, written)
