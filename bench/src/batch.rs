@@ -17,6 +17,8 @@ const CRC_AT: usize = 17;
 const CRC_FROM: usize = 21;
 const ATTRIBUTES_LOW_AT: usize = 22;
 const TRANSACTIONAL: u8 = 1 << 4;
+const BASE_TIMESTAMP_AT: usize = 27;
+const MAX_TIMESTAMP_AT: usize = 35;
 const PRODUCER_AT: usize = 43;
 pub(crate) const HEADER_LEN: usize = 61;
 
@@ -161,9 +163,13 @@ impl BatchSpec {
     }
 }
 
+/// The time since the Unix epoch.
+pub(crate) fn wall_clock() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO)
+}
+
 fn now() -> Timestamp {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
-    Timestamp(since.as_millis() as i64)
+    Timestamp(wall_clock().as_millis() as i64)
 }
 
 /// Who an idempotent producer is.
@@ -180,6 +186,14 @@ pub(crate) fn set_sequence(batch: &mut [u8], producer: Producer, first: i32) {
     fields[8..10].copy_from_slice(&producer.epoch.to_be_bytes());
     fields[10..].copy_from_slice(&first.to_be_bytes());
     renew_crc(batch);
+}
+
+/// Gives all records this [`wall_clock`] time, even compressed ones: their deltas are 0. The CRC is
+/// renewed with the sequence.
+pub(crate) fn set_timestamp(batch: &mut [u8], time: Duration) {
+    for at in [BASE_TIMESTAMP_AT, MAX_TIMESTAMP_AT] {
+        batch[at..at + 8].copy_from_slice(&(time.as_millis() as i64).to_be_bytes());
+    }
 }
 
 /// Makes it a batch of a transaction. Its CRC is renewed with its sequence.
@@ -270,6 +284,20 @@ mod tests {
             assert_eq!((producer.id.0, producer.epoch.0, producer.first.0), (1 << 40, 3, first));
             assert!(crc_matches(&header, &batch));
             check(&Bytes::copy_from_slice(&batch));
+        }
+    }
+
+    #[test]
+    fn a_batch_stays_valid_with_another_timestamp() {
+        for compression in [Compression::None, Compression::Lz4] {
+            let spec = BatchSpec { compression, ..spec(100, 1000) };
+            let mut batch = spec.build().expect("a batch").bytes.to_vec();
+            let time = now().0 - 5000;
+            set_timestamp(&mut batch, Duration::from_millis(time.unsigned_abs()));
+            set_sequence(&mut batch, Producer { id: 1, epoch: 0 }, 0);
+            let header = BatchHeader::parse(&batch).expect("a header");
+            assert_eq!((header.base_timestamp.0, header.max_timestamp.0), (time, time));
+            check(&Bytes::from(batch));
         }
     }
 

@@ -14,6 +14,8 @@ use corelog_wire::api::ApiKey;
 use corelog_wire::error::{DecodeError, EncodeError};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::frame::FrameError;
+use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
+use corelog_wire::text::Str;
 
 /// The name that brokers see.
 pub(crate) const CLIENT_ID: &str = "corelog-bench";
@@ -22,6 +24,9 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(2);
 /// The largest response that is read.
 pub(crate) const MAX_RESPONSE: usize = 1 << 30;
+/// The key types of FindCoordinator.
+pub(crate) const GROUP_KEY: i8 = 0;
+pub(crate) const TRANSACTION_KEY: i8 = 1;
 
 /// Why a broker could not be used any further.
 #[derive(Debug, thiserror::Error)]
@@ -114,6 +119,30 @@ pub(crate) fn persist<T>(
 pub(crate) fn connect(address: &Address) -> Result<Connection, ClientError> {
     let options = Options { response_max: MAX_RESPONSE, ..options(PATIENCE) };
     Ok(Connection::open(&address.to_string(), options)?)
+}
+
+/// Waits until a group or a transactional id has a coordinator, and returns its address.
+///
+/// # Errors
+/// The connection fails, or the request is refused.
+pub(crate) fn coordinator(
+    connection: &mut Connection,
+    key_type: i8,
+    key: &str,
+) -> Result<Address, ClientError> {
+    let api = ApiKey::FindCoordinator;
+    let request = FindCoordinatorRequest {
+        key_type,
+        coordinator_keys: vec![Str::from(key)],
+        ..FindCoordinatorRequest::default()
+    };
+    persist(|| {
+        let response = connection.call(&request)?;
+        let found = response.coordinators.first().ok_or(ClientError::Missing { api })?;
+        accepted(api, found.error_code)?;
+        let port = u16::try_from(found.port).map_err(|_| ClientError::Missing { api })?;
+        Ok(Address { host: found.host.to_string(), port })
+    })
 }
 
 /// With the TLS and SASL settings of this process.

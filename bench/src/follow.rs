@@ -10,12 +10,14 @@ use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use corelog_core::record::batch;
+use corelog_measure::latencies::Latencies;
 use corelog_measure::report::Report;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::header::decode_response;
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse};
 
+use crate::batch::wall_clock;
 use crate::client::{ClientError, Connection, PATIENCE, accepted, connect};
 use crate::failure::Failure;
 use crate::fetch::{Sizes, request};
@@ -39,6 +41,30 @@ struct Fetcher {
     thread: JoinHandle<Result<(), Failure>>,
 }
 
+impl Fetcher {
+    /// Waits until every record has arrived.
+    fn drain(
+        self,
+        connection: &mut Connection,
+        topic: &Topic,
+    ) -> Result<Arc<Mutex<Session>>, Failure> {
+        let Fetcher { share, session, thread, .. } = self;
+        let ends = offsets(connection, &topic.name, &share.partitions, End::Last)?;
+        let deadline = Instant::now() + PATIENCE;
+        while !lock(&session).has_reached(&share.partitions, &ends) {
+            if thread.is_finished() {
+                let failure = thread.join().ok().and_then(Result::err);
+                return Err(failure.unwrap_or(Failure::Thread));
+            }
+            if Instant::now() > deadline {
+                return Err(Failure::ConsumerBehind);
+            }
+            thread::sleep(POLL);
+        }
+        Ok(session)
+    }
+}
+
 impl Consumer {
     /// Starts at the end of every partition.
     pub(crate) fn start(topic: Topic, connections: usize) -> Result<Consumer, Failure> {
@@ -55,6 +81,38 @@ impl Consumer {
         Ok(Consumer { topic, started: Instant::now(), fetchers })
     }
 
+    /// Times each batch from its timestamp, except those within `warm_up` of the first.
+    pub(crate) fn time_receipts(&self, warm_up: Duration) {
+        for fetcher in &self.fetchers {
+            lock(&fetcher.session).receipts = Some(Receipts { warm_up, ..Receipts::default() });
+        }
+    }
+
+    /// Each partition with its next offset.
+    pub(crate) fn positions(&self) -> Vec<(i32, i64)> {
+        let mut all = Vec::new();
+        for fetcher in &self.fetchers {
+            let session = lock(&fetcher.session);
+            all.extend(session.positions.iter().map(|(&partition, at)| (partition, at.next)));
+        }
+        all
+    }
+
+    /// Waits until every record has arrived, and returns the times of [`Consumer::time_receipts`].
+    ///
+    /// # Errors
+    /// As [`Consumer::finish`].
+    pub(crate) fn receipts(self) -> Result<Latencies, Failure> {
+        let mut all = Latencies::new();
+        for fetcher in self.fetchers {
+            let mut connection = connect(&fetcher.share.leader)?;
+            let session = fetcher.drain(&mut connection, &self.topic)?;
+            let receipts = lock(&session).receipts.take().unwrap_or_default();
+            all.merge(&receipts.latencies);
+        }
+        Ok(all)
+    }
+
     /// Waits until every record has arrived, and reports the lag and the progress of retention.
     ///
     /// # Errors
@@ -62,22 +120,12 @@ impl Consumer {
     pub(crate) fn finish(self, report: &mut Report) -> Result<(), Failure> {
         let (elapsed, name) = (self.started.elapsed(), &self.topic.name);
         let (mut fetches, mut lag, mut trimmed, mut resets) = (0, 0.0_f64, 0, 0);
-        for Fetcher { share, log_starts, session, thread } in self.fetchers {
-            let mut connection = connect(&share.leader)?;
-            let starts = offsets(&mut connection, name, &share.partitions, End::First)?;
-            trimmed += starts.iter().zip(&log_starts).filter(|(now, then)| now > then).count();
-            let ends = offsets(&mut connection, name, &share.partitions, End::Last)?;
-            let deadline = Instant::now() + PATIENCE;
-            while !lock(&session).has_reached(&share.partitions, &ends) {
-                if thread.is_finished() {
-                    let failure = thread.join().ok().and_then(Result::err);
-                    return Err(failure.unwrap_or(Failure::Thread));
-                }
-                if Instant::now() > deadline {
-                    return Err(Failure::ConsumerBehind);
-                }
-                thread::sleep(POLL);
-            }
+        for fetcher in self.fetchers {
+            let mut connection = connect(&fetcher.share.leader)?;
+            let starts = offsets(&mut connection, name, &fetcher.share.partitions, End::First)?;
+            trimmed +=
+                starts.iter().zip(&fetcher.log_starts).filter(|(now, then)| now > then).count();
+            let session = fetcher.drain(&mut connection, &self.topic)?;
             let session = lock(&session);
             fetches += session.fetches;
             resets += session.resets;
@@ -131,6 +179,25 @@ struct Session {
     records: i64,
     /// The most records between the fetch offsets and the high watermarks.
     peak_lag: i64,
+    receipts: Option<Receipts>,
+}
+
+/// The times from the timestamps of batches until their arrival.
+#[derive(Debug, Default)]
+struct Receipts {
+    warm_up: Duration,
+    first: Option<Duration>,
+    latencies: Latencies,
+}
+
+impl Receipts {
+    fn record(&mut self, timestamp_ms: i64, now: Duration) {
+        let due = Duration::from_millis(timestamp_ms.unsigned_abs());
+        let first = *self.first.get_or_insert(due);
+        if due.saturating_sub(first) >= self.warm_up {
+            self.latencies.record(now.saturating_sub(due));
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -205,6 +272,9 @@ impl Session {
                     return Err(Failure::OffsetGap { partition, expected, found });
                 }
                 position.next = header.next_offset().0;
+                if let Some(receipts) = &mut self.receipts {
+                    receipts.record(header.max_timestamp.0, wall_clock());
+                }
             }
             self.records += position.next - position.sent;
         }
@@ -267,6 +337,19 @@ mod tests {
         session.reset(&[1], &[30]);
         let request = session.request(&Topic::for_tests("t", 2));
         assert_eq!((request.topics[0].partitions[0].fetch_offset, session.resets), (30, 1));
+    }
+
+    #[test]
+    fn receipts_count_from_the_timestamp_and_exclude_the_warm_up() {
+        for (warm_up_ms, expected) in [(0, (4, 40)), (10, (2, 20)), (11, (1, 5))] {
+            let warm_up = Duration::from_millis(warm_up_ms);
+            let mut receipts = Receipts { warm_up, ..Receipts::default() };
+            for timestamp_ms in [1000, 990, 1010, 1025] {
+                receipts.record(timestamp_ms, Duration::from_micros(1_030_500));
+            }
+            let latencies = receipts.latencies;
+            assert_eq!((latencies.count(), latencies.at(1.0).as_millis()), expected);
+        }
     }
 
     #[test]

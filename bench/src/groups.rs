@@ -5,6 +5,7 @@
 //! connection before. Nobody waits between two requests, so the rates are the most that the broker
 //! takes from so many members.
 
+pub(crate) mod consuming;
 mod member;
 pub(crate) mod settling;
 
@@ -174,7 +175,7 @@ fn work(
         while Instant::now() < until {
             let start = Instant::now();
             match work {
-                Work::Commit => member.commit(topic, next as i32 % partitions, next)?,
+                Work::Commit => member.commit(topic, &[(next as i32 % partitions, next)])?,
                 Work::Heartbeat => member.heartbeat()?,
             }
             let latency = start.elapsed();

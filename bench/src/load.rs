@@ -361,7 +361,7 @@ impl Running {
     }
 
     fn refused(&mut self, code: ErrorCode) -> Result<(), ClientError> {
-        if let Stamp::Sequence(_) = self.load.stamp {
+        if let Stamp::Sequence(_) | Stamp::Timed(_) = self.load.stamp {
             return Err(ClientError::Refused { api: corelog_wire::api::ApiKey::Produce, code });
         }
         *self.tally.errors.entry(code.name().into()).or_default() += 1;

@@ -1,5 +1,6 @@
 //! `open`: how long clients wait that send at a given rate, whatever the broker does.
 
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
@@ -9,8 +10,10 @@ use serde::Serialize;
 
 use crate::batch::Fill;
 use crate::failure::Failure;
+use crate::groups::consuming;
 use crate::load::Order;
 use crate::produce::{Outcome, Pacing, ProduceArgs, SEED};
+use crate::topic::Topic;
 
 /// Batches of this size unless the flags say otherwise.
 pub(crate) const BATCH: Fill = Fill::Records(1);
@@ -33,6 +36,10 @@ pub(crate) struct OpenArgs {
     /// and its wait counts
     #[arg(long)]
     in_flight: Option<usize>,
+    /// Consumer groups that each read every record; reports the latency from producer to consumer
+    #[arg(long, requires = "idempotent", conflicts_with = "steady")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    groups: Option<NonZeroUsize>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, ValueEnum)]
@@ -58,7 +65,16 @@ pub(crate) fn measure(args: &OpenArgs) -> Result<Report, Failure> {
     let in_flight = args.in_flight.unwrap_or(usize::MAX).max(1);
     let pacing = Pacing::Open { rate: args.rate, order, time: args.seconds, in_flight };
     let mut report = args.produce.result.report("open", args);
-    let outcome = args.produce.run(BATCH, pacing, &mut report)?;
+    let produce = &args.produce;
+    let outcome = match args.groups {
+        None => produce.run(BATCH, pacing, &mut report)?,
+        Some(groups) => {
+            let topic = Topic::prepare(&produce.topic)?;
+            let supply = produce.supply(&produce.batch.spec(BATCH), &topic)?;
+            let plan = produce.plan(&topic, &supply, pacing);
+            consuming::run(&plan, &produce.topic.bootstrap, groups.get(), &mut report)?
+        }
+    };
     report.reading("intended rate", f64::from(args.rate), "/s");
     tell(&mut report, outcome);
     Ok(report)

@@ -155,6 +155,8 @@ pub(crate) enum Identity {
     None,
     /// Each connection is a producer with an id and sequences.
     Idempotent,
+    /// See [`Stamp::Timed`].
+    Timed,
     /// See [`Stamp::NewProducer`].
     NewProducers,
     /// See [`Stamp::Mark`].
@@ -331,6 +333,7 @@ impl Plan<'_> {
         let stamp = match self.identity {
             Identity::None => Stamp::Nothing,
             Identity::Idempotent => Stamp::Sequence(producer(&mut connection)?),
+            Identity::Timed => Stamp::Timed(producer(&mut connection)?),
             Identity::NewProducers => Stamp::NewProducer(producer(&mut connection)?),
             Identity::Mark(marking) => Stamp::Mark(marking),
         };

@@ -13,7 +13,9 @@ use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, Topi
 use corelog_wire::writer::{Frame, Piece};
 use serde::Serialize;
 
-use crate::batch::{Batch, HEADER_LEN, Producer, set_mark, set_sequence};
+use crate::batch::{
+    Batch, HEADER_LEN, Producer, set_mark, set_sequence, set_timestamp, wall_clock,
+};
 use crate::client::CLIENT_ID;
 use crate::failure::Failure;
 use crate::topic::Topic;
@@ -54,6 +56,8 @@ pub(crate) enum Stamp {
     Nothing,
     /// Producer and sequences, as an idempotent producer does.
     Sequence(Producer),
+    /// The same, and as the records' timestamp when the request should have been sent.
+    Timed(Producer),
     /// The first batch of a new producer, as of clients that live for one request. Their ids are
     /// made of this one, far above those that brokers give.
     NewProducer(Producer),
@@ -139,7 +143,7 @@ impl Prepared {
         let frame = encode_request(version, 0, Some(CLIENT_ID), &request)?;
         Ok(match stamp {
             Stamp::Nothing => Prepared::shared(frame, parts),
-            Stamp::Sequence(_) | Stamp::NewProducer(_) | Stamp::Mark(_) => {
+            Stamp::Sequence(_) | Stamp::Timed(_) | Stamp::NewProducer(_) | Stamp::Mark(_) => {
                 Prepared::owned(frame, parts)
             }
         })
@@ -174,7 +178,10 @@ impl Prepared {
             let batch = &mut self.head[slot.at.clone()];
             match stamp {
                 Stamp::Nothing => {}
-                Stamp::Sequence(producer) => {
+                Stamp::Sequence(producer) | Stamp::Timed(producer) => {
+                    if let Stamp::Timed(_) = stamp {
+                        set_timestamp(batch, wall_clock().saturating_sub(intended.elapsed()));
+                    }
                     set_sequence(batch, producer, slot.next_sequence);
                     let next = i64::from(slot.next_sequence) + slot.records;
                     // Sequences wrap to zero.

@@ -1,39 +1,43 @@
 //! `transactions`: producers that write a batch to each partition and commit, again and again.
 //!
-//! Each has a connection and a thread of its own, and waits for every answer. They are producers of
+//! Each has a thread and its own connections, and waits for every answer. They are producers of
 //! `transaction.version` 2 (KIP-890), to which partitions need not be added beforehand. Whoever is
 //! asked to try again does so after 2 ms, where real clients wait for 20 and more.
 
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use clap::Args;
+use corelog_measure::address::Address;
 use corelog_measure::latencies::Latencies;
 use corelog_measure::process::Usage;
 use corelog_measure::report::Report;
 use corelog_measure::units;
 use corelog_wire::api::ApiKey;
 use corelog_wire::messages::end_txn::EndTxnRequest;
-use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::messages::init_producer_id::InitProducerIdRequest;
 use corelog_wire::messages::produce::ProduceRequest;
+use corelog_wire::messages::txn_offset_commit::{
+    TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
 use corelog_wire::text::Str;
 use serde::Serialize;
 
 use crate::batch::{Batch, BatchSpec, Fill, Producer, set_sequence, set_transactional};
-use crate::client::{ClientError, Connection, accepted, connect, persist};
+use crate::client::{
+    ClientError, Connection, GROUP_KEY, TRANSACTION_KEY, accepted, connect, coordinator, persist,
+};
 use crate::failure::Failure;
 use crate::report::ResultArgs;
 use crate::request::{Acks, produce_request};
 use crate::steady::Warming;
 use crate::threads::measure_each;
-use crate::topic::{Topic, TopicArgs};
+use crate::topic::{Share, Topic, TopicArgs};
 
 const TIMEOUT_MS: i32 = 60_000;
-/// What FindCoordinator calls a transactional id.
-const TRANSACTION: i8 = 1;
 /// From this version on the answer tells the epoch of the next transaction.
 const NEXT_EPOCH_FROM: i16 = 5;
 
@@ -51,6 +55,9 @@ pub(crate) struct TransactionsArgs {
     /// Bytes of a record's value; each partition gets one in each transaction
     #[arg(long, default_value = "100", value_parser = units::bytes)]
     record_size: u64,
+    /// Each transaction also commits a group's offset, as an exactly-once processor does
+    #[arg(long)]
+    offsets: bool,
     /// Before what is measured, load until two windows of this time in a row are alike
     #[arg(long, value_parser = units::time)]
     steady: Option<Duration>,
@@ -66,10 +73,16 @@ pub(crate) struct TransactionsArgs {
 
 /// A producer with what it writes.
 struct Transactional<'a> {
-    connection: Connection,
+    connections: Connections,
+    transaction_coordinator: Address,
+    /// With `--offsets`. The group has the name of the transactional id.
+    group_coordinator: Option<Address>,
+    offset: i64,
     id: Str,
     producer: Producer,
     topic: &'a Topic,
+    /// The partitions of each leader.
+    shares: &'a [Share],
     batch: BytesMut,
 }
 
@@ -89,12 +102,10 @@ struct Done {
 /// A connection fails, or a transaction does.
 pub(crate) fn run(args: &TransactionsArgs) -> Result<(), Failure> {
     let topic = Topic::prepare(&args.topic)?;
-    if topic.leaders() > 1 {
-        return Err(Failure::SeveralLeaders(topic.leaders()));
-    }
+    let shares = topic.shares(topic.leaders())?;
     let mut report = args.result.report("transactions", args);
     let batch = BatchSpec::plain(args.record_size, Fill::Records(1)).build()?;
-    let open = |nth| Transactional::open(args, &topic, &batch, nth);
+    let open = |nth| Transactional::open(args, &topic, &shares, &batch, nth);
     let mut producers: Vec<_> = (0..args.producers).map(open).collect::<Result<_, _>>()?;
     if let Some(window) = args.steady {
         warm(args, &mut producers, window, &mut report)?;
@@ -144,6 +155,7 @@ fn work(
             }
             let start = Instant::now();
             producer.write()?;
+            producer.send_offset()?;
             let written = Instant::now();
             producer.commit()?;
             if start >= from {
@@ -166,15 +178,23 @@ impl Transactional<'_> {
     fn open<'a>(
         args: &TransactionsArgs,
         topic: &'a Topic,
+        shares: &'a [Share],
         batch: &Batch,
         nth: usize,
     ) -> Result<Transactional<'a>, ClientError> {
-        let mut connection = connect(&args.topic.bootstrap)?;
+        let mut connections = Connections::default();
+        for share in shares {
+            connections.of(&share.leader)?;
+        }
+        let connection = connections.of(&args.topic.bootstrap)?;
         if connection.version::<EndTxnRequest>()? < NEXT_EPOCH_FROM {
             return Err(ClientError::NoVersion(ApiKey::EndTxn));
         }
-        let id = Str::from(format!("bench-{nth}").as_str());
-        persist(|| find_coordinator(&mut connection, &id))?;
+        let name = format!("bench-{nth}");
+        let transaction_coordinator = coordinator(connection, TRANSACTION_KEY, &name)?;
+        let group_coordinator =
+            if args.offsets { Some(coordinator(connection, GROUP_KEY, &name)?) } else { None };
+        let (id, connection) = (Str::from(name), connections.of(&transaction_coordinator)?);
         let request = InitProducerIdRequest {
             transactional_id: Some(id.clone()),
             transaction_timeout_ms: TIMEOUT_MS,
@@ -187,31 +207,73 @@ impl Transactional<'_> {
         let producer = Producer { id: response.producer_id, epoch: response.producer_epoch };
         let mut batch = BytesMut::from(&batch.bytes[..]);
         set_transactional(&mut batch);
-        Ok(Transactional { connection, id, producer, topic, batch })
+        Ok(Transactional {
+            connections,
+            transaction_coordinator,
+            group_coordinator,
+            offset: 0,
+            id,
+            producer,
+            topic,
+            shares,
+            batch,
+        })
     }
 
-    /// Writes to every partition, in one request.
+    /// Writes to every partition, with concurrent requests to the leaders.
     fn write(&mut self) -> Result<(), ClientError> {
         // Sequences begin anew with each epoch.
         set_sequence(&mut self.batch, self.producer, 0);
         let batch = Batch { bytes: Bytes::copy_from_slice(&self.batch), records: 1 };
-        let mut left: Vec<i32> = (0..self.topic.partitions() as i32).collect();
+        let mut left = self.shares.to_vec();
         persist(|| {
-            let parts: Vec<_> = left.iter().map(|partition| (*partition, &batch)).collect();
-            let request = ProduceRequest {
-                transactional_id: Some(self.id.clone()),
-                ..produce_request(self.topic, Acks::All, &parts)
-            };
-            let response = self.connection.call(&request)?;
-            let told = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+            left.retain(|share| !share.partitions.is_empty());
+            let mut sent = Vec::new();
+            for share in &left {
+                let parts: Vec<_> = share.partitions.iter().map(|index| (*index, &batch)).collect();
+                let request = ProduceRequest {
+                    transactional_id: Some(self.id.clone()),
+                    ..produce_request(self.topic, Acks::All, &parts)
+                };
+                sent.push(self.connections.of(&share.leader)?.send(&request)?);
+            }
             let mut refused = Ok(());
-            for partition in told {
-                match accepted(ApiKey::Produce, partition.error_code) {
-                    Ok(()) => left.retain(|index| *index != partition.index),
-                    error => refused = error,
+            for (share, pending) in left.iter_mut().zip(sent) {
+                let response = self.connections.of(&share.leader)?.receive(pending)?;
+                let told = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+                for partition in told {
+                    match accepted(ApiKey::Produce, partition.error_code) {
+                        Ok(()) => share.partitions.retain(|index| *index != partition.index),
+                        error => refused = error,
+                    }
                 }
             }
             refused
+        })
+    }
+
+    /// With `--offsets`, adds the next offset of the producer's group to the transaction.
+    fn send_offset(&mut self) -> Result<(), ClientError> {
+        let Some(address) = &self.group_coordinator else { return Ok(()) };
+        self.offset += 1;
+        let partitions = vec![TxnOffsetCommitRequestPartition {
+            committed_offset: self.offset,
+            ..TxnOffsetCommitRequestPartition::default()
+        }];
+        let (name, topic_id) = (self.topic.name.clone(), self.topic.id);
+        let request = TxnOffsetCommitRequest {
+            transactional_id: self.id.clone(),
+            group_id: self.id.clone(),
+            producer_id: self.producer.id,
+            producer_epoch: self.producer.epoch,
+            topics: vec![TxnOffsetCommitRequestTopic { name, topic_id, partitions }],
+            ..TxnOffsetCommitRequest::default()
+        };
+        let (api, connection) = (ApiKey::TxnOffsetCommit, self.connections.of(address)?);
+        persist(|| {
+            let response = connection.call(&request)?;
+            let found = response.topics.first().and_then(|topic| topic.partitions.first());
+            accepted(api, found.ok_or(ClientError::Missing { api })?.error_code)
         })
     }
 
@@ -223,7 +285,7 @@ impl Transactional<'_> {
             committed: true,
         };
         let response = persist(|| {
-            let response = self.connection.call(&request)?;
+            let response = self.connections.of(&self.transaction_coordinator)?.call(&request)?;
             accepted(ApiKey::EndTxn, response.error_code).map(|()| response)
         })?;
         self.producer = Producer { id: response.producer_id, epoch: response.producer_epoch };
@@ -231,14 +293,15 @@ impl Transactional<'_> {
     }
 }
 
-fn find_coordinator(connection: &mut Connection, id: &Str) -> Result<(), ClientError> {
-    let request = FindCoordinatorRequest {
-        key_type: TRANSACTION,
-        coordinator_keys: vec![id.clone()],
-        ..FindCoordinatorRequest::default()
-    };
-    let response = connection.call(&request)?;
-    let found = response.coordinators.first();
-    let found = found.ok_or(ClientError::Missing { api: ApiKey::FindCoordinator })?;
-    accepted(ApiKey::FindCoordinator, found.error_code)
+/// One connection to each broker, opened at its first use.
+#[derive(Default)]
+struct Connections(BTreeMap<Address, Connection>);
+
+impl Connections {
+    fn of(&mut self, broker: &Address) -> Result<&mut Connection, ClientError> {
+        Ok(match self.0.entry(broker.clone()) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => entry.insert(connect(broker)?),
+        })
+    }
 }

@@ -131,13 +131,19 @@ impl Member {
         accepted(ApiKey::Heartbeat, response.error_code)
     }
 
-    /// Commits an offset of one partition.
+    /// Commits an offset for each of these partitions.
     pub(super) fn commit(
         &mut self,
         topic: &Topic,
-        partition: i32,
-        offset: i64,
+        offsets: &[(i32, i64)],
     ) -> Result<(), ClientError> {
+        let partitions = offsets.iter().map(|&(partition_index, committed_offset)| {
+            OffsetCommitRequestPartition {
+                partition_index,
+                committed_offset,
+                ..OffsetCommitRequestPartition::default()
+            }
+        });
         let response = self.connection.call(&OffsetCommitRequest {
             group_id: self.group.clone(),
             generation_id_or_member_epoch: self.generation,
@@ -145,17 +151,14 @@ impl Member {
             topics: vec![OffsetCommitRequestTopic {
                 name: topic.name.clone(),
                 topic_id: topic.id,
-                partitions: vec![OffsetCommitRequestPartition {
-                    partition_index: partition,
-                    committed_offset: offset,
-                    ..OffsetCommitRequestPartition::default()
-                }],
+                partitions: partitions.collect(),
             }],
             ..OffsetCommitRequest::default()
         })?;
         let codes = response.topics.iter().flat_map(|topic| &topic.partitions);
         let mut codes = codes.map(|partition| partition.error_code);
         let code = codes.next().ok_or(ClientError::Missing { api: ApiKey::OffsetCommit })?;
-        accepted(ApiKey::OffsetCommit, code)
+        accepted(ApiKey::OffsetCommit, code)?;
+        codes.try_for_each(|code| accepted(ApiKey::OffsetCommit, code))
     }
 }
