@@ -4,6 +4,7 @@ import argparse
 import math
 import os
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -47,6 +48,11 @@ def pgo_build() -> Path:
             if build.returncode is None:
                 os.killpg(build.pid, signal.SIGTERM)
     return ROOT / "target/pgo/corelog"
+
+
+def unused_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        return int(server.getsockname()[1])
 
 
 def log(message: str) -> None:

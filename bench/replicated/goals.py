@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 # The parts of the report. Each has its own block in bench/RESULTS.md.
-MATRIX, FIRST_HOUR = "matrix", "first-hour"
+MATRIX, FIRST_HOUR, PRODUCTION = "matrix", "first-hour", "production"
 # In place of a system: the disk, or the broker that stores nothing.
 LIMIT = "limit"
 
@@ -51,7 +51,17 @@ BACKGROUND = {
     "prewriting-slow": "Prewriting, at 20 records/s"}
 GROWTH = "growth"
 
-PARTS = {FIRST_HOUR: list(dict.fromkeys([*NEW_TOPICS, *TOOLS, *BACKGROUND, GROWTH]))}
+MAX_P99_MS = 50
+# The first is the highest rate within that p99. The others have a value for each offered rate.
+SUSTAINED, RATES, ACHIEVED = "per second", "offered/s", "achieved/s"
+PIPELINE, EXACTLY_ONCE = "pipeline", "exactly-once"
+APPLICATIONS = {
+    PIPELINE: Goal("Records to three consumer groups", SUSTAINED, 2),
+    EXACTLY_ONCE: Goal("Exactly-once transactions", SUSTAINED, 2),
+}
+
+PARTS = {FIRST_HOUR: list(dict.fromkeys([*NEW_TOPICS, *TOOLS, *BACKGROUND, GROWTH])),
+         PRODUCTION: list(APPLICATIONS)}
 # Names for several rows.
 GROUPS = PARTS | {
     "new-topics": list(NEW_TOPICS), "readers": ["one-reader", "four-readers"],

@@ -8,9 +8,9 @@ from pathlib import Path
 from statistics import median
 
 from .common import ROOT
-from .goals import FIRST_HOUR, MATRIX
+from .goals import FIRST_HOUR, MATRIX, PRODUCTION
 from .render import Saved
-from .sections import FirstHourSection, Section
+from .sections import CURVES, FirstHourSection, ProductionSection, Section
 
 PAGE = ROOT / "bench/RESULTS.md"
 # The chart's bars by part, each with its least, median and greatest ratio.
@@ -18,7 +18,8 @@ BARS = ROOT / "bench/ratios.json"
 
 
 def parts_of(saved: Saved) -> dict[str, Saved | Section]:
-    parts: dict[str, Saved | Section] = {MATRIX: saved, FIRST_HOUR: FirstHourSection(saved)}
+    parts: dict[str, Saved | Section] = {
+        MATRIX: saved, FIRST_HOUR: FirstHourSection(saved), PRODUCTION: ProductionSection(saved)}
     return {name: part for name, part in parts.items() if name in saved.runs}
 
 
@@ -40,6 +41,8 @@ def publish(bench: Path, parts: Mapping[str, Saved | Section]) -> None:
         bars[name] = [
             (heading, [(title, [round(of(ratios), 4) for of in (min, median, max)])
                        for title, ratios in rows]) for heading, rows in part.bars()]
+        if isinstance(part, ProductionSection) and (curves := part.curves()):
+            draw(bench, "--curves", curves, CURVES)
     draw(bench, "--ratios", [group for groups in bars.values() for group in groups], "ratios.svg")
     BARS.write_text(f"{json.dumps(bars, ensure_ascii=False)}\n")
     PAGE.write_text(page)

@@ -16,7 +16,7 @@ from cluster.nodes import NEWEST_KAFKA
 
 from .common import OUT, check_options, log
 from .first_hour import FirstHour
-from .goals import GROUPS, MATRIX, PARTS
+from .goals import FIRST_HOUR, GROUPS, MATRIX, PARTS
 from .matrix import (
     BASELINE,
     COLUMNS,
@@ -30,6 +30,7 @@ from .matrix import (
     STEADY,
     TMPFS,
 )
+from .production import measure_production
 from .publish import parts_of, publish
 from .render import Saved
 from .runner import Runner
@@ -138,8 +139,10 @@ class Report(Runner):
             with self.attempt(part):
                 if part == MATRIX:
                     self.measure_matrix(names)
-                else:
+                elif part == FIRST_HOUR:
                     FirstHour(self, names).run()
+                else:
+                    measure_production(self, names)
 
     def measure_matrix(self, chosen: list[str]) -> None:
         if KAFKA in self.systems:

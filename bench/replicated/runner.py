@@ -14,7 +14,7 @@ from pathlib import Path
 from cluster.admin import NotYet
 
 from .common import OUT, log, lto_build, pgo_build
-from .goals import MATRIX
+from .goals import MATRIX, PRODUCTION
 from .jit import CompilerMeter, compilers_first
 from .matrix import (
     BASELINE,
@@ -29,7 +29,7 @@ from .matrix import (
 from .render import brief
 from .scenarios import Readings, measure_disk
 from .standing import Standing, Values
-from .systems import BenchCluster, Setup, default_memory_mib
+from .systems import BROKERS, BenchCluster, Setup, default_memory_mib
 from .table import Result
 
 # The launcher reports a node that does not start as an AssertionError.
@@ -85,7 +85,7 @@ class Runner:
         if system == CORELOG:
             settings |= dict(setting.split("=", 1) for setting in self.options.corelog_set)
         setup = Setup(self.binaries.get(system, Path()), default_memory_mib(nodes), settings,
-                      has_default_retention=part != MATRIX)
+                      has_default_retention=part != MATRIX, is_secured=part == PRODUCTION)
         directory = Path(tempfile.mkdtemp(prefix=f"report-{system}-", dir=OUT))
         earlier_failures = len(self.failures)
         with contextlib.ExitStack() as stack:
@@ -122,7 +122,8 @@ class Runner:
 
     @contextlib.contextmanager
     def standing(self, system: str, part: str) -> Iterator[Standing]:
-        with self.cluster(system, 1, has_tmpfs=False, part=part) as cluster:
+        nodes = BROKERS if part == PRODUCTION else 1
+        with self.cluster(system, nodes, has_tmpfs=False, part=part) as cluster:
             yield Standing(system, cluster, self.bench, self.options.scale)
 
     @contextlib.contextmanager

@@ -3,6 +3,8 @@
 from statistics import median
 
 from .goals import (
+    ACHIEVED,
+    APPLICATIONS,
     BACKGROUND,
     BROKER_CPU,
     DEVICE_READS,
@@ -10,6 +12,7 @@ from .goals import (
     FIRST_HOUR,
     GROWTH,
     LIMIT,
+    MAX_P99_MS,
     MB_S,
     NEW_TOPICS,
     OF_IDLE,
@@ -17,6 +20,9 @@ from .goals import (
     P50,
     P99,
     P999,
+    PIPELINE,
+    PRODUCTION,
+    RATES,
     READ_PER_BYTE,
     RESIDENT,
     SECONDS,
@@ -28,6 +34,10 @@ from .render import Bars, Saved, figure, grid, middle
 from .scenarios import STEAL
 
 SYSTEMS = (CORELOG, BASELINE, KAFKA)
+CURVES = "production.svg"
+
+# Offered rates, each with a value.
+Curve = list[tuple[float, float]]
 
 
 class Section:
@@ -132,3 +142,42 @@ class FirstHourSection(Section):
             *self.details("Long growth", "From producer to consumer, at half of Corelog's rate into"
                           " a new topic.", {GROWTH: "100 KiB batches"},
                           SECONDS, OFFERED, MB_S, P50, P99, P999, DEVICE_WRITES, BROKER_CPU, STEAL)]
+
+
+class ProductionSection(Section):
+    part, goals = PRODUCTION, APPLICATIONS
+    heading = f"Three nodes, TLS and SCRAM, p99 under {MAX_P99_MS} ms"
+
+    def by_rate(self, name: str, system: str, metric: str) -> list[dict[float, float]]:
+        rounds = self.saved.results.get((f"{name}/{self.part}", system), {})
+        return [dict(zip(one[RATES], one[metric], strict=True)) for one in rounds.values()]
+
+    def medians(self, name: str, system: str, metric: str) -> dict[float, float]:
+        """At the rates that every round has offered."""
+        rounds = self.by_rate(name, system, metric)
+        return {rate: median(one[rate] for one in rounds) for rate in (rounds[0] if rounds else {})
+                if all(rate in one for one in rounds)}
+
+    def curves(self) -> list[tuple[str, Curve, list[Curve]]]:
+        def in_micros(times: dict[float, float]) -> Curve:
+            return [(rate, 1000 * ms) for rate, ms in times.items()]
+
+        return [(system.title(), in_micros(self.medians(PIPELINE, system, P99)),
+                 list(map(in_micros, rounds)))
+                for system in (CORELOG, KAFKA) if (rounds := self.by_rate(PIPELINE, system, P99))]
+
+    def tables(self) -> list[str]:
+        parts = self.summary("The highest sustained rate of every round."
+                             " [The method](METHOD.md#production) has the loads.")
+        if self.curves():
+            parts.append(f"![p99 from producer to consumer against the offered rate]({CURVES})")
+        for name, goal in self.goals.items():
+            columns = {f"{system.title()}: {metric}": self.medians(name, system, metric)
+                       for system in SYSTEMS for metric in (ACHIEVED, P50, P99, BROKER_CPU)}
+            rates = sorted({rate for column in columns.values() for rate in column})
+            parts += grid(
+                goal.title, "Medians, at the rates that every round has offered.",
+                ["Offered/s", *columns],
+                [[figure(rate), *(figure(one[rate]) if rate in one else ""
+                                  for one in columns.values())] for rate in rates])
+        return parts

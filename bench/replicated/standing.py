@@ -67,7 +67,7 @@ class Standing:
 
     def run(self, topic: str, command: str, *flags: str | Path) -> Any:
         return run_load(self.bench, command, *flags, "--topic", topic, "--existing",
-                        "--bootstrap", self.cluster.brokers[0].address)
+                        *self.cluster.client_flags())
 
     def lasting(self, seconds: float, warm_up: float = 0) -> list[str]:
         return ["--seconds", f"{max(seconds * self.scale, MIN_S):.3f}s",

@@ -1,7 +1,6 @@
 """The compared clusters: the cluster tests' launcher, with production settings."""
 
 import os
-import socket
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -9,6 +8,8 @@ from cluster import CACHE
 from cluster.launch import COMBINED, Cluster
 from cluster.machine import Link
 from cluster.nodes import JARS, NEWEST_KAFKA, JavaBroker, Node, Settings
+
+from .scram import ScramListener
 
 SYSTEMS = ("corelog", "kafka")
 BROKERS = 3
@@ -21,6 +22,7 @@ MIN_CORE_MIB = 64
 WIRING = {
     "process.roles", "node.id", "log.dirs", "listeners", "advertised.listeners", "http.listener",
     "controller.listener.names", "controller.quorum.voters", "listener.security.protocol.map",
+    "inter.broker.listener.name",
 }
 SINGLE_NODE_WIRING = {"node.id", "log.dirs", "http.listener"}
 # Prompt retention bounds the disk space of the bulk load.
@@ -47,17 +49,14 @@ def default_memory_mib(nodes: int = BROKERS) -> int:
     return max(min(MACHINE_MIB // nodes // 4, 6144), MIN_CORE_MIB * CORES)
 
 
-def unused_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
-
-
 @dataclass(frozen=True)
 class Setup:
     corelog: Path
     memory_mib: int
     corelog_settings: Settings
     has_default_retention: bool = False
+    # Mutual TLS between the nodes, and TLS with SCRAM for the loads.
+    is_secured: bool = False
 
 
 class BenchCluster(Cluster):
@@ -70,10 +69,21 @@ class BenchCluster(Cluster):
                  has_links: bool = False, nodes: int = BROKERS) -> None:
         kind = "java" if system == "kafka" else "corelog"
         super().__init__(setup.corelog, directory, [kind] * nodes, controller_kind=COMBINED,
-                         features=(), is_static=True, kafka=NEWEST_KAFKA)
+                         features=(), is_static=True, kafka=NEWEST_KAFKA,
+                         security="SSL" if setup.is_secured else None)
+        self.scram = ScramListener(self.security) if self.security else None
         self.setup, self.is_idle, self.has_links = setup, is_idle, has_links
         self.is_kafka = system == "kafka"
         self.tmpfs: Path | None = None
+
+    def start(self) -> None:
+        super().start()
+        if self.scram:
+            self.scram.add_user(self.brokers)
+
+    def client_flags(self) -> list[str]:
+        first = self.brokers[0]
+        return self.scram.client_flags(first) if self.scram else ["--bootstrap", first.address]
 
     def log_dir(self, node: Node, is_on_tmpfs: bool) -> Path:
         return self.tmpfs / str(node.id) if self.tmpfs and is_on_tmpfs else node.data
@@ -102,7 +112,12 @@ class BenchCluster(Cluster):
 
     def configure(self, node: Node) -> None:
         super().configure(node)
-        node.settings = {name: value for name, value in node.settings.items() if name in WIRING}
+        node.settings = {name: value for name, value in node.settings.items()
+                         if name in WIRING or name.startswith("ssl.")}
+        if self.scram:
+            self.scram.configure(node)
+            # Each offered rate has new groups.
+            node.settings["group.initial.rebalance.delay.ms"] = 0
         mib = self.setup.memory_mib
         node.settings |= self.retention()
         if self.tmpfs:

@@ -1,4 +1,4 @@
-//! `chart`: Corelog's ratios to Kafka as one small SVG, for light and dark pages.
+//! `chart`: Corelog's ratios to Kafka, or latency curves, as a small SVG for light and dark pages.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -6,8 +6,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
-use super::lines::{label, rule};
+use super::axis;
+use super::lines::{Line, Lines, Series, label, rule};
 use super::markup::Element;
 use crate::claims::Bound;
 use crate::comparison::{Contest, OWN, Spread};
@@ -38,6 +40,9 @@ const STYLE: &str = "text{font-family:system-ui,sans-serif;font-size:13px;fill:#
     @media (prefers-color-scheme:dark){text{fill:#f0f6fc}.card{fill:#0d1117;stroke:#3d444d}\
     .faint{fill:#9198a1}.grid{stroke:#262c36}.ink{stroke:#f0f6fc}\
     .ahead{fill:#4a95ee}.behind{fill:#ee7d49}}";
+const CURVES_STYLE: &str = "path{fill:none}.rule{stroke:#8884}.base{stroke:#888}\
+    .c0{stroke:#2a78d6}.c1{stroke:#e2622a}.dot.c0{fill:#2a78d6}.dot.c1{fill:#e2622a}\
+    .thin{opacity:.45}.thick{stroke-width:2.5}.lead{opacity:.5;stroke-dasharray:2 3}";
 
 /// Flags of `chart`.
 #[derive(Args, Clone, Debug)]
@@ -47,6 +52,11 @@ pub(crate) struct ChartArgs {
     /// Draw these ratios instead: a JSON list of `[heading, [[title, [ratio, ...]], ...]]`
     #[arg(long, conflicts_with_all = ["results", "scenarios", "rivals", "cluster", "names"])]
     ratios: Option<PathBuf>,
+    /// Draw two systems' p99 instead: a JSON list of `[name, median, [round, ...]]`, in which each
+    /// curve is a list of `[offered records/s, microseconds]`
+    #[arg(long, conflicts_with_all = ["results", "scenarios", "rivals", "cluster", "names"])]
+    #[arg(conflicts_with = "ratios")]
+    curves: Option<PathBuf>,
     /// The results of `scripts/compare --cluster`: cluster.jsonl
     #[arg(long)]
     cluster: Option<PathBuf>,
@@ -78,21 +88,53 @@ struct ClusterResult {
 /// # Errors
 /// A file cannot be read or written, or lacks the results of both systems.
 pub(crate) fn run(args: &ChartArgs) -> Result<(), Failure> {
-    let chart = match (&args.ratios, &args.sources) {
-        (Some(path), _) => of_ratios(path)?,
-        (None, Some(sources)) => of_results(args, sources)?,
-        (None, None) => unreachable!("--results is required without --ratios"),
+    let chart = match (&args.ratios, &args.curves, &args.sources) {
+        (Some(path), _, _) => of_ratios(path)?,
+        (_, Some(path), _) => curves(read_json(path)?)?,
+        (_, _, Some(sources)) => of_results(args, sources)?,
+        _ => unreachable!("--results is required without --ratios or --curves"),
     };
     fs::write(&args.out, format!("{chart}\n"))
         .map_err(|source| Failure::File { path: args.out.clone(), source })
 }
 
-fn of_ratios(path: &Path) -> Result<Element, Failure> {
-    type Rounds = (String, Vec<f64>);
+fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, Failure> {
     let text = fs::read_to_string(path)
         .map_err(|source| Failure::File { path: path.to_owned(), source })?;
-    let given: Vec<(String, Vec<Rounds>)> = serde_json::from_str(&text)
-        .map_err(|source| Failure::Line { path: path.to_owned(), line: source.line(), source })?;
+    serde_json::from_str(&text).map_err(|source| Failure::Line {
+        path: path.to_owned(),
+        line: source.line(),
+        source,
+    })
+}
+
+fn curves(given: Vec<(String, Line, Vec<Line>)>) -> Result<Element, Failure> {
+    let mut points = Line::new();
+    let mut series = Vec::new();
+    for (nth, (name, thick, thin)) in given.into_iter().enumerate() {
+        points.extend(thick.iter().chain(thin.iter().flatten()).copied());
+        series.push(Series { name, colour: format!("c{}", nth % 2), thick, thin });
+    }
+    let times = Spread::of(points.iter().map(|point| point.1));
+    let times = times.ok_or_else(|| Failure::NoRatio("any rate".to_owned()))?;
+    let highest = points.iter().map(|point| point.0).fold(0.0, f64::max);
+    let lines = Lines {
+        title: "Latency against the offered rate".to_owned(),
+        x: axis::Axis::linear("offered records a second", highest),
+        y: axis::Axis::times("p99 from producer to consumer", times.min, times.max),
+        series,
+    };
+    let card = Element::new("rect").class("card").with("width", "100%").with("height", "100%");
+    Ok(Element::new("svg")
+        .with("xmlns", "http://www.w3.org/2000/svg")
+        .with("viewBox", format!("0 0 {WIDTH} 420"))
+        .at("width", WIDTH)
+        .and([Element::new("style").text(STYLE).text(CURVES_STYLE), card, lines.svg()]))
+}
+
+fn of_ratios(path: &Path) -> Result<Element, Failure> {
+    type Rounds = (String, Vec<f64>);
+    let given: Vec<(String, Vec<Rounds>)> = read_json(path)?;
     let ratio = |(title, rounds): &Rounds| {
         let spread = Spread::of(rounds.iter().copied()).filter(|spread| spread.min > 0.0);
         let ratio = spread.map(|spread| Ratio { title: title.clone(), spread });
@@ -276,6 +318,16 @@ mod tests {
         );
         let spread = Spread { min: 3.0, median: 3.0, max: 3.0 };
         assert_eq!(cluster(&results), [Ratio { title: "100 KiB batches".to_owned(), spread }]);
+    }
+
+    #[test]
+    fn curves_have_linear_rates_and_logarithmic_times() {
+        let median = vec![(0.0, 1e3), (50.0, 1e4), (100.0, 1e5)];
+        let svg = curves(vec![("a".to_owned(), median, Vec::new())]).expect("points").to_string();
+        for part in ["xmlns=", "M68 288L293 151L518 14", "thick c0"] {
+            assert!(svg.contains(part), "{part} in {svg}");
+        }
+        assert!(curves(Vec::new()).is_err());
     }
 
     #[test]
