@@ -194,8 +194,8 @@ impl<F> SparePool<F> {
         }
     }
 
-    /// Follows [`note_write`](Self::note_write) for the same bytes. Plans zeroed files for a busy log
-    /// that recycles none, of at most four times its writes, and offers one if the log's file grows.
+    /// Follows [`note_write`](Self::note_write) for the same bytes. Plans zeroed files for a busy
+    /// log that recycles none, up to four times its writes, and offers one if the log's file grows.
     pub fn note_growth(
         &mut self,
         segment: SegmentId,

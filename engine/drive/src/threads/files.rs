@@ -123,7 +123,7 @@ impl FilesThread {
         self.allocations.push(move || shared.allocator.run());
     }
 
-    /// Asks how much disk and memory are free. Called by the shard, which has so many bytes of slabs.
+    /// Asks how much disk and memory are free. Called by the shard, with the bytes of its slabs.
     pub(crate) fn measure(&self, slabs: u64) {
         let reserve = Reserve::of_this_thread().expect("a shard has a pool");
         self.send(move |worker| {
@@ -148,7 +148,9 @@ impl FilesThread {
             let mut worker = shared.worker.lock().unwrap_or_else(PoisonError::into_inner);
             let reply = command(&mut worker);
             // Before the reply, which wakes the shard.
-            let is_waiting = !worker.truncations.is_empty() || !worker.detached.is_empty() || worker.growth.has_reserve();
+            let is_waiting = !worker.truncations.is_empty()
+                || !worker.detached.is_empty()
+                || worker.growth.has_reserve();
             shared.wants_measures.store(is_waiting, Ordering::Release);
             if let Some(reply) = reply {
                 worker.setup.mailbox.send(reply);

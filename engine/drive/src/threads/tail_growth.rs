@@ -1,7 +1,7 @@
 //! How fast a tail may grow. Beyond that the tail reuses its oldest slabs.
 //!
 //! A tail grows freely into the reserve that idle cores have prefaulted. Further growth takes CPU
-//! time from clients and helps only consumers that lag, so it is fast only after one has read a file.
+//! time from clients and helps only consumers that lag, so it is fast only after a file read.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -63,7 +63,7 @@ impl TailGrowth {
         self.has_reserve
     }
 
-    /// Bytes of slabs to keep prefaulted: enough to repeat the load so far, and to stay ahead of it.
+    /// Bytes of slabs to keep prefaulted: enough to repeat the load so far, and to stay ahead.
     fn total_after(&mut self, demand: u64) -> u64 {
         self.quiet_measures = if demand == 0 { self.quiet_measures.saturating_add(1) } else { 0 };
         (self.demand, self.peak) = match self.quiet_measures {
