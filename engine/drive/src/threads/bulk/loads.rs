@@ -142,7 +142,9 @@ impl Loads {
         let mut at = range.at + parts.iter().map(|part| part.len() as u64).sum::<u64>();
         while let Some(part) = self.shared.get(range, at) {
             at += part.len() as u64;
-            parts.push(part);
+            // A part is charged by its length, so a short one must not keep a whole buffer.
+            let is_short = part.len() < CHUNK_BYTES / 4;
+            parts.push(if is_short { Bytes::copy_from_slice(&part) } else { part });
         }
         self.ahead.taken(range.segment, range.at..at, false);
         if at >= range.expected.bytes.end {
