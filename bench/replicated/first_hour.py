@@ -31,14 +31,14 @@ from .goals import (
 )
 from .matrix import ROWS
 from .runner import Runner
-from .scenarios import IN_FLIGHT, measure_disk, readings_of
+from .scenarios import measure_disk, readings_of
 from .standing import Standing, Values, costs, percentiles, run_load
 from .systems import CORES, PROBE_S
 from .topics import GROWING_BYTES
 
 PARTITIONS = 6
 BATCHES = "--batch-bytes 100KiB --connections 1 --no-errors"
-WRITE = f"produce {BATCHES} --in-flight 5"
+WRITE, IN_FLIGHT = f"produce {BATCHES} --in-flight 5", "500KiB"
 WRITE_S, GROWTH_S = 6, 300
 # Growth ends early rather than fill more of the free space.
 GROWTH_SPACE = 0.7
@@ -65,7 +65,7 @@ def write(node: Standing, topic: str) -> Values:
     found = readings_of(
         node.run(topic, f"{WRITE} --byte-limit {GROWING_BYTES}", *node.lasting(WRITE_S)))
     return {MB_S: found["throughput"], SECONDS: found["measured for"],
-            "requests/s": found["requests"], IN_FLIGHT: found[IN_FLIGHT]} | costs(meter)
+            "requests/s": found["requests"]} | costs(meter)
 
 
 def read(node: Standing, topic: str, consumers: int) -> Values:
@@ -156,6 +156,7 @@ class FirstHour:
             self.names.add("idle")
         # This round's `write`, by system.
         self.written: dict[str, Values] = {}
+        self.last_loaded: Standing | None = None
 
     def wants(self, *names: str) -> bool:
         return not self.names.isdisjoint(names)
@@ -165,19 +166,30 @@ class FirstHour:
             with self.runner.attempt(f"{name}, {system}"):
                 self.runner.record_values(f"{name}/{FIRST_HOUR}", system, load(*args))
 
+    def turn_to(self, node: Standing | None) -> None:
+        """Waits out the last load's background work. The end of a run need not wait."""
+        busy, self.last_loaded = self.last_loaded or node, node
+        if busy:
+            with self.runner.attempt(f"settling {busy.system}"):
+                busy.settle()
+
     def run(self) -> None:
         with self.runner.all_standing(FIRST_HOUR, warming_pass) as all_nodes:
+            # A start writes to the disk too, which would lower the limits.
+            self.last_loaded = all_nodes[0]
             for nodes in self.runner.rounds(all_nodes):
                 self.written.clear()
+                self.limits()
                 for step in self.new_topic, self.tools, self.prewriting, self.growth:
                     for node in nodes:
                         with self.runner.attempt(f"{FIRST_HOUR}, {node.system}"):
                             step(node)
-                self.limits()
 
     def new_topic(self, node: Standing) -> None:
         system = node.system
         prepare_probe(node)
+        self.turn_to(node)
+        self.measure("idle", system, probe, node)
         if self.wants(*NEW_TOPICS, *COLD_ROWS, GROWTH):
             with node.topic(f"new{self.runner.round}", PARTITIONS) as topic:
                 self.written[system] = write(node, topic)
@@ -188,8 +200,6 @@ class FirstHour:
                 if node.cluster.is_kafka:
                     self.cold(node, topic)
             self.measure("deletion", system, probe, node)
-        node.settle()
-        self.measure("idle", system, probe, node)
         if self.wants(*COLD_ROWS) and not node.cluster.is_kafka:
             self.cold_copy(system)
 
@@ -201,6 +211,7 @@ class FirstHour:
     def second_node(self, system: str, size: float,
                     **configs: object) -> Iterator[tuple[Standing, str]]:
         """A new process, and its topic of `size` bytes."""
+        self.turn_to(None)
         with self.runner.standing(system, FIRST_HOUR) as node:
             prepare_probe(node)
             topic = node.create("filled", PARTITIONS, **configs)
@@ -236,8 +247,8 @@ class FirstHour:
         if self.wants(GROWTH):
             first = self.runner.systems[0]
             require(first in self.written, f"growth needs the rate of `write` on {first}")
+            self.turn_to(node)
             self.measure(GROWTH, node.system, grow, node, self.written[first])
-            node.settle()
 
     def tool(self, name: str, address: str, topic: str, *flags: str) -> Values:
         command, records = TOOL_LOADS[name]
@@ -255,25 +266,24 @@ class FirstHour:
                 (["e2e"], 1), (["producer-1k", "consumer"], PARTITIONS),
                 (["producer-100"], PARTITIONS)):
             if self.wants(*names):
+                self.turn_to(node)
                 with node.topic(f"{names[0]}-{self.runner.round}", partitions) as topic:
                     if not self.wants(names[0]):
                         self.tool(names[0], address, topic)
                     for name in names:
                         self.measure(name, node.system, self.tool, name, address, topic)
-                node.settle()
 
     def limits(self) -> None:
-        if self.written:
-            self.measure("write", LIMIT, self.durable_bound)
+        self.turn_to(None)
+        self.measure("write", LIMIT, self.durable_bound)
         self.measure("cold-reader", LIMIT, self.raw_read)
         for name, goal in TOOLS.items():
             if goal.of_limit:
                 self.measure(name, LIMIT, self.against_echo, name)
 
     def durable_bound(self) -> Values:
-        in_flight = max(one[IN_FLIGHT] for one in self.written.values())
-        found = measure_disk(self.runner.bench, OUT, "bound", "--bytes-in-flight",
-                             f"{in_flight:.0f}", "--seconds", f"{self.runner.options.scale:.3f}s")
+        found = measure_disk(self.runner.bench, OUT, "bound", "--bytes-in-flight", IN_FLIGHT,
+                             "--seconds", f"{self.runner.options.scale:.3f}s")
         return {MB_S: found["durable bound"]}
 
     def raw_read(self) -> Values:
