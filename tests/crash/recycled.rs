@@ -2,6 +2,8 @@
 //! Each batch is one record that follows from its offset, so old bytes are known wherever they
 //! show. The rounds take the two routes in turns, and some lose the log's manifest too.
 
+mod early_roll;
+
 use std::collections::HashMap;
 use std::fmt;
 use std::fs;
@@ -68,6 +70,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
         // Nobody needs it; a rest of it does no harm.
         let _ = fs::remove_dir_all(&dir);
     }
+    report.test("power/early-roll", || early_roll::cuts(options));
 }
 
 fn cuts(options: &Options, dir: &Path) -> Outcome {

@@ -6,6 +6,7 @@
 pub mod calls;
 pub mod client;
 pub mod log_dirs;
+pub mod metrics;
 pub mod pauses;
 pub mod process;
 pub mod report;

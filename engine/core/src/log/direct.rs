@@ -318,7 +318,12 @@ mod tests {
         use crate::log::spares::SpareOffer;
 
         let full_len = LogConfig::default().segment_bytes;
-        for (base, len, rolls) in [(0, full_len, true), (0, 3 * full_len, false), (7, 1, false)] {
+        for (base, len, rolls) in [
+            (0, full_len, true),
+            (0, 3 * full_len, false),
+            (0, full_len / 9, false),
+            (7, full_len, false),
+        ] {
             let mut world = World::new();
             world.append_durably(20_000);
             let segment = world.log.segment_id(crate::id::Offset(base));

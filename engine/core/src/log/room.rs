@@ -64,7 +64,7 @@ pub(crate) fn lacks_file(log: &Log) -> bool {
 /// Lets the next append roll, if the file suits the log's segments and no roll is near.
 pub(crate) fn consider_offer(log: &mut Log, SpareOffer { segment, len }: SpareOffer) {
     let (end, full_len) = (log.watermarks.end().position, log.config.segment_bytes);
-    let is_worthwhile = len / 2 <= full_len && end.at <= full_len / 2;
+    let is_worthwhile = len >= full_len / 8 && len / 2 <= full_len && end.at <= full_len / 2;
     let is_active = log.segment_id(end.segment) == segment;
     if is_worthwhile && is_active && log.partition != TopicPartition::METADATA {
         log.direct.room.early = Some(segment.base);

@@ -103,6 +103,8 @@ struct KnownLog<F> {
     taken: u64,
     /// Whether the last roll found a recycled file.
     recycles: bool,
+    /// Whether its growth has planned a zeroed file.
+    has_planned: bool,
     /// The last segment with an offer.
     offered: Option<SegmentId>,
     /// Oldest first.
@@ -178,6 +180,7 @@ impl<F> SparePool<F> {
             counted: None,
             taken: 0,
             recycles: false,
+            has_planned: false,
             offered: None,
             spares: Vec::new(),
         };
@@ -212,7 +215,7 @@ impl<F> SparePool<F> {
         let is_due = bytes.end >= log.taken + GROWN_STEPS * step
             && log.offered != Some(segment)
             && self.offers.len() < self.zeroed.len();
-        let shortest = is_due.then(|| self.zeroed.iter().map(|spare| spare.len).min()).flatten();
+        let longest = is_due.then(|| self.zeroed.iter().map(|spare| spare.len).max()).flatten();
         if is_due {
             log.offered = Some(segment);
             self.offers.push((segment.partition, now.plus_ms(STEP_MS)));
@@ -221,9 +224,10 @@ impl<F> SparePool<F> {
         let files_for = |end: u64| (end / step * step).saturating_sub(len / 4).div_ceil(len);
         // A log with shorter segments asks at its rolls.
         if files_for(bytes.end) > files_for(bytes.start) && !(1..=len).contains(&log.full_len) {
+            log.has_planned = true;
             self.plan_zeroed(len);
         }
-        shortest.map(|len| SpareOffer { segment, len })
+        longest.map(|len| SpareOffer { segment, len })
     }
 
     fn plan_zeroed(&mut self, len: u64) {
@@ -257,7 +261,13 @@ impl<F> SparePool<F> {
     /// The spare for a segment that has no file, and will have up to `full_len` bytes.
     pub fn take(&mut self, segment: SegmentId, full_len: u64, now: Instant) -> Option<Spare<F>> {
         let log = self.logs.get_mut(&segment.partition).filter(|log| log.is_busy(now))?;
-        log.full_len = full_len;
+        // The first segment has asked for a file before the length of a segment was known.
+        if std::mem::replace(&mut log.full_len, full_len) == 0
+            && log.has_planned
+            && let Some(at) = self.missed.iter().rposition(|len| len / 2 > full_len)
+        {
+            self.missed.remove(at);
+        }
         // The newest of the longest, so that a surplus grows old.
         let best = |spares: &mut dyn Iterator<Item = &Spare<F>>| {
             let fits = |spare: &Spare<F>| spare.precedes(segment) && spare.len / 2 <= full_len;

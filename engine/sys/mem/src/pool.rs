@@ -91,7 +91,8 @@ impl Mapping {
         let head = all.addr().get().next_multiple_of(HUGE_PAGE) - all.addr().get();
         // The ends get no advice, so regions do not merge: a merge waits for page faults.
         // SAFETY: advice about the new mapping. After a refusal its pages are small.
-        let _ = unsafe { madvise(all.as_ptr().byte_add(head), REGION_BYTES, Advice::LinuxHugepage) };
+        let _ =
+            unsafe { madvise(all.as_ptr().byte_add(head), REGION_BYTES, Advice::LinuxHugepage) };
         let starts = (head..head + REGION_BYTES).step_by(POOLED_BYTES).rev();
         // SAFETY: the slabs lie in the mapping, and do not overlap.
         starts.map(|at| Mapping(unsafe { all.cast::<u8>().add(at) })).collect()

@@ -51,7 +51,9 @@ pub fn run_only_when_idle() -> io::Result<()> {
     // SAFETY: the parameters are integers, which this policy wants to be zero.
     let parameters: libc::sched_param = unsafe { mem::zeroed() };
     // SAFETY: the call only reads the parameters.
-    match unsafe { libc::pthread_setschedparam(libc::pthread_self(), libc::SCHED_IDLE, &parameters) } {
+    match unsafe {
+        libc::pthread_setschedparam(libc::pthread_self(), libc::SCHED_IDLE, &parameters)
+    } {
         0 => Ok(()),
         code => Err(io::Error::from_raw_os_error(code)),
     }

@@ -34,7 +34,10 @@ impl Node {
     ) {
         let (pool, now) = (&mut self.host(shard).spares, Instant(env.now));
         pool.note_write(segment, bytes.clone(), now);
-        let empty = env.now.is_multiple_of(31).then_some(SpareOffer { segment, len: 0 });
+        let empty = env
+            .now
+            .is_multiple_of(31)
+            .then_some(SpareOffer { segment, len: 4096 << (env.now % 6) });
         if let Some(offer) = pool.note_growth(segment, bytes, now).or(empty) {
             self.arrive(env, shard, Event::Spare(offer), Vec::new());
         }

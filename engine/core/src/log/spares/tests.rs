@@ -177,3 +177,13 @@ fn growing_logs_earn_zeroed_files_and_each_file_is_offered_to_one_log() {
         assert_eq!(pool.next_zeroed().is_none(), files > 0, "an early roll earns none: {row:?}");
     }
 }
+
+#[test]
+fn the_first_roll_withdraws_a_planned_file_that_is_too_long() {
+    for (full_len, expected) in [(100, &[100][..]), (128, &[256, 128])] {
+        let mut pool = after_writing(0);
+        grow(&mut pool, 0, full_len);
+        assert!(pool.take(segment(1, 0, 0), full_len * MIB, at(0)).is_none());
+        assert_eq!(Vec::from_iter(pool.missed.iter().map(|len| len / MIB)), expected);
+    }
+}
