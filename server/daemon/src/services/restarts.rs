@@ -15,6 +15,9 @@ const LONGEST_START_PAUSE: Duration = Duration::from_secs(10);
 const RECENT: Duration = Duration::from_secs(300);
 const MANY_ENDS: usize = 5;
 
+/// A child that has ended repeatedly, and last for lack of memory, is a fault for this long.
+const OUT_OF_MEMORY: Duration = Duration::from_secs(60);
+
 /// Ends that are remembered: enough for the longest pause.
 const REMEMBERED: usize = 16;
 
@@ -47,7 +50,7 @@ impl Restarts {
         }
     }
 
-    /// A fault while the child cannot start, and a note while it ends often.
+    /// A fault while the child cannot start or lacks memory, and a note while it ends often.
     pub(super) fn finding(&self, now: Instant) -> Option<Finding> {
         let (kind, cause) = ("services", &self.cause);
         let recent = self.ends.iter().filter(|end| now - **end < RECENT).count();
@@ -61,6 +64,10 @@ impl Restarts {
             RECENT.as_secs() / 60
         );
         let remedy = "see the node's log; if memory has run out, raise services.memory.bytes";
+        // The child serves before it has loaded the schemas, which may never fit.
+        if recent > 1 && now - self.ends[0] < OUT_OF_MEMORY && cause.contains("memory allocation") {
+            return Some(Finding::fault(kind, problem, remedy));
+        }
         (recent >= MANY_ENDS).then(|| Finding::note(kind, problem, remedy))
     }
 }
@@ -68,6 +75,22 @@ impl Restarts {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_repeated_lack_of_memory_is_a_fault_while_it_lasts() {
+        for (ends, later, is_fault) in [
+            (1, Duration::ZERO, None),
+            (2, Duration::ZERO, Some(true)),
+            (2, OUT_OF_MEMORY, None),
+            (5, OUT_OF_MEMORY, Some(false)),
+        ] {
+            let (mut restarts, now) = (Restarts::default(), Instant::now());
+            for _ in 0..ends {
+                restarts.ended("memory allocation of 9 bytes failed", true, now);
+            }
+            assert_eq!(restarts.finding(now + later).map(|one| one.is_fault), is_fault, "{ends}");
+        }
+    }
 
     #[test]
     fn pauses_grow_and_repeated_ends_are_a_finding() {

@@ -226,9 +226,10 @@ fn spawn(control: OwnedFd, errors: OwnedFd) -> io::Result<Process> {
     command.stdin(control).stdout(io::stderr()).stderr(errors).spawn().map(Process)
 }
 
-/// Logs the child's standard error, which has its panics and fatal errors. Returns the last line.
+/// Logs the child's standard error, which has its panics and fatal errors. Returns the cause.
 async fn log_errors(errors: tokio::net::UnixStream) -> Option<String> {
     let (mut errors, mut last) = (BufReader::new(errors), None);
+    let mut has_cause = false;
     loop {
         let mut line = Vec::new();
         let Ok(1..) = (&mut errors).take(LINE_BYTES).read_until(b'\n', &mut line).await else {
@@ -237,7 +238,11 @@ async fn log_errors(errors: tokio::net::UnixStream) -> Option<String> {
         let line = String::from_utf8_lossy(&line).trim().to_owned();
         if !line.is_empty() && !line.starts_with("note: run with `RUST_BACKTRACE") {
             tracing::error!("the process of the services: {line}");
-            last = Some(line);
+            // A failed allocation aborts the child, so only a backtrace can follow.
+            if !has_cause {
+                has_cause = line.starts_with("memory allocation");
+                last = Some(line);
+            }
         }
     }
 }
