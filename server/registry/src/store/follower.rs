@@ -193,12 +193,15 @@ impl Follower {
                     return if start > position.offset { Ok(false) } else { Err(why) };
                 }
             };
-            let mut state = self.catalog.write();
-            let scanned = log::scan(&batches, position.offset, true, |at| apply(&mut state, at))?;
-            if scanned.has_gap {
-                return Ok(false);
+            for batch in log::split(&batches, position.offset)? {
+                tokio::task::coop::consume_budget().await;
+                let mut state = self.catalog.write();
+                let scanned = log::scan(&batch, position.offset, true, |at| apply(&mut state, at))?;
+                if scanned.has_gap {
+                    return Ok(false);
+                }
+                position.offset = scanned.next_offset;
             }
-            position.offset = scanned.next_offset;
         }
         Ok(true)
     }
@@ -210,9 +213,14 @@ impl Follower {
         let (mut position, mut skipped) = (Position { topic, offset }, None);
         while position.offset < end {
             let batches = log::fetch(&self.client, position).await?;
-            let scanned = log::scan(&batches, position.offset, false, |at| apply(&mut state, at))?;
-            position.offset = scanned.next_offset;
-            skipped = scanned.skipped.or(skipped);
+            for batch in log::split(&batches, position.offset)? {
+                // The heartbeat to the parent runs on this thread.
+                tokio::task::coop::consume_budget().await;
+                let scanned =
+                    log::scan(&batch, position.offset, false, |at| apply(&mut state, at))?;
+                position.offset = scanned.next_offset;
+                skipped = scanned.skipped.or(skipped);
+            }
         }
         if let Some(below) = skipped {
             state.note_skipped(below, position.offset);

@@ -76,6 +76,18 @@ pub(super) async fn fetch(client: &Client, from: Position) -> Result<Bytes, Stri
     batches(&response.map_err(|error| error.to_string())?).map_err(|code| code.to_string())
 }
 
+/// The batches of a fetch at `from`, to [`scan`] one by one: all may inflate to gigabytes.
+pub(super) fn split(bytes: &Bytes, from: i64) -> Result<Vec<Bytes>, String> {
+    let whole = record::split(bytes).map_while(Result::ok);
+    let new = whole.filter(|(header, _)| header.next_offset().0 > from);
+    let batches = Some(Vec::from_iter(new.map(|(_, batch)| batch))).filter(|all| !all.is_empty());
+    batches.ok_or_else(|| no_batch(from))
+}
+
+fn no_batch(offset: i64) -> String {
+    format!("the leader sent no batch at offset {offset}")
+}
+
 /// What [`scan`] has passed.
 pub(super) struct Scanned {
     pub(super) next_offset: i64,
@@ -95,8 +107,11 @@ pub(super) fn scan(
     let mut scanned = Scanned { next_offset: from, has_gap: false, skipped: None };
     // A response may end with a part of a batch.
     for (header, batch) in record::split(bytes).map_while(Result::ok) {
-        let damaged =
-            |why: String| format!("the batch at {} is damaged: {why}", header.base_offset.0);
+        let at = header.base_offset.0;
+        let damaged = |why: String| match why.contains("not enough memory") {
+            true => format!("cannot inflate the batch at {at}: {why}; raise services.memory.bytes"),
+            false => format!("the batch at {at} is damaged: {why}"),
+        };
         let records = Records::open(&header, &batch, INFLATED_BYTES);
         let records = records.map_err(|error| damaged(error.to_string()))?;
         for record in records.iter() {
@@ -118,7 +133,7 @@ pub(super) fn scan(
     }
     match scanned.next_offset > from {
         true => Ok(scanned),
-        false => Err(format!("the leader sent no batch at offset {from}")),
+        false => Err(no_batch(from)),
     }
 }
 
