@@ -92,7 +92,10 @@ impl Obstacle {
                 older release needs an ACL that lets this broker read the topic"
                 .to_owned(),
             Obstacle::Undecided => {
-                format!("see `corelog topic describe {topic}` for open transactions and the ISR")
+                format!(
+                    "see `corelog topic describe {topic}` for open transactions and the ISR; \
+                     `corelog transaction abort` ends a hanging transaction"
+                )
             }
             Obstacle::Changed => "no action is needed: the repair is retried".to_owned(),
             Obstacle::MoreDamage(_) | Obstacle::Disk(_) => {
