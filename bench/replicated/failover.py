@@ -12,7 +12,8 @@ from dataclasses import dataclass
 
 from cluster import replicas
 from cluster.admin import Admin, NotYet, ask, connect, partitions, require, until
-from cluster.half_broken import blocked_port, link
+from cluster.faults import link
+from cluster.half_broken import blocked_port
 from cluster.launch import Cluster
 from cluster.nodes import Node
 from cluster.scenarios import produce

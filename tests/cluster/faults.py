@@ -17,6 +17,7 @@ from .nodes import ApacheController, CorelogBroker, CorelogNode, Node, kill_toge
 from .stage import Stage
 from .watch import NO_BROKER
 
+LARGE = "meta length > 1000"
 LONG_PAUSE_S = 20
 # Long enough for a session to expire and for an ISR to shrink.
 OUTAGE_S = max(SESSION_S, LAG_S * 1.5) + 1
@@ -181,12 +182,35 @@ def hosts(nodes: Iterable[Node], but: Node) -> list[str]:
     return [node.host for node in nodes if node is not but]
 
 
+def link(node: Node) -> Link:
+    if not isinstance(node.link, Link):
+        raise node.link
+    return node.link
+
+
+def small_mtu(nodes: list[Node], node: Node) -> list[Link]:
+    """Large packets of the quorum and of the metadata are dropped too."""
+    for one in nodes:
+        link(one).cut(hosts(nodes, node) if one is node else [node.host], LARGE, None)
+    return [link(one) for one in nodes]
+
+
+def drop_large_packets(stage: Stage, node: Node) -> None:
+    """The ledger must go on while the fault lasts."""
+    links = small_mtu(stage.cluster.brokers, node)
+    for _ in range(3):
+        time.sleep(OUTAGE_S)
+        stage.workload.ledger.await_progress()
+    for one in links:
+        one.heal()
+
+
 FAULTS: dict[str, Callable[[Stage, Node], None]] = {
     "kill": kill, "stop": stop, "pause": pause, "wipe": wipe, "full": full, "partition": partition,
     "deaf": functools.partial(one_way, is_deaf=True),
     "unreachable": functools.partial(one_way, is_deaf=True, packet_cut_probability=0),
     "mute": functools.partial(one_way, is_deaf=False),
-    "damage": damage, "kill-all": kill_all}
+    "small-mtu": drop_large_packets, "damage": damage, "kill-all": kill_all}
 # The findings that name a node which is down or cut off, as opposed to the effects on partitions.
 ABSENT = frozenset({
     "broker_fenced", "broker_unreachable", "broker_cut_off", "link_broken", "directory_failed",
@@ -202,6 +226,9 @@ OF_OWN_CONTROLLERS = [
 def applicable(arrangement: str) -> list[tuple[str, str]]:
     """Each fault with each of its targets."""
     is_apache = ARRANGEMENTS[arrangement].get("controller_kind", APACHE) == APACHE
+    if arrangement == "combined":
+        return EVERYWHERE + OF_OWN_CONTROLLERS + [("small-mtu", "controller"),
+                                                  ("small-mtu", "standby")]
     return EVERYWHERE if is_apache else EVERYWHERE + OF_OWN_CONTROLLERS
 
 
@@ -213,7 +240,7 @@ def inflict(fault: str, target: str, stage: Stage) -> None:
     stage.note(f"{fault}: {node}")
     assert stage.workload.reader is not None
     stage.workload.reader.may_read_stale = fault in (
-        "pause", "partition", "deaf", "unreachable", "mute")
+        "pause", "partition", "deaf", "unreachable", "mute", "small-mtu")
     is_full = fault == "full" and isinstance(node, CorelogBroker)
     stage.watch.causes = frozenset({"disk_full"}) if is_full else ABSENT
     FAULTS[fault](stage, node)

@@ -9,7 +9,7 @@ from report import Report, say
 
 from .admin import NotYet, connect, partitions, require, until
 from .client import SPREAD_REPLICAS
-from .faults import hosts
+from .faults import LARGE, hosts, link, small_mtu
 from .launch import ARRANGEMENTS
 from .machine import Link
 from .nodes import Node
@@ -25,15 +25,8 @@ SETTINGS = {"replica.lag.time.max.ms": 120_000, "leader.imbalance.check.interval
 EARLY_SHRINK = {"replica.lag.time.max.ms": 1500}
 # Longer than a link's probation and the next preferred election.
 WATCH_S = 15
-LARGE = "meta length > 1000"
 # Breaks links around a node, and returns the links to heal.
 Fault = Callable[[list[Node], Node], list[Link]]
-
-
-def link(node: Node) -> Link:
-    if not isinstance(node.link, Link):
-        raise node.link
-    return node.link
 
 
 def blocked_port(nodes: list[Node], node: Node) -> list[Link]:
@@ -47,13 +40,6 @@ def large_packets(nodes: list[Node], node: Node) -> list[Link]:
     match = f"tcp sport != {{ {ports} }} tcp dport != {{ {ports} }} meta length > 1200"
     for one in nodes:
         link(one).cut(hosts(nodes, node) if one is node else [node.host], match, None)
-    return [link(one) for one in nodes]
-
-
-def small_mtu(nodes: list[Node], node: Node) -> list[Link]:
-    """Large packets of the quorum and of the metadata are dropped too."""
-    for one in nodes:
-        link(one).cut(hosts(nodes, node) if one is node else [node.host], LARGE, None)
     return [link(one) for one in nodes]
 
 

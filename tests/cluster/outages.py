@@ -13,9 +13,8 @@ from report import Report
 from . import checks
 from .admin import PATIENCE_S, require, until
 from .client import Client, client_settings
-from .faults import hosts, serve_without
+from .faults import hosts, link, serve_without
 from .growing import SingleNode
-from .half_broken import link
 from .launch import ARRANGEMENTS, CORELOG
 from .machine import CLIENT_HOST
 from .nodes import Node, kill_together

@@ -20,8 +20,7 @@ from . import checks
 from .admin import PATIENCE_S, NotYet, eventually, require, until
 from .checks import Fate, Version
 from .client import Client, client_settings
-from .faults import hosts
-from .half_broken import link
+from .faults import hosts, link
 from .launch import ARRANGEMENTS, Cluster
 from .machine import ALL
 from .nodes import CorelogNode, Node, Settings, kill_together

@@ -20,9 +20,8 @@ from report import Report
 from . import machine, registry
 from .admin import GROUP, PATIENCE_S, NotYet, require, until
 from .client import client_settings
-from .faults import hosts
+from .faults import hosts, link
 from .growing import SingleNode
-from .half_broken import link
 from .launch import ARRANGEMENTS
 from .machine import Disk
 from .nodes import CorelogNode, Node, kill_together
@@ -416,7 +415,7 @@ def services_memory(stage: Stage) -> None:
     with misconfigured(node, setting, "256MiB"):
         ids, producer = [register("before")], Producer(client_settings(stage.cluster, "schemas"))
         until(grow, RECENT_ENDS_S, pause_s=0)
-        await_finding(stage, "services", "has ended", f"raise {setting}")
+        assert await_finding(stage, "services", "memory allocation", f"raise {setting}")["is_fault"]
         assert "memory allocation" in node.output()
         with contextlib.suppress(NotYet):
             raise AssertionError(f"it serves {registry.request(node, 'GET', '/subjects')}")

@@ -8,8 +8,7 @@ from report import Report
 from . import machine, voters
 from .admin import PATIENCE_S
 from .client import client_settings
-from .faults import hosts
-from .half_broken import link
+from .faults import hosts, link
 from .launch import ARRANGEMENTS
 from .nodes import Node
 from .operating import ask, command, corelog

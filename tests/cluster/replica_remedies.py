@@ -10,8 +10,7 @@ from report import Report
 
 from . import machine, replicas
 from .admin import PATIENCE_S, require, until
-from .faults import hosts
-from .half_broken import link
+from .faults import hosts, link
 from .launch import ARRANGEMENTS
 from .nodes import Node, kill_together
 from .operating import ask, corelog
