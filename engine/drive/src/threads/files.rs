@@ -212,8 +212,7 @@ impl FilesWorker {
             give_back_freed_slabs(available < 2 * kept_free);
             let spare = available.cast_signed() - kept_free.cast_signed();
             let each = spare / i64::from(self.setup.shards);
-            let unused = self.setup.tail_bytes.saturating_sub(slabs);
-            let growth = self.growth.measure(reserve, unused, each);
+            let growth = self.growth.measure(reserve, slabs, self.setup.tail_bytes, each);
             self.setup.mailbox.send(MailboxMessage::MemoryFree(growth));
         }
     }

@@ -32,19 +32,20 @@ pub(crate) fn count_file_read() {
 pub(super) struct TailGrowth {
     file_reads: u64,
     fast_measures: u32,
-    /// Bytes of the pooled slabs that were taken since the reserve was last freed.
+    /// Bytes of the pooled slabs taken since the reserve was last freed, up to the longest tail.
     demand: u64,
-    /// The most of those in one measure.
+    /// The most bytes that were taken in one measure.
     peak: u64,
     quiet_measures: u32,
     has_reserve: bool,
 }
 
 impl TailGrowth {
-    /// Bytes by which the tail may grow until the next measure. The tail is `unused` bytes below
-    /// its limit, and the machine can `spare` so many more, or wants them back.
-    pub(super) fn measure(&mut self, reserve: &Reserve, unused: u64, spare: i64) -> i64 {
-        let (ready, total) = (reserve.ready(), self.total_after(reserve.take_demand()));
+    /// Bytes by which a tail of `slabs` bytes may grow until the next measure. The machine can
+    /// `spare` so many more, or wants them back.
+    pub(super) fn measure(&mut self, reserve: &Reserve, slabs: u64, limit: u64, spare: i64) -> i64 {
+        let (ready, total) = (reserve.ready(), self.total_after(reserve.take_demand(), slabs));
+        let unused = limit.saturating_sub(slabs);
         // The reserve may never be used, so it leaves as much memory free as it takes.
         let most_free = if spare < 0 { 0 } else { (ready + spare.unsigned_abs()) / 2 };
         self.has_reserve = reserve.resize(total, unused.min(most_free), || {
@@ -64,11 +65,11 @@ impl TailGrowth {
     }
 
     /// Bytes of slabs to keep prefaulted: enough to repeat the load so far, and to stay ahead.
-    fn total_after(&mut self, demand: u64) -> u64 {
+    fn total_after(&mut self, demand: u64, slabs: u64) -> u64 {
         self.quiet_measures = if demand == 0 { self.quiet_measures.saturating_add(1) } else { 0 };
         (self.demand, self.peak) = match self.quiet_measures {
             QUIET_MEASURES.. => (0, 0),
-            _ => (self.demand + demand, self.peak.max(demand)),
+            _ => (slabs.clamp(self.demand, self.demand + demand), self.peak.max(demand)),
         };
         2 * (self.demand + self.peak)
     }
@@ -89,10 +90,16 @@ mod tests {
     #[test]
     fn the_reserve_grows_with_the_load_and_ends_after_a_quiet_time() {
         let mut growth = TailGrowth::default();
-        for (demand, measures, expected) in
-            [(0, 9, 0), (10, 1, 40), (5, 2, 60), (0, QUIET_MEASURES - 1, 60), (0, 1, 0), (1, 1, 4)]
-        {
-            let total = (0..measures).fold(0, |_, _| growth.total_after(demand));
+        for (demand, measures, expected) in [
+            (0, 9, 0),
+            (10, 1, 40),
+            (5, 2, 60),
+            (5, 9, 60),
+            (0, QUIET_MEASURES - 1, 60),
+            (0, 1, 0),
+            (1, 1, 4),
+        ] {
+            let total = (0..measures).fold(0, |_, _| growth.total_after(demand, 20));
             assert_eq!(total, expected, "{demand} for {measures} measures");
         }
     }
