@@ -203,6 +203,10 @@ impl<C: Coordinator> Coordinators<C> {
         let (place, settings) = (self.place(epoch), &self.settings);
         let host = self.hosts.entry(slot).or_insert_with(|| Host::new(partition, settings, place));
         if matches!(host.stage, Stage::Failed(until) if cx.now.instant >= until) {
+            // The retry's timer would start a second read beside that of this load.
+            if let Some(at) = host.deadline {
+                self.deadlines.remove(&(at, slot));
+            }
             *host = Host::new(partition, settings, place);
         }
         host.coordinator.learn(&self.image);
