@@ -172,6 +172,15 @@ impl BrokerProcess {
 impl Drop for BrokerProcess {
     fn drop(&mut self) {
         let _ = self.child.kill();
-        let _ = self.child.wait();
+        let status = self.child.wait();
+        if std::thread::panicking()
+            && let Some(mut stderr) = self.child.stderr.take()
+        {
+            // Not to the end, since a child of the broker may still have the pipe.
+            let mut log = vec![0; 64 << 10];
+            let len = stderr.read(&mut log).unwrap_or(0);
+            let log = String::from_utf8_lossy(&log[..len]);
+            eprintln!("the broker on {} has ended with {status:?}:\n{log}", self.address);
+        }
     }
 }
