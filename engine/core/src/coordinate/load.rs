@@ -41,6 +41,8 @@ pub(super) struct Loading {
     /// The log end offset when no earlier coordinator had a batch in flight any more.
     until: Option<Offset>,
     pause_ms: u64,
+    /// Whether a read of the log or of a file is in flight. Only its result continues the load.
+    is_reading: bool,
     /// What is still to come of the present read.
     pieces: VecDeque<Piece>,
     /// Bytes of a file that have been asked for, and what keeps it until they are read.
@@ -86,6 +88,9 @@ impl<C: Coordinator> Coordinators<C> {
 
     fn load_step(&mut self, slot: LogSlot, partitions: &Partitions, cx: &mut Context<'_>) -> Step {
         let Some(loading) = self.loading(slot) else { return Step::Wait };
+        if loading.is_reading {
+            return Step::Wait;
+        }
         match loading.pieces.pop_front() {
             Some(Piece::Memory(bytes)) => {
                 loading.bytes.extend_from_slice(&bytes);
@@ -93,7 +98,7 @@ impl<C: Coordinator> Coordinators<C> {
             }
             Some(Piece::File { segment, at, len, lease, .. }) => {
                 let len = u32::try_from(len).unwrap_or(u32::MAX);
-                (loading.asked, loading.lease) = (len, Some(lease));
+                (loading.asked, loading.lease, loading.is_reading) = (len, Some(lease), true);
                 let id = cx.next_effect();
                 self.pending.insert(id, Pending::Load(slot));
                 cx.fx.reads.push(ReadFile { id, segment, at, len });
@@ -125,6 +130,7 @@ impl<C: Coordinator> Coordinators<C> {
             let is_whole = loading.until.is_some_and(|until| high >= until);
             return if is_whole { Step::Loaded } else { Step::Behind };
         }
+        loading.is_reading = true;
         let (partition, offset) = (host.partition, loading.next);
         let id = cx.next_call();
         self.reads.insert(id, slot);
@@ -157,10 +163,14 @@ impl<C: Coordinator> Coordinators<C> {
             }
         }
         if !self.is_over {
-            let again = cx.now.instant.plus_ms(pause_ms);
-            self.hosts.get_mut(&slot).expect("it is being loaded").deadline = Some(again);
-            self.deadlines.insert((again, slot));
+            self.set_deadline(slot, Some(cx.now.instant.plus_ms(pause_ms)));
         }
+    }
+
+    /// Sets a timer that nothing has asked for.
+    #[cfg(test)]
+    pub(crate) fn wake(&mut self, slot: LogSlot, now: Now) {
+        self.set_deadline(slot, Some(now.instant));
     }
 
     /// Whether a call was one of theirs.
@@ -181,6 +191,7 @@ impl<C: Coordinator> Coordinators<C> {
         };
         let Answer::Read(mut results) = answer else { return };
         let Some(loading) = self.loading(slot) else { return };
+        loading.is_reading = false;
         match results.pop() {
             None => {}
             Some(Ok(fetched)) if fetched.pieces.is_empty() => {
@@ -212,6 +223,7 @@ impl<C: Coordinator> Coordinators<C> {
     ) {
         let Some(Pending::Load(slot)) = self.pending.remove(&id) else { return };
         let Some(loading) = self.loading(slot) else { return };
+        loading.is_reading = false;
         let mut check = loading.check.take().expect("a file's piece has a check");
         let why = match outcome {
             Outcome::Read(bytes) if bytes.len() == loading.asked as usize => {
@@ -273,10 +285,7 @@ impl<C: Coordinator> Coordinators<C> {
         *wait_ms = (4 * *wait_ms).clamp(RETRY_MS.0, RETRY_MS.1);
         let again = cx.now.instant.plus_ms(*wait_ms);
         host.stage = Stage::Failed(again);
-        if C::ACTS_ALONE {
-            host.deadline = Some(again);
-            self.deadlines.insert((again, slot));
-        }
+        self.set_deadline(slot, C::ACTS_ALONE.then_some(again));
         for call in self.backlog.take(slot) {
             refuse::<C>(call, Refusal::NotHere, cx);
         }

@@ -203,7 +203,6 @@ impl<C: Coordinator> Coordinators<C> {
         let (place, settings) = (self.place(epoch), &self.settings);
         let host = self.hosts.entry(slot).or_insert_with(|| Host::new(partition, settings, place));
         if matches!(host.stage, Stage::Failed(until) if cx.now.instant >= until) {
-            // The retry's timer would start a second read beside that of this load.
             if let Some(at) = host.deadline {
                 self.deadlines.remove(&(at, slot));
             }
@@ -442,9 +441,14 @@ impl<C: Coordinator> Coordinators<C> {
 
     fn note_deadline(&mut self, slot: LogSlot) {
         let timeout_ms = self.write_timeout_ms();
-        let Some(host) = self.hosts.get_mut(&slot) else { return };
+        let Some(host) = self.hosts.get(&slot) else { return };
         let next = [host.coordinator.next_deadline(), host.timeout(timeout_ms)];
-        let next = next.into_iter().flatten().min();
+        self.set_deadline(slot, next.into_iter().flatten().min());
+    }
+
+    /// Replaces a coordinator's only timer.
+    fn set_deadline(&mut self, slot: LogSlot, next: Option<Instant>) {
+        let Some(host) = self.hosts.get_mut(&slot) else { return };
         if let Some(before) = std::mem::replace(&mut host.deadline, next) {
             self.deadlines.remove(&(before, slot));
         }

@@ -194,3 +194,34 @@ fn a_failed_load_is_repeated_soon_after_its_cause_has_gone() {
         assert_eq!(cluster.offset(), Some(Ok(50)), "{:?}", cluster.world.notices);
     }
 }
+
+#[test]
+fn a_timer_starts_no_second_read_of_a_load() {
+    let [undisturbed, woken] = [false, true].map(|is_woken| {
+        let mut setup = ShardSetup::small([]);
+        setup.limits.tail_bytes = 0;
+        let mut cluster = Cluster::with(setup);
+        cluster.elect(OFFSETS, 1, &[1]);
+        (0..=50).for_each(|offset| _ = cluster.commit(offset, None));
+        cluster.world.pass(10_000);
+        cluster.world.disk = Disk::Hangs;
+        cluster.elect(OFFSETS, 1, &[1]);
+        let (world, mut reads) = (&mut cluster.world, 0_usize);
+        let slot = world.shard.partitions.slot(OFFSETS).expect("it is hosted");
+        while !world.open.is_empty() {
+            if is_woken {
+                world.shard.groups.wake(slot, world.now);
+                world.pass(0);
+            }
+            let (id, act) = world.open.remove(0);
+            reads += usize::from(matches!(act, Act::Read(..)));
+            let outcome = world.carry_out(act);
+            world.step(Event::Done(id, outcome));
+            world.pass(0);
+        }
+        assert_eq!(cluster.offset(), Some(Ok(50)), "{is_woken}");
+        reads
+    });
+    assert!(undisturbed > 0);
+    assert_eq!(woken, undisturbed);
+}
