@@ -147,16 +147,20 @@ fn start_helpers(
 ) -> Result<(HelperThreads, Vec<ShardParts>), RunError> {
     locality::place_sweepers(directories, &context.shards);
     let mut helpers = HelperThreads::new(shards.len());
-    let mut parts = Vec::new();
+    let mut started = Vec::new();
     for (mut setup, listeners) in shards.into_iter().zip(listeners) {
         context.shard(setup.id).memory.apply(&mut setup.limits);
         setup.limits.directory_dirty_bytes = Some(dirty_bytes(&context.shards, setup.directory()));
         let mailbox = &context.mailboxes[usize::from(setup.id.0)];
         let helper_setup = helper_setup(settings, context, directories, &setup);
         let _preferred = locality::prefer_node(context.shard(setup.id));
-        let helpers = helpers.start(&helper_setup, setup.id, mailbox)?;
-        let (HelperSetup { layouts, lock, .. }, context) = (helper_setup, context.clone());
-        parts.push(ShardParts { context, layouts, lock, setup, helpers, listeners });
+        let handles = helpers.start(&helper_setup, setup.id, mailbox)?;
+        started.push((helper_setup, setup, handles, listeners));
+    }
+    let (bulks, mut parts) = (helpers.bulks(), Vec::new());
+    for (HelperSetup { layouts, lock, .. }, setup, helpers, listeners) in started {
+        let (context, bulks) = (context.clone(), bulks.clone());
+        parts.push(ShardParts { context, layouts, lock, setup, helpers, bulks, listeners });
     }
     Ok((helpers, parts))
 }

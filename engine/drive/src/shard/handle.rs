@@ -44,9 +44,12 @@ impl ShardHandle {
         ShardHandle(self.0.clone(), payer)
     }
 
-    /// The thread that loads a range. It may be another shard's.
-    pub(super) fn bulk_for(&self, range: &FileRange) -> BulkThread {
-        self.0.routes.choose(range, &self.0.bulk, self.instant())
+    /// The thread that loads a range: that of the partition's owner in the file's directory. So
+    /// readers on all shards share their loads, and no load queues behind another disk's.
+    pub(super) fn bulk_for(&self, range: &FileRange) -> &BulkThread {
+        let (directory, segment) = range.segment;
+        let owner = self.0.placement.borrow().owner_in(directory, segment.partition);
+        &self.0.bulks[usize::from(owner.0)]
     }
 
     fn work_budget(&self) -> &Arc<Budget> {

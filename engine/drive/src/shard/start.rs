@@ -46,6 +46,7 @@ use crate::storage::identity::Identity;
 use crate::storage::layout::Layouts;
 use crate::threads::HelperHandles;
 use crate::threads::abort::AbortOnPanic;
+use crate::threads::bulk::BulkThread;
 use crate::threads::files::open_journal;
 
 /// Rounds in which the tasks of closed connections may end.
@@ -105,6 +106,8 @@ pub(crate) struct ShardParts {
     pub(crate) lock: SharedFd,
     pub(crate) setup: ShardSetup,
     pub(crate) helpers: HelperHandles,
+    /// By shard id.
+    pub(crate) bulks: Arc<[BulkThread]>,
     pub(crate) listeners: Vec<ListeningSocket>,
 }
 
@@ -217,14 +220,14 @@ fn prepare<S: Service>(
 ) -> Result<ShardLoop<S>, RunError> {
     copy_to_own_node(&mut parts);
     let ring = Rc::new(RefCell::new(open_ring(&parts)?));
-    let ShardParts { context, setup, helpers, listeners, .. } = parts;
+    let ShardParts { context, setup, helpers, bulks, listeners, .. } = parts;
     let (clock, budgets) = (context.clock, context.budgets(&setup));
     helpers.bulk.set_budget(budgets.records.clone());
     let mailbox = context.mailboxes[usize::from(setup.id.0)].clone();
     let stall_detector = Rc::new(StallDetector::new(setup.id, clock));
     let tasks = Rc::new(Tasks::new(context.backend, mailbox, stall_detector.clone()));
     let timers = Rc::new(Timers::new(clock));
-    let state = shard_state(&context, &setup, &budgets, &helpers, &tasks, &timers);
+    let state = shard_state(&context, &setup, &budgets, &helpers, bulks, &tasks, &timers);
     let service = Rc::new(service(ShardHandle::new(state.clone())));
     let acceptor = Rc::new(Acceptor {
         service: service.clone(),
@@ -273,6 +276,7 @@ fn shard_state(
     setup: &ShardSetup,
     budgets: &Budgets,
     helpers: &HelperHandles,
+    bulks: Arc<[BulkThread]>,
     tasks: &Rc<Tasks>,
     timers: &Rc<Timers>,
 ) -> Rc<ShardState> {
@@ -286,8 +290,7 @@ fn shard_state(
         placement: setup.placement().with(context.image.clone()),
         loads: Loads::new(context.loads.clone(), setup.id),
         budgets: budgets.clone(),
-        bulk: helpers.bulk.clone(),
-        routes: helpers.routes.clone(),
+        bulks,
         spares: helpers.files.spares.clone(),
         work: helpers.work.clone(),
         tasks: tasks.clone(),

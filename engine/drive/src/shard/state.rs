@@ -27,7 +27,6 @@ use crate::storage::identity::Identity;
 use crate::storage::spares::Spares;
 use crate::threads::authentication::AuthThreads;
 use crate::threads::bulk::BulkThread;
-use crate::threads::bulk::routes::Routes;
 use crate::threads::work::WorkThread;
 
 /// State that the event loop shares with the tasks.
@@ -52,8 +51,8 @@ pub(crate) struct ShardState {
     pub(super) polled_us: Cell<u64>,
     pub(super) budgets: Budgets,
     pub(super) work: WorkThread,
-    pub(super) bulk: BulkThread,
-    pub(super) routes: Arc<Routes<BulkThread>>,
+    /// By shard id.
+    pub(super) bulks: Arc<[BulkThread]>,
     pub(super) spares: Arc<Spares>,
     pub(super) auth: Rc<AuthThreads>,
     pub(super) tasks: Rc<Tasks>,
@@ -72,8 +71,7 @@ pub(crate) struct ShardStateSetup {
     pub(crate) loads: Loads,
     pub(crate) budgets: Budgets,
     pub(crate) work: WorkThread,
-    pub(crate) bulk: BulkThread,
-    pub(crate) routes: Arc<Routes<BulkThread>>,
+    pub(crate) bulks: Arc<[BulkThread]>,
     pub(crate) spares: Arc<Spares>,
     pub(crate) tasks: Rc<Tasks>,
     pub(crate) timers: Rc<Timers>,
@@ -98,8 +96,7 @@ impl ShardState {
             shards,
             directory: setup.directory,
             timers: setup.timers,
-            bulk: setup.bulk,
-            routes: setup.routes,
+            bulks: setup.bulks,
             spares: setup.spares,
             identity,
             clock,

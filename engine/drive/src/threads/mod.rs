@@ -31,7 +31,6 @@ use crate::storage::spares::Spares;
 use crate::storage::sweep::Sweeper;
 use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::bulk::pipes::Pipes;
-use crate::threads::bulk::routes::Routes;
 use crate::threads::bulk::{BulkSetup, BulkThread};
 use crate::threads::files::{FilesSetup, FilesThread};
 use crate::threads::pool::Pool;
@@ -66,7 +65,6 @@ pub(crate) struct HelperThreads {
     /// By their cores and their NUMA node.
     pools: BTreeMap<(Vec<CoreId>, Option<u16>), Pools>,
     pipes: Arc<Pipes>,
-    routes: Arc<Routes<BulkThread>>,
     disks: BTreeMap<DirectoryIndex, Arc<Mutex<IdleDisk>>>,
 }
 
@@ -102,7 +100,6 @@ impl Pools {
 /// Where a shard sends commands for its helper threads.
 pub(crate) struct HelperHandles {
     pub(crate) bulk: BulkThread,
-    pub(crate) routes: Arc<Routes<BulkThread>>,
     pub(crate) files: FilesThread,
     pub(crate) work: WorkThread,
     pub(crate) clean: WorkThread,
@@ -114,13 +111,12 @@ impl HelperThreads {
     /// For a run of this many shards.
     pub(crate) fn new(shards: usize) -> HelperThreads {
         let pipes = Arc::new(Pipes::new(shards));
-        HelperThreads {
-            bulks: Vec::new(),
-            pools: BTreeMap::new(),
-            pipes,
-            routes: Arc::default(),
-            disks: BTreeMap::new(),
-        }
+        HelperThreads { bulks: Vec::new(), pools: BTreeMap::new(), pipes, disks: BTreeMap::new() }
+    }
+
+    /// The bulk threads, in the order of their starts.
+    pub(crate) fn bulks(&self) -> Arc<[BulkThread]> {
+        self.bulks.iter().map(|(bulk, _)| bulk.clone()).collect()
     }
 
     /// Starts the threads of one shard.
@@ -171,7 +167,6 @@ impl HelperThreads {
         };
         Ok(HelperHandles {
             bulk,
-            routes: self.routes.clone(),
             files: FilesThread::new(files, pools.files.queue())?,
             work: WorkThread::new(pools.work.queue(), mailbox.clone()),
             clean: WorkThread::new(pools.clean.queue(), mailbox.clone()),

@@ -10,7 +10,6 @@ mod overwrites;
 pub(crate) mod pipes;
 pub(crate) mod progress;
 mod read_ahead;
-pub(crate) mod routes;
 mod segment_writes;
 mod shared_ranges;
 pub(crate) mod transfers;

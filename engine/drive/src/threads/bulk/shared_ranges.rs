@@ -17,7 +17,7 @@ use crate::removed::Removed;
 use crate::storage::layout::SegmentFile;
 
 /// Milliseconds without a fetch after which a reader counts as gone.
-pub(super) const IDLE_MS: u64 = 2_000;
+const IDLE_MS: u64 = 2_000;
 /// Milliseconds between checks for readers that are gone, and for responses that need memory.
 const SWEEP_MS: u64 = 100;
 /// Readers of a segment that are at most so many bytes apart are neighbours.
