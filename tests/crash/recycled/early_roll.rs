@@ -1,6 +1,8 @@
 //! Power cuts while a growing log rolls early into a prewritten file (docs/design/storage.md).
 
 use std::fs;
+use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicI64, Ordering::SeqCst};
 use std::thread::{scope, sleep};
@@ -22,6 +24,7 @@ const CONFIGS: [(&str, &str); 3] =
 /// So many batches fill a segment.
 const FULL: i64 = 163;
 const HAS_SPARE: &str = "corelog_disk_reclaimable_bytes{shard=\"1\"} 5242880";
+const PREWRITTEN: &str = "corelog_segments_begun_total{shard=\"1\",file=\"prewritten\"} ";
 
 pub(super) fn cuts(options: &Options) -> Outcome {
     let (dir, mut seed) = (options.dir.join("early-roll"), Seed(options.seed));
@@ -52,28 +55,52 @@ fn cut(options: &Options, dir: &Path, seed: &mut Seed) -> Result<(), NotPassed> 
         calls::eventually(PATIENCE, || calls::produce(&mut client, log.topic, 0, batch(offset)))?;
     }
     wait("a prewritten file", || Ok(scrape(http)?.contains(HAS_SPARE)))?;
+    let spares = fs::read_dir(data.join("removed"))?.flatten();
+    let spares: Vec<u64> = spares.filter_map(|entry| inode(&entry.path())).collect();
     let more = seed.below(30) as i64;
-    let base = scope(|scope| {
+    let third = scope(|scope| {
         let writer = scope.spawn(|| log.write(&mut client));
-        let mut base = None;
-        let rolled = wait("a roll", || {
-            let name = |path: &Path| path.file_name()?.to_str()?.get(..20)?.parse::<i64>().ok();
-            base = segments(&data).iter().filter_map(|it| name(it)).filter(|it| *it > FULL).min();
-            Ok(base.is_some_and(|base| log.promised.load(SeqCst) >= base + more))
+        let mut third = None;
+        let rolled = wait("a roll into the prewritten file", || {
+            third = third_segment(&data);
+            let Some((base, file)) = third else { return Ok(false) };
+            // A late scrape could count a later segment.
+            if !spares.contains(&file) {
+                return Err(format!("segment {base} has not got the prewritten file").into());
+            }
+            // The counter rises only after the file has its name.
+            Ok(log.promised.load(SeqCst) >= base + more && has_counted_spare(http)?)
         });
         disk.cut(|| broker.kill())?;
         if let Err(Fault::Wrong(why)) = writer.join().map_err(|_| "the writer has panicked")? {
             return Err(why.into());
         }
-        rolled.map(|()| base)
+        rolled.map(|()| third)
     })?;
-    if base >= Some(2 * FULL) {
+    if third.is_some_and(|(base, _)| base >= 2 * FULL) {
         return Err("the log has not rolled early".into());
     }
     let (_disk, _) = disk.restore(seed)?;
     let (broker, _) = launch.ready("0,1", READY_WITHIN)?;
     log.verify(&mut broker.connect(PATIENCE)?)?;
     Ok(())
+}
+
+/// Its base offset and its inode.
+fn third_segment(data: &Path) -> Option<(i64, u64)> {
+    let base_of = |path: &Path| path.file_name()?.to_str()?.get(..20)?.parse::<i64>().ok();
+    let all = segments(data).into_iter().filter_map(|path| base_of(&path).zip(inode(&path)));
+    all.filter(|(base, _)| *base > FULL).min()
+}
+
+fn inode(path: &Path) -> Option<u64> {
+    fs::metadata(path).ok().map(|facts| facts.ino())
+}
+
+fn has_counted_spare(http: SocketAddr) -> Result<bool, NotPassed> {
+    let metrics = scrape(http)?;
+    let count = metrics.lines().find_map(|line| line.strip_prefix(PREWRITTEN));
+    Ok(count.ok_or("the metrics lack the count of prewritten segments")? != "0")
 }
 
 fn wait(what: &str, mut holds: impl FnMut() -> Result<bool, NotPassed>) -> Result<(), NotPassed> {
