@@ -24,8 +24,10 @@ EQUALISED = {
     BASELINE: (CACHING, {"write.caching": "true"})}
 
 CACHING_TARGET = 1.2
-# This share of the durable bound, or with write.caching of the raw disk, also meets a target.
-DISK_TARGET = 0.85
+# A bulk row also meets its target at this share of the durable bound.
+BOUND_TARGET = 0.9
+# With write.caching, any row does at this share of the raw disk.
+RAW_DISK_TARGET = 0.85
 MAX_LAG_S = 2
 
 RAW_DISK, RAW_WRITE, RAW_SYNC = "disk", "sequential write", "durable write p50"
@@ -44,8 +46,9 @@ class Row:
     retention_mib: int
     steady_target: float
     tmpfs_target: float
-    # On tmpfs the p99 must also be at most Kafka's.
-    has_p99_target: bool = False
+    growing_target: float = 1.1
+    # The column in which the p99 must also be at most Kafka's.
+    p99_column: str | None = None
     consumer_flags: str = "--follow"
 
     @property
@@ -55,7 +58,7 @@ class Row:
 
     @property
     def is_bulk(self) -> bool:
-        return "--batch-bytes 100KiB" in self.command
+        return any(f"--batch-bytes {size}" in self.command for size in ("16KiB", "100KiB"))
 
     @property
     def retention(self) -> Settings:
@@ -74,14 +77,15 @@ def scenario(name: str) -> str:
 # Small requests are last, since they gain the most from a JVM that has run for long.
 ROWS = {
     "java-batches": Row(
-        "16 KiB batches of 100-byte records", scenario("java-batches"), 1, 64, 192, 1.5, 2.5),
-    "one-partition": Row("100 KiB, 1 partition", scenario("one-partition"), 1, 64, 1024, 1.2, 2.5),
+        "16 KiB batches of 100-byte records", scenario("java-batches"), 1, 64, 192, 2, 2.5),
+    "one-partition": Row("100 KiB, 1 partition", scenario("one-partition"), 1, 64, 1024, 1.8, 2.5),
     "many-partitions": Row(
-        "100 KiB, 16 partitions", scenario("many-partitions"), 1, 64, 64, 1.1, 1.5,
-        has_p99_target=True, consumer_flags="--follow --consumers 4"),
-    "small-requests": Row("170 bytes, 16 in flight", scenario("small-requests"), 1, 4, 8, 4, 4),
+        "100 KiB, 16 partitions", scenario("many-partitions"), 1, 64, 64, 1.5, 1.5,
+        p99_column=TMPFS, consumer_flags="--follow --consumers 4"),
+    "small-requests": Row("170 bytes, 16 in flight", scenario("small-requests"), 1, 4, 8, 5, 4),
     "small-requests-one-by-one": Row(
-        "170 bytes, one in flight", scenario("small-requests-one-by-one"), 1, 2, 4, 1, 1.5),
+        "170 bytes, one in flight", scenario("small-requests-one-by-one"), 1, 2, 4, 1.1, 1.5,
+        growing_target=1, p99_column=STEADY),
     "bulk": Row("Three replicas, 100 KiB", LOADS["bulk"].command, 3, 32, 64, 1.1, 1.5),
     "small": Row("Three replicas, 170 bytes", LOADS["small"].command, 3, 1, 4, 5, 5),
 }

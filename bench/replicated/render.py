@@ -9,12 +9,12 @@ from statistics import median
 from .goals import MATRIX
 from .matrix import (
     BASELINE,
+    BOUND_TARGET,
     CACHING,
     CACHING_TARGET,
     COLUMNS,
     COMPILING,
     CORELOG,
-    DISK_TARGET,
     DURABLE,
     GROWING,
     IS_WARM,
@@ -23,6 +23,7 @@ from .matrix import (
     MAX_LAG_S,
     PROFILES,
     RAW_DISK,
+    RAW_DISK_TARGET,
     RAW_SYNC,
     RAW_WRITE,
     ROWS,
@@ -160,14 +161,16 @@ class Saved:
         row, ratios = ROWS[name], self.ratios(*pair(name, column))
         if not ratios:
             return ""
-        targets = {STEADY: row.steady_target, TMPFS: row.tmpfs_target, CACHING: CACHING_TARGET}
+        targets = {STEADY: row.steady_target, GROWING: row.growing_target, TMPFS: row.tmpfs_target,
+                   CACHING: CACHING_TARGET}
         text, is_met = f"{targets[column]:g}", median(ratios) >= targets[column]
-        if column == TMPFS and row.has_p99_target:
+        if column == row.p99_column:
             text += " at Kafka's p99"
             is_met &= median(self.ratios(*pair(name, column), P99)) <= 1
         shares = self.disk_shares(name, column) if row.is_bulk or column == CACHING else []
         met = "met †" if self.pair_flaws(name, column) else "met"
-        if not is_met and shares and median(shares) >= DISK_TARGET:
+        enough = RAW_DISK_TARGET if column == CACHING else BOUND_TARGET
+        if not is_met and shares and median(shares) >= enough:
             return f"{text}: {met} at the disk's limit"
         return f"{text}: {met if is_met else '**missed**'}"
 
@@ -195,10 +198,11 @@ class Saved:
             "Corelog's rate as a multiple of Kafka's, in the median round. **Corelog acknowledges"
             " from disk, Kafka from the page cache.**",
             ["Workload", TITLES[STEADY], "Target", "Durable bound, MB/s", "Share of the bound",
-             TITLES[GROWING], TITLES[TMPFS], "Target"],
+             TITLES[GROWING], "Target", "Share of the bound", TITLES[TMPFS], "Target"],
             [[row.title, self.ratio(name, STEADY), self.verdict(name, STEADY),
               middle(self.values((name, STEADY, RAW_DISK), BOUND)),
               middle(self.disk_shares(name, STEADY)), self.ratio(name, GROWING),
+              self.verdict(name, GROWING), middle(self.disk_shares(name, GROWING)),
               self.ratio(name, TMPFS), self.verdict(name, TMPFS)] for name, row in ROWS.items()])
         equal = grid(
             "Equal durability",

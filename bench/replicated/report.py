@@ -167,11 +167,11 @@ class Report(Runner):
                        shlex.join(["--report", *self.arguments]))
         return f"`scripts/compare {flags}`: {'; '.join(builds)}. {machine()}."
 
-    def measure_bound(self, name: str, load: Readings) -> None:
+    def measure_bound(self, name: str, column: str, load: Readings) -> None:
         found = measure_disk(
             self.bench, OUT, "bound", "--bytes-in-flight", f"{load[IN_FLIGHT][0]:.0f}",
             "--replicas", str(ROWS[name].nodes), "--seconds", f"{0.5 * self.options.scale:.3f}s")
-        self.record(f"{name}/{STEADY}", RAW_DISK, {BOUND: [found["durable bound"]]})
+        self.record(f"{name}/{column}", RAW_DISK, {BOUND: [found["durable bound"]]})
 
     def topic(self, cluster: BenchCluster, name: str, column: str) -> Topic:
         topic = Topic(self.bench, cluster, f"bench{next(self.topic_numbers)}", ROWS[name],
@@ -233,10 +233,10 @@ class Report(Runner):
         profile = first if first in PROFILES else None
         with self.cluster(system, ROWS[name].nodes, first == TMPFS, profile) as cluster:
             readings = self.measure(self.topic(cluster, name, first), system, name, columns)
-            if (system, first) == (CORELOG, STEADY):
+            if system == CORELOG and first in (STEADY, GROWING):
                 # Before the data are deleted, since discards would lower the bound.
                 cluster.close()
-                self.measure_bound(name, readings)
+                self.measure_bound(name, first, readings)
 
     def measure(self, topic: Topic, system: str, name: str, columns: list[str]) -> Readings:
         """The columns share one filled log. Returns the readings of the last."""
