@@ -16,7 +16,8 @@ const SLOW: Duration = Duration::from_millis(5);
 /// Measures for which the growth stays fast after a read.
 const FAST_MEASURES: u32 = 600;
 
-/// Measures without a demand for slabs, after which the reserve is freed.
+/// Measures without a demand for slabs, after which the reserve grows, and after which it is freed.
+const PAUSE_MEASURES: u32 = 15;
 const QUIET_MEASURES: u32 = 600;
 
 /// Of all shards, since a response is sent by its connection's shard and not by the tail's.
@@ -36,6 +37,8 @@ pub(super) struct TailGrowth {
     demand: u64,
     /// The most bytes that were taken in one measure.
     peak: u64,
+    /// Bytes of the slabs that stay prefaulted, in use or free.
+    total: u64,
     quiet_measures: u32,
     has_reserve: bool,
 }
@@ -64,14 +67,19 @@ impl TailGrowth {
         self.has_reserve
     }
 
-    /// Bytes of slabs to keep prefaulted: enough to repeat the load so far, and to stay ahead.
+    /// Bytes of slabs to keep prefaulted. Clearing a huge page delays every wake-up on its core, so
+    /// under load the reserve only stays ahead. In a pause it grows enough to repeat the load.
     fn total_after(&mut self, demand: u64, slabs: u64) -> u64 {
         self.quiet_measures = if demand == 0 { self.quiet_measures.saturating_add(1) } else { 0 };
-        (self.demand, self.peak) = match self.quiet_measures {
-            QUIET_MEASURES.. => (0, 0),
-            _ => (slabs.clamp(self.demand, self.demand + demand), self.peak.max(demand)),
-        };
-        2 * (self.demand + self.peak)
+        self.demand = slabs.clamp(self.demand, self.demand + demand);
+        self.peak = self.peak.max(demand);
+        match self.quiet_measures {
+            0 => self.total = self.total.max(self.demand + 2 * self.peak),
+            1..PAUSE_MEASURES => {}
+            PAUSE_MEASURES..QUIET_MEASURES => self.total = 2 * (self.demand + self.peak),
+            QUIET_MEASURES.. => (self.demand, self.peak, self.total) = (0, 0, 0),
+        }
+        self.total
     }
 
     fn budget_after(&mut self, file_reads: u64) -> Duration {
@@ -92,12 +100,14 @@ mod tests {
         let mut growth = TailGrowth::default();
         for (demand, measures, expected) in [
             (0, 9, 0),
-            (10, 1, 40),
-            (5, 2, 60),
+            (10, 1, 30),
+            (5, 2, 40),
+            (0, PAUSE_MEASURES - 1, 40),
+            (0, 1, 60),
             (5, 9, 60),
             (0, QUIET_MEASURES - 1, 60),
             (0, 1, 0),
-            (1, 1, 4),
+            (1, 1, 3),
         ] {
             let total = (0..measures).fold(0, |_, _| growth.total_after(demand, 20));
             assert_eq!(total, expected, "{demand} for {measures} measures");
