@@ -138,6 +138,9 @@ impl ResponseSender {
             };
             advance(&mut pieces, sent);
             self.state.sent(sent as u64);
+            if !pieces.is_empty() {
+                self.tasks.count_copy(sent);
+            }
             self.tasks.yield_if_late().await;
         }
         Ok(())

@@ -45,6 +45,12 @@ const EXECUTOR_RING: usize = 32;
 /// Microseconds that tasks run before they yield to the event loop.
 const SLICE_US: u64 = 1_000;
 
+/// Tasks also yield after so many bytes of large batches or sends. The disk then writes while the
+/// next requests arrive, and no commit waits for a whole fetch response. Smaller batches must
+/// gather, or they would be written twice.
+const SLICE_BYTES: usize = 192 << 10;
+const LARGE_COPY_BYTES: usize = 64 << 10;
+
 /// Calls of [`Tasks::yield_if_needed`] for each look at the clock.
 const CALLS_PER_LOOK: u32 = 8;
 
@@ -133,6 +139,7 @@ pub(crate) struct Tasks {
     /// Calls of [`Tasks::yield_if_needed`].
     calls: Cell<u32>,
     slice_start: Cell<Instant>,
+    slice_bytes: Cell<usize>,
 }
 
 impl Tasks {
@@ -144,8 +151,8 @@ impl Tasks {
     ) -> Tasks {
         MAILBOX.set(Arc::as_ptr(&mailbox));
         let slice_start = Cell::new(stall_detector.now());
-        let (runs, calls) = (Cell::new(0), Cell::new(0));
-        Tasks { backend, mailbox, stall_detector, runs, calls, slice_start }
+        let (runs, calls, slice_bytes) = Default::default();
+        Tasks { backend, mailbox, stall_detector, runs, calls, slice_start, slice_bytes }
     }
 
     /// Starts a task.
@@ -162,6 +169,7 @@ impl Tasks {
     pub(crate) async fn run_ready(&self) -> bool {
         let before = self.runs.get();
         self.slice_start.set(self.stall_detector.now());
+        self.slice_bytes.set(0);
         self.stall_detector.start_step();
         yield_now().await;
         self.runs.get() != before
@@ -183,9 +191,17 @@ impl Tasks {
         }
     }
 
-    /// Whether tasks have had their time.
+    /// A task has submitted a batch, or has sent a piece, of so many bytes.
+    pub(crate) fn count_copy(&self, bytes: usize) {
+        if bytes >= LARGE_COPY_BYTES {
+            self.slice_bytes.update(|sum| sum + bytes);
+        }
+    }
+
+    /// Whether tasks have had their time, or their bytes.
     pub(crate) fn is_late(&self) -> bool {
-        self.stall_detector.now().0.saturating_sub(self.slice_start.get().0) >= SLICE_US
+        self.slice_bytes.get() >= SLICE_BYTES
+            || self.stall_detector.now().0.saturating_sub(self.slice_start.get().0) >= SLICE_US
     }
 
     /// Steps of the shard that took too long.
@@ -321,6 +337,19 @@ mod tests {
                 turns.push(tasks.run_ready().await);
             }
             assert_eq!(turns, [true, true, false, false, false]);
+        });
+    }
+
+    #[test]
+    fn only_large_batches_end_a_slice() {
+        in_executors(async |backend| {
+            let (tasks, _mailbox) = tasks(backend);
+            for (kib, batches, is_late) in [(100, 2, true), (100, 1, false), (16, 99, false)] {
+                tasks.run_ready().await;
+                tasks.slice_start.set(Instant(u64::MAX));
+                (0..batches).for_each(|_| tasks.count_copy(kib << 10));
+                assert_eq!(tasks.is_late(), is_late, "{batches} of {kib} KiB");
+            }
         });
     }
 

@@ -82,6 +82,9 @@ impl ShardHandle {
     /// to change of the metadata, takes effect all the same.
     #[must_use = "dropping the reply cancels the request"]
     pub fn submit(&self, request: Request) -> PendingReply {
+        if let Request::Produce(appends) = &request {
+            appends.iter().for_each(|append| self.0.tasks.count_copy(append.batch.len()));
+        }
         let ticket = self.0.open_ticket();
         self.0.push(Event::Request(ticket, request));
         PendingReply { state: self.0.clone(), ticket }
