@@ -5,6 +5,7 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
+use std::time::Duration;
 
 use corelog_core::boot::BootRefusal;
 use corelog_core::file::JournalFile;
@@ -48,6 +49,9 @@ use crate::threads::HelperHandles;
 use crate::threads::abort::AbortOnPanic;
 use crate::threads::bulk::BulkThread;
 use crate::threads::files::open_journal;
+
+/// Shorter than the kernel's default, since a pinned thread cannot evade a busy neighbour.
+const TIME_SLICE: Duration = Duration::from_micros(700);
 
 /// Rounds in which the tasks of closed connections may end.
 const LAST_ROUNDS: usize = 1000;
@@ -121,6 +125,9 @@ pub(crate) async fn run_shard<S: Service>(
     let _abort = AbortOnPanic;
     let (stop, layout) = (parts.context.stop.clone(), parts.layouts.own().clone());
     prefault_slabs(&parts);
+    if let Err(error) = corelog_os::cpu::shorten_time_slice(TIME_SLICE) {
+        tracing::debug!(%error, "a shard keeps the usual time slice");
+    }
     let _blocks = corelog_os::block_cache::BlockCache::enable();
     let registered = async {
         let mut event_loop = prepare(parts, service)?;

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::mem;
+use std::time::Duration;
 
 use rustix::process::nice;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
@@ -59,6 +60,36 @@ pub fn run_only_when_idle() -> io::Result<()> {
     }
 }
 
+/// Shortens this thread's time slice. Since Linux 6.12 it then preempts threads with longer slices
+/// when it wakes, and keeps its share of the core. Only the default policy is changed.
+///
+/// # Errors
+/// What the kernel says.
+pub fn shorten_time_slice(slice: Duration) -> io::Result<()> {
+    let (old, sched_runtime) = (scheduling()?, slice.as_nanos() as u64);
+    // Older kernels report no slice.
+    if old.sched_policy != libc::SCHED_OTHER.cast_unsigned() || old.sched_runtime <= sched_runtime {
+        return Ok(());
+    }
+    let new = libc::sched_attr { sched_runtime, ..old };
+    // SAFETY: the call accesses only the attributes, whose size the kernel has filled in.
+    match unsafe { libc::syscall(libc::SYS_sched_setattr, 0, &raw const new, 0) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
+
+fn scheduling() -> io::Result<libc::sched_attr> {
+    // SAFETY: the attributes are integers.
+    let mut attributes: libc::sched_attr = unsafe { mem::zeroed() };
+    let size = size_of_val(&attributes);
+    // SAFETY: the call writes at most `size` bytes.
+    match unsafe { libc::syscall(libc::SYS_sched_getattr, 0, &raw mut attributes, size, 0) } {
+        0 => Ok(attributes),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
+
 /// The same set as the kernel's own structure, for calls that take it raw.
 pub(crate) fn kernel_mask(cores: &[CoreId]) -> io::Result<libc::cpu_set_t> {
     // SAFETY: a `cpu_set_t` is an array of integers, for which zeros are a value: no core.
@@ -102,6 +133,26 @@ mod tests {
             priority()
         });
         assert_eq!((yielding.join().expect("no panic"), priority()), (before + 10, before));
+    }
+
+    #[test]
+    fn a_time_slice_only_shrinks_and_keeps_the_priority_and_the_policy() {
+        for (is_idle, us, shrinks) in
+            [(false, 200, true), (false, 90_000, false), (true, 200, false)]
+        {
+            let check = move || {
+                if is_idle { run_only_when_idle() } else { yield_to_others() }.expect("lowered");
+                let mut expected = scheduling().expect("attributes");
+                if shrinks && expected.sched_policy == 0 {
+                    expected.sched_runtime = expected.sched_runtime.min(us * 1_000);
+                }
+                shorten_time_slice(Duration::from_micros(us)).expect("anybody may");
+                let [got, expected] = [scheduling().expect("attributes"), expected]
+                    .map(|one| (one.sched_policy, one.sched_nice, one.sched_runtime));
+                assert_eq!(got, expected, "{us} µs");
+            };
+            thread::spawn(check).join().expect("no panic");
+        }
     }
 
     #[test]
