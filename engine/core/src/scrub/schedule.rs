@@ -7,8 +7,8 @@ use std::fmt;
 use crate::id::{Offset, PartitionIndex, Timestamp, TopicId, TopicPartition};
 use crate::io::verify::{Verified, Verify};
 
-/// Bytes of one request.
-const STEP_BYTES: u64 = 4 << 20;
+/// Bytes of one request. Larger requests are urgent, and get longer reads.
+pub(super) const STEP_BYTES: u64 = 4 << 20;
 
 /// What opening a log counts for, in bytes.
 const LOG_BYTES: u64 = 64 << 10;

@@ -9,10 +9,14 @@ use crate::io::verify::Verified;
 use crate::log::{Damage, ReadError, Scan, Scanned, Window, may_have_gaps};
 use crate::position::{Position, mix};
 use crate::record::BatchHeader;
+use crate::scrub::schedule::STEP_BYTES;
 use crate::storage::{LogSlot, Storage, awaits_index};
 
 /// Bytes of one read, at least and at most. One step verifies them.
 const READ_BYTES: (u64, u64) = (4 << 10, 512 << 10);
+
+/// Bytes of one read for the background scrub, since each device request of a commit waits for one.
+const BACKGROUND_READ_BYTES: u64 = 128 << 10;
 
 /// A verification that is queued or running.
 #[derive(Debug)]
@@ -105,7 +109,8 @@ impl Task {
         let reached = scan.reported().offset;
         let is_spent = self.verified.bytes >= self.max_bytes && reached > self.verified.start;
         let goes_on = scan.is_in_damage() || (reached < until && !is_spent);
-        let window = scan.next(log, self.max_bytes.clamp(READ_BYTES.0, READ_BYTES.1));
+        let most = if self.max_bytes <= STEP_BYTES { BACKGROUND_READ_BYTES } else { READ_BYTES.1 };
+        let window = scan.next(log, self.max_bytes.clamp(READ_BYTES.0, most));
         let Some(window) = window.filter(|_| goes_on) else {
             return Ok(Some(self.finish(reached.min(until), until)));
         };

@@ -25,6 +25,7 @@ use crate::removed::Removals;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::oneshot::{Receiver, Sender, channel};
 use crate::storage::failure::{explain_short, journal_outcome, sync_outcome};
+use crate::storage::journal_writes::JournalWrites;
 use crate::storage::layout::{Layout, Layouts, SegmentFile};
 use crate::storage::shared_flush::{SharedCommit, UnsyncedJournal};
 use reads::{FileKind, ReadError};
@@ -39,7 +40,7 @@ const WORKERS: WorkerLimits = WorkerLimits { bounded: 4, unbounded: 2 };
 
 /// What an operation in flight is for.
 enum RingOp {
-    Journal { id: EffectId, len: usize },
+    Journal { id: EffectId, len: usize, counts: Arc<JournalWrites> },
     JournalSync(EffectId),
     Open(Opening),
     Read(SegmentRead),
@@ -128,7 +129,7 @@ impl ShardRing {
     ///
     /// # Panics
     /// When its file was not set: the core uses no slot that was not reported formatted.
-    pub(crate) fn write_journal(&mut self, write: WriteJournal) {
+    pub(crate) fn write_journal(&mut self, write: WriteJournal, counts: Arc<JournalWrites>) {
         let WriteJournal { id, slot, at, bytes } = write;
         let journal = self.journals.get_mut(usize::from(slot)).and_then(Option::as_mut);
         let journal = journal.expect("a formatted journal file is open");
@@ -136,7 +137,8 @@ impl ShardRing {
             timestamp.update(at);
         }
         let (file, len) = (journal.file.clone(), bytes.len());
-        self.submit(Op::Write { file, at, from: bytes }, RingOp::Journal { id, len });
+        counts.begin();
+        self.submit(Op::Write { file, at, from: bytes }, RingOp::Journal { id, len, counts });
     }
 
     /// Queues a read for the core.
@@ -213,6 +215,9 @@ impl ShardRing {
         self.worker_warning.check(&self.ring);
         while let Some(completion) = self.completed.pop_front() {
             let Completion { payload, op, result, opened, .. } = completion;
+            if let RingOp::Journal { counts, .. } = &payload {
+                counts.end();
+            }
             let result = match (&payload, &op, result) {
                 (RingOp::Journal { len, .. }, Op::Write { file, .. }, Ok(count)) => {
                     explain_short(count, *len, || free_bytes(file))
@@ -220,7 +225,7 @@ impl ShardRing {
                 (.., result) => result,
             };
             match payload {
-                RingOp::Journal { id, len } => match (journal_outcome(result, len), op) {
+                RingOp::Journal { id, len, .. } => match (journal_outcome(result, len), op) {
                     (Outcome::Done, Op::Write { file, .. }) if self.layout.syncs_each_file() => {
                         self.submit(Op::SyncData { file }, RingOp::JournalSync(id));
                     }

@@ -39,7 +39,8 @@ impl<S: Service> EffectHandler<S> {
         let has_runs = effects.segments.iter().any(is_run);
         let shared = has_runs.then(|| ring.take_shared(&mut effects.journal)).flatten();
         if !effects.journal.is_empty() {
-            effects.journal.drain(..).for_each(|write| ring.write_journal(write));
+            let counts = &self.helpers.journal_writes;
+            effects.journal.drain(..).for_each(|write| ring.write_journal(write, counts.clone()));
             ring.flush()?;
         }
         let wakes_bulk = !effects.segments.is_empty() || !effects.indexes.is_empty();

@@ -13,6 +13,7 @@ pub(crate) mod file_system;
 pub(crate) mod format;
 pub(crate) mod identity;
 pub(crate) mod journal_size;
+pub(crate) mod journal_writes;
 pub(crate) mod kept;
 pub(crate) mod layout;
 pub(crate) mod membership;

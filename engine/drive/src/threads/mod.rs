@@ -25,6 +25,7 @@ use corelog_os::ring::Backend;
 use crate::clock::Clock;
 use crate::error::{IoContext, RunError};
 use crate::runtime::mailbox::Mailbox;
+use crate::storage::journal_writes::JournalWrites;
 use crate::storage::layout::Layouts;
 use crate::storage::prewrite::IdleDisk;
 use crate::storage::spares::Spares;
@@ -66,6 +67,7 @@ pub(crate) struct HelperThreads {
     pools: BTreeMap<(Vec<CoreId>, Option<u16>), Pools>,
     pipes: Arc<Pipes>,
     disks: BTreeMap<DirectoryIndex, Arc<Mutex<IdleDisk>>>,
+    journal_writes: BTreeMap<DirectoryIndex, Arc<JournalWrites>>,
 }
 
 /// The pools on one set of cores.
@@ -105,13 +107,16 @@ pub(crate) struct HelperHandles {
     pub(crate) clean: WorkThread,
     /// In the work pool: an unprivileged thread cannot raise its priority again.
     pub(crate) urgent_clean: WorkThread,
+    /// Those of the shard's directory.
+    pub(crate) journal_writes: Arc<JournalWrites>,
 }
 
 impl HelperThreads {
     /// For a run of this many shards.
     pub(crate) fn new(shards: usize) -> HelperThreads {
         let pipes = Arc::new(Pipes::new(shards));
-        HelperThreads { bulks: Vec::new(), pools: BTreeMap::new(), pipes, disks: BTreeMap::new() }
+        let (bulks, pools, disks, journal_writes) = Default::default();
+        HelperThreads { bulks, pools, pipes, disks, journal_writes }
     }
 
     /// The bulk threads, in the order of their starts.
@@ -127,6 +132,7 @@ impl HelperThreads {
         mailbox: &Arc<Mailbox>,
     ) -> Result<HelperHandles, RunError> {
         let unsynced = Arc::new(UnsyncedFiles::new(setup.layouts.own()));
+        let journal_writes = self.journal_writes.entry(setup.layouts.own).or_default().clone();
         let (bulk, thread) = BulkThread::start(BulkSetup {
             backend: setup.backend,
             shard,
@@ -136,6 +142,7 @@ impl HelperThreads {
             clock: setup.clock,
             mailbox: mailbox.clone(),
             unsynced: unsynced.clone(),
+            journal_writes: journal_writes.clone(),
             pipes: self.pipes.clone(),
             open_files: setup.open_files,
             chunks: setup.chunks,
@@ -166,6 +173,7 @@ impl HelperThreads {
             disk: disk.clone(),
         };
         Ok(HelperHandles {
+            journal_writes,
             bulk,
             files: FilesThread::new(files, pools.files.queue())?,
             work: WorkThread::new(pools.work.queue(), mailbox.clone()),

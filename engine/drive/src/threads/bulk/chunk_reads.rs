@@ -7,18 +7,16 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use corelog_core::id::Instant;
 use corelog_os::SharedFd;
 use corelog_os::aligned::AlignedBuf;
 use corelog_os::ring::{Op, Ring};
 use crossbeam_queue::ArrayQueue;
 
 use super::BulkOp;
+use super::read_pace::{DiskLoad, ReadPace};
 use crate::memory::fetch_memory::CHUNK_BYTES;
 
-/// Long reads from the device in flight: enough to keep the disk busy.
-const MAX_READING: usize = 3;
-/// The same while segments are written.
-const MAX_READING_BESIDE_WRITES: usize = 1;
 /// Short or cached reads in flight. They do not queue behind long ones.
 const MAX_QUICK: usize = 8;
 
@@ -57,6 +55,7 @@ impl Drop for Pooled {
 pub(super) struct ChunkReads {
     /// Long reads, then quick ones.
     lanes: [Lane; 2],
+    pace: ReadPace,
     free: Arc<ArrayQueue<AlignedBuf>>,
     count: u64,
 }
@@ -64,7 +63,8 @@ pub(super) struct ChunkReads {
 impl ChunkReads {
     /// Keeps so many unused buffers.
     pub(super) fn new(buffers: usize) -> ChunkReads {
-        ChunkReads { lanes: Default::default(), free: Arc::new(ArrayQueue::new(buffers)), count: 0 }
+        let (lanes, pace) = Default::default();
+        ChunkReads { lanes, pace, free: Arc::new(ArrayQueue::new(buffers)), count: 0 }
     }
 
     /// Queues a read of whole blocks, at most a chunk.
@@ -76,8 +76,9 @@ impl ChunkReads {
     }
 
     /// Submits as many reads as may run.
-    pub(super) fn submit(&mut self, is_writing: bool, ring: &mut Ring<BulkOp>) {
-        let long = if is_writing { MAX_READING_BESIDE_WRITES } else { MAX_READING };
+    pub(super) fn submit(&mut self, load: DiskLoad, now: Instant, ring: &mut Ring<BulkOp>) {
+        let Lane { waiting, in_flight } = &self.lanes[0];
+        let long = in_flight + self.pace.admit((waiting.len(), *in_flight), load, now);
         for (lane, limit) in self.lanes.iter_mut().zip([long, MAX_QUICK]) {
             while lane.in_flight < limit
                 && let Some((id, file, blocks)) = lane.waiting.pop_front()
@@ -91,6 +92,11 @@ impl ChunkReads {
                 ring.submit(Op::Read { file, at: blocks.start, into, len }, BulkOp::Read(id));
             }
         }
+    }
+
+    /// When [`submit`](Self::submit) is due for reads that yield.
+    pub(super) fn next_look(&self, now: Instant) -> Option<Instant> {
+        self.pace.next_look(now).filter(|_| !self.lanes[0].waiting.is_empty())
     }
 
     /// The position and the bytes of a completed read. A failed read has no bytes.

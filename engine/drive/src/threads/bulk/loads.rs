@@ -22,6 +22,7 @@ use super::BulkOp;
 use super::chunk_reads::{ChunkReads, ReadId};
 use super::file_range::{FileRange, MIN_SPLICE_BYTES};
 use super::read_ahead::ReadAhead;
+use super::read_pace::DiskLoad;
 use super::shared_ranges::SharedRanges;
 use super::verified::VerifiedRanges;
 use crate::memory::budget::Budget;
@@ -303,14 +304,14 @@ impl Loads {
         self.shared.trim(now);
     }
 
-    /// When [`expire`](Self::expire) is due, if nothing else happens before.
-    pub(super) fn next_expiry(&self) -> Option<Instant> {
-        self.shared.next_expiry()
+    /// When [`expire`](Self::expire) or [`submit`](Self::submit) is due at the latest.
+    pub(super) fn next_deadline(&self, now: Instant) -> Option<Instant> {
+        self.shared.next_expiry().into_iter().chain(self.reads.next_look(now)).min()
     }
 
     /// Submits the reads that may run.
-    pub(super) fn submit(&mut self, is_writing: bool, ring: &mut Ring<BulkOp>) {
-        self.reads.submit(is_writing, ring);
+    pub(super) fn submit(&mut self, load: DiskLoad, now: Instant, ring: &mut Ring<BulkOp>) {
+        self.reads.submit(load, now, ring);
     }
 
     /// A transfer whose load has ended, and whether the load has passed.

@@ -10,6 +10,7 @@ mod overwrites;
 pub(crate) mod pipes;
 pub(crate) mod progress;
 mod read_ahead;
+mod read_pace;
 mod segment_writes;
 mod shared_ranges;
 pub(crate) mod transfers;
@@ -40,6 +41,7 @@ use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::runtime::oneshot::{Receiver, Sender, channel};
 use crate::runtime::thread_waker::ThreadWaker;
 use crate::storage::failure::{failure, journal_outcome};
+use crate::storage::journal_writes::JournalWrites;
 use crate::storage::layout::{Layout, Layouts};
 use crate::storage::shared_flush::SharedCommit;
 use crate::storage::unsynced::UnsyncedFiles;
@@ -48,6 +50,7 @@ use chunk_reads::ReadId;
 use file_range::FileRange;
 use loads::{Load, LoadResult, Loads, Requester};
 use pipes::Pipes;
+use read_pace::DiskLoad;
 use segment_writes::{SegmentWrite, SegmentWrites};
 use transfers::{Transfer, Transfers};
 use verified::VerifiedRanges;
@@ -58,6 +61,10 @@ const RING_ENTRIES: u32 = 64;
 /// Kernel threads for this thread's ring: extending writes of segments, a shared flush, and
 /// splices.
 const WORKERS: WorkerLimits = WorkerLimits { bounded: 5, unbounded: 8 };
+
+/// Shorter than a shard's, so that the disk gets its next request while the shard works. The
+/// ring's kernel threads inherit the slice.
+const TIME_SLICE: Duration = Duration::from_micros(100);
 
 /// Commands taken before completions are looked at again.
 const MAX_COMMANDS: usize = 64;
@@ -74,6 +81,7 @@ pub(crate) struct BulkSetup {
     pub(crate) clock: Clock,
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) unsynced: Arc<UnsyncedFiles>,
+    pub(crate) journal_writes: Arc<JournalWrites>,
     pub(crate) pipes: Arc<Pipes>,
     /// Segment files that it keeps open for the next write.
     pub(crate) open_files: usize,
@@ -224,6 +232,7 @@ struct BulkWorker {
     segments: SegmentWrites,
     transfers: Transfers,
     loads: Loads,
+    journal_writes: Arc<JournalWrites>,
     clock: Clock,
     layout: Layout,
     mailbox: Arc<Mailbox>,
@@ -236,6 +245,9 @@ struct BulkWorker {
 impl BulkWorker {
     fn new(setup: BulkSetup, commands: BulkThread) -> io::Result<BulkWorker> {
         pin_current_thread(&setup.cores)?;
+        if let Err(error) = corelog_os::cpu::shorten_time_slice(TIME_SLICE) {
+            tracing::debug!(%error, "a bulk thread keeps the usual time slice");
+        }
         let mut ring = Ring::new(setup.backend, RING_ENTRIES)?;
         ring.hold(&setup.lock)?;
         ring.limit_workers(WORKERS)?;
@@ -243,6 +255,7 @@ impl BulkWorker {
         ring.watch(commands.0.waker.descriptor())?;
         Ok(BulkWorker {
             loads: Loads::new(setup.layouts.clone(), setup.chunks, commands.0.verified.clone()),
+            journal_writes: setup.journal_writes,
             commands,
             ring,
             segments: SegmentWrites::new(
@@ -279,7 +292,9 @@ impl BulkWorker {
             self.transfers.expire(now);
             self.transfers.advance(&mut self.loads, &mut self.ring);
             self.loads.expire(now);
-            self.loads.submit(self.segments.is_busy(now), &mut self.ring);
+            let commits = self.journal_writes.counts();
+            let load = DiskLoad { commits, writes_segments: self.segments.is_busy(now) };
+            self.loads.submit(load, now, &mut self.ring);
             self.answer_forgets();
             self.sleep()?;
         }
@@ -366,7 +381,7 @@ impl BulkWorker {
         let waited = if idle && !settled {
             let now = self.clock.instant();
             let until = |at: Instant| Duration::from_micros(at.0.saturating_sub(now.0));
-            let expiries = [self.transfers.next_expiry(), self.loads.next_expiry()];
+            let expiries = [self.transfers.next_expiry(), self.loads.next_deadline(now)];
             let limit = expiries.into_iter().flatten().min().map(until);
             self.ring.wait(limit)
         } else {
@@ -428,6 +443,7 @@ mod tests {
                 clock: Clock::start(),
                 mailbox: mailbox.clone(),
                 unsynced: Arc::default(),
+                journal_writes: Arc::default(),
                 pipes: Arc::new(Pipes::new(1)),
                 open_files: 1,
                 chunks: 4,

@@ -1,0 +1,25 @@
+//! Counts the journal writes of all shards of a directory, so that long reads can yield to them.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+/// The counts of one directory. They order no memory, and only time reads.
+#[derive(Debug, Default)]
+pub(crate) struct JournalWrites {
+    begun: AtomicU64,
+    ended: AtomicU64,
+}
+
+impl JournalWrites {
+    pub(crate) fn begin(&self) {
+        self.begun.fetch_add(1, Relaxed);
+    }
+
+    pub(crate) fn end(&self) {
+        self.ended.fetch_add(1, Relaxed);
+    }
+
+    /// The writes that have begun, and those that have ended.
+    pub(crate) fn counts(&self) -> (u64, u64) {
+        (self.begun.load(Relaxed), self.ended.load(Relaxed))
+    }
+}
