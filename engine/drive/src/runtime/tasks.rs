@@ -45,8 +45,8 @@ const EXECUTOR_RING: usize = 32;
 /// Microseconds that tasks run before they yield to the event loop.
 const SLICE_US: u64 = 1_000;
 
-/// Tasks also yield after so many bytes of large batches or sends. The disk then writes while the
-/// next requests arrive, and no commit waits for a whole fetch response. Smaller batches must
+/// A task also yields after so many bytes of large batches or sends. The disk then writes while
+/// the next requests arrive, and no commit waits for a whole fetch response. Smaller batches must
 /// gather, or they would be written twice.
 const SLICE_BYTES: usize = 192 << 10;
 const LARGE_COPY_BYTES: usize = 64 << 10;
@@ -139,6 +139,7 @@ pub(crate) struct Tasks {
     /// Calls of [`Tasks::yield_if_needed`].
     calls: Cell<u32>,
     slice_start: Cell<Instant>,
+    /// Of the running task.
     slice_bytes: Cell<usize>,
 }
 
@@ -169,15 +170,15 @@ impl Tasks {
     pub(crate) async fn run_ready(&self) -> bool {
         let before = self.runs.get();
         self.slice_start.set(self.stall_detector.now());
-        self.slice_bytes.set(0);
         self.stall_detector.start_step();
         yield_now().await;
         self.runs.get() != before
     }
 
-    /// Lets the event loop and the other tasks run, if tasks have had their time.
+    /// Lets the event loop and the other tasks run, if tasks have had their time, or this one its
+    /// bytes.
     pub(crate) async fn yield_if_late(&self) {
-        if self.is_late() {
+        if self.slice_bytes.get() >= SLICE_BYTES || self.is_late() {
             yield_now().await;
         }
     }
@@ -198,10 +199,9 @@ impl Tasks {
         }
     }
 
-    /// Whether tasks have had their time, or their bytes.
+    /// Whether tasks have had their time.
     pub(crate) fn is_late(&self) -> bool {
-        self.slice_bytes.get() >= SLICE_BYTES
-            || self.stall_detector.now().0.saturating_sub(self.slice_start.get().0) >= SLICE_US
+        self.stall_detector.now().0.saturating_sub(self.slice_start.get().0) >= SLICE_US
     }
 
     /// Steps of the shard that took too long.
@@ -240,6 +240,7 @@ impl<F: Future<Output = ()>> Future for CountedTask<F> {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let this = &mut *self;
         this.tasks.runs.set(this.tasks.runs.get() + 1);
+        this.tasks.slice_bytes.set(0);
         let is_current = |(own, _): &(Arc<TaskWaker>, Waker)| own.local.will_wake(cx.waker());
         if !this.waker.as_ref().is_some_and(is_current) {
             let mailbox = this.tasks.mailbox.clone();
@@ -302,6 +303,7 @@ mod tests {
     use crate::clock::Clock;
     use crate::runtime::oneshot::{Sender, channel};
     use corelog_core::id::ShardId;
+    use futures_lite::future::poll_once;
     use std::cell::RefCell;
 
     fn in_executors(test: impl AsyncFnOnce(Backend) + Copy + Send + 'static) {
@@ -341,14 +343,17 @@ mod tests {
     }
 
     #[test]
-    fn only_large_batches_end_a_slice() {
+    fn a_task_yields_only_for_its_own_large_batches() {
         in_executors(async |backend| {
             let (tasks, _mailbox) = tasks(backend);
-            for (kib, batches, is_late) in [(100, 2, true), (100, 1, false), (16, 99, false)] {
-                tasks.run_ready().await;
-                tasks.slice_start.set(Instant(u64::MAX));
-                (0..batches).for_each(|_| tasks.count_copy(kib << 10));
-                assert_eq!(tasks.is_late(), is_late, "{batches} of {kib} KiB");
+            for (kib, batches, yields) in [(100, 2, true), (100, 1, false), (16, 99, false)] {
+                let (own, (sender, yielded)) = (tasks.clone(), channel());
+                let _task = tasks.spawn(async move {
+                    own.slice_start.set(Instant(u64::MAX));
+                    (0..batches).for_each(|_| own.count_copy(kib << 10));
+                    sender.send(poll_once(own.yield_if_late()).await.is_none());
+                });
+                assert_eq!(yielded.await.ok(), Some(yields), "{batches} of {kib} KiB");
             }
         });
     }
