@@ -25,7 +25,7 @@ use crate::removed::Removals;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::oneshot::{Receiver, Sender, channel};
 use crate::storage::failure::{explain_short, journal_outcome, sync_outcome};
-use crate::storage::journal_writes::JournalWrites;
+use crate::storage::journal_writes::CountedWrite;
 use crate::storage::layout::{Layout, Layouts, SegmentFile};
 use crate::storage::shared_flush::{SharedCommit, UnsyncedJournal};
 use reads::{FileKind, ReadError};
@@ -40,8 +40,8 @@ const WORKERS: WorkerLimits = WorkerLimits { bounded: 4, unbounded: 2 };
 
 /// What an operation in flight is for.
 enum RingOp {
-    Journal { id: EffectId, len: usize, counts: Arc<JournalWrites> },
-    JournalSync(EffectId),
+    Journal { id: EffectId, len: usize, counted: CountedWrite },
+    JournalSync(EffectId, CountedWrite),
     Open(Opening),
     Read(SegmentRead),
     Ready(Sender<io::Result<()>>),
@@ -129,7 +129,7 @@ impl ShardRing {
     ///
     /// # Panics
     /// When its file was not set: the core uses no slot that was not reported formatted.
-    pub(crate) fn write_journal(&mut self, write: WriteJournal, counts: Arc<JournalWrites>) {
+    pub(crate) fn write_journal(&mut self, write: WriteJournal, counted: CountedWrite) {
         let WriteJournal { id, slot, at, bytes } = write;
         let journal = self.journals.get_mut(usize::from(slot)).and_then(Option::as_mut);
         let journal = journal.expect("a formatted journal file is open");
@@ -137,8 +137,7 @@ impl ShardRing {
             timestamp.update(at);
         }
         let (file, len) = (journal.file.clone(), bytes.len());
-        counts.begin();
-        self.submit(Op::Write { file, at, from: bytes }, RingOp::Journal { id, len, counts });
+        self.submit(Op::Write { file, at, from: bytes }, RingOp::Journal { id, len, counted });
     }
 
     /// Queues a read for the core.
@@ -215,9 +214,6 @@ impl ShardRing {
         self.worker_warning.check(&self.ring);
         while let Some(completion) = self.completed.pop_front() {
             let Completion { payload, op, result, opened, .. } = completion;
-            if let RingOp::Journal { counts, .. } = &payload {
-                counts.end();
-            }
             let result = match (&payload, &op, result) {
                 (RingOp::Journal { len, .. }, Op::Write { file, .. }, Ok(count)) => {
                     explain_short(count, *len, || free_bytes(file))
@@ -225,13 +221,15 @@ impl ShardRing {
                 (.., result) => result,
             };
             match payload {
-                RingOp::Journal { id, len, .. } => match (journal_outcome(result, len), op) {
+                RingOp::Journal { id, len, counted } => match (journal_outcome(result, len), op) {
                     (Outcome::Done, Op::Write { file, .. }) if self.layout.syncs_each_file() => {
-                        self.submit(Op::SyncData { file }, RingOp::JournalSync(id));
+                        self.submit(Op::SyncData { file }, RingOp::JournalSync(id, counted));
                     }
                     (outcome, _) => events.push(Event::Done(id, outcome)),
                 },
-                RingOp::JournalSync(id) => events.push(Event::Done(id, sync_outcome(&result))),
+                RingOp::JournalSync(id, _counted) => {
+                    events.push(Event::Done(id, sync_outcome(&result)))
+                }
                 RingOp::Open(opening) => {
                     let opened = result.map(|_| opened);
                     let reads = self.reads.opened(opening, opened, events);

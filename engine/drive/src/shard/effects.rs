@@ -40,7 +40,7 @@ impl<S: Service> EffectHandler<S> {
         let shared = has_runs.then(|| ring.take_shared(&mut effects.journal)).flatten();
         if !effects.journal.is_empty() {
             let counts = &self.helpers.journal_writes;
-            effects.journal.drain(..).for_each(|write| ring.write_journal(write, counts.clone()));
+            effects.journal.drain(..).for_each(|write| ring.write_journal(write, counts.begin()));
             ring.flush()?;
         }
         let wakes_bulk = !effects.segments.is_empty() || !effects.indexes.is_empty();

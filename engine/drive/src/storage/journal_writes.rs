@@ -1,5 +1,6 @@
 //! Counts the journal writes of all shards of a directory, so that long reads can yield to them.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// The counts of one directory. They order no memory, and only time reads.
@@ -9,13 +10,19 @@ pub(crate) struct JournalWrites {
     ended: AtomicU64,
 }
 
-impl JournalWrites {
-    pub(crate) fn begin(&self) {
-        self.begun.fetch_add(1, Relaxed);
-    }
+/// Counts as a write in flight until it is dropped.
+pub(crate) struct CountedWrite(Arc<JournalWrites>);
 
-    pub(crate) fn end(&self) {
-        self.ended.fetch_add(1, Relaxed);
+impl Drop for CountedWrite {
+    fn drop(&mut self) {
+        self.0.ended.fetch_add(1, Relaxed);
+    }
+}
+
+impl JournalWrites {
+    pub(crate) fn begin(self: &Arc<Self>) -> CountedWrite {
+        self.begun.fetch_add(1, Relaxed);
+        CountedWrite(self.clone())
     }
 
     /// The writes that have begun, and those that have ended.

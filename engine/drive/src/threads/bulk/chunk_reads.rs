@@ -33,6 +33,16 @@ struct Lane {
     in_flight: usize,
 }
 
+impl Lane {
+    fn next(
+        &mut self,
+        is_awaited: impl Fn(ReadId) -> bool,
+    ) -> Option<(ReadId, SharedFd, Range<u64>)> {
+        let first = self.waiting.iter().position(|(id, ..)| is_awaited(*id));
+        self.waiting.remove(first.unwrap_or(0))
+    }
+}
+
 /// A buffer that returns to its pool when the last response has sent it.
 struct Pooled(Option<AlignedBuf>, Arc<ArrayQueue<AlignedBuf>>);
 
@@ -75,13 +85,19 @@ impl ChunkReads {
         id
     }
 
-    /// Submits as many reads as may run.
-    pub(super) fn submit(&mut self, load: DiskLoad, now: Instant, ring: &mut Ring<BulkOp>) {
+    /// Submits as many reads as may run. Awaited reads overtake the read-ahead.
+    pub(super) fn submit(
+        &mut self,
+        load: DiskLoad,
+        now: Instant,
+        is_awaited: impl Fn(ReadId) -> bool,
+        ring: &mut Ring<BulkOp>,
+    ) {
         let Lane { waiting, in_flight } = &self.lanes[0];
         let long = in_flight + self.pace.admit((waiting.len(), *in_flight), load, now);
         for (lane, limit) in self.lanes.iter_mut().zip([long, MAX_QUICK]) {
             while lane.in_flight < limit
-                && let Some((id, file, blocks)) = lane.waiting.pop_front()
+                && let Some((id, file, blocks)) = lane.next(&is_awaited)
             {
                 let len = (blocks.end - blocks.start) as usize;
                 let into = match len > CHUNK_BYTES / 2 {
@@ -105,5 +121,24 @@ impl ChunkReads {
         let Op::Read { at, into, .. } = op else { unreachable!("a read was submitted") };
         let buffer = Bytes::from_owner(Pooled(Some(into), self.free.clone()));
         (at, buffer.slice(..result.unwrap_or(0) as usize))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_os::event::EventFd;
+
+    use super::*;
+
+    #[test]
+    fn awaited_reads_overtake_the_read_ahead() {
+        let file = EventFd::new().expect("eventfd").descriptor();
+        for (awaited, expected) in [([0, 0], [1, 2, 3, 4]), ([4, 2], [2, 4, 1, 3])] {
+            let mut reads = ChunkReads::new(1);
+            (0..4).for_each(|_| _ = reads.queue(&file, 0..4096, false));
+            let next = || reads.lanes[0].next(|id| awaited.contains(&id.number));
+            let order = Vec::from_iter(std::iter::from_fn(next).map(|(id, ..)| id.number));
+            assert_eq!(order, expected);
+        }
     }
 }

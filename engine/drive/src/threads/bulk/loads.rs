@@ -311,7 +311,8 @@ impl Loads {
 
     /// Submits the reads that may run.
     pub(super) fn submit(&mut self, load: DiskLoad, now: Instant, ring: &mut Ring<BulkOp>) {
-        self.reads.submit(load, now, ring);
+        let is_awaited = |id: ReadId| self.waiting.iter().any(|(read, _)| *read == id);
+        self.reads.submit(load, now, is_awaited, ring);
     }
 
     /// A transfer whose load has ended, and whether the load has passed.

@@ -283,10 +283,13 @@ impl BulkWorker {
         while !(self.ending && self.segments.in_flight() == 0) {
             for _ in 0..MAX_COMMANDS {
                 let Some(command) = self.commands.0.queue.pop() else { break };
+                if matches!(command, BulkCommand::Load(..)) {
+                    self.advance_writes()?;
+                }
                 self.perform(command);
             }
             let now = self.clock.instant();
-            self.complete();
+            self.complete()?;
             self.segments.flush(&mut self.ring);
             self.segments.wake_shard();
             self.transfers.expire(now);
@@ -305,6 +308,8 @@ impl BulkWorker {
         match command {
             BulkCommand::Write(write) => self.segments.start(write, &mut self.ring),
             BulkCommand::Commit(commits, runs) => {
+                // Beside bulk writes, other shards' reads become fewer but do not wait.
+                drop(self.journal_writes.begin());
                 self.segments.commit(commits, runs, &mut self.ring)
             }
             BulkCommand::Transfer(transfer) => self.transfers.start(transfer),
@@ -334,8 +339,16 @@ impl BulkWorker {
         }
     }
 
-    fn complete(&mut self) {
-        let completions: Vec<_> = self.ring.completions().collect();
+    /// Precedes each verification of a range, for which the disk and the shard need not wait.
+    fn advance_writes(&mut self) -> io::Result<()> {
+        self.segments.flush(&mut self.ring);
+        self.segments.wake_shard();
+        self.ring.flush()
+    }
+
+    fn complete(&mut self) -> io::Result<()> {
+        let mut completions: Vec<_> = self.ring.completions().collect();
+        completions.sort_by_key(|completion| matches!(completion.payload, BulkOp::Read(_)));
         self.worker_warning.check(&self.ring);
         for completion in completions {
             let Completion { payload, op, result, .. } = completion;
@@ -355,10 +368,12 @@ impl BulkWorker {
                     self.transfers.complete(number, result);
                 }
                 BulkOp::Read(id) => {
+                    self.advance_writes()?;
                     self.loads.complete(id, op, result, self.clock.instant());
                 }
             }
         }
+        Ok(())
     }
 
     fn answer_forgets(&mut self) {
