@@ -148,6 +148,15 @@ class ProductionSection(Section):
     part, goals = PRODUCTION, APPLICATIONS
     heading = f"Three nodes, TLS and SCRAM, p99 under {MAX_P99_MS} ms"
 
+    def verdict(self, name: str) -> str:
+        """A round has no ratio if Kafka sustains no rate."""
+        own, kafka = (self.saved.values((name, self.part, system), self.goals[name].metric)
+                      for system in (CORELOG, KAFKA))
+        if own and kafka and median(kafka) == 0:
+            target = judged(f"≥ {self.goals[name].of_kafka:g}", median(own) > 0)
+            return f"{target}; Kafka sustains no rate"
+        return super().verdict(name)
+
     def by_rate(self, name: str, system: str, metric: str) -> list[dict[float, float]]:
         rounds = self.saved.results.get((f"{name}/{self.part}", system), {})
         return [dict(zip(one[RATES], one[metric], strict=True)) for one in rounds.values()]
