@@ -125,9 +125,7 @@ pub(crate) async fn run_shard<S: Service>(
     let _abort = AbortOnPanic;
     let (stop, layout) = (parts.context.stop.clone(), parts.layouts.own().clone());
     prefault_slabs(&parts);
-    if let Err(error) = corelog_os::cpu::shorten_time_slice(TIME_SLICE) {
-        tracing::debug!(%error, "a shard keeps the usual time slice");
-    }
+    shorten_time_slice();
     let _blocks = corelog_os::block_cache::BlockCache::enable();
     let registered = async {
         let mut event_loop = prepare(parts, service)?;
@@ -176,6 +174,12 @@ pub(crate) async fn run_shard<S: Service>(
     match standing {
         Standing::Excluded(failure) => Err(RunError::Cluster(failure)),
         _ => result,
+    }
+}
+
+fn shorten_time_slice() {
+    if let Err(error) = corelog_os::cpu::shorten_time_slice(TIME_SLICE) {
+        tracing::debug!(%error, "a shard keeps the usual time slice");
     }
 }
 
