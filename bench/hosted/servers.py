@@ -15,7 +15,7 @@ from typing import Any
 
 from cluster import CLIENTS
 from cluster.nodes import CorelogBroker, Node, Settings
-from replicated.systems import RETENTION
+from replicated.common import RETENTION
 from replicated.usage import pid
 
 HOST, TIMEOUT_S = "127.0.0.1", 120

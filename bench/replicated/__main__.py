@@ -18,7 +18,7 @@ from cluster.launch import Cluster, install
 from cluster.machine import enter_private_namespaces
 from protocol import Unsupported
 
-from .common import OUT, check_options, log, lto_build
+from .common import CORES, OUT, check_options, log, lto_build
 from .failover import DAMAGED, HANDOVERS, UNREACHABLE, Failover, first_record_ms
 from .many_topics import BASE_TOPICS, MANY_TOPICS, measure_many_topics
 from .report import Report
@@ -36,7 +36,7 @@ from .scenarios import (
     Driver,
     Readings,
 )
-from .systems import BROKERS, CORES, MIN_CORE_MIB, SYSTEMS, BenchCluster, Setup, default_memory_mib
+from .systems import BROKERS, MIN_CORE_MIB, SYSTEMS, BenchCluster, Setup, default_memory_mib
 from .table import GOAL_PARTITIONS, Result, table
 
 CORELOG_ONLY = (SATURATION, MANY_TOPICS, *HANDOVERS)

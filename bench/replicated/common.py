@@ -14,6 +14,10 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 OUT = ROOT / "target/compare"
 STARTED = time.monotonic()
+CORES = len(os.sched_getaffinity(0))
+# Prompt retention bounds the disk space of the bulk load.
+RETENTION: dict[str, object] = {
+    "log.retention.check.interval.ms": 1000, "log.segment.delete.delay.ms": 1000}
 
 
 def check_options(parser: argparse.ArgumentParser, options: argparse.Namespace,

@@ -14,7 +14,7 @@ from cluster import CACHE
 from cluster.admin import require, until
 from cluster.nodes import JARS, NEWEST_KAFKA, Settings
 
-from .common import OUT, log, unused_port
+from .common import CORES, OUT, log, unused_port
 from .goals import (
     BACKGROUND,
     FIRST_HOUR,
@@ -33,7 +33,7 @@ from .matrix import ROWS
 from .runner import Runner
 from .scenarios import measure_disk, readings_of
 from .standing import Standing, Values, costs, percentiles, run_load
-from .systems import CORES, PROBE_S
+from .systems import PROBE_S
 from .topics import GROWING_BYTES
 
 PARTITIONS = 6

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from cluster.nodes import Node
 
-from .systems import CORES
+from .common import CORES
 from .usage import cpu_seconds, pid
 
 HIGH_PRIORITY = -15

@@ -14,7 +14,7 @@ from statistics import geometric_mean
 
 from cluster.nodes import NEWEST_KAFKA
 
-from .common import OUT, check_options, log
+from .common import CORES, OUT, check_options, log
 from .first_hour import FirstHour
 from .goals import FIRST_HOUR, GROUPS, MATRIX, PARTS
 from .matrix import (
@@ -35,7 +35,7 @@ from .publish import parts_of, publish
 from .render import Saved
 from .runner import Runner
 from .scenarios import BOUND, IN_FLIGHT, Readings, measure_disk
-from .systems import CORES, MACHINE_MIB, BenchCluster
+from .systems import MACHINE_MIB, BenchCluster
 from .topics import Topic
 
 # One pass of Kafka's warm-up over the rows.

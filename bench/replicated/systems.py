@@ -9,11 +9,11 @@ from cluster.launch import COMBINED, Cluster
 from cluster.machine import Link
 from cluster.nodes import JARS, NEWEST_KAFKA, JavaBroker, Node, Settings
 
+from .common import CORES, RETENTION
 from .scram import ScramListener
 
 SYSTEMS = ("corelog", "kafka")
 BROKERS = 3
-CORES = len(os.sched_getaffinity(0))
 MACHINE_MIB = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 20
 # Corelog's smallest memory.per.core.
 MIN_CORE_MIB = 64
@@ -25,8 +25,6 @@ WIRING = {
     "inter.broker.listener.name",
 }
 SINGLE_NODE_WIRING = {"node.id", "log.dirs", "http.listener"}
-# Prompt retention bounds the disk space of the bulk load.
-RETENTION: Settings = {"log.retention.check.interval.ms": 1000, "log.segment.delete.delay.ms": 1000}
 # By default Kafka deletes nothing in its first 30 s. The delay is also that of deleted topics.
 KAFKA_DELETION: Settings = {"log.initial.task.delay.ms": 500, "log.segment.delete.delay.ms": 100}
 # The length of a latency measurement beside background work. As by default, Kafka keeps a deleted
