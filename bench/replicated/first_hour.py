@@ -84,14 +84,15 @@ def read(node: Standing, topic: str, consumers: int) -> Values:
 
 def read_cold(node: Standing, topic: str) -> Values:
     node.evict()
+    node.settle()
     return read(node, topic, 1)
 
 
-def probe(node: Standing, rate: int = 1000) -> Values:
+def probe(node: Standing, rate: int = 1000, seconds: float = PROBE_S) -> Values:
     """The latency from producer to consumer, in a topic of its own."""
     meter = node.meter()
     report = node.run(PROBE, f"tail --rate {rate} --record-size 100 --no-errors",
-                      *node.lasting(PROBE_S))
+                      *node.lasting(seconds))
     return percentiles(report, "receipt") | costs(meter)
 
 
@@ -100,11 +101,16 @@ def prepare_probe(node: Standing) -> None:
     node.run(node.create(PROBE, 1), "produce --records-per-batch 1 --bytes 1 --no-errors")
 
 
-def beside_reader(node: Standing, topic: str) -> Values:
+def beside_reader(node: Standing, topic: str, seconds: float) -> Values:
+    """During one pass of about `seconds`, since evicting gigabytes would stall the probe."""
+    if not node.cluster.is_kafka:
+        # Otherwise Corelog would cache a range that is read again.
+        restart(node, {})
+    node.evict()
+    node.settle()
     with ThreadPoolExecutor(1) as pool:
-        probing = pool.submit(probe, node)
-        while not probing.done():
-            read_cold(node, topic)
+        probing = pool.submit(probe, node, seconds=seconds / node.scale)
+        read(node, topic, 1)
         return probing.result()
 
 
@@ -204,8 +210,10 @@ class FirstHour:
             self.cold_copy(system)
 
     def cold(self, node: Standing, topic: str) -> None:
-        self.measure("cold-reader", node.system, read_cold, node, topic)
-        self.measure("catch-up", node.system, beside_reader, node, topic)
+        if self.wants("cold-reader", "catch-up"):
+            alone = read_cold(node, topic)
+            self.measure("cold-reader", node.system, lambda: alone)
+            self.measure("catch-up", node.system, beside_reader, node, topic, alone[SECONDS])
 
     @contextlib.contextmanager
     def second_node(self, system: str, size: float,
@@ -224,7 +232,6 @@ class FirstHour:
         megabytes = self.written[system][MB_S] * self.written[system][SECONDS]
         with self.second_node(system, megabytes * 1e6) as (node, topic):
             restart(node, {})
-            node.settle()
             self.cold(node, topic)
             self.measure("scrub", system, beside_scrub, node, megabytes)
 

@@ -14,6 +14,7 @@ from statistics import geometric_mean
 
 from cluster.nodes import NEWEST_KAFKA
 
+from .balloon import await_reports
 from .common import CORES, OUT, check_options, log
 from .first_hour import FirstHour
 from .goals import FIRST_HOUR, GROUPS, MATRIX, PARTS
@@ -236,12 +237,14 @@ class Report(Runner):
             if system == CORELOG and first in (STEADY, GROWING):
                 # Before the data are deleted, since discards would lower the bound.
                 cluster.close()
+                await_reports(self.options.scale)
                 self.measure_bound(name, first, readings)
 
     def measure(self, topic: Topic, system: str, name: str, columns: list[str]) -> Readings:
         """The columns share one filled log. Returns the readings of the last."""
         scale = self.options.scale
         os.sync()
+        await_reports(scale)
         if topic.is_retained:
             topic.fill(scale)
         for column in columns:

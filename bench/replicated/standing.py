@@ -13,6 +13,7 @@ from typing import Any
 from cluster.admin import Admin, require, until
 from cluster.nodes import scrape
 
+from .balloon import await_reports
 from .common import log
 from .goals import BROKER_CPU, DEVICE_READS, DEVICE_WRITES, RESIDENT
 from .scenarios import PERCENTILES, STEAL, take_report
@@ -107,6 +108,7 @@ class Standing:
         time.sleep(MIN_S)
         until(lambda: require(not self.is_deleting(), "deleted files remain"), FREEING_S)
         os.sync()
+        await_reports(self.scale)
         deadline = time.monotonic() + SETTLE_S * self.scale
         while time.monotonic() < deadline:
             meter = self.meter()
