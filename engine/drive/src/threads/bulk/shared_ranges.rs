@@ -13,6 +13,7 @@ use corelog_core::id::Instant;
 
 use super::file_range::FileRange;
 use crate::memory::budget::{Budget, Charge};
+use crate::memory::fetch_memory::CHUNK_BYTES;
 use crate::removed::Removed;
 use crate::storage::layout::SegmentFile;
 
@@ -38,19 +39,32 @@ struct SharedFile {
     readers: Vec<Reader>,
     /// By their ends.
     parts: BTreeMap<u64, Bytes>,
+    /// The memory of the parts at the last trim.
+    bytes: u64,
 }
 
 impl SharedFile {
-    /// Drops the parts that end within `reach` of no reader before them. Returns their length.
-    fn trim(&mut self, reach: u64) -> u64 {
-        let mut freed = 0;
-        self.parts.retain(|end, part| {
-            let is_wanted = self.readers.iter().any(|one| one.at < *end && *end - one.at <= reach);
-            freed += if is_wanted { 0 } else { part.len() as u64 };
-            is_wanted
-        });
-        freed
+    /// Drops the parts that end within `reach` of no reader before them, and corrects the `total`.
+    fn trim(&mut self, reach: u64, total: &mut u64) {
+        let is_wanted = |end| self.readers.iter().any(|one| one.at < end && end - one.at <= reach);
+        self.parts.retain(|end, _| is_wanted(*end));
+        *total -= mem::replace(&mut self.bytes, buffer_bytes(self.parts.values()));
+        *total += self.bytes;
     }
+}
+
+/// The memory that consecutive parts keep allocated. Short parts have buffers of their own. Longer
+/// parts keep whole chunks, and share a chunk if they are adjacent in memory.
+fn buffer_bytes<'a>(parts: impl Iterator<Item = &'a Bytes>) -> u64 {
+    let (mut parts, mut total) = (parts.peekable(), 0);
+    while let Some(first) = parts.next() {
+        let (start, mut len) = (first.as_ptr().addr(), first.len());
+        while let Some(next) = parts.next_if(|next| next.as_ptr().addr() == start + len) {
+            len += next.len();
+        }
+        total += if len < CHUNK_BYTES / 4 { len } else { len.next_multiple_of(CHUNK_BYTES) };
+    }
+    total as u64
 }
 
 /// The readers that a bulk thread serves, and the bytes that it retains for them.
@@ -121,7 +135,6 @@ impl SharedRanges {
             end += part.len() as u64;
             let known = file.parts.entry(end).or_default();
             if known.len() < part.len() {
-                self.bytes += (part.len() - known.len()) as u64;
                 *known = part.clone();
             }
         }
@@ -136,15 +149,14 @@ impl SharedRanges {
         for segment in mem::take(&mut self.changed) {
             let Some(file) = self.files.get_mut(&segment) else { continue };
             file.readers.retain(|one| now < one.until);
-            self.bytes -= file.trim(self.reach);
+            file.trim(self.reach, &mut self.bytes);
             if file.readers.is_empty() {
                 self.files.remove(&segment);
             }
         }
         while self.bytes > 0 && self.bytes > self.room() {
-            let reach = self.reach * 3 / 4;
-            self.bytes -= self.files.values_mut().map(|file| file.trim(reach)).sum::<u64>();
-            self.reach = reach;
+            self.reach = self.reach * 3 / 4;
+            self.files.values_mut().for_each(|file| file.trim(self.reach, &mut self.bytes));
         }
         self.charge.settle(self.bytes);
     }
@@ -162,8 +174,8 @@ impl SharedRanges {
     }
 
     pub(super) fn forget(&mut self, removed: Removed) {
-        for (_, mut file) in self.files.extract_if(|segment, _| removed.covers(segment.1)) {
-            self.bytes -= file.trim(0);
+        for (_, file) in self.files.extract_if(|segment, _| removed.covers(segment.1)) {
+            self.bytes -= file.bytes;
         }
     }
 }
@@ -207,6 +219,29 @@ mod tests {
             let mut shared = SharedRanges::new(budget.clone());
             assert_eq!(fetch(&mut shared, numbers), reads, "{name}");
             assert_eq!(budget.usage().0, retained * MIB, "{name}");
+        }
+    }
+
+    #[test]
+    fn parts_are_charged_for_their_buffers() {
+        let rows: [(&[&[usize]], u64); 4] = [
+            (&[&[100]], 100),
+            (&[&[128]], 512),
+            (&[&[260], &[260]], 1_024),
+            (&[&[200, 312], &[130, 130]], 1_024),
+        ];
+        for (buffers, kib) in rows {
+            let mut parts = Vec::new();
+            for lengths in buffers {
+                let mut buffer = Bytes::from(vec![0_u8; CHUNK_BYTES]);
+                parts.extend(lengths.iter().map(|len| buffer.split_to(len << 10)));
+            }
+            let budget = Budget::new(8 * MIB);
+            let mut shared = SharedRanges::new(budget.clone());
+            shared.note_reader(&range(0), Instant(0));
+            shared.add(&range(1), &parts);
+            shared.trim(Instant(0));
+            assert_eq!(budget.usage().0, kib << 10, "{buffers:?}");
         }
     }
 
