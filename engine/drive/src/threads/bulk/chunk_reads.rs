@@ -85,6 +85,16 @@ impl ChunkReads {
         id
     }
 
+    /// Removes a read from its queue, unless the read has begun.
+    pub(super) fn cancel(&mut self, read: ReadId) {
+        self.lanes[usize::from(read.is_quick)].waiting.retain(|(id, ..)| *id != read);
+    }
+
+    #[cfg(test)]
+    pub(super) fn queued(&self) -> usize {
+        self.lanes.iter().map(|lane| lane.waiting.len()).sum()
+    }
+
     /// Submits as many reads as may run. Awaited reads overtake the read-ahead.
     pub(super) fn submit(
         &mut self,

@@ -211,14 +211,16 @@ impl Loads {
         {
             return;
         }
-        if active.reads_ahead {
+        // Chunks are shared too, so a load of a forgotten file neither adds nor takes any.
+        let reads_ahead = active.reads_ahead && active.is_shared;
+        if reads_ahead {
             self.ahead.extend((range, &active.file), at, self.shared.files(), &mut self.reads, now);
         }
         if at >= range.end {
             let fed = active.load.rest.iter().try_for_each(|bytes| active.check.feed(bytes));
             return self.finish(active, fed.is_ok(), now);
         }
-        let read = match self.ahead.find(range.segment, at).filter(|_| active.reads_ahead) {
+        let read = match self.ahead.find(range.segment, at).filter(|_| reads_ahead) {
             Some(chunk) => match chunk.bytes.clone() {
                 Some(bytes) => return self.take(active, chunk.blocks.start, &bytes, now),
                 None => chunk.read,
@@ -311,8 +313,18 @@ impl Loads {
 
     /// Submits the reads that may run.
     pub(super) fn submit(&mut self, load: DiskLoad, now: Instant, ring: &mut Ring<BulkOp>) {
+        self.cancel_abandoned();
         let is_awaited = |id: ReadId| self.waiting.iter().any(|(read, _)| *read == id);
         self.reads.submit(load, now, is_awaited, ring);
+    }
+
+    /// On a busy disk nothing else removes these reads, since awaited reads overtake them.
+    fn cancel_abandoned(&mut self) {
+        while let Some(id) = self.ahead.next_abandoned() {
+            if self.waiting.iter().all(|(read, _)| *read != id) {
+                self.reads.cancel(id);
+            }
+        }
     }
 
     /// A transfer whose load has ended, and whether the load has passed.
@@ -332,6 +344,68 @@ impl Loads {
                 active.is_shared = false;
                 active.joined.iter_mut().for_each(|next| next.is_shared = false);
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use corelog_os::event::EventFd;
+
+    use super::*;
+    use crate::storage::layout::Layout;
+
+    const CHUNK: u64 = CHUNK_BYTES as u64;
+
+    fn range(base: i64) -> FileRange {
+        FileRange::example(base, CHUNK..2 * CHUNK)
+    }
+
+    /// Begins a load that follows an earlier one of its file. No read is submitted.
+    fn read_on(loads: &mut Loads, base: i64, ms: u64) {
+        loads.ahead.taken(range(base).segment, 0..CHUNK, true);
+        let active = ActiveLoad {
+            load: Load { range: range(base), rest: Vec::new(), has_memory: true },
+            requester: Requester::Transfer(0),
+            file: EventFd::new().expect("eventfd").descriptor(),
+            check: BatchCheck::new(range(base).expected),
+            loaded: Loaded::Memory(Vec::new()),
+            reads_ahead: true,
+            has_neighbour: false,
+            is_shared: true,
+            joined: Vec::new(),
+            since: Instant(0),
+        };
+        loads.advance(active, Instant(0).plus_ms(ms));
+    }
+
+    #[test]
+    fn abandoned_read_ahead_gives_up_its_place_and_its_reads() {
+        fn forget(loads: &mut Loads) {
+            loads.forget(Removed::Segment(range(0).segment.1));
+        }
+        fn forget_and_advance(loads: &mut Loads) {
+            forget(loads);
+            let (_, active) = loads.waiting.pop().expect("a load");
+            loads.advance(active, Instant(0));
+        }
+        fn pass(loads: &mut Loads) {
+            loads.ahead.taken(range(0).segment, CHUNK..3 * CHUNK, false);
+        }
+        for (name, event, files_with_chunks, queued) in [
+            ("the file is removed", forget as fn(&mut Loads), [false, false], 1),
+            ("its load goes on", forget_and_advance, [false, false], 1),
+            ("a neighbour passes two chunks", pass, [true, false], 2),
+            ("another file, at once", |loads| read_on(loads, 7, 0), [true, false], 4),
+            ("another file, later", |loads| read_on(loads, 7, 1_000), [false, true], 4),
+        ] {
+            let all = Arc::from([Layout::new("unused".as_ref())]);
+            let mut loads = Loads::new(Layouts { all, own: range(0).segment.0 }, 3, Arc::default());
+            read_on(&mut loads, 0, 0);
+            event(&mut loads);
+            loads.cancel_abandoned();
+            let found = [0, 7].map(|one| loads.ahead.find(range(one).segment, 3 * CHUNK).is_some());
+            assert_eq!((found, loads.reads.queued()), (files_with_chunks, queued), "{name}");
         }
     }
 }

@@ -39,6 +39,8 @@ pub(super) struct Chunk {
 pub(super) struct ReadAhead {
     chunks: Vec<Chunk>,
     max_chunks: usize,
+    /// The unfinished reads of dropped chunks.
+    abandoned: Vec<ReadId>,
     /// With whether the last reader had no neighbour.
     recent: HashMap<(SegmentFile, u64), bool>,
     order: VecDeque<(SegmentFile, u64)>,
@@ -46,7 +48,8 @@ pub(super) struct ReadAhead {
 
 impl ReadAhead {
     pub(super) fn new(max_chunks: usize) -> ReadAhead {
-        ReadAhead { chunks: Vec::new(), max_chunks, recent: HashMap::new(), order: VecDeque::new() }
+        let (chunks, abandoned, recent, order) = Default::default();
+        ReadAhead { chunks, max_chunks, abandoned, recent, order }
     }
 
     /// The chunk that has this byte.
@@ -79,8 +82,7 @@ impl ReadAhead {
                 continue;
             }
             if self.chunks.len() >= self.max_chunks {
-                self.chunks
-                    .retain(|one| one.bytes.is_none() || now < one.since.plus_ms(ABANDONED_MS));
+                self.drop_chunks(|one| now >= one.since.plus_ms(ABANDONED_MS));
             }
             if at >= end || self.chunks.len() >= self.max_chunks {
                 return;
@@ -101,7 +103,7 @@ impl ReadAhead {
 
     /// A reader has taken these bytes. A chunk that ends among them is dropped.
     pub(super) fn taken(&mut self, segment: SegmentFile, bytes: Range<u64>, is_alone: bool) {
-        self.chunks.retain(|one| one.segment != segment || !bytes.contains(&(one.blocks.end - 1)));
+        self.drop_chunks(|one| one.segment == segment && bytes.contains(&(one.blocks.end - 1)));
         for number in bytes.start / CHUNK..bytes.end / CHUNK {
             if self.recent.insert((segment, number), is_alone).is_none() {
                 self.order.push_back((segment, number));
@@ -113,6 +115,16 @@ impl ReadAhead {
     }
 
     pub(super) fn forget(&mut self, removed: Removed) {
-        self.chunks.retain(|chunk| !removed.covers(chunk.segment.1));
+        self.drop_chunks(|chunk| removed.covers(chunk.segment.1));
+    }
+
+    /// An unfinished read whose chunk was dropped. A load may still wait for that read.
+    pub(super) fn next_abandoned(&mut self) -> Option<ReadId> {
+        self.abandoned.pop()
+    }
+
+    fn drop_chunks(&mut self, is_dropped: impl FnMut(&mut Chunk) -> bool) {
+        let unread = self.chunks.extract_if(.., is_dropped).filter(|one| one.bytes.is_none());
+        self.abandoned.extend(unread.map(|one| one.read));
     }
 }
