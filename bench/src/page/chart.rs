@@ -42,7 +42,8 @@ const STYLE: &str = "text{font-family:system-ui,sans-serif;font-size:13px;fill:#
     .ahead{fill:#4a95ee}.behind{fill:#ee7d49}}";
 const CURVES_STYLE: &str = "path{fill:none}.rule{stroke:#8884}.base{stroke:#888}\
     .c0{stroke:#2a78d6}.c1{stroke:#e2622a}.dot.c0{fill:#2a78d6}.dot.c1{fill:#e2622a}\
-    .thin{opacity:.45}.thick{stroke-width:2.5}.lead{opacity:.5;stroke-dasharray:2 3}";
+    .thin{opacity:.45}.thick{stroke-width:2.5}.lead{opacity:.5;stroke-dasharray:2 3}\
+    text{font-size:11px}";
 
 /// Flags of `chart`.
 #[derive(Args, Clone, Debug)]
