@@ -4,11 +4,11 @@
 #![no_main]
 #![allow(dead_code)]
 
-#[path = "../../server/rest/src/read/cursor.rs"]
+#[path = "../../server/services/rest/src/read/cursor.rs"]
 mod cursor;
-#[path = "../../server/rest/src/produce/splitter.rs"]
+#[path = "../../server/services/rest/src/produce/splitter.rs"]
 mod splitter;
-#[path = "../../server/rest/src/time.rs"]
+#[path = "../../server/services/rest/src/time.rs"]
 mod time;
 
 use cursor::Cursor;

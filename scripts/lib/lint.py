@@ -124,7 +124,7 @@ def eslint(files: list[str]) -> str:
 
 
 def tsc(_files: list[str]) -> str:
-    return failure(run("tsc", "--project", "server/console", "--pretty", "false"))
+    return failure(run("tsc", "--project", "server/services/console", "--pretty", "false"))
 
 
 def vendored(_files: list[str]) -> str:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGES = ROOT / "target/lint-js/node_modules"
-VENDOR = ROOT / "server/console/web/vendor"
+VENDOR = ROOT / "server/services/console/web/vendor"
 
 # Each vendored file, and its source.
 COPIES = {

@@ -92,15 +92,15 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &["corelog-client", "corelog-core", "corelog-drive", "corelog-metrics", "corelog-security"],
         &["glommio", "io-uring"],
     ),
-    ("server/schema", &[], &["axum", "glommio", "rustix", "tokio"]),
+    ("server/services/schema", &[], &["axum", "glommio", "rustix", "tokio"]),
     // The services reach the broker only through the client.
     (
-        "server/registry",
+        "server/services/registry",
         &["corelog-client", "corelog-core", "corelog-http", "corelog-schema", "corelog-wire"],
         &["glommio", "io-uring"],
     ),
     (
-        "server/rest",
+        "server/services/rest",
         &[
             "corelog-client",
             "corelog-core",
@@ -112,7 +112,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &["glommio", "io-uring"],
     ),
     (
-        "server/console",
+        "server/services/console",
         &["corelog-client", "corelog-core", "corelog-http", "corelog-security"],
         &["glommio", "io-uring"],
     ),
@@ -243,9 +243,9 @@ const CLOCKS: &[&str] = &[
     "server/client/src/nonblocking/",
     "server/http/src/log_gate.rs",
     "server/http/src/service/",
-    "server/registry/src/",
-    "server/rest/src/",
-    "server/console/src/",
+    "server/services/registry/src/",
+    "server/services/rest/src/",
+    "server/services/console/src/",
     // When a client's OAuth token is due for renewal.
     "server/security/src/sasl/oauth/token.rs",
     // The deadline of a request to an identity provider, over its redirects.
@@ -363,10 +363,10 @@ const WITHOUT_CIRCLES: &[&str] = &[
     "server/kafka/src/",
     "server/quorum/src/",
     "server/http/src/",
-    "server/schema/src/",
-    "server/registry/src/",
-    "server/rest/src/",
-    "server/console/src/",
+    "server/services/schema/src/",
+    "server/services/registry/src/",
+    "server/services/rest/src/",
+    "server/services/console/src/",
     "server/daemon/src/",
     "server/cli/src/",
     "bench/src/",

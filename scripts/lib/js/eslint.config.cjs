@@ -26,11 +26,11 @@ module.exports = [
       ],
     },
   },
-  { ignores: ["server/console/web/**"], languageOptions: { globals: globals.node } },
+  { ignores: ["server/services/console/web/**"], languageOptions: { globals: globals.node } },
   // Tests and benchmarks also hold functions that run in the browser.
   { files: ["{server,tests,bench}/console/**"], languageOptions: { globals: globals.browser } },
   {
-    files: ["server/console/web/**"],
+    files: ["server/services/console/web/**"],
     rules: {
       "max-len": ["error", 100],
       "max-lines": ["error", 500],
