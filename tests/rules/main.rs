@@ -89,14 +89,31 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("server/quorum", &["corelog-core", "corelog-security"], &["glommio", "io-uring", "serde"]),
     (
         "server/http",
-        &["corelog-client", "corelog-core", "corelog-drive", "corelog-metrics", "corelog-security"],
+        &[
+            "corelog-core",
+            "corelog-drive",
+            "corelog-http-listener",
+            "corelog-metrics",
+            "corelog-security",
+        ],
+        &["glommio", "io-uring"],
+    ),
+    (
+        "server/services/listener",
+        &["corelog-client", "corelog-core", "corelog-security"],
         &["glommio", "io-uring"],
     ),
     ("server/services/schema", &[], &["axum", "glommio", "rustix", "tokio"]),
     // The services reach the broker only through the client.
     (
         "server/services/registry",
-        &["corelog-client", "corelog-core", "corelog-http", "corelog-schema", "corelog-wire"],
+        &[
+            "corelog-client",
+            "corelog-core",
+            "corelog-http-listener",
+            "corelog-schema",
+            "corelog-wire",
+        ],
         &["glommio", "io-uring"],
     ),
     (
@@ -104,7 +121,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &[
             "corelog-client",
             "corelog-core",
-            "corelog-http",
+            "corelog-http-listener",
             "corelog-registry",
             "corelog-schema",
             "corelog-wire",
@@ -113,7 +130,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "server/services/console",
-        &["corelog-client", "corelog-core", "corelog-http", "corelog-security"],
+        &["corelog-client", "corelog-core", "corelog-http-listener", "corelog-security"],
         &["glommio", "io-uring"],
     ),
     (
@@ -126,6 +143,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-drive",
             "corelog-host",
             "corelog-http",
+            "corelog-http-listener",
             "corelog-kafka",
             "corelog-metrics",
             "corelog-quorum",
@@ -241,8 +259,7 @@ const CLOCKS: &[&str] = &[
     "server/client/src/blocking/retries.rs",
     "server/client/src/stream.rs",
     "server/client/src/nonblocking/",
-    "server/http/src/log_gate.rs",
-    "server/http/src/service/",
+    "server/services/listener/src/",
     "server/services/registry/src/",
     "server/services/rest/src/",
     "server/services/console/src/",
@@ -363,6 +380,7 @@ const WITHOUT_CIRCLES: &[&str] = &[
     "server/kafka/src/",
     "server/quorum/src/",
     "server/http/src/",
+    "server/services/listener/src/",
     "server/services/schema/src/",
     "server/services/registry/src/",
     "server/services/rest/src/",

@@ -4,11 +4,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use corelog_core::acl::{CLUSTER, Decision, Operation, Policy, ResourceType, Subject, host_text};
 use corelog_core::metadata::Image;
+use corelog_http_listener::{LogGate, add_challenges};
 use corelog_metrics::monitor::Monitor;
 use corelog_security::endpoint::ListenerSecurity;
 use corelog_security::principal::Principal;
@@ -17,8 +17,6 @@ use corelog_security::tls::ClientAuth;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
-
-use crate::log_gate::LogGate;
 
 /// Passwords and tokens that are checked at a time. Each takes up to milliseconds of a core.
 static CHECKS: Semaphore = Semaphore::const_new(2);
@@ -155,15 +153,6 @@ fn challenge(sasl: &SaslServer) -> Response {
     let text = "credentials are missing or wrong; send a user's password or token\n";
     let bearer = sasl.mechanisms().contains(&Mechanism::OauthBearer);
     add_challenges((StatusCode::UNAUTHORIZED, text).into_response(), bearer)
-}
-
-/// Names the schemes of login that a listener accepts.
-pub(crate) fn add_challenges(mut response: Response, bearer: bool) -> Response {
-    let schemes = [r#"Basic realm="corelog", charset="UTF-8""#, r#"Bearer realm="corelog""#];
-    for scheme in schemes.into_iter().take(if bearer { 2 } else { 1 }) {
-        response.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
-    }
-    response
 }
 
 fn forbid(peer: &Peer, why: &str) -> Response {

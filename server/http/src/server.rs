@@ -22,8 +22,8 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use super::access::{Access, Peer};
-use super::log_gate::LogGate;
 use super::routes::{OPEN, router};
+use corelog_http_listener::LogGate;
 use corelog_metrics::collect::Collector;
 use corelog_security::tls::explain;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::Router;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use corelog_http::service::Rights;
+use corelog_http_listener::Rights;
 use corelog_security::secret::Secret;
 use ring::rand::{self, SystemRandom};
 

@@ -5,7 +5,7 @@
 
 use axum::http::header::{COOKIE, HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderValue};
-use corelog_http::service::Scheme;
+use corelog_http_listener::Scheme;
 
 fn name(request: &HeaderMap) -> String {
     let port = |host: &HeaderValue| host.to_str().ok()?.rsplit_once(':')?.1.parse::<u16>().ok();

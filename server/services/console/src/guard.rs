@@ -9,7 +9,7 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, HOST, REFERER};
 use axum::http::{HeaderMap, HeaderValue};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use corelog_http::service::{ApiError, LogGate};
+use corelog_http_listener::{ApiError, LogGate};
 
 const HEADERS: [(&str, &str); 6] = [
     (

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use corelog_http::service::{ApiError, LogGate};
+use corelog_http_listener::{ApiError, LogGate};
 
 /// The body of a login, and of a command. The latter has room for a record of 20 MB in Base64.
 pub(crate) const LOGIN_BYTES: usize = 32 << 10;

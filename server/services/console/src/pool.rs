@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 

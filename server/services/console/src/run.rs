@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use corelog_client::blocking::Dialer;
-use corelog_http::service::LogGate;
+use corelog_http_listener::LogGate;
 use futures_util::stream;
 use serde_json::json;
 use tokio::sync::{Notify, watch};

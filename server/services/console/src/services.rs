@@ -8,7 +8,7 @@ use axum::http::{Request, Response};
 use bytes::Bytes;
 use corelog_client::nonblocking::Caller;
 use corelog_core::acl::Operation;
-use corelog_http::service::Right;
+use corelog_http_listener::Right;
 use tokio::runtime::Handle;
 use tower_service::Service;
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
 use corelog_client::nonblocking::Caller;
-use corelog_http::service::{ApiError, Visitor};
+use corelog_http_listener::{ApiError, Visitor};
 use corelog_security::secret::Secret;
 use tokio::time::sleep;
 

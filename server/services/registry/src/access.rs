@@ -2,7 +2,7 @@
 
 use corelog_client::nonblocking::Caller;
 use corelog_core::acl::Operation;
-use corelog_http::service::{Right, Rights};
+use corelog_http_listener::{Right, Rights};
 
 use crate::error::{Code, Result};
 use crate::subject;

@@ -1,6 +1,6 @@
 //! Refusals, with Confluent's error codes.
 
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 use corelog_schema::SchemaError;
 
 pub(crate) type Result<T> = std::result::Result<T, ApiError>;

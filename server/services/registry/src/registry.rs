@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use corelog_client::nonblocking::{Caller, Client};
 use corelog_core::acl::Operation;
-use corelog_http::service::{ApiError, Rights, compute};
+use corelog_http_listener::{ApiError, Rights, compute};
 use corelog_schema::framing::SchemaId;
 use corelog_schema::{Format, Schema};
 

@@ -11,7 +11,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use corelog_client::nonblocking::{Caller, Client, Identity, Pool};
-use corelog_http::service::{ApiError, Charged, Scheme, charged_body, read_body};
+use corelog_http_listener::{ApiError, Charged, Scheme, charged_body, read_body};
 use corelog_registry::Registry;
 use serde::de::DeserializeOwned;
 

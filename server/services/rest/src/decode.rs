@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use corelog_client::nonblocking::Record;
-use corelog_http::service::{ApiError, Reservation, compute};
+use corelog_http_listener::{ApiError, Reservation, compute};
 use corelog_schema::framing::{self, KEY_HEADER, SchemaId, VALUE_HEADER};
 use corelog_schema::{JsonStyle, Schema};
 use serde_json::value::RawValue;

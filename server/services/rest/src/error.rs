@@ -5,7 +5,7 @@ use std::fmt::Display;
 use axum::http::StatusCode;
 use corelog_client::ClientError;
 use corelog_client::nonblocking::Error;
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 use corelog_wire::error_code::ErrorCode;
 
 pub(crate) const BAD_REQUEST: u32 = 400;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use corelog_client::nonblocking::{Client, FetchOptions, Fetcher, PartitionError, Record};
-use corelog_http::service::Reservation;
+use corelog_http_listener::Reservation;
 use corelog_wire::error_code::ErrorCode;
 
 use crate::admin::offsets::Partition;

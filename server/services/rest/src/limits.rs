@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use corelog_http::service::{ApiError, LogGate, Reservation, reserve};
+use corelog_http_listener::{ApiError, LogGate, Reservation, reserve};
 use futures_util::FutureExt;
 
 use crate::error::{Result, TOO_MANY};

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use corelog_client::nonblocking::Caller;
-use corelog_http::service::{ApiError, Logins};
+use corelog_http_listener::{ApiError, Logins};
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};

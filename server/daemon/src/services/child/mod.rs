@@ -18,7 +18,9 @@ use std::time::Duration;
 use corelog_config::loggers::Logger;
 use corelog_config::services::CONSOLE;
 use corelog_console::Commands;
-use corelog_http::service::{self, Admission, Listener, LoginBy, Logins, OriginPolicy, Workers};
+use corelog_http_listener::{
+    Admission, Listener, LoginBy, Logins, OriginPolicy, Workers, set_budget,
+};
 use corelog_security::tls::{Reloadable, Stores, TlsServer};
 use tokio::runtime;
 use tokio::sync::mpsc;
@@ -73,7 +75,7 @@ async fn serve(commands: Arc<dyn Commands>) -> Result<(), Failure> {
     let _flush = logging::start_in_child(setup.logs_json);
     set_levels(&setup.live.levels);
     let data_limit = process::prepare(setup.memory_bytes)?;
-    service::set_budget(usize::try_from(setup.memory_bytes / BODIES_DIVISOR)?);
+    set_budget(usize::try_from(setup.memory_bytes / BODIES_DIVISOR)?);
     let mut stores = Vec::from_iter(decode(std::mem::take(&mut setup.live.stores)));
     let to_controllers =
         connector::security(&setup.to_controllers, stores.pop().flatten().as_ref())?;

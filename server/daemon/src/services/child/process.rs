@@ -2,7 +2,7 @@
 
 use std::{fs, io, panic, process};
 
-use corelog_http::service::{COMPUTE_STACK_BYTES, Workers, compute_threads};
+use corelog_http_listener::{COMPUTE_STACK_BYTES, Workers, compute_threads};
 use rustix::process::{
     Resource, Rlimit, Signal, getrlimit, set_parent_process_death_signal, setrlimit,
 };

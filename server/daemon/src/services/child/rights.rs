@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use corelog_client::nonblocking::Caller;
-use corelog_http::service::{ApiError, BriefCache, Right, Rights};
+use corelog_http_listener::{ApiError, BriefCache, Right, Rights};
 use corelog_security::principal::Principal;
 use futures_util::future::BoxFuture;
 

@@ -8,7 +8,7 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use corelog_http::service::{ApiError, Visitor, read_body};
+use corelog_http_listener::{ApiError, Visitor, read_body};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 

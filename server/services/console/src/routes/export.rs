@@ -9,7 +9,7 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::http::{HeaderMap, Uri};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use corelog_http::service::{ApiError, Visitor};
+use corelog_http_listener::{ApiError, Visitor};
 use serde::Deserialize;
 
 use crate::commands::{Effect, Exit};

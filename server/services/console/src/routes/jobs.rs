@@ -7,7 +7,7 @@ use axum::Extension;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
-use corelog_http::service::{ApiError, Visitor};
+use corelog_http_listener::{ApiError, Visitor};
 use serde_json::{Value, json};
 
 use super::reply::json_response;

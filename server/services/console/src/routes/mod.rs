@@ -14,7 +14,7 @@ use axum::http::{HeaderMap, Method, Uri};
 use axum::response::Response;
 use axum::routing::{delete, get, post};
 use axum::{Router, middleware};
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 use tokio::time::sleep;
 
 use crate::console::{Console, Host, Settings};

@@ -11,7 +11,7 @@ use axum::http::header::SET_COOKIE;
 use axum::response::Response;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use corelog_http::service::{ApiError, LogGate, Visitor, read_body};
+use corelog_http_listener::{ApiError, LogGate, Visitor, read_body};
 use corelog_security::secret::Secret;
 use serde::Deserialize;
 use serde_json::json;

@@ -10,7 +10,7 @@ pub(crate) mod lookup;
 pub(crate) mod register;
 pub(crate) mod settings;
 
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 
 use crate::config::{self, Mode};
 use crate::error::{Code, Result};

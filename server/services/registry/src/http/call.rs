@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use corelog_client::nonblocking::Caller;
-use corelog_http::service::Charged;
+use corelog_http_listener::Charged;
 use corelog_schema::Format;
 use corelog_schema::limits::REFERENCES;
 use serde::Deserialize;

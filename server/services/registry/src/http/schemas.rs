@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use corelog_http::service::reserve;
+use corelog_http_listener::reserve;
 use corelog_schema::framing::SchemaId;
 use serde_json::json;
 

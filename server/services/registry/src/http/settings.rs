@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use corelog_core::acl::Operation;
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 use serde_json::{Value, json};
 
 use super::call::Call;

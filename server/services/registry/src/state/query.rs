@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 
 use super::{Entry, Place, State, Subject};
 use crate::config::{Config, Mode};

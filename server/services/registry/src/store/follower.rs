@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use corelog_client::nonblocking::{Client, Dedicated, EARLIEST, LATEST};
 use corelog_core::record::Record;
-use corelog_http::service::{ApiError, LogGate};
+use corelog_http_listener::{ApiError, LogGate};
 use corelog_wire::uuid::Uuid;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use corelog_client::nonblocking::{Client, Target};
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse,

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use corelog_client::nonblocking::Client;
-use corelog_http::service::{ApiError, compute};
+use corelog_http_listener::{ApiError, compute};
 use corelog_wire::error_code::ErrorCode;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{sleep, timeout};

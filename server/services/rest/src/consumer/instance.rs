@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use corelog_client::nonblocking::member::{Event, Member, Subscription};
 use corelog_client::nonblocking::{Caller, Client, EARLIEST, LATEST};
-use corelog_http::service::{ApiError, LogGate};
+use corelog_http_listener::{ApiError, LogGate};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use axum::body::Body;
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 use tokio::time::{Instant, sleep};
 
 pub(crate) use instance::{Config, Instance, Reset};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use corelog_client::nonblocking::member::Generation;
 use corelog_core::group::embedded::Named;
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 
 use crate::admin::offsets::{Offsets, Partition};
 use crate::error::{ILLEGAL_STATE, Result};

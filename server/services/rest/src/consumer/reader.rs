@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use corelog_client::nonblocking::{Caller, Fetcher};
-use corelog_http::service::{ApiError, charged_body};
+use corelog_http_listener::{ApiError, charged_body};
 use tokio::time::{Instant, sleep_until};
 
 use super::instance::Instance;

@@ -8,7 +8,7 @@ use std::time::Instant;
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 use corelog_schema::framing;
 
 use super::schema::Chosen;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_client::nonblocking::{Produced, ProducerRecord};
-use corelog_http::service::{ApiError, compute};
+use corelog_http_listener::{ApiError, compute};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 

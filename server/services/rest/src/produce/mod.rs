@@ -8,7 +8,7 @@ pub(crate) mod splitter;
 use bytes::Bytes;
 use corelog_client::nonblocking::{Client, Error, Produced, ProducerRecord};
 use corelog_core::metadata::name;
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 
 use crate::error::{self, Result, from_client};
 use crate::limits;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::http::StatusCode;
-use corelog_http::service::{ApiError, compute};
+use corelog_http_listener::{ApiError, compute};
 use corelog_schema::framing::SchemaId;
 use corelog_schema::{Format, Schema};
 use serde::Deserialize;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use axum::http::header::CACHE_CONTROL;
 use axum::http::{HeaderValue, StatusCode};
-use corelog_http::service::charged_body;
+use corelog_http_listener::charged_body;
 use tokio::time::Instant;
 
 use cursor::Cursor;

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use corelog_client::nonblocking::{EARLIEST, Fetcher, LATEST};
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 
 use super::cursor::Cursor;
 use crate::admin::topics;

@@ -14,7 +14,7 @@ use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter, get};
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 
 use route::{Handler, Route};
 

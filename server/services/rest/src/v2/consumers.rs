@@ -10,7 +10,7 @@ use corelog_client::nonblocking::member::Subscription;
 use corelog_client::nonblocking::{EARLIEST, LATEST};
 use corelog_core::group::pattern;
 use corelog_core::metadata::name;
-use corelog_http::service::{ApiError, compute};
+use corelog_http_listener::{ApiError, compute};
 use serde::Deserialize;
 use tokio::time::Instant;
 

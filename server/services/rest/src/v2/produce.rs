@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use corelog_client::nonblocking::{Produced, ProducerRecord};
-use corelog_http::service::{ApiError, compute, read_body, reserve};
+use corelog_http_listener::{ApiError, compute, read_body, reserve};
 use corelog_schema::Format;
 use serde::Deserialize;
 use serde_json::value::RawValue;

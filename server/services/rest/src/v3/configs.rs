@@ -1,7 +1,7 @@
 //! The configs of topics, of brokers, and of all brokers together. The path tells which.
 
 use axum::http::StatusCode;
-use corelog_http::service::Reservation;
+use corelog_http_listener::Reservation;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_configs::DescribeConfigsResourceResult as Config;
 use corelog_wire::messages::incremental_alter_configs::AlterableConfig;

@@ -12,7 +12,7 @@ use std::collections::HashSet;
 use axum::body::{Body, BodyDataStream};
 use axum::http::StatusCode;
 use bytes::Bytes;
-use corelog_http::service::{ApiError, Reservation, compute, reserve};
+use corelog_http_listener::{ApiError, Reservation, compute, reserve};
 use futures_util::StreamExt;
 use serde::Deserialize;
 use tokio::sync::mpsc;

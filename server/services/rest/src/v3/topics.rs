@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use corelog_client::nonblocking::Target;
 use corelog_core::acl::Operation;
 use corelog_core::metadata::name;
-use corelog_http::service::ApiError;
+use corelog_http_listener::ApiError;
 use corelog_wire::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
 use corelog_wire::messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,

@@ -44,7 +44,7 @@ impl Workers {
         }
     }
 
-    pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
         self.runtimes[self.next.fetch_add(1, Ordering::Relaxed) % self.runtimes.len()].spawn(task)
     }
 }

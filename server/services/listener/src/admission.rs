@@ -14,12 +14,12 @@ use futures_util::future::BoxFuture;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
-use super::cache::BriefCache;
-use super::error::ApiError;
-use crate::access::add_challenges;
+use crate::cache::BriefCache;
+use crate::challenge::add_challenges;
+use crate::error::ApiError;
 
 /// How long a password or token is accepted without a new check.
-pub(super) const LOGIN_LIFETIME: Duration = Duration::from_secs(5);
+pub(crate) const LOGIN_LIFETIME: Duration = Duration::from_secs(5);
 /// How long accepted credentials are remembered, so that their next check waits for no stranger's.
 const RENEWAL_TIME: Duration = Duration::from_secs(600);
 const CACHED_LOGINS: usize = 2048;
@@ -74,7 +74,7 @@ pub trait Logins: Send + Sync + 'static {
 
 /// A listener's TLS and users.
 pub struct Admission {
-    pub(super) tls: Option<Arc<TlsServer>>,
+    pub(crate) tls: Option<Arc<TlsServer>>,
     logins: Option<Box<dyn Logins>>,
     /// The principal of each accepted header, and the time of its check.
     accepted: BriefCache<Box<str>, (Arc<str>, Instant)>,
@@ -93,12 +93,12 @@ impl Admission {
         Admission { tls, logins, accepted, first_logins, renewals }
     }
 
-    pub(super) fn scheme(&self) -> Scheme {
+    pub(crate) fn scheme(&self) -> Scheme {
         if self.tls.is_some() { Scheme::Https } else { Scheme::Http }
     }
 
     /// The principal of a connection with these certificates; `None` if each request logs in.
-    pub(super) fn of_connection(
+    pub(crate) fn of_connection(
         &self,
         chain: Option<&[CertificateDer<'_>]>,
     ) -> Result<Option<Arc<str>>, ApiError> {
@@ -114,7 +114,7 @@ impl Admission {
     }
 
     /// The principal of credentials that were accepted recently.
-    pub(super) fn known(&self, header: Option<&HeaderValue>) -> Option<Arc<str>> {
+    pub(crate) fn known(&self, header: Option<&HeaderValue>) -> Option<Arc<str>> {
         self.fresh(header?.to_str().ok()?, Instant::now())
     }
 
@@ -124,7 +124,7 @@ impl Admission {
     }
 
     /// The principal of a request's credentials, or the response that refuses the request.
-    pub(super) async fn log_in(
+    pub(crate) async fn log_in(
         &self,
         peer: SocketAddr,
         header: Option<HeaderValue>,
@@ -140,7 +140,7 @@ impl Admission {
     }
 
     /// The principal of an `Authorization` header. Wrong credentials give `None`, after a delay.
-    pub(super) async fn principal_of(
+    pub(crate) async fn principal_of(
         &self,
         peer: SocketAddr,
         header: &str,
@@ -156,12 +156,12 @@ impl Admission {
         Ok(principal)
     }
 
-    pub(super) fn takes_tokens(&self) -> bool {
+    pub(crate) fn takes_tokens(&self) -> bool {
         self.logins.as_ref().is_some_and(|logins| logins.takes_tokens())
     }
 
     /// Whether credentials that were accepted are wrong now. Not if they cannot be checked.
-    pub(super) async fn is_revoked(&self, peer: SocketAddr, header: &HeaderValue) -> bool {
+    pub(crate) async fn is_revoked(&self, peer: SocketAddr, header: &HeaderValue) -> bool {
         let logins = self.logins.as_deref().expect("the connection has no principal");
         let header = header.to_str().expect("an accepted header is text");
         matches!(self.check(logins, peer, header).await, Ok(None))

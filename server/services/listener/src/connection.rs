@@ -32,13 +32,13 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
-use super::activity::{Activity, Phase, Recorded};
-use super::admission::Admission;
-use super::error::ApiError;
-use super::origin::OriginPolicy;
-use super::request_login::RequestLogin;
-use super::visitor::{LoginBy, Visitor};
+use crate::activity::{Activity, Phase, Recorded};
+use crate::admission::Admission;
+use crate::error::ApiError;
 use crate::log_gate::LogGate;
+use crate::origin::OriginPolicy;
+use crate::request_login::RequestLogin;
+use crate::visitor::{LoginBy, Visitor};
 
 /// Bytes of a request's head, and of each of a connection's two buffers.
 const BUFFER_BYTES: usize = 64 << 10;
@@ -48,23 +48,23 @@ const BUFFER_BYTES: usize = 64 << 10;
 const LINGER: Duration = Duration::from_secs(5);
 
 /// What the connections of a listener share.
-pub(super) struct Site {
-    pub(super) name: &'static str,
-    pub(super) router: TowerToHyperService<Router>,
-    pub(super) admission: Arc<Admission>,
-    pub(super) login_by: LoginBy,
-    pub(super) origins: OriginPolicy,
+pub(crate) struct Site {
+    pub(crate) name: &'static str,
+    pub(crate) router: TowerToHyperService<Router>,
+    pub(crate) admission: Arc<Admission>,
+    pub(crate) login_by: LoginBy,
+    pub(crate) origins: OriginPolicy,
 }
 
 /// Logs that a limit has closed a connection, unless that was logged recently.
-pub(super) fn log_closed(site: &Site, peer: SocketAddr, why: &str) {
+pub(crate) fn log_closed(site: &Site, peer: SocketAddr, why: &str) {
     static LOG: LogGate = LogGate::new();
     if LOG.opens() {
         tracing::warn!(service = site.name, %peer, why, "closed an HTTP connection");
     }
 }
 
-pub(super) async fn serve(
+pub(crate) async fn serve(
     site: Arc<Site>,
     socket: std::net::TcpStream,
     peer: SocketAddr,

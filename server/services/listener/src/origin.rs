@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use axum::http::header::{HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 
-use super::error::ApiError;
+use crate::error::ApiError;
 
 static FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 static FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
@@ -26,7 +26,7 @@ pub struct OriginPolicy {
 
 impl OriginPolicy {
     /// Returns the request's origin if that is another site, which needs CORS headers.
-    pub(super) fn check(&self, headers: &HeaderMap) -> Result<Option<HeaderValue>, ApiError> {
+    pub(crate) fn check(&self, headers: &HeaderMap) -> Result<Option<HeaderValue>, ApiError> {
         let host = headers.get(HOST).map(|host| host.to_str().unwrap_or("?"));
         if let Some(host) = host.filter(|host| !self.allows_host(host)) {
             return Err(refusal("the host", host, "services.allowed.hosts"));

@@ -4,7 +4,7 @@ use corelog_client::nonblocking::Caller;
 use corelog_core::acl::Operation;
 use futures_util::future::BoxFuture;
 
-use super::error::ApiError;
+use crate::error::ApiError;
 
 /// An operation on a topic or on the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

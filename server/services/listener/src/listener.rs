@@ -11,13 +11,13 @@ use rustix::net::sockopt;
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
-use super::activity::{Activity, victim};
-use super::admission::Admission;
-use super::connection::{self, Site, log_closed};
-use super::origin::OriginPolicy;
-use super::visitor::LoginBy;
-use super::workers::Workers;
+use crate::activity::{Activity, victim};
+use crate::admission::Admission;
+use crate::connection::{self, Site, log_closed};
 use crate::log_gate::LogGate;
+use crate::origin::OriginPolicy;
+use crate::visitor::LoginBy;
+use crate::workers::Workers;
 
 /// The time between two checks of the deadlines.
 const SWEEP: Duration = Duration::from_secs(1);

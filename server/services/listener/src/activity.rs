@@ -25,7 +25,7 @@ const GRACE: Duration = Duration::from_millis(300);
 const BUSY_GRACE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(crate) enum Phase {
     /// Between two requests.
     Idle,
     /// A request has begun, and its caller is not known yet.
@@ -35,7 +35,7 @@ pub(super) enum Phase {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct State {
+pub(crate) struct State {
     phase: Phase,
     /// The start of a head; in the other phases the latest transfer.
     since: Instant,
@@ -45,7 +45,7 @@ pub(super) struct State {
 
 impl State {
     /// The deadline that has passed, in words.
-    pub(super) fn overdue(&self, now: Instant) -> Option<&'static str> {
+    pub(crate) fn overdue(&self, now: Instant) -> Option<&'static str> {
         let (limit, why) = match self.phase {
             Phase::Idle => (IDLE_TIME, "it was idle"),
             Phase::Head => (HEAD_TIME, "its request head took too long"),
@@ -57,21 +57,21 @@ impl State {
         }
     }
 
-    pub(super) fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.phase == Phase::Idle && self.stalled.is_none()
     }
 }
 
 /// The connection that makes room for a new one: the longest quiet, and one with a request in
 /// progress only if all have one. `None` while that connection is within its grace.
-pub(super) fn victim(states: impl Iterator<Item = State>, now: Instant) -> Option<usize> {
+pub(crate) fn victim(states: impl Iterator<Item = State>, now: Instant) -> Option<usize> {
     let ranks = states.map(|one| (one.phase == Phase::Busy && one.stalled.is_none(), one.since));
     let (index, (is_busy, since)) = ranks.enumerate().min_by_key(|(_, rank)| *rank)?;
     (now - since >= if is_busy { BUSY_GRACE } else { GRACE }).then_some(index)
 }
 
 /// Shared by a connection's task and its listener.
-pub(super) struct Activity {
+pub(crate) struct Activity {
     state: Mutex<State>,
     revocation: Mutex<RevocationWatch>,
 }
@@ -81,26 +81,26 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Activity {
-    pub(super) fn new() -> Arc<Activity> {
+    pub(crate) fn new() -> Arc<Activity> {
         let state = State { phase: Phase::Idle, since: Instant::now(), stalled: None };
         Arc::new(Activity { state: state.into(), revocation: Mutex::default() })
     }
 
-    pub(super) fn state(&self) -> State {
+    pub(crate) fn state(&self) -> State {
         *lock(&self.state)
     }
 
-    pub(super) fn enter(&self, phase: Phase) {
+    pub(crate) fn enter(&self, phase: Phase) {
         let mut state = lock(&self.state);
         (state.phase, state.since) = (phase, Instant::now());
     }
 
-    pub(super) fn watch(&self, revocation: RevocationWatch) {
+    pub(crate) fn watch(&self, revocation: RevocationWatch) {
         *lock(&self.revocation) = revocation;
     }
 
     /// Fails if a reloaded list has revoked the client's certificate.
-    pub(super) fn check_certificate(&self) -> Result<(), String> {
+    pub(crate) fn check_certificate(&self) -> Result<(), String> {
         lock(&self.revocation).check()
     }
 
@@ -125,9 +125,9 @@ impl Activity {
 }
 
 /// A socket that records its transfers.
-pub(super) struct Recorded {
-    pub(super) socket: TcpStream,
-    pub(super) activity: Arc<Activity>,
+pub(crate) struct Recorded {
+    pub(crate) socket: TcpStream,
+    pub(crate) activity: Arc<Activity>,
 }
 
 impl AsyncRead for Recorded {

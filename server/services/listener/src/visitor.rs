@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use corelog_client::nonblocking::Caller;
 
-use super::activity::{Activity, Phase};
-use super::admission::{Admission, Scheme};
-use super::error::ApiError;
+use crate::activity::{Activity, Phase};
+use crate::admission::{Admission, Scheme};
+use crate::error::ApiError;
 
 /// Who finds the caller of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,10 +21,10 @@ pub enum LoginBy {
 /// The client of one request.
 #[derive(Clone)]
 pub struct Visitor {
-    pub(super) peer: SocketAddr,
-    pub(super) principal: Option<Arc<str>>,
-    pub(super) admission: Arc<Admission>,
-    pub(super) activity: Arc<Activity>,
+    pub(crate) peer: SocketAddr,
+    pub(crate) principal: Option<Arc<str>>,
+    pub(crate) admission: Arc<Admission>,
+    pub(crate) activity: Arc<Activity>,
 }
 
 impl Visitor {

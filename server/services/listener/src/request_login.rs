@@ -6,11 +6,11 @@ use std::sync::{Mutex, MutexGuard};
 use axum::http::HeaderValue;
 use tokio::time::sleep;
 
-use super::admission::{Admission, LOGIN_LIFETIME};
+use crate::admission::{Admission, LOGIN_LIFETIME};
 
 /// The credentials of a connection's request in progress.
 #[derive(Default)]
-pub(super) struct RequestLogin(Mutex<Option<Login>>);
+pub(crate) struct RequestLogin(Mutex<Option<Login>>);
 
 struct Login {
     header: HeaderValue,
@@ -20,12 +20,12 @@ struct Login {
 
 impl RequestLogin {
     /// A request begins with this `Authorization` header, or ends.
-    pub(super) fn set(&self, header: Option<HeaderValue>) {
+    pub(crate) fn set(&self, header: Option<HeaderValue>) {
         *self.lock() = header.map(|header| Login { header, is_long: false });
     }
 
     /// Returns when the credentials of a long request have become wrong.
-    pub(super) async fn revoked(&self, admission: &Admission, peer: SocketAddr) {
+    pub(crate) async fn revoked(&self, admission: &Admission, peer: SocketAddr) {
         loop {
             sleep(LOGIN_LIFETIME).await;
             let long = self.lock().as_mut().and_then(|login| {

@@ -10,10 +10,12 @@
 mod activity;
 mod admission;
 mod cache;
+mod challenge;
 mod compute;
 mod connection;
 mod error;
 mod listener;
+mod log_gate;
 mod memory;
 mod origin;
 mod request_login;
@@ -23,13 +25,13 @@ mod workers;
 
 pub use admission::{Admission, Logins, Scheme};
 pub use cache::BriefCache;
+pub use challenge::add_challenges;
 pub use compute::{COMPUTE_STACK_BYTES, compute, compute_threads};
 pub use error::ApiError;
 pub use listener::Listener;
+pub use log_gate::LogGate;
 pub use memory::{Charged, Reservation, charged_body, read_body, reserve, set_budget};
 pub use origin::OriginPolicy;
 pub use rights::{Right, Rights};
 pub use visitor::{LoginBy, Visitor};
 pub use workers::Workers;
-
-pub use crate::log_gate::LogGate;

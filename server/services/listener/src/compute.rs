@@ -11,7 +11,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::error::ApiError;
+use crate::error::ApiError;
 use crate::log_gate::LogGate;
 
 const MAX_THREADS: usize = 4;

@@ -12,7 +12,7 @@ use futures_util::StreamExt;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::error::ApiError;
+use crate::error::ApiError;
 use crate::log_gate::LogGate;
 
 /// Bytes of a reservation that are not charged.
