@@ -123,6 +123,11 @@ pub trait Schema: Any + fmt::Debug + Send + Sync {
     /// The record in the bytes that follow the schema id, as one line of JSON.
     fn decode(&self, payload: &[u8], style: JsonStyle) -> Result<String, SchemaError>;
 
+    /// The full name of the Protobuf message whose indexes begin `payload`.
+    fn message_name(&self, _payload: &[u8]) -> Option<String> {
+        None
+    }
+
     /// The schema as the columns of a table. A schema that is no record has one unnamed column.
     fn columns(&self) -> Result<Vec<Column>, SchemaError>;
 }

@@ -171,6 +171,10 @@ impl Schema for Protobuf {
         record::decode(message, payload, style)
     }
 
+    fn message_name(&self, mut payload: &[u8]) -> Option<String> {
+        self.messages.read(&mut payload).ok().map(|message| message.full_name().to_owned())
+    }
+
     fn columns(&self) -> Result<Vec<Column>, SchemaError> {
         columns::columns(self.messages.first()?, &self.source())
     }
