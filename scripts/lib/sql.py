@@ -22,7 +22,7 @@ from typing import Any
 ROOT = Path(__file__).resolve().parents[2]
 HOME = ROOT / "target/sql"
 # The versions that the ecosystem tests run.
-PINS = tomllib.loads((ROOT / "tests/clients/ecosystem/stack/packages.toml").read_text())
+PINS = tomllib.loads((ROOT / "scripts/lib/packages.toml").read_text())
 FLINK: str = PINS["pypi"]["flink"]
 AVRO = f"org.apache.flink:flink-sql-avro-confluent-registry:{FLINK.split('==')[1]}"
 HOST = "127.0.0.1"

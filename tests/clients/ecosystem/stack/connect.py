@@ -26,7 +26,7 @@ class Connector:
         self.deployment, self.name = deployment, name
         plugins = deployment.directory / "plugins"
         plugins.mkdir()
-        (plugins / package).symlink_to(packages.maven(package))
+        (plugins / package).symlink_to(packages.maven(package, ("connect-api", "connect-json")))
         urls = [self.start_worker(f"worker-{number}", plugins) for number in (1, 2)]
         deployment.until(lambda: all(http(f"{url}/health") for url in urls), "the workers")
         self.url = f"{urls[0]}/connectors/{name}"
