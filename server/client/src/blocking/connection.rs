@@ -26,6 +26,8 @@ pub struct Context {
     pub long_patience: Duration,
     /// Is told what the client waits for.
     pub progress: fn(Arguments<'_>),
+    /// Is told why an attempt has failed.
+    pub retry: fn(Arguments<'_>),
     /// Is told of a retry that has gone on for long.
     pub warn: fn(Arguments<'_>),
 }
@@ -43,6 +45,7 @@ impl Context {
             records_patience: Duration::from_secs(120),
             long_patience: Duration::from_secs(600),
             progress: |_| {},
+            retry: |_| {},
             warn: |_| {},
         }
     }

@@ -49,7 +49,7 @@ impl Retries {
     /// # Errors
     /// `failure`, when it is time to give up.
     pub fn pause<E: Fault>(&mut self, cluster: &mut Cluster<E>, failure: E) -> Result<(), E> {
-        (cluster.context.progress)(format_args!("trying again: {failure}"));
+        (cluster.context.retry)(format_args!("{failure}"));
         self.failures += 1;
         let is_over = match cluster.has_several_brokers() {
             true => self.since.get_or_insert_with(Instant::now).elapsed() > self.patience,
@@ -128,7 +128,7 @@ impl<E: Fault> Cluster<E> {
         self.retrying_for(self.context.long_patience, |cluster| {
             attempt(cluster).inspect_err(|failure| {
                 if Instant::now() > warn_at && cluster.is_transient(failure) {
-                    (cluster.context.warn)(format_args!("warning: still retrying: {failure}"));
+                    (cluster.context.warn)(format_args!("still retrying: {failure}"));
                     warn_at = Instant::now() + NEXT_WARNING;
                 }
             })
