@@ -33,6 +33,7 @@ mod versions;
 
 pub use bootstrap::with_bootstrap;
 pub use connection::{Connection, Options, Pending};
+pub use corelog_config::shell;
 pub use corelog_security::endpoint::ClientSecurity;
 pub use error::ClientError;
 pub use password::{PasswordSource, properties_from, read_properties};

@@ -76,6 +76,16 @@ impl ClientSettings {
         INSTALLED.get_or_init(ClientSettings::default)
     }
 
+    /// The settings for a second server: those of this file, without the command's flags.
+    ///
+    /// # Errors
+    /// The setting that cannot be used, and why.
+    pub fn of_file(file: PathBuf) -> Result<ClientSettings, String> {
+        // The message of `load` would name --command-config.
+        let flags = SecurityFlags { command_config: Some(file), ..SecurityFlags::default() };
+        flags.load("").map_err(|why| why.trim_start_matches("--command-config: ").to_owned())
+    }
+
     /// The brokers that the file names, as `HOST:PORT[,HOST:PORT...]`.
     #[must_use]
     pub fn bootstrap_servers(&self) -> Option<&str> {

@@ -13,6 +13,7 @@
 #![allow(missing_docs, reason = "public only to the other crates of the server")]
 
 pub mod setting;
+pub mod shell;
 
 mod rows;
 pub use rows::operation_settings::DEFAULT_HTTP_LISTENER;

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::origin::Origin;
+use super::shell;
 
 /// Something that is accepted, and that whoever wrote it should know.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,9 +64,10 @@ impl Notice {
             let all: Vec<&str> = names.iter().map(|notice| notice.name.as_str()).collect();
             lines.push(format!(
                 "{place}: settings that Corelog has no use for are ignored, {} of them: {}; \
-                 `corelog config check {place}` says why",
+                 `{}` says why",
                 all.len(),
-                all.join(", ")
+                all.join(", "),
+                shell::command("config check", &place, "")
             ));
         }
         lines

@@ -1,5 +1,6 @@
 //! Remedies for a broker that cannot join its cluster, or has had to leave it.
 
+use corelog_config::shell::word;
 use corelog_core::io::event::Failure;
 use corelog_core::io::lifecycle::{ClusterFailure, UnsupportedFeature};
 use corelog_core::io::peer::PeerError;
@@ -69,14 +70,6 @@ fn of_features(controller: &Address, features: &[UnsupportedFeature]) -> String 
         if are_off { "disable" } else { "downgrade" },
         features.iter().map(flag).collect::<String>()
     )
-}
-
-/// A peer's text as one word of a command that an operator will paste into a shell.
-pub fn word(text: &str) -> String {
-    match text.chars().all(|c| c.is_ascii_alphanumeric() || ".-_:/".contains(c)) {
-        true => text.to_owned(),
-        false => format!("'{}'", text.replace('\'', r"'\''")),
-    }
 }
 
 #[cfg(test)]

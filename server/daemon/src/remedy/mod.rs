@@ -11,7 +11,7 @@ mod tests;
 use corelog_drive::RunError;
 
 use super::refusal::Refusal;
-pub use cluster::word as shell_word;
+pub use corelog_config::shell::word as shell_word;
 pub(super) use host::{of_buffering, of_fallback};
 pub(super) use system::listen_remedy;
 
