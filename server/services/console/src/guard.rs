@@ -44,7 +44,9 @@ fn refusal() -> ApiError {
     if LOG.opens() {
         tracing::warn!("denied a request that another site's page has sent to the console");
     }
-    ApiError::new(40301, "The console takes requests only from its own pages")
+    let why = "The console takes requests only from its own pages; a reverse proxy must pass on \
+               the Host header unchanged, with its port (nginx: proxy_set_header Host $http_host)";
+    ApiError::new(40301, why)
 }
 
 fn is_foreign(headers: &HeaderMap) -> bool {

@@ -11,6 +11,8 @@ use corelog_security::tls::RevocationWatch;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
+use crate::cut::OpenBody;
+
 /// The time for a TLS handshake and a request's head.
 const HEAD_TIME: Duration = Duration::from_secs(30);
 /// The time between two requests.
@@ -74,6 +76,7 @@ pub(crate) fn victim(states: impl Iterator<Item = State>, now: Instant) -> Optio
 pub(crate) struct Activity {
     state: Mutex<State>,
     revocation: Mutex<RevocationWatch>,
+    pub(crate) body: OpenBody,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -83,7 +86,11 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Activity {
     pub(crate) fn new() -> Arc<Activity> {
         let state = State { phase: Phase::Idle, since: Instant::now(), stalled: None };
-        Arc::new(Activity { state: state.into(), revocation: Mutex::default() })
+        Arc::new(Activity {
+            state: state.into(),
+            revocation: Mutex::default(),
+            body: OpenBody::default(),
+        })
     }
 
     pub(crate) fn state(&self) -> State {
@@ -151,6 +158,7 @@ impl AsyncWrite for Recorded {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        self.activity.body.before_write(&self.socket)?;
         let result = Pin::new(&mut self.socket).poll_write(context, bytes);
         self.activity.has_written(result)
     }
@@ -160,6 +168,7 @@ impl AsyncWrite for Recorded {
         context: &mut Context<'_>,
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        self.activity.body.before_write(&self.socket)?;
         let result = Pin::new(&mut self.socket).poll_write_vectored(context, pieces);
         self.activity.has_written(result)
     }
@@ -173,6 +182,7 @@ impl AsyncWrite for Recorded {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.activity.body.before_shutdown(&self.socket)?;
         Pin::new(&mut self.socket).poll_shutdown(context)
     }
 }

@@ -34,6 +34,7 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::activity::{Activity, Phase, Recorded};
 use crate::admission::Admission;
+use crate::cut;
 use crate::error::ApiError;
 use crate::log_gate::LogGate;
 use crate::origin::OriginPolicy;
@@ -80,12 +81,16 @@ pub(crate) async fn serve(
     };
     // A client without a certificate gets a response that says so.
     match Box::pin(TlsAcceptor::from(tls.config_allowing_anonymous()).accept(socket)).await {
-        Ok(stream) => {
+        Ok(mut stream) => {
             let chain = stream.get_ref().1.peer_certificates();
             activity.watch(tls.watch(chain));
             activity.enter(Phase::Idle);
             let principal = site.admission.of_connection(chain);
-            Box::pin(Connection::new(site, peer, activity, principal).run(stream)).await;
+            Box::pin(Connection::new(site, peer, activity.clone(), principal).run(&mut stream))
+                .await;
+            if activity.body.is_open() {
+                _ = Box::pin(cut::fail_tls(stream)).await;
+            }
         }
         Err(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
             Some(error) => log_closed(&site, peer, &explain(error)),
@@ -137,6 +142,10 @@ impl Connection {
                 tracing::debug!(peer = %this.peer, %error, "an HTTP connection has failed")
             }
         }
+        if this.activity.body.is_open() {
+            // hyper shuts the stream down after a whole body, so this body was cut.
+            return;
+        }
         let linger = async {
             stream.shutdown().await?;
             copy(&mut stream, &mut sink()).await
@@ -148,6 +157,7 @@ impl Connection {
         self: Arc<Self>,
         request: Request<Incoming>,
     ) -> Result<Response<Outgoing>, Infallible> {
+        let has_chunks = request.version() != Version::HTTP_10;
         let is_unread = (!request.body().is_end_stream()).then(Arc::<AtomicBool>::default);
         let request = request.map(|body| Upload { body, is_unread: is_unread.clone() });
         let mut response = match self.site.origins.check(request.headers()) {
@@ -168,6 +178,9 @@ impl Connection {
         // hyper closes such a connection, but would not tell the client, which may reuse it.
         if is_unread.is_some_and(|flag| flag.load(Ordering::Relaxed)) {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        if !has_chunks && response.body().size_hint().exact().is_none() {
+            self.activity.body.begin();
         }
         Ok(response.map(|body| Outgoing { body, connection: self }))
     }

@@ -13,6 +13,7 @@ mod cache;
 mod challenge;
 mod compute;
 mod connection;
+mod cut;
 mod error;
 mod listener;
 mod log_gate;

@@ -46,7 +46,8 @@ impl OriginPolicy {
         }
         let Some(origins) = &self.origins else {
             let why = "Only this service's own pages may send requests; a reverse proxy must pass \
-                       on the Host header unchanged";
+                       on the Host header unchanged, with its port (nginx: proxy_set_header Host \
+                       $http_host)";
             return Err(ApiError::new(40301, why));
         };
         match origins.iter().any(|one| one == "*" || one.eq_ignore_ascii_case(origin)) {
