@@ -28,7 +28,7 @@ module.exports = [
   },
   { ignores: ["server/services/console/web/**"], languageOptions: { globals: globals.node } },
   // Tests and benchmarks also hold functions that run in the browser.
-  { files: ["{server,tests,bench}/console/**"], languageOptions: { globals: globals.browser } },
+  { files: ["**/console/**"], languageOptions: { globals: globals.browser } },
   {
     files: ["server/services/console/web/**"],
     rules: {

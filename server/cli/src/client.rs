@@ -67,8 +67,8 @@ fn context() -> Context {
     let security = &ClientSettings::current().security;
     let context = Context {
         progress: |text| progress::set(text),
-        retry: |why| progress::set(format_args!("trying again: {why}")),
-        warn: |text| progress::note(format_args!("warning: {text}")),
+        retry: |why| progress::retry(why),
+        warn: |text| progress::warn(text),
         ..Context::new(Options::new("corelog-cli", ANSWER_TIMEOUT).secured(security))
     };
     let Some(invocation) = embedded::current() else { return context };

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use corelog_console::{CommandError, FailureKind};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
 
@@ -129,6 +130,9 @@ pub(super) enum Failure {
     /// A Connect worker cannot be reached, or has refused with this HTTP status.
     #[error("{why}")]
     Connect { status: Option<u16>, why: String },
+    /// The console has refused the use of a service.
+    #[error("{}", .0.message)]
+    Console(CommandError),
     /// A schema, its file or its records cannot be used, with the reason.
     #[error("{0}")]
     BadSchema(String),
@@ -178,9 +182,36 @@ impl Failure {
         matches!(self, Failure::Refused { code, .. } if *code == wanted)
     }
 
+    /// What the console's page decides by. A worker's 403 is no denial: it concerns the node's
+    /// login, and no right of the user.
+    pub(super) fn kind(&self) -> FailureKind {
+        match self {
+            Failure::Refused { code, .. } => kind_of(*code),
+            Failure::RegistryRefused(RegistryRefusal { status: 403, .. }) => FailureKind::Denied,
+            Failure::NoTopic(_) => FailureKind::NoTopic,
+            Failure::NoGroup(_) | Failure::NoShareGroup(_) => FailureKind::NoGroup,
+            Failure::NoTransactionalId(_) => FailureKind::NoTransactionalId,
+            Failure::Console(error) => error.kind,
+            _ => FailureKind::Other,
+        }
+    }
+
     /// Whether the reader of our output has closed the pipe.
     pub(super) fn is_closed_pipe(&self) -> bool {
         matches!(self, Failure::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
+    }
+}
+
+/// The kind of a refusal with this code.
+pub(super) fn kind_of(code: ErrorCode) -> FailureKind {
+    match code {
+        ErrorCode::TopicAuthorizationFailed
+        | ErrorCode::GroupAuthorizationFailed
+        | ErrorCode::ClusterAuthorizationFailed
+        | ErrorCode::TransactionalIdAuthorizationFailed
+        | ErrorCode::DelegationTokenAuthorizationFailed => FailureKind::Denied,
+        ErrorCode::SecurityDisabled => FailureKind::NoAuthorizer,
+        _ => FailureKind::Other,
     }
 }
 

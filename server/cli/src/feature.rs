@@ -109,7 +109,7 @@ fn list(target: &Target) -> Result<Features, Failure> {
     for id in cluster.brokers()? {
         match cluster.broker(id) {
             Ok(broker) => nodes.push(supported(broker)),
-            Err(error) => progress::note(format_args!("warning: broker {id} is omitted: {error}")),
+            Err(error) => progress::warn(format_args!("broker {id} is omitted: {error}")),
         }
     }
     Ok(Features::new(levels, &nodes))

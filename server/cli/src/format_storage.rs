@@ -137,8 +137,8 @@ pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
         }
     };
     if add_scram.iter().any(|credential| !credential.starts_with('@')) {
-        progress::note(format_args!(
-            "warning: arguments show in the process list; give --add-scram a file, as @FILE"
+        progress::warn(format_args!(
+            "arguments show in the process list; give --add-scram a file, as @FILE"
         ));
     }
     let is_new = corelog_daemon::takes_credentials(&config);
@@ -151,7 +151,7 @@ pub(super) fn run(arguments: FormatArguments) -> Result<ExitCode, Failure> {
         }
     };
     for warning in voter.warnings(&config).iter().filter(|_| is_new) {
-        progress::note(format_args!("warning: {}", Escaped(warning)));
+        progress::warn(Escaped(warning));
     }
     if !is_new && !credentials.is_empty() {
         print_error(

@@ -38,7 +38,7 @@ pub(crate) fn load_resolved(
         }
         if reported.as_ref() != Some(&problem) {
             let seconds = TIMEOUT.as_secs();
-            progress::note(format_args!("warning: {problem} (retrying for up to {seconds} s)"));
+            progress::warn(format_args!("{problem} (retrying for up to {seconds} s)"));
             reported = Some(problem);
         }
         thread::sleep(PAUSE);

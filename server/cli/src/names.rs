@@ -22,7 +22,7 @@ pub(super) fn trim(name: &str) -> &str {
 pub(super) fn correct(name: &mut String, trimmed: impl Fn(&str) -> String) {
     let trimmed = trimmed(name);
     if *name != trimmed {
-        progress::note(format_args!("warning: {name:?} is taken as {trimmed:?}"));
+        progress::warn(format_args!("{name:?} is taken as {trimmed:?}"));
         *name = trimmed;
     }
 }

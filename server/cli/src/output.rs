@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use clap::ValueEnum;
-use corelog_console::Terminal;
+use corelog_console::{FailureKind, NoteKind, Terminal};
 use corelog_core::record::Record;
 use rustix::fs::{FileType, fstat};
 use serde::ser::{Serialize, SerializeMap, Serializer};
@@ -52,6 +52,20 @@ pub(super) fn print(
 pub(super) fn print_error(what: impl Display) {
     progress::stop();
     progress::note(what);
+}
+
+/// Prints a warning that a part of the result is missing because of this failure.
+pub(super) fn print_omission(what: impl Display, failure: &Failure) {
+    let is_denied = failure.kind() == FailureKind::Denied;
+    let kind = if is_denied { NoteKind::Denied } else { NoteKind::Warning };
+    progress::stop();
+    progress::tell(kind, format_args!("warning: {what}: {failure}"));
+}
+
+/// Prints a warning, and ends the line of progress.
+pub(super) fn print_warning(what: impl Display) {
+    progress::stop();
+    progress::warn(what);
 }
 
 /// Standard output, for a command that prints as it goes.

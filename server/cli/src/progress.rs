@@ -9,6 +9,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use corelog_console::{NoteKind, Progress};
+
 use crate::embedded;
 use crate::escape::Escaped;
 
@@ -65,8 +67,22 @@ pub(super) fn start() {
 
 /// Says what is being done, or how far it is.
 pub(super) fn set(text: impl Display) {
+    show(text, Progress::default());
+}
+
+/// Like [`set`], with the numbers that the text has: the share that is done, and the records read.
+pub(super) fn advance(text: impl Display, percent: Option<u64>, read: Option<usize>) {
+    show(text, Progress { percent, read, ..Progress::default() });
+}
+
+/// Says why an attempt has failed.
+pub(super) fn retry(why: impl Display) {
+    show(format_args!("trying again: {why}"), Progress { is_retry: true, ..Progress::default() });
+}
+
+fn show(text: impl Display, facts: Progress) {
     if let Some(invocation) = embedded::current() {
-        invocation.terminal.progress(&Escaped(text).to_string());
+        invocation.terminal.progress(Progress { text: Escaped(text).to_string(), ..facts });
     } else if let Some(line) = line().as_mut() {
         line.text = Escaped(text).to_string();
     }
@@ -77,10 +93,20 @@ pub(super) fn is_shown() -> bool {
     embedded::current().is_some() || line().is_some()
 }
 
-/// Prints a message to standard error, above the line.
+/// Prints a remark.
 pub(super) fn note(text: impl Display) {
+    tell(NoteKind::Remark, text);
+}
+
+/// Prints a warning.
+pub(super) fn warn(text: impl Display) {
+    tell(NoteKind::Warning, format_args!("warning: {text}"));
+}
+
+/// Prints a message to standard error, above the line.
+pub(super) fn tell(kind: NoteKind, text: impl Display) {
     if let Some(invocation) = embedded::current() {
-        return invocation.terminal.note(&Escaped(text).to_string());
+        return invocation.terminal.note(kind, &Escaped(text).to_string());
     }
     let line = line();
     let erase = if line.as_ref().is_some_and(|line| line.drawn) { ERASE } else { "" };

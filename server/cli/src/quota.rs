@@ -170,7 +170,7 @@ fn check_name(kind: &str, name: &str) -> Result<(), Failure> {
             if let Some(flaw) =
                 if kind == USER { names::user_flaw(name) } else { names::flaw(name) }
             {
-                progress::note(format_args!("warning: --{kind} {name:?}: {flaw}"));
+                progress::warn(format_args!("--{kind} {name:?}: {flaw}"));
             }
             return Ok(());
         }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, value_parser};
 use corelog_client::PasswordSource;
+use corelog_console::NoteKind;
 use corelog_security::sasl::scram::{ScramMechanism, random_salt, salted_password};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::alter_user_scram_credentials::{
@@ -108,7 +109,9 @@ pub(super) fn run(command: UserCommand) -> Result<(), Failure> {
             let is_dash = |file: &Path| file == Path::new("-") && !file.exists();
             let is_input = embedded::current().is_some() || source.file.is_some_and(is_dash);
             let password = match is_input {
-                true => source.read_from(embedded::stdin(), |warning| progress::note(warning)),
+                true => source.read_from(embedded::stdin(), |warning| {
+                    progress::tell(NoteKind::Warning, warning)
+                }),
                 false => source.read(),
             };
             target.add(password.map_err(Failure::Usage)?.expose(), iterations)
@@ -131,7 +134,7 @@ impl Target {
                 "user {name:?}: {flaw}; give the login name alone"
             )));
         }
-        progress::note(format_args!("warning: user {name:?}: {flaw}"));
+        progress::warn(format_args!("user {name:?}: {flaw}"));
         Ok(())
     }
 

@@ -90,7 +90,8 @@ test("a stream may be cut anywhere", async () => {
       const bytes = [...new TextEncoder().encode(text)].map((byte) => Uint8Array.of(byte));
       const pull = (stream) => (bytes.length ? stream.enqueue(bytes.shift()) : stream.close());
       window.fetch = async () => new Response(new ReadableStream({ pull }));
-      return run([]).then(({ values, notes }) => [...values, ...notes], String);
+      const said = ({ values, notes }) => [...values, ...notes.map(({ text }) => text)];
+      return run([]).then(said, String);
     };
     return [
       await answer('{"value":"ä€😀"}\n{}\n{"note":"n"}\n{"value":null}\n{"exit":0}\n'),

@@ -102,13 +102,13 @@ test.long("a user sees only what the rights allow", async () => {
 test.long("a low disk and a hot core are notes that lead to their node", async () => {
   const page = await open("/", { on: await single() });
   // A test can neither fill the machine's disk nor count on a spare core, so it edits the answers.
-  const advice = JSON.stringify(["core 4 is hot, at 95%: spread the keys of `t`"]);
+  const hot = JSON.stringify([{ problem: "core 4 is hot", remedy: "spread the keys of `t`" }]);
   const problem = "broker 1 has only 1 KiB left";
   const low = JSON.stringify([{ kind: "disk_low", is_fault: false, node: 1, problem, remedy: "" }]);
   await page.route("**/api/command", async (route) => {
     const response = await route.fetch();
     const body = (await response.text()).replace('"findings":[]', `"findings":${low}`);
-    await route.fulfill({ response, body: body.replace('"advice":[]', `"advice":${advice}`) });
+    await route.fulfill({ response, body: body.replace('"hot_cores":[]', `"hot_cores":${hot}`) });
   });
   await page.reload();
   await see(page, "2 notes below", "has only 1 KiB left", "core 4 is hot", "Spread the keys of t");

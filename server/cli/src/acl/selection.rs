@@ -123,7 +123,7 @@ impl Selection {
                         "no ACL was added, since one would never match: {why}"
                     )));
                 }
-                Some(why) => progress::note(format_args!("warning: an ACL may never match: {why}")),
+                Some(why) => progress::warn(format_args!("an ACL may never match: {why}")),
                 None => {}
             }
         }

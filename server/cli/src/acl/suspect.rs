@@ -36,8 +36,8 @@ pub(super) fn is_certain(acl: &Acl) -> bool {
 pub(super) fn warn(acls: &[Acl]) {
     let count = acls.iter().filter_map(reason).count();
     if count > 0 {
-        progress::note(format_args!(
-            "warning: {} may never match; see `corelog acl list --suspect`, add the intended \
+        progress::warn(format_args!(
+            "{} may never match; see `corelog acl list --suspect`, add the intended \
              ACLs, and run `corelog acl remove --suspect`",
             counted(count, "ACL")
         ));

@@ -11,11 +11,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use corelog_client::failure::refusal;
+use corelog_console::FailureKind;
 use corelog_wire::error_code::ErrorCode;
-use serde::Serialize;
+use serde::ser::{Serialize, SerializeMap, Serializer};
 
 use crate::client::{Cluster, Connection, Topic};
-use crate::failure::Failure;
+use crate::failure::{Failure, kind_of};
 
 /// Partitions in one request: far fewer than a broker has the memory to answer.
 pub(crate) const PARTITIONS_PER_REQUEST: usize = 10_000;
@@ -26,19 +27,23 @@ pub(crate) const NAMES_PER_REQUEST: usize = 250;
 pub(crate) type PartitionKey = (usize, i32);
 
 /// What is missing from a list, and why. Each reason appears once.
-#[derive(Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct Gaps(BTreeSet<String>);
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Gaps(BTreeMap<String, FailureKind>);
 
 impl Gaps {
     /// Notes that `what` is missing, for this reason.
     pub(crate) fn add(&mut self, what: &str, why: impl fmt::Display) {
-        self.0.insert(format!("{what} are missing: {why}"));
+        self.insert(what, why, FailureKind::Other);
+    }
+
+    fn insert(&mut self, what: &str, why: impl fmt::Display, kind: FailureKind) {
+        self.0.insert(format!("{what} are missing: {why}"), kind);
     }
 
     /// Notes an error code, and returns whether there is none.
     pub(crate) fn check(&mut self, what: &str, code: ErrorCode) -> bool {
         if code != ErrorCode::None {
-            self.add(what, refusal(code, None));
+            self.insert(what, refusal(code, None), kind_of(code));
         }
         code == ErrorCode::None
     }
@@ -46,8 +51,10 @@ impl Gaps {
     /// Notes a failure. A refusal loses its names, since thousands may have the same reason.
     pub(crate) fn add_failure(&mut self, what: &str, failure: &Failure) {
         match failure {
-            Failure::Refused { code, .. } => self.add(what, refusal(*code, None)),
-            other => self.add(what, other),
+            Failure::Refused { code, .. } => {
+                self.insert(what, refusal(*code, None), kind_of(*code))
+            }
+            other => self.insert(what, other, other.kind()),
         }
     }
 
@@ -56,11 +63,21 @@ impl Gaps {
     }
 }
 
+/// Two fields of a list, for `#[serde(flatten)]`: the texts, and their kinds in the same order.
+impl Serialize for Gaps {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_map(Some(2))?;
+        fields.serialize_entry("gaps", &Vec::from_iter(self.0.keys()))?;
+        fields.serialize_entry("gap_kinds", &Vec::from_iter(self.0.values()))?;
+        fields.end()
+    }
+}
+
 /// The lines under a table; nothing without gaps.
 impl fmt::Display for Gaps {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.is_empty() { "" } else { "\n" })?;
-        self.0.iter().try_for_each(|gap| write!(f, "\n{}", crate::escape::Escaped(gap)))
+        self.0.keys().try_for_each(|gap| write!(f, "\n{}", crate::escape::Escaped(gap)))
     }
 }
 

@@ -122,7 +122,7 @@ impl Route {
                     return Err(failure);
                 }
                 Err(failure) if is_transient(failure.cause(), true) => {
-                    progress::set(format_args!("trying again: {}", symptom(&failure)));
+                    progress::retry(symptom(&failure));
                 }
                 done => return done,
             }

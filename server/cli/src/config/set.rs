@@ -48,8 +48,8 @@ struct Altered<'a> {
 pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
     let SetArguments { resource, set, file, unset, dry_run, client } = arguments;
     for (name, _) in set.iter().filter(|(name, value)| is_secret(name) && !value.is_empty()) {
-        progress::note(format_args!(
-            "warning: {name} is a secret, and arguments show in the process list; use --file"
+        progress::warn(format_args!(
+            "{name} is a secret, and arguments show in the process list; use --file"
         ));
     }
     let mut all = file.as_deref().map(read).transpose()?.unwrap_or_default();

@@ -58,7 +58,7 @@ impl WorkerArguments {
         let invocation = embedded::current();
         let urls = match (&invocation, &self.cluster) {
             (Some(invocation), Some(name)) => {
-                invocation.services.connect_urls(name, change).map_err(Failure::Declined)?
+                invocation.services.connect_urls(name, change).map_err(Failure::Console)?
             }
             (Some(_), None) => {
                 return Err(Failure::Usage(format!("use --cluster with a name in {CLUSTERS}")));

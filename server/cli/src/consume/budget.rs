@@ -178,6 +178,7 @@ fn await_turn() -> Result<Turn, String> {
 
 #[cfg(test)]
 mod tests {
+    use corelog_console::{NoteKind, Progress};
     use corelog_core::record::{BatchBuilder, Codec, NewRecord};
 
     use super::*;
@@ -189,9 +190,9 @@ mod tests {
             Ok(())
         }
 
-        fn progress(&self, _: &str) {}
+        fn progress(&self, _: Progress) {}
 
-        fn note(&self, _: &str) {}
+        fn note(&self, _: NoteKind, _: &str) {}
 
         fn is_cancelled(&self) -> bool {
             self.0.lock().expect("no panic").is_some()

@@ -218,7 +218,7 @@ fn warn_of_offline(topic: &Topic, only: Option<i32>) {
     let offline: Vec<i32> = wanted.filter(|index| topic.leader(*index).is_err()).collect();
     if !offline.is_empty() {
         let (count, named) = (output::counted(offline.len(), "partition"), named(&offline));
-        progress::note(format_args!("warning: left out {count} without a leader: {named}"));
+        progress::warn(format_args!("left out {count} without a leader: {named}"));
     }
 }
 
@@ -236,8 +236,8 @@ fn warn_of_open_transactions(
     let held = Vec::from_iter(spans.iter().map(|it| it.partition));
     if !held.is_empty() {
         let (count, named) = (output::counted(held.len(), "partition"), named(&held));
-        progress::note(format_args!(
-            "warning: left out the records from an open transaction on, in {count}: {named}"
+        progress::warn(format_args!(
+            "left out the records from an open transaction on, in {count}: {named}"
         ));
     }
     Ok(())

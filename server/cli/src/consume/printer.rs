@@ -36,9 +36,25 @@ pub(crate) trait Print {
     }
 
     /// In words: how many records there were so far.
-    fn counts(&self) -> String {
-        String::new()
+    fn counts(&self) -> Option<Counts> {
+        None
     }
+}
+
+/// The records so far.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Counts {
+    read: usize,
+    printed: usize,
+}
+
+/// Makes the share that is done and the counts the command's progress.
+pub(super) fn show_progress(percent: Option<u64>, counts: Option<Counts>) {
+    let mut text = percent.map(|percent| format!("{percent} %, ")).unwrap_or_default();
+    if let Some(Counts { read, printed }) = counts {
+        text += &format!("{} read, {printed} printed", counted(read, "record"));
+    }
+    progress::advance(text, percent, counts.map(|counts| counts.read));
 }
 
 /// How records are written as text.
@@ -200,8 +216,8 @@ impl<W: Write> Print for Printer<W> {
         self.out.flush()
     }
 
-    fn counts(&self) -> String {
-        format!("{} read, {} printed", counted(self.read, "record"), self.printed)
+    fn counts(&self) -> Option<Counts> {
+        Some(Counts { read: self.read, printed: self.printed })
     }
 }
 

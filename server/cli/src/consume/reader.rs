@@ -1,6 +1,5 @@
 //! Fetches until all positions are at their ends, through changes of leaders.
 
-use std::fmt::Display;
 use std::time::{Duration, Instant};
 
 use corelog_client::isolation::Aborted;
@@ -8,7 +7,7 @@ use corelog_wire::messages::fetch::PartitionData;
 
 use super::budget::{self, Membership};
 use super::positions::Positions;
-use super::printer::Print;
+use super::printer::{Counts, Print, show_progress};
 use crate::client::{Cluster, Refusal, Retries, Topic, records};
 use crate::failure::Failure;
 use crate::{output, progress};
@@ -117,7 +116,7 @@ impl<'a> Reader<'a> {
             }
             Err(Refusal::Diverged { epoch, end }) => {
                 match positions.rewind(&topic.name, partition, epoch, end) {
-                    Some(loss) if follows => output::print_error(format_args!("warning: {loss}")),
+                    Some(loss) if follows => output::print_warning(loss),
                     Some(loss) => return Err(loss),
                     None => {}
                 }
@@ -129,15 +128,13 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn show_progress(&mut self, left: &Positions, extent: Option<Extent>, counts: impl Display) {
+    fn show_progress(&mut self, left: &Positions, extent: Option<Extent>, counts: Option<Counts>) {
         self.shown = Instant::now();
-        match left.remaining().zip(extent) {
-            Some((remaining, Extent { total, elsewhere })) => {
-                let done = total.saturating_sub(remaining).saturating_sub(elsewhere);
-                progress::set(format_args!("{} %, {counts}", progress::percent(done, total)));
-            }
-            None => progress::set(counts),
-        }
+        let percent =
+            left.remaining().zip(extent).map(|(remaining, Extent { total, elsewhere })| {
+                progress::percent(total.saturating_sub(remaining).saturating_sub(elsewhere), total)
+            });
+        show_progress(percent, counts);
     }
 }
 

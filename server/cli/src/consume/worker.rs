@@ -126,7 +126,7 @@ impl<'a, W: Write> Worker<'a, W> {
             let deliveries = self.consumer.poll(Instant::now())?;
             self.locked_at = Instant::now();
             if let Some(refusal) = self.consumer.take_refusal() {
-                progress::note(format_args!("warning: records may be delivered again: {refusal}"));
+                progress::warn(format_args!("records may be delivered again: {refusal}"));
             }
             for (at, delivery) in deliveries.iter().enumerate() {
                 self.held = deliveries[at..].to_vec();
@@ -218,7 +218,7 @@ impl<'a, W: Write> Worker<'a, W> {
             }
             // The command's result is worth waiting for, whatever happens to the lock.
             if renews && let Err(failure) = self.keep_locks(offset) {
-                progress::note(format_args!("warning: {origin} may lose its lock: {failure}"));
+                progress::warn(format_args!("{origin} may lose its lock: {failure}"));
                 renews = false;
             }
         }

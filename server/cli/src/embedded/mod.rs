@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use std::sync::{Arc, LazyLock};
 
 use clap::{CommandFactory, FromArgMatches};
-use corelog_console::{Command, Commands, Effect, Exit, Invocation};
+use corelog_console::{Command, CommandError, Commands, Effect, Exit, Invocation};
 
 use super::{Cli, execute, explained, failure_code};
 pub(super) use current::{
@@ -60,9 +60,11 @@ impl Command for Prepared {
         let terminal = invocation.terminal.clone();
         match current::within(Some(Arc::new(invocation)), || execute(cli.command)) {
             Ok(code) => Exit { code: number(code), error: None },
-            Err(_) if terminal.is_cancelled() => Exit { code: 1, error: Some(CANCELLED.into()) },
+            Err(_) if terminal.is_cancelled() => Exit::stopped(CANCELLED),
             Err(failure) => {
-                Exit { code: failure_code(&failure), error: Some(explained(name, &failure)) }
+                let error =
+                    CommandError { kind: failure.kind(), message: explained(name, &failure) };
+                Exit { code: failure_code(&failure), error: Some(error) }
             }
         }
     }

@@ -29,6 +29,7 @@ const TYPES: [&str; 4] = [CLASSIC, "consumer", SHARE, STREAMS];
 #[derive(Debug, Serialize)]
 struct LagList {
     groups: Vec<GroupRow>,
+    #[serde(flatten)]
     gaps: Gaps,
 }
 

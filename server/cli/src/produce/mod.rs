@@ -23,7 +23,7 @@ use corelog_core::record::{Codec, NewRecord};
 use super::client::{ClientArguments, connect};
 use super::clock::now;
 use super::failure::Failure;
-use super::output::{counted, print, print_error};
+use super::output::{counted, print, print_warning};
 use super::place::Place;
 use super::{embedded, format, progress, separator};
 use encode::{EncodeArguments, Encoder};
@@ -160,7 +160,7 @@ impl Producer<'_> {
         signs.retain(|(byte, _)| !self.arguments.raw && !self.format.has_byte(*byte));
         while let Some((number, line)) = lines.next()? {
             if let Some((_, why)) = signs.iter().find(|(byte, _)| line.contains(byte)) {
-                print_error(format_args!("warning: line {number} {why}; --raw omits this warning"));
+                print_warning(format_args!("line {number} {why}; --raw omits this warning"));
                 signs.clear();
             }
             if !self.skips(line) {

@@ -31,31 +31,51 @@ struct Core<'a> {
     shards: Vec<&'a ShardTraffic>,
 }
 
+/// A saturated core, or the count of those that are not listed.
+#[derive(Debug, serde::Serialize)]
+pub(crate) struct HotCore {
+    problem: String,
+    remedy: Option<String>,
+}
+
 /// One line for each of the busiest saturated cores.
 pub(crate) fn advice(traffic: &Traffic) -> Vec<String> {
+    let line = |HotCore { problem, remedy }| match remedy {
+        Some(remedy) => format!("{problem}: {remedy}"),
+        None => problem,
+    };
+    find(traffic).into_iter().map(line).collect()
+}
+
+/// The busiest saturated cores.
+pub(crate) fn find(traffic: &Traffic) -> Vec<HotCore> {
     let cores = by_load(traffic);
     let saturated = cores.iter().filter(|core| core.load > SATURATED);
     let spare: Vec<&Core<'_>> = cores.iter().rev().filter(|core| core.load < SPARE).collect();
-    let line = |core: &Core<'_>| match spare.first().filter(|_| core.number.is_some()) {
-        Some(idlest) => format!(
-            "{} is hot, at {:.0}% while {} is at {:.0}%: {}",
-            core.name,
-            core.load * 100.0,
-            idlest.name,
-            idlest.load * 100.0,
-            core.remedy(&spare, traffic)
-        ),
-        None => format!(
-            "{} is nearly always busy: spread the load over more partitions and connections, or \
-             add cores",
-            core.name
-        ),
+    let finding = |core: &Core<'_>| match spare.first().filter(|_| core.number.is_some()) {
+        Some(idlest) => HotCore {
+            problem: format!(
+                "{} is hot, at {:.0}% while {} is at {:.0}%",
+                core.name,
+                core.load * 100.0,
+                idlest.name,
+                idlest.load * 100.0
+            ),
+            remedy: Some(core.remedy(&spare, traffic)),
+        },
+        None => HotCore {
+            problem: format!("{} is nearly always busy", core.name),
+            remedy: Some(
+                "spread the load over more partitions and connections, or add cores".to_owned(),
+            ),
+        },
     };
-    let mut lines: Vec<String> = saturated.clone().take(ROWS).map(line).collect();
+    let mut found: Vec<HotCore> = saturated.clone().take(ROWS).map(finding).collect();
     if let more @ 1.. = saturated.skip(ROWS).count() {
-        lines.push(format!("`corelog top` shows {} as busy", counted(more, "more core")));
+        let problem = format!("`corelog top` shows {} as busy", counted(more, "more core"));
+        found.push(HotCore { problem, remedy: None });
     }
-    lines
+    found
 }
 
 /// The busiest first.

@@ -18,6 +18,7 @@ use crate::output::{Table, print, size};
 #[derive(Debug, Serialize)]
 struct DetailedList {
     topics: Vec<TopicRow>,
+    #[serde(flatten)]
     gaps: Gaps,
 }
 

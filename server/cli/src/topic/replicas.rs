@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use crate::client::{Cluster, Connection, Partition, Topic, log_end_offsets};
 use crate::failure::{Failure, check};
-use crate::output::print_error;
+use crate::output::print_omission;
 
 /// The headings of [`Replicas::words`].
 pub(super) const HEAD: [&str; 4] = ["eligible", "offline", "follower lag", "reassignment"];
@@ -67,7 +67,7 @@ impl Survey {
             match cluster.briefly(node, |broker| Ok(log_end_offsets(broker, topic, &hosted)?)) {
                 Ok(ends) => survey.log_ends.extend([(node, ends)]),
                 Err(failure) => {
-                    print_error(format_args!("warning: broker {node} does not respond: {failure}"));
+                    print_omission(format_args!("broker {node} does not respond"), &failure);
                     survey.silent.push(node);
                 }
             }
@@ -79,9 +79,9 @@ impl Survey {
                 cluster.briefly(node, |broker| eligible(broker, topic)).unwrap_or_default();
             match cluster.briefly(node, |broker| reassignments(broker, topic)) {
                 Ok(found) => survey.reassignments = Some(found),
-                Err(failure) => print_error(format_args!(
-                    "warning: the controller has not reported reassignments: {failure}"
-                )),
+                Err(failure) => {
+                    print_omission("the controller has not reported reassignments", &failure)
+                }
             }
         }
         Ok(survey)

@@ -16,6 +16,7 @@ const WHAT: &str = "transactions";
 #[derive(Debug, Serialize)]
 pub(super) struct DetailedList {
     pub(super) transactions: Vec<Transaction>,
+    #[serde(flatten)]
     pub(super) gaps: Gaps,
 }
 

@@ -33,6 +33,7 @@ pub(crate) struct HangingArguments {
 #[derive(Debug, Serialize)]
 struct HangingList {
     transactions: Vec<Open>,
+    #[serde(flatten)]
     gaps: Gaps,
 }
 

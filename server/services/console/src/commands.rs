@@ -8,6 +8,8 @@ use bytes::Bytes;
 use corelog_client::blocking::Dialer;
 use corelog_client::nonblocking::Caller;
 
+use crate::messages::{CommandError, NoteKind, Progress};
+
 /// The command line.
 pub trait Commands: Send + Sync + 'static {
     /// Parses a command. `args` lacks `corelog` and `-o json`.
@@ -42,8 +44,16 @@ pub enum Effect {
 pub struct Exit {
     /// The exit code that the command has at a terminal.
     pub code: u8,
-    /// The message of a failure.
-    pub error: Option<String>,
+    /// Why the command has failed.
+    pub error: Option<CommandError>,
+}
+
+impl Exit {
+    /// The exit of a command that was stopped, or could not start.
+    #[must_use]
+    pub fn stopped(why: &str) -> Exit {
+        Exit { code: 1, error: Some(CommandError::other(why)) }
+    }
 }
 
 /// What a command has in place of a process's environment.
@@ -69,10 +79,10 @@ pub trait Terminal: Send + Sync {
     fn write(&self, bytes: &[u8]) -> io::Result<()>;
 
     /// Replaces the line of progress.
-    fn progress(&self, text: &str);
+    fn progress(&self, progress: Progress);
 
     /// A warning or a remark, which a terminal would show on standard error.
-    fn note(&self, text: &str);
+    fn note(&self, kind: NoteKind, text: &str);
 
     /// Whether the command should end, as after Ctrl-C.
     fn is_cancelled(&self) -> bool;
@@ -95,7 +105,7 @@ pub trait Services: Send + Sync {
     /// # Errors
     /// No cluster has this name, or the caller lacks DescribeConfigs on the Kafka cluster, or for
     /// a change Alter.
-    fn connect_urls(&self, name: &str, changes: Option<&str>) -> Result<String, String>;
+    fn connect_urls(&self, name: &str, changes: Option<&str>) -> Result<String, CommandError>;
 }
 
 /// The source of each command's connections.

@@ -84,7 +84,7 @@ pub(crate) async fn start(
         drop(reservation);
     });
     if let Err(error) = spawned {
-        ending.report(Exit { code: 1, error: Some(error.message.clone()) });
+        ending.report(Exit::stopped(&error.message));
         return Err(error);
     }
     tokio::spawn(watch(console, user, run.clone(), effect, form));

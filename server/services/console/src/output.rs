@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::commands::Exit;
 use crate::limits::{NOTES_BYTES, OUTPUT_BYTES, TEXT_BYTES, shortened};
+use crate::messages::{CommandError, Progress};
 
 /// The form of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +41,7 @@ pub(crate) struct Output {
     is_sending_line: bool,
     /// Whole lines, which are sent between two values.
     notes: Vec<u8>,
-    progress: String,
+    progress: Progress,
     has_new_progress: bool,
     /// Whether nobody takes the output any more.
     is_detached: bool,
@@ -57,7 +58,7 @@ impl Output {
             is_writing_line: false,
             is_sending_line: false,
             notes: Vec::new(),
-            progress: String::new(),
+            progress: Progress::default(),
             has_new_progress: false,
             is_detached: false,
             exit: None,
@@ -113,16 +114,17 @@ impl Output {
     }
 
     /// Returns whether to wake the response. Earlier progress that is unsent has woken it already.
-    pub(crate) fn set_progress(&mut self, text: &str) -> bool {
-        if self.progress == text {
+    pub(crate) fn set_progress(&mut self, mut progress: Progress) -> bool {
+        progress.text = shortened(&progress.text, TEXT_BYTES);
+        if self.progress == progress {
             return false;
         }
-        self.progress = shortened(text, TEXT_BYTES);
+        self.progress = progress;
         self.form == Form::Lines && !mem::replace(&mut self.has_new_progress, true)
     }
 
     pub(crate) fn progress(&self) -> &str {
-        &self.progress
+        &self.progress.text
     }
 
     pub(crate) fn has_new_progress(&self) -> bool {
@@ -161,7 +163,7 @@ impl Output {
         if self.is_between_lines() {
             bytes = mem::take(&mut self.notes);
             if (is_progress_due || self.exit.is_some()) && mem::take(&mut self.has_new_progress) {
-                push_line(&mut bytes, &json!({"progress": self.progress}));
+                push_line(&mut bytes, &json!(self.progress));
             }
         }
         let is_in_pieces = self.whole == 0 && (self.is_sending_line || self.is_full());
@@ -181,7 +183,9 @@ impl Output {
             Form::Lines if self.is_sending_line => Next::Abort,
             Form::Lines if mem::replace(&mut self.has_sent_exit, true) => Next::End,
             Form::Lines => {
-                let error = error.as_ref().map(|text| format!(",\"error\":{}", json!(text)));
+                let error = error.as_ref().map(|CommandError { kind, message }| {
+                    format!(",\"error\":{},\"kind\":{}", json!(message), json!(kind))
+                });
                 Next::Send(format!("{{\"exit\":{code}{}}}\n", error.unwrap_or_default()).into())
             }
         }
@@ -216,12 +220,16 @@ mod tests {
     }
 
     fn exit(code: u8) -> Exit {
-        Exit { code, error: (code == 1).then(|| "why".to_owned()) }
+        Exit { code, error: (code == 1).then(|| CommandError::other("why")) }
+    }
+
+    fn doing(text: &str) -> Progress {
+        Progress { text: text.to_owned(), ..Progress::default() }
     }
 
     #[test]
     fn lines_are_wrapped_wherever_the_writes_end() {
-        let failed = r#"{"value":1} {"exit":1,"error":"why"} "#;
+        let failed = r#"{"value":1} {"exit":1,"error":"why","kind":"other"} "#;
         for (form, text, code, expected, last) in [
             (Form::Lines, "", 0, r#"{"exit":0} "#, Next::End),
             (Form::Lines, "1\n\n[22]", 10, r#"{"value":1} {"value":[22]} {"exit":10} "#, Next::End),
@@ -251,7 +259,7 @@ mod tests {
             assert_eq!(output.write(rest), 0, "the buffer is full");
             let mut sent = drain(&mut output).0;
             output.tell(&json!({"note": "n"}));
-            output.set_progress("p");
+            output.set_progress(doing("p"));
             while !rest.is_empty() {
                 rest = &rest[output.write(rest)..];
                 sent += &drain(&mut output).0;
@@ -267,10 +275,10 @@ mod tests {
     #[test]
     fn only_the_latest_progress_is_sent_and_only_once() {
         let mut output = Output::new(Form::Lines);
-        assert_eq!(["a", "b"].map(|text| output.set_progress(text)), [true, false]);
+        assert_eq!(["a", "b"].map(|text| output.set_progress(doing(text))), [true, false]);
         assert_eq!(output.next(false), Next::Wait);
         assert_eq!(output.next(true), Next::Send(b"{\"progress\":\"b\"}\n".to_vec()));
-        output.set_progress("b");
+        output.set_progress(doing("b"));
         assert_eq!(output.next(true), Next::Wait);
     }
 

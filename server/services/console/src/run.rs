@@ -14,6 +14,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::commands::{Effect, Exit, Terminal};
 use crate::limits::{TEXT_BYTES, shortened};
+use crate::messages::{CommandError, NoteKind, Progress};
 use crate::output::{Form, Next, Output};
 
 /// The least time between two lines of progress.
@@ -73,7 +74,7 @@ impl Run {
         }
         self.cancellation.send_replace(Some(why));
         if self.effect != Effect::Changes {
-            output.end(Exit { code: 1, error: Some(why.to_owned()) });
+            output.end(Exit::stopped(why));
         }
         drop(output);
         self.has_room.notify_all();
@@ -84,7 +85,11 @@ impl Run {
     /// The exit to report for that of the command: a failure after a cancellation has its reason.
     pub(crate) fn explain(&self, Exit { code, error }: Exit) -> Exit {
         let why = *self.cancellation.borrow();
-        Exit { code, error: error.map(|text| shortened(why.unwrap_or(&text), TEXT_BYTES)) }
+        let explained = |error: CommandError| match why {
+            Some(why) => CommandError::other(why),
+            None => CommandError { message: shortened(&error.message, TEXT_BYTES), ..error },
+        };
+        Exit { code, error: error.map(explained) }
     }
 
     /// The command has returned. Threads that it has left behind are stopped.
@@ -125,15 +130,16 @@ impl Terminal for Run {
         self.cancel(why);
     }
 
-    fn progress(&self, text: &str) {
-        if self.output().set_progress(text) {
+    fn progress(&self, progress: Progress) {
+        if self.output().set_progress(progress) {
             self.has_output.notify_one();
         }
     }
 
-    fn note(&self, text: &str) {
+    fn note(&self, kind: NoteKind, text: &str) {
         static LOG: LogGate = LogGate::new();
-        let has_room = self.output().tell(&json!({"note": shortened(text, TEXT_BYTES)}));
+        let has_room =
+            self.output().tell(&json!({"note": shortened(text, TEXT_BYTES), "kind": kind}));
         if has_room {
             self.has_output.notify_one();
         } else if LOG.opens() {

@@ -15,6 +15,7 @@ use tower_service::Service;
 use crate::commands::Services;
 use crate::console::Console;
 use crate::limits::REGISTRY_BYTES;
+use crate::messages::{CommandError, FailureKind};
 use crate::run::Run;
 
 pub(crate) struct CallerServices {
@@ -57,24 +58,28 @@ impl Services for CallerServices {
         })?
     }
 
-    fn connect_urls(&self, name: &str, changes: Option<&str>) -> Result<String, String> {
+    fn connect_urls(&self, name: &str, changes: Option<&str>) -> Result<String, CommandError> {
         let (Console { settings, rights, .. }, caller) = (&*self.console, &self.caller);
         let Some((_, urls)) = settings.connect_clusters.iter().find(|(one, _)| one == name) else {
-            return Err(format!("console.connect.clusters has no Connect cluster {name:?}"));
+            let why = format!("console.connect.clusters has no Connect cluster {name:?}");
+            return Err(CommandError::other(why));
         };
         let (operation, needed) = match changes {
-            Some(_) if settings.is_read_only => return Err("the console is read-only".to_owned()),
+            Some(_) if settings.is_read_only => {
+                return Err(CommandError::other("the console is read-only"));
+            }
             Some(_) => (Operation::Alter, "ALTER"),
             None => (Operation::DescribeConfigs, "DESCRIBE_CONFIGS"),
         };
         let (authorizer, asker) = (rights.clone(), caller.clone());
         let check = async move { authorizer.check(&asker, Right { operation, topic: None }).await };
-        let decision = self.wait(check).map_err(|error| error.to_string())?;
-        if !decision.map_err(|error| error.message)? {
-            return Err(format!(
+        let decision = self.wait(check).map_err(|error| CommandError::other(error.to_string()))?;
+        if !decision.map_err(|error| CommandError::other(error.message))? {
+            let message = format!(
                 "{} lacks {needed} on the cluster, which Connect needs; see `corelog acl add`",
                 caller.principal
-            ));
+            );
+            return Err(CommandError { kind: FailureKind::Denied, message });
         }
         if let Some(what) = changes {
             rights.audit_change(caller, &format!("Connect cluster {name}: {what}"));

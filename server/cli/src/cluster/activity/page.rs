@@ -47,6 +47,8 @@ struct Broker {
     cores: Vec<Core>,
     /// On hot cores.
     advice: Vec<String>,
+    /// The same advice, in its parts.
+    hot_cores: Vec<hot_cores::HotCore>,
 }
 
 #[derive(Debug, Serialize)]
@@ -115,6 +117,7 @@ impl Broker {
             seconds: traffic.as_ref().map(|traffic| traffic.seconds),
             cores: cores.unwrap_or_default(),
             advice: advised.map(hot_cores::advice).unwrap_or_default(),
+            hot_cores: advised.map(hot_cores::find).unwrap_or_default(),
         }
     }
 

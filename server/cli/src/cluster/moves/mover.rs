@@ -130,7 +130,7 @@ impl<'a> Mover<'a> {
     fn observe(&mut self) -> u64 {
         let Ok(observation) = Observation::take(self.cluster, &self.in_flight) else { return 0 };
         for why in self.stalls.warnings(&observation, Instant::now()) {
-            progress::note(format_args!("warning: {why}"));
+            progress::warn(why);
         }
         observation.copied
     }
@@ -203,7 +203,7 @@ impl Progress {
             progress::note(&line);
             self.logged = Instant::now();
         }
-        progress::set(line);
+        progress::advance(line, Some(progress::percent(copied, self.bytes)), None);
     }
 }
 

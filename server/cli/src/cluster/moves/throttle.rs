@@ -112,8 +112,8 @@ impl Throttle {
     /// Warns if the requested rate does not apply everywhere.
     pub(super) fn warn(&self) {
         if let Some(brokers) = self.operators_rates().filter(|_| self.rate.is_some()) {
-            progress::note(format_args!(
-                "warning: the replication rates that are set for {brokers} stay, and apply there \
+            progress::warn(format_args!(
+                "the replication rates that are set for {brokers} stay, and apply there \
                  in place of --throttle"
             ));
         }
@@ -138,8 +138,8 @@ impl Throttle {
         self.set_lists(cluster, BTreeMap::new())?;
         if self.rates.is_marked() {
             for name in cluster.persisting(|cluster| remove_rates(cluster, self.rates))? {
-                progress::note(format_args!(
-                    "warning: {name} was changed for all brokers, and stays; remove it with \
+                progress::warn(format_args!(
+                    "{name} was changed for all brokers, and stays; remove it with \
                      `corelog config set broker all --unset {name}`"
                 ));
             }

@@ -23,7 +23,7 @@ use std::ops::Range;
 use corelog_core::record::Record;
 
 use super::budget;
-use super::printer::{Outcome, Print, Printer};
+use super::printer::{Counts, Outcome, Print, Printer, show_progress};
 use super::reader::Extent;
 use crate::failure::Failure;
 use crate::progress;
@@ -83,7 +83,7 @@ impl<'a, S: Source, W: Write> Merge<'a, S, W> {
             self.printer.flush()?;
             let percent =
                 progress::percent(self.total.saturating_sub(unread(&self.lanes)), self.total);
-            progress::set(format_args!("{percent} %, {}", self.printer.counts()));
+            show_progress(Some(percent), self.printer.counts());
         }
         Ok(self.lanes.iter().map(|lane| (lane.partition, lane.rest())).collect())
     }
@@ -210,7 +210,7 @@ impl<W: Write> Print for Collector<'_, W> {
         self.index(partition).is_some()
     }
 
-    fn counts(&self) -> String {
+    fn counts(&self) -> Option<Counts> {
         self.printer.counts()
     }
 }

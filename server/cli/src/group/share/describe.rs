@@ -31,6 +31,7 @@ pub(in crate::group) struct ShareDescription {
     dead_letters: Option<DeadLetters>,
     /// Always empty, and there for programs that read the descriptions of all groups.
     rebalances: [Rebalance; 0],
+    #[serde(flatten)]
     gaps: Gaps,
 }
 

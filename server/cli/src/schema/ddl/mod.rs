@@ -91,7 +91,7 @@ pub(super) fn run(arguments: &DdlArguments) -> Result<(), Failure> {
     for topic in all.into_iter().filter(|topic| !topic.internal && !topic.name.starts_with('_')) {
         let name = topic.name.clone();
         tables.push(describer.describe(topic).unwrap_or_else(|failure| {
-            progress::note(format_args!("warning: `{name}` has no table: {failure}"));
+            progress::warn(format_args!("`{name}` has no table: {failure}"));
             Described { topic: name, format: None, ddl: None, problem: Some(failure.to_string()) }
         }));
     }

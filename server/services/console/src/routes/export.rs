@@ -49,7 +49,10 @@ pub(super) async fn run(
     }
     let reader = launch::start(console, user, prepared, Bytes::new(), Form::Raw).await?;
     if let Some(Exit { code, error }) = reader.early_failure(PATIENCE).await {
-        let why = error.unwrap_or_else(|| format!("The command has ended with exit code {code}"));
+        let why = error.map_or_else(
+            || format!("The command has ended with exit code {code}"),
+            |error| error.message,
+        );
         return Err(ApiError::new(422, why));
     }
     let disposition = format!("attachment; filename=\"{}\"", file_name(&name));

@@ -52,7 +52,7 @@ fn describe(job: &Job<Arc<Run>>) -> Value {
             value["progress"] = json!(progress);
             value["exit"] = json!(exit.code);
             if let Some(error) = &exit.error {
-                value["error"] = json!(error);
+                value["error"] = json!(error.message);
             }
         }
     }

@@ -8,6 +8,10 @@ export { CommandError, isAbort, messageOf } from "./http.js";
 export { refreshAll, useIsVisible } from "./query.js";
 
 /** @typedef {number | bigint} Int */
+/** @typedef {import("./http.js").FailureKind} FailureKind */
+/** @typedef {{text: string, kind: "remark" | "warning" | "denied"}} Note */
+/** @typedef {{percent?: number, read?: number, is_retry?: boolean}} Progress */
+/** @typedef {{gaps: string[], gap_kinds: FailureKind[]}} Gaps */
 /**
  * @template T
  * @typedef {import("./query.js").Query<T>} Query
@@ -17,8 +21,9 @@ export { refreshAll, useIsVisible } from "./query.js";
  * @property {any} value The last value.
  * @property {any[]} values All values, unless `onValue` took them.
  * @property {number} exit 0, or 10 for a verdict such as "unhealthy".
- * @property {string[]} notes
+ * @property {Note[]} notes
  * @property {string} [error] What the command said with its verdict.
+ * @property {FailureKind} [kind] Of the error.
  */
 /**
  * @typedef {object} RunOptions
@@ -26,7 +31,7 @@ export { refreshAll, useIsVisible } from "./query.js";
  * @property {AbortSignal} [signal]
  * @property {boolean} [isBackground] The request does not keep the session alive.
  * @property {(value: any, text: string) => void} [onValue] Gets the value's JSON text too.
- * @property {(text: string) => void} [onProgress]
+ * @property {(text: string, progress: Progress) => void} [onProgress]
  * @property {(text: string) => void} [onNote]
  * @property {(id: string) => void} [onJob]
  */
@@ -54,18 +59,19 @@ export async function run(args, options = {}) {
         if (onValue) onValue(event.value, line.slice(line.indexOf(":") + 1, line.lastIndexOf("}")));
         else outcome.values.push(event.value);
       } else if ("note" in event) {
-        if (outcome.notes.length < MAX_NOTES) outcome.notes.push(event.note);
+        const note = { text: event.note, kind: event.kind };
+        if (outcome.notes.length < MAX_NOTES) outcome.notes.push(note);
         onNote?.(event.note);
-      } else if ("progress" in event) onProgress?.(event.progress);
+      } else if ("progress" in event) onProgress?.(event.progress, event);
       else if ("job" in event) onJob?.(event.job);
-      else if ("exit" in event) Object.assign(outcome, { exit: event.exit, error: event.error });
+      else if ("exit" in event) Object.assign(outcome, event);
     }
   }
-  const { exit, error, value } = outcome;
+  const { exit, error, kind, value, notes } = outcome;
   if (exit === 0 || (exit === VERDICT && value !== undefined)) return outcome;
   if (exit < 0) throw new CommandError("The answer ended before the command did.", { status: 0 });
-  const message = error ?? outcome.notes.at(-1) ?? `The command ended with exit code ${exit}.`;
-  throw new CommandError(message, { exit, value });
+  const message = error ?? notes.at(-1)?.text ?? `The command ended with exit code ${exit}.`;
+  throw new CommandError(message, { exit, value, kind });
 }
 
 /**

@@ -7,6 +7,7 @@ import { useMemo, useRef } from "./html.js";
  * @template T
  * @typedef {import("./api.js").Query<T>} Query
  */
+/** @typedef {import("./api.js").Note} Note */
 
 // The second answer comes early: brokers measure rates only once they have been asked.
 const SECOND_POLL_MS = 2000;
@@ -27,7 +28,7 @@ export function restAfter(started) {
  * @returns {Query<any>}
  */
 export function useCostlyCommand(args) {
-  const last = useRef({ refreshMs: 0, notes: /** @type {string[]} */ ([]) }).current;
+  const last = useRef({ refreshMs: 0, notes: /** @type {Note[]} */ ([]) }).current;
   const query = useQuery(
     args && JSON.stringify(args),
     async (context) => {
@@ -52,7 +53,7 @@ export function useCostlyCommand(args) {
  * @param {string} flag
  * @param {string} field The name of the list in the command's output.
  * @param {keyof Row} key
- * @returns {{list: Query<Row[]>, details: Query<{gaps: string[]}>}}
+ * @returns {{list: Query<Row[]>, details: Query<import("./api.js").Gaps>}}
  */
 export function useDetailedList(args, flag, field, key) {
   const plain = useCommand(args);

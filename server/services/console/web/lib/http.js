@@ -7,21 +7,25 @@ export const isReachable = new Store(true);
 /** Counts the answers that said "log in". */
 export const loginDemands = new Store(0);
 
-const DENIED =
-  /not authori[sz]ed|authorization[ _]failed|\bdenied\b|\(error 40301\)| lacks [A-Z_]+ on /i;
+/**
+ * @typedef {"denied" | "no_topic" | "no_group" | "no_transactional_id" | "no_authorizer" |
+ *   "other"} FailureKind
+ */
 
 /** A refused request or a failed command. */
 export class CommandError extends Error {
   /**
    * @param {string} message
-   * @param {{status?: number, exit?: number, value?: any}} [details] Status 0 means no answer.
+   * @param {{status?: number, exit?: number, value?: any, kind?: FailureKind}} [details]
+   *   Status 0 means no answer.
    */
-  constructor(message, { status, exit, value } = {}) {
+  constructor(message, { status, exit, value, kind = status === 403 ? "denied" : "other" } = {}) {
     super(message);
     this.status = status;
     this.exit = exit;
     this.value = value;
-    this.isDenied = status === 403 || DENIED.test(message);
+    this.kind = kind;
+    this.isDenied = kind === "denied";
   }
 }
 

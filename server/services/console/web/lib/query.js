@@ -11,7 +11,7 @@ import { Store, useStore } from "./store.js";
  * @property {CommandError | undefined} error
  * @property {boolean} isLoading True until the first result or failure, and during `refresh`.
  * @property {number | undefined} exit
- * @property {string[]} notes
+ * @property {import("./api.js").Note[]} notes
  * @property {string | undefined} progress
  * @property {number | undefined} updatedAt
  * @property {() => void} refresh

@@ -185,7 +185,7 @@ function Command({ args, shownArgs, input, inputFile, copiesInput }) {
 /** @param {{outcome: Outcome, view: Props["renderResult"]}} props */
 function Result({ outcome, view }) {
   const { value, exit, error, notes } = outcome;
-  const text = [...notes, error].filter(Boolean).join("\n");
+  const text = [...notes.map((note) => note.text), error].filter(Boolean).join("\n");
   const title = view ? undefined : exit === 0 ? "Done" : "Not complete";
   return html`<div class="stack" tabindex="-1" ref=${reveal}>
     ${(text || title) &&

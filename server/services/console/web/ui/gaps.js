@@ -3,13 +3,13 @@
 import { html } from "../lib/html.js";
 import { Notice, Spinner } from "./loaded.js";
 
-/** @typedef {import("../lib/api.js").Query<{gaps: string[]}>} Details */
+/** @typedef {import("../lib/api.js").Query<import("../lib/api.js").Gaps>} Details */
 
 /** @param {{query: Details}} props */
 export function Gaps({ query: { data, error } }) {
   const gaps = data?.gaps ?? (error ? [error.message] : []);
   if (gaps.length === 0) return null;
-  const isDenied = gaps.every((gap) => gap.includes("AUTHORIZATION_FAILED"));
+  const isDenied = data?.gap_kinds?.every((kind) => kind === "denied") ?? error?.isDenied;
   const look = isDenied
     ? { tone: "info", icon: "lock", title: "Your rights do not cover every figure" }
     : { tone: "warn", title: "Some figures are missing" };

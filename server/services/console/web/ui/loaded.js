@@ -56,11 +56,12 @@ export function Boundary({ what, resetKey, children }) {
   <//>`;
 }
 
-/** @param {{notes: string[]}} props What a command wrote to standard error. */
+/** @param {{notes: import("../lib/api.js").Note[]}} props A command's standard error. */
 function Notes({ notes }) {
   if (notes.length === 0) return null;
-  const tone = notes.some((note) => note.startsWith("warning:")) ? "warn" : "info";
-  return html`<${Notice} tone=${tone}><span class="lines">${notes.join("\n")}</span><//>`;
+  const tone = notes.every(({ kind }) => kind === "remark") ? "info" : "warn";
+  const lines = notes.map(({ text }) => text);
+  return html`<${Notice} tone=${tone}><span class="lines">${lines.join("\n")}</span><//>`;
 }
 
 /** @param {{data: unknown, view: (data: any) => View}} props */

@@ -84,7 +84,7 @@ export function GroupPage({ name }) {
   const group = query.data;
   const isShare = group?.type === "share";
   const title = name || "(empty)";
-  if (query.error?.message.includes("there is no group")) {
+  if (query.error?.kind === "no_group") {
     return html`<${Page} title=${title} crumbs=${CRUMBS}>
       <${Empty} icon="groups" title="There is no such group">
         <${Button} href=${paths.groups()}>Show all groups<//>

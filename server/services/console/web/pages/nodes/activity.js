@@ -16,7 +16,8 @@ import { useStatus } from "./status.js";
  *   partitions: number, hottest_partitions: HotPartition[]}} Core
  * @typedef {{id: number, error: string | null, uptime_seconds: number | null,
  *   damaged_batches: Int | null, repairs: Int | null, skipped_ranges: Int | null,
- *   is_lag_complete: boolean, seconds: number | null, cores: Core[], advice: string[],
+ *   is_lag_complete: boolean, seconds: number | null, cores: Core[],
+ *   hot_cores: {problem: string, remedy: string | null}[],
  *   history: Record<string, (Int | null)[]>}} Broker
  * @typedef {{name: string, members: number, records: Int, seconds: number | null}} Group
  * @typedef {Map<number, Map<number, Sample>>} Samples By broker and time.

@@ -32,11 +32,10 @@ function Message({ text }) {
  * @param {import("./activity.js").Broker} broker
  * @returns {Finding[]}
  */
-export function hotCores({ id, advice }) {
-  return advice.map((line) => {
-    const [problem, ...remedy] = line.split(": ");
+export function hotCores({ id, hot_cores }) {
+  return hot_cores.map(({ problem, remedy }) => {
     const about = { kind: "hot_core", is_fault: false, node: id };
-    return { ...about, problem: `broker ${id}: ${problem}`, remedy: remedy.join(": ") };
+    return { ...about, problem: `broker ${id}: ${problem}`, remedy: remedy ?? "" };
   });
 }
 

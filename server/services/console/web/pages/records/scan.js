@@ -15,7 +15,6 @@ export const LIVE_ROWS = 300;
 const DRAW_MS = 100;
 const RECONNECT_MS = 3000;
 const MAX_NOTES = 5;
-const PROGRESS = /^(\d+) %, (\d+) records? read/;
 
 /** The state of a scan. Its owner redraws at most every `DRAW_MS`, however fast records come. */
 export class Scan {
@@ -66,7 +65,7 @@ export class Scan {
         signal,
         isBackground,
         onValue: (value) => this.#take(value),
-        onProgress: (text) => this.#progress(text),
+        onProgress: (text, progress) => this.#progress(text, progress),
         onNote: (note) => {
           this.notes = [...new Set([...this.notes, note])].slice(-MAX_NOTES);
           this.#changed();
@@ -103,12 +102,14 @@ export class Scan {
     this.#changed();
   }
 
-  /** @param {string} text */
-  #progress(text) {
-    const [, percent, read] = PROGRESS.exec(text) ?? [];
-    this.remark = text.startsWith("trying again") ? text : "";
+  /**
+   * @param {string} text
+   * @param {import("../../lib/api.js").Progress} progress
+   */
+  #progress(text, { percent, read, is_retry }) {
+    this.remark = is_retry ? text : "";
     // Progress is sent at its own pace, and may come after the page's end.
-    if (percent && !this.cursors) Object.assign(this, { percent: +percent, read: +read });
+    if (percent !== undefined && !this.cursors) Object.assign(this, { percent, read });
     this.#changed();
   }
 

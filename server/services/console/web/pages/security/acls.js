@@ -31,7 +31,7 @@ export function Acls() {
   const filters = [...flag("principal", named), ...resourceFlags(type, name)];
   /** @type {import("../../lib/api.js").Query<{acls: Acl[]}>} */
   const query = useCommand(["acl", "list", ...filters], { refreshMs: 30_000 });
-  if (query.error?.message.includes("SECURITY_DISABLED")) return html`<${NoAuthorizer} />`;
+  if (query.error?.kind === "no_authorizer") return html`<${NoAuthorizer} />`;
   const acls = query.data?.acls.filter((acl) => !type || acl.resource_type === type) ?? [];
   const title = named || type ? "No ACL matches" : "No ACLs";
   const empty = html`<${Empty} icon="security" title=${title}>

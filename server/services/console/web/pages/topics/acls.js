@@ -37,7 +37,7 @@ const COLUMNS = [
 /** @param {{name: string}} props */
 export function Acls({ name }) {
   const query = useCommand(["acl", "list", `--topic=${name}`]);
-  if (query.error?.message.includes("SECURITY_DISABLED")) {
+  if (query.error?.kind === "no_authorizer") {
     return html`<${Empty} icon="security" title="This cluster has no authorizer">
       Every client may use the topic. Set authorizer.class.name to use ACLs.
     <//>`;

@@ -91,11 +91,11 @@ export function TopicPage({ name }) {
   const asked = topic ? ["cluster", "activity", `--topic=${name}`, "--no-history"] : null;
   const activity = useCommand(asked, { refreshMs: POLL_MS }).data;
   const tab = useTab(TABS);
-  if (described.error?.message.includes("there is no topic")) {
+  if (described.error?.kind === "no_topic") {
     return html`<${Missing} name=${name} />`;
   }
   // A user without rights on the cluster is warned of the reassignments, every time.
-  const notes = described.notes.filter((note) => !note.includes("AUTHORIZATION_FAILED"));
+  const notes = described.notes.filter((note) => note.kind !== "denied");
   const actions = html`
     <${Button} kind="primary" icon="records" href=${paths.records(name)}>Records<//>
     <${Button} icon="schemas" href=${href(paths.schemas(), { q: `${name}-` })}>Schemas<//>

@@ -122,7 +122,7 @@ export function TransactionPage({ id }) {
   /** @type {import("../../lib/api.js").Query<{transactions: Transaction[]}>} */
   const query = useCommand(["transaction", "describe", "--", id], { refreshMs: POLL_MS });
   const transaction = query.data?.transactions[0];
-  if (query.error?.message.includes("there is no transactional id")) {
+  if (query.error?.kind === "no_transactional_id") {
     return html`<${Page} title=${id} crumbs=${CRUMBS}>
       <${Empty} icon="transactions" title="There is no such transactional id">
         <${Button} href=${paths.transactions()}>Show all transactions<//>
