@@ -1,0 +1,108 @@
+"""A read-only console trusts `--dry-run`, so no command with that flag may change anything."""
+
+import json
+import pathlib
+import re
+
+from check_connect import changes, worker
+from check_queues import fill
+from check_redrive import new_queue, reject
+from confluent_kafka.admin import AdminClient, NewTopic
+from console_support import Console
+from report import eventually, expect
+
+ALLOWLIST = pathlib.Path(__file__).parents[3] / "server/cli/src/embedded/allowed.rs"
+# Each runs with --dry-run and then without, which prepares for those below.
+CASES = (
+    "acl remove --principal=alice --topic=t --yes",
+    "config set topic t retention.ms=86400000",
+    "config set topic t --unset=retention.ms",
+    "config set group queue share.auto.offset.reset=latest",
+    "quota set --user=alice producer_byte_rate=1000000",
+    "quota remove --user=alice producer_byte_rate",
+    "connect create --cluster=main --file=- new",
+    "connect alter --cluster=main --file=- c",
+    "group reset readers --topic=t --to=latest",
+    "group redrive queue",
+    "group reset queue --topic=queue --to=earliest",
+    "topic delete-records t --partition=0 --before=1",
+    "cluster drain 2",
+    "cluster undrain 2",
+    "cluster drain 2",
+    "config set broker all --unset=drained.nodes",
+    "cluster elect",
+    "cluster balance --throttle=100MiB",
+)
+CONNECTOR = json.dumps({"connector.class": "Sink", "table": "other"})
+ACCEPTING = {"POST /connectors": (201, {}), "PATCH /connectors/c/config": (200, {})}
+# Such a cluster writes nothing by itself.
+QUIET = {
+    "metadata.max.idle.interval.ms": 0,
+    "auto.leader.rebalance.enable": "false",
+    "broker.session.timeout.ms": 60_000,
+    "controller.quorum.fetch.timeout.ms": 10_000,
+    "share.coordinator.state.topic.num.partitions": 1,
+    "transaction.state.log.num.partitions": 1,
+}
+
+
+def check_each_dry_run_of_the_allowlist_has_a_case(site):
+    """The binary is asked, since a row may take its flags from a constant."""
+    table = ALLOWLIST.read_text().split("const ALLOWED")[1]
+    rows = re.findall(r'\(\s*"([a-z -]+)",\s*[A-Z]', table)
+    assert len(rows) > 50, rows
+
+    def has_flag(command):
+        args = [*command.split(), "--dry-run", "--unknown"]
+        return "'--dry-run'" not in Console.of(site.plain).post(*args).error(400)
+
+    tested = {" ".join(line.split()[:2]) for line in CASES}
+    expect(set(filter(has_flag, rows)) ^ tested, set(), "the commands without a case, or a flag")
+
+
+def state(console, connect):
+    """Every change appends to the metadata or to a topic, trims a topic, or goes to a worker."""
+    status = next(one["value"] for one in console.lines("cluster", "status") if "value" in one)
+    topics = console.values("topic", "list", "--details")[0]["topics"]
+    records = {topic["name"]: topic["records"] for topic in topics}
+    assert {"__consumer_offsets", "__share_group_state"} < set(records), records
+    return records | {"metadata": status["quorum"]["high_watermark"], "connect": changes(connect)}
+
+
+def settled(console, connect):
+    seen = [state(console, connect)]
+
+    def is_settled():
+        seen.append(state(console, connect))
+        return seen[-1] == seen[-2] and None not in seen[-1].values()
+
+    eventually(is_settled, True, "a quiet cluster")
+    return seen[-1]
+
+
+def prepare(node):
+    admin = AdminClient(node.kafka_config())
+    admin.create_topics([NewTopic("t", 3, replica_assignment=[[2, 1]] * 3)])["t"].result()
+    node.allow("alice", "--operation", "read", "--topic", "t")
+    fill(node, new_queue(node, "queue"), ["job"])
+    reject(node, "queue", 1)
+    fill(node, "t", ["a", "b"], "--partition=0")
+
+
+def check_only_the_command_without_the_flag_changes_something(site):
+    with worker(ACCEPTING) as connect:
+        workers = {"console.connect.clusters": f"main={connect.url}"}
+        nodes = site.new_cluster("dry-runs", QUIET | workers)
+        prepare(nodes[0])
+        console = Console.of(nodes[0])
+        before = settled(console, connect)
+        for line in CASES:
+            for flags, is_change in ((["--dry-run"], False), ([], True)):
+                lines = console.lines(*line.split(), *flags, input=CONNECTOR)
+                assert lines[-1] in ({"exit": 0}, {"exit": 10}), (line, flags, lines)
+                expect("job" in lines[0], is_change, f"whether `{line}` with {flags} is a job")
+                after = settled(console, connect)
+                assert (after != before) == is_change, (line, flags, before, after)
+                before = after
+    for node in nodes:
+        node.kill()
