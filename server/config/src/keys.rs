@@ -50,6 +50,7 @@ pub fn load(loaded: &mut Loaded) -> Result<NodeSecurity, Vec<Problem>> {
         .collect();
     notices.extend(exposures(config));
     notices.extend(settings.services.iter().filter_map(|of| without_login(config, of)));
+    notices.extend(settings.services.iter().filter_map(|of| added_login(config, of)));
     match problems.is_empty() {
         true => Ok(NodeSecurity {
             listeners,
@@ -93,6 +94,19 @@ fn without_login(config: &Config, of: &ServiceListener) -> Option<Notice> {
         names::prefix(&endpoint.listener)
     );
     is_closed.then(|| Notice::warning(config.settings().origin(setting), setting, why))
+}
+
+/// The warning for a service with `SSL` that asks for passwords, as the Kafka listeners do.
+fn added_login(config: &Config, of: &ServiceListener) -> Option<Notice> {
+    let Service { title, protocol_setting: setting, listener, .. } = of.service;
+    let is_ssl = config.settings().text(setting).eq_ignore_ascii_case("SSL");
+    let why = format!(
+        "the {title} demands a login, as the Kafka listeners do; write SASL_SSL, or set \
+         {}{CLIENT_AUTH} to `required` for certificates, or to `none` to let anybody in",
+        names::prefix(listener)
+    );
+    (is_ssl && of.endpoint.protocol.uses_sasl())
+        .then(|| Notice::warning(config.settings().origin(setting), setting, why))
 }
 
 /// Other nodes must be able to verify this node's certificate.

@@ -38,6 +38,13 @@ impl Host {
         strictest(self.limits("memory", &names, bytes))
     }
 
+    /// Whether the OOM killer ends all processes of the cgroup together, as under Kubernetes.
+    #[must_use]
+    pub fn oom_kills_group(&self) -> bool {
+        let is_set = |_: &Path, text: &str| (text == "1").then_some(());
+        !self.limits("memory", &["memory.oom.group"], is_set).is_empty()
+    }
+
     /// The limit on threads.
     #[must_use]
     pub fn task_limit(&self) -> Option<CgroupLimit<u64>> {

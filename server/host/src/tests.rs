@@ -115,6 +115,10 @@ fn the_strictest_cgroup_limit_counts_in_both_versions() {
     }
     assert_eq!(limits(), [Some(2500), Some(8000), Some(70)]);
     assert_eq!(host.usable_memory(), Some(8000));
+    for (text, expected) in [("0", false), ("1", true)] {
+        recorded.write("/sys/fs/cgroup/corelog/memory.oom.group", text);
+        assert_eq!(host.oom_kills_group(), expected);
+    }
     recorded.write("/proc/self/cgroup", "3:cpu,cpuacct:/docker/1\n2:memory:/docker/1\n");
     assert_eq!(limits(), [Some(4000), None, None]);
 }

@@ -2,7 +2,7 @@
 
 use super::super::load::{Mode, Sources, load};
 use super::super::security::{ServiceListener, check_arguments};
-use super::super::services::ConsoleSettings;
+use super::super::services::{ConsoleSettings, SERVICES};
 use super::super::{check, keys};
 use super::{accepted, loaded, properties, refused, sources};
 
@@ -113,6 +113,64 @@ fn a_service_is_as_secure_as_the_most_secure_listener() {
         let parts =
             [tls_of.as_deref(), sasl_of.as_deref(), client_auth].map(|it| it.unwrap_or("-"));
         assert_eq!(format!("{} {}", endpoint.protocol, parts.join(" ")), expected, "{protocols}");
+    }
+}
+
+/// The protocol of `USERS`, that of the service, further settings, and what the service gets.
+/// `U.` and `S.` are the prefixes of `USERS` and of the service.
+const INHERITED: &str = "\
+SSL|SSL|U.AUTH=required|SSL AUTH=required
+SSL|SSL|U.AUTH=required AUTH=none|SSL AUTH=required
+SSL|SSL|U.AUTH=none AUTH=required|SSL AUTH=required
+SSL|SSL|U.AUTH=required S.AUTH=none|SSL AUTH=none
+SSL|SSL||SSL AUTH=
+SSL|PLAINTEXT|U.AUTH=required|PLAINTEXT AUTH=
+SSL|SSL|U.AUTH=required listeners=USERS://a:1,OPEN://a:2|SSL AUTH=
+SSL|SSL|U.AUTH=required listeners=USERS://a:1,OPEN://localhost:2|SSL AUTH=required
+SSL|SSL|TRUST=/wide U.TRUST=/u U.ssl.crl.location=/c|SSL TRUST=/u ssl.crl.location=/c
+SSL|SSL|U.TRUST=/u U.ssl.crl.location=/c S.TRUST=/s|SSL TRUST=/s ssl.crl.location=
+SSL|SSL|U.ssl.principal.mapping.rules=RULE:a/b/|SSL ssl.principal.mapping.rules=RULE:a/b/
+SSL|SSL|U.ssl.enabled.protocols=TLSv1.3|SSL ssl.enabled.protocols=TLSv1.3
+SSL|SSL|KEY=/k U.KEY=/u|SSL KEY=/k
+SSL|SSL|U.KEY=/u|SSL KEY=/u
+SSL|auto|U.AUTH=required U.TRUST=/u S.KEY=/s|SSL AUTH=required TRUST=/u KEY=/s
+SASL_SSL|SASL_SSL|U.AUTH=required U.TRUST=/u|SASL_SSL AUTH=required TRUST=/u
+SASL_SSL|SSL||SASL_SSL
+SASL_PLAINTEXT|SSL|U.MECHS=SCRAM-SHA-512|SASL_SSL MECHS=SCRAM-SHA-512
+SASL_SSL|SSL|AUTH=requested|SSL AUTH=required
+SASL_SSL|SSL|S.AUTH=none|SSL AUTH=none
+SASL_SSL|auto|U.AUDIENCE=u S.MECHS=OAUTHBEARER|SASL_SSL AUDIENCE=u MECHS=OAUTHBEARER
+SASL_SSL|auto|U.MECHS=OAUTHBEARER U.AUDIENCE=u S.AUDIENCE=s|SASL_SSL AUDIENCE=s MECHS=OAUTHBEARER";
+
+#[test]
+fn only_its_own_setting_makes_a_service_more_open_than_the_listeners() {
+    for service in SERVICES {
+        let own = format!("listener.name.{}.", service.name);
+        let short = [
+            ("U.", "listener.name.users."),
+            ("S.", own.as_str()),
+            ("AUTH=", "ssl.client.auth="),
+            ("TRUST=", "ssl.truststore.location="),
+            ("KEY=", "ssl.keystore.location="),
+            ("MECHS=", "sasl.enabled.mechanisms="),
+            ("AUDIENCE=", "sasl.oauthbearer.expected.audience="),
+        ];
+        let table = short.iter().fold(INHERITED.to_owned(), |all, (a, b)| all.replace(a, b));
+        for row in table.lines() {
+            let cells = Vec::from_iter(row.split('|'));
+            let [users, chosen, more, expected] = cells[..] else { panic!("{row}") };
+            let (address, protocol) = (service.address_setting, service.protocol_setting);
+            let file = format!(
+                "listeners=USERS://a:1 listener.security.protocol.map=USERS:{users},OPEN:PLAINTEXT \
+                 sasl.enabled.mechanisms=PLAIN {address}=a:9 {protocol}={chosen} {more}"
+            );
+            let config = properties(&file.replace(' ', "\n")).config;
+            let (got, mut expected) = (&config.security.services[0].endpoint, expected.split(' '));
+            assert_eq!(Some(got.protocol.name()), expected.next(), "{row}");
+            for (name, value) in expected.map(|pair| pair.split_once('=').expect(row)) {
+                assert_eq!(got.properties.get(name).unwrap_or_default(), value, "{row}");
+            }
+        }
     }
 }
 
