@@ -77,7 +77,7 @@ pub(crate) const SERVICES: &[Setting] = &[
     row("services.memory.bytes", long(256 << 20, LONG_MAX).of(Unit::Bytes)).doc(
         "The memory of the process that runs these services; beyond it that process \
          is restarted, but never below the room for the largest schemas. \
-         A quarter is for the bodies of requests and responses, and each 512 KiB \
+         One user's requests and responses may take a quarter, and each 512 KiB \
          allow one connection to each service. By default it is a quarter of the memory of the \
          machine or cgroup, between 256 MiB and 4 GiB.",
     ),
