@@ -88,7 +88,7 @@ pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
 }
 
 /// Prints a verdict. A closed pipe does not change its exit code.
-fn print_verdict(
+pub(super) fn print_verdict(
     format: OutputFormat,
     verdict: &(impl Display + Serialize),
     is_good: bool,

@@ -13,6 +13,7 @@ mod transport;
 mod version;
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
@@ -103,8 +104,28 @@ impl Registry {
         }
         let brokers = bootstrap.or(settings.bootstrap_servers()).unwrap_or_default();
         let is_unknown = given.or(in_file).is_none() && !fits_default(brokers);
-        let route = Route::Http(Box::new(Transport::new(endpoints, brokers)?));
+        let route = Route::Http(Box::new(Transport::new(endpoints, brokers, None)?));
         Ok(Registry { route, is_unknown })
+    }
+
+    /// The registry of `--old` and `--old-config`, which gets no credentials but those of `file`.
+    pub(super) fn old(url: Option<&str>, file: Option<PathBuf>) -> Result<Registry, Failure> {
+        assert!(embedded::current().is_none(), "the console reaches only its node's registry");
+        let usage = |why: &str| Failure::Usage(format!("the old registry's {why}"));
+        let settings = file.map(ClientSettings::of_file).transpose();
+        let settings = settings.map_err(|why| usage(&format!("file: {why}")))?.unwrap_or_default();
+        let urls = url.or(settings.properties().text("schema.registry.url"));
+        let urls = urls.ok_or_else(|| usage("file has no schema.registry.url; add --old URL"))?;
+        let endpoints = Endpoint::list(urls).map_err(|why| usage(&why))?;
+        if url.is_some() && endpoints.iter().any(|endpoint| endpoint.user_info.is_some()) {
+            return Err(usage(
+                "password shows in the process list; put basic.auth.user.info into the file of \
+                 --old-config",
+            ));
+        }
+        let brokers = settings.bootstrap_servers().unwrap_or_default().to_owned();
+        let route = Route::Http(Box::new(Transport::new(endpoints, &brokers, Some(settings))?));
+        Ok(Registry { route, is_unknown: false })
     }
 
     /// Without credentials.

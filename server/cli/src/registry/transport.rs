@@ -20,10 +20,24 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(90);
 /// The pauses before the repeats of a request to a busy registry.
 const PAUSES_MS: [u64; 6] = [100, 400, 1000, 2000, 4000, 8000];
 
-pub(super) struct Transport(rest::Transport<RegistryService>);
+/// The advice of the shared layers, and what applies to the old registry of a comparison.
+const OLD_FLAGS: [(&str, &str); 5] = [
+    (RegistryService::REMEDY, "does the old registry still run at this URL?"),
+    ("--sasl-user, or ", ""),
+    ("--command-config", "--old-config"),
+    ("--tls-ca", "ssl.ca.location in --old-config"),
+    ("--tls-cert", "ssl.certificate.location in --old-config"),
+];
+
+pub(super) struct Transport {
+    http: rest::Transport<RegistryService>,
+    is_old: bool,
+}
 
 struct RegistryService {
     brokers: String,
+    /// The file of `--old-config`, in place of the command's settings.
+    old: Option<ClientSettings>,
 }
 
 impl Service for RegistryService {
@@ -38,28 +52,43 @@ impl Service for RegistryService {
     }
 
     fn tls(&self) -> Result<Arc<TlsClient>, String> {
-        rest::tls("schema.registry.")
+        const PREFIX: &str = "schema.registry.";
+        let Some(old) = &self.old else { return rest::tls(PREFIX) };
+        let loaded = TlsClient::new(&old.properties().with_prefix(PREFIX));
+        loaded.map(Arc::new).map_err(|error| error.to_string())
     }
 
     fn authorization(&self, endpoint: &Endpoint, is_private: bool) -> Result<Secret, String> {
         let asker = Asker { endpoint, is_private, brokers: &self.brokers };
-        authorization(ClientSettings::current(), &asker)
+        authorization(self.old.as_ref().unwrap_or(ClientSettings::current()), &asker)
     }
 }
 
 impl Transport {
-    pub(super) fn new(endpoints: Vec<Endpoint>, brokers: &str) -> Result<Transport, Failure> {
-        let url = endpoints[0].to_string();
-        let made = rest::Transport::new(RegistryService { brokers: brokers.to_owned() }, endpoints);
-        made.map(Transport).map_err(|why| Failure::Registry { url, why })
+    pub(super) fn new(
+        endpoints: Vec<Endpoint>,
+        brokers: &str,
+        old: Option<ClientSettings>,
+    ) -> Result<Transport, Failure> {
+        let (url, is_old) = (endpoints[0].to_string(), old.is_some());
+        let service = RegistryService { brokers: brokers.to_owned(), old };
+        let http = rest::Transport::new(service, endpoints);
+        Ok(Transport { http: http.map_err(|why| Failure::Registry { url, why })?, is_old })
+    }
+
+    fn failure(&self, mut why: String) -> Failure {
+        for (usual, own) in OLD_FLAGS.into_iter().filter(|_| self.is_old) {
+            why = why.replace(usual, own);
+        }
+        Failure::Registry { url: self.endpoint().to_string(), why }
     }
 
     pub(super) fn endpoint(&self) -> &Endpoint {
-        self.0.endpoint()
+        self.http.endpoint()
     }
 
     pub(super) fn login(&self) -> Option<Secret> {
-        self.0.login()
+        self.http.login()
     }
 
     /// The request may arrive twice.
@@ -71,9 +100,8 @@ impl Transport {
     ) -> Result<(StatusCode, Bytes), Failure> {
         let mut pauses = PAUSES_MS.into_iter();
         loop {
-            let sent = self.0.send(method, path, body);
-            let (status, response) =
-                sent.map_err(|why| Failure::Registry { url: self.endpoint().to_string(), why })?;
+            let sent = self.http.send(method, path, body);
+            let (status, response) = sent.map_err(|why| self.failure(why))?;
             match pauses.next().filter(|_| matches!(status.as_u16(), 429 | 502..=504)) {
                 Some(pause) => sleep(Duration::from_millis(pause)),
                 None => return Ok((status, response)),

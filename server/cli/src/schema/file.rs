@@ -8,15 +8,17 @@ use clap::{Args, ValueEnum};
 use corelog_console::log_refusal;
 use corelog_schema::Format;
 use corelog_schema::json::Json;
-use corelog_schema::limits::SCHEMA_BYTES;
+use corelog_schema::limits::{REFERENCES, SCHEMA_BYTES};
+use corelog_schema::outline::{Outline, is_built_in};
 
+use super::keywords::is_data;
 use crate::embedded::{current, is_stdin_terminal, stdin};
 use crate::failure::Failure;
 use crate::progress;
-use crate::registry::{Name, Reference, Registry, Version, within};
+use crate::registry::{Name, Reference, Registry, Version, found, within};
 
 /// Above what registries take, so that the registry's own limit decides.
-const SCHEMA_FILE_BYTES: u64 = 16 << 20;
+pub(super) const SCHEMA_FILE_BYTES: u64 = 16 << 20;
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum FormatName {
@@ -53,18 +55,86 @@ impl FileFlags {
         subject: &str,
         registry: &mut Registry,
     ) -> Result<Version, Failure> {
+        let (format, schema) = self.text(path)?;
+        let references = self.stated(subject, registry)?;
+        let (subject, schema_type) = (subject.to_owned(), format.name().to_owned());
+        let mut draft = Version { subject, schema_type, references, schema, ..Version::default() };
+        refer_to_subjects(registry, format, &mut draft)?;
+        Ok(draft)
+    }
+
+    pub(super) fn text(&self, path: &Path) -> Result<(Format, String), Failure> {
+        if !is_standard(path) && path.is_dir() {
+            return Err(bad_file(path, "is a directory; `register` and `check` take one as --dir"));
+        }
         let schema = read_text(path, SCHEMA_FILE_BYTES)?;
         check_size(schema.len(), current().is_some()).map_err(|why| bad_file(path, why))?;
         let format = format_of(self.format, path, &schema).map_err(|why| bad_file(path, why))?;
+        Ok((format, schema))
+    }
+
+    /// The references of the flags, for a schema of `subject`.
+    pub(super) fn stated(
+        &self,
+        subject: &str,
+        registry: &mut Registry,
+    ) -> Result<Vec<Reference>, Failure> {
         let mut references = Vec::new();
         for (name, target) in &self.references {
             let version = registry.version(&within(subject, &target.subject), target.version)?;
             let (name, subject) = (name.clone(), target.subject.clone());
             references.push(Reference { name, subject, version: version.version });
         }
-        let (subject, schema_type) = (subject.to_owned(), format.name().to_owned());
-        Ok(Version { subject, schema_type, references, schema, ..Version::default() })
+        Ok(references)
     }
+}
+
+/// A reference from a schema of `subject` to the subject `name`, if that exists.
+pub(super) fn latest_reference(
+    registry: &mut Registry,
+    subject: &str,
+    name: &str,
+) -> Result<Option<Reference>, Failure> {
+    let live = found(registry.numbers(&within(subject, name), false))?.unwrap_or_default();
+    let (name, subject) = (name.to_owned(), name.to_owned());
+    Ok(live.last().map(|&version| Reference { name, subject, version }))
+}
+
+/// Takes the imports without a reference from the subjects of their names. A draft that is valid
+/// without them stays as it is, and so keeps its id.
+fn refer_to_subjects(
+    registry: &mut Registry,
+    format: Format,
+    draft: &mut Version,
+) -> Result<(), Failure> {
+    let mut names = Outline::of(format, &draft.schema).unwrap_or_default().imports;
+    names.truncate(REFERENCES);
+    names.retain(|name| {
+        !is_built_in(format, name) && draft.references.iter().all(|it| it.name != *name)
+    });
+    if names.is_empty() || !matches!(registry.parse(draft), Err(Failure::BadSchema(_))) {
+        return Ok(());
+    }
+    let mut missing = Vec::new();
+    for name in names {
+        match latest_reference(registry, &draft.subject, &name) {
+            Ok(Some(reference)) => {
+                let number = reference.version;
+                progress::note(format_args!("`{name}` is version {number} of that subject"));
+                draft.references.push(reference);
+            }
+            Ok(None) | Err(Failure::RegistryRefused(_)) => missing.push(name),
+            Err(failure) => return Err(failure),
+        }
+    }
+    if !missing.is_empty() && current().is_none() {
+        progress::note(format_args!(
+            "no subject was found for {}; with --include DIRECTORY, `register` and `check` take \
+             imports from files",
+            missing.join(", ")
+        ));
+    }
+    Ok(())
 }
 
 /// The tree of a JSON text takes many times its size, and the console's commands share memory.
@@ -146,6 +216,13 @@ fn format_of(flag: Option<FormatName>, path: &Path, text: &str) -> Result<Format
         (Some(FormatName::Protobuf), _) | (None, "proto") => Ok(Format::Protobuf),
         // No JSON Schema has these types.
         (None, _) if is_avro => Ok(Format::Avro),
+        (None, _) if json.get("corelogSchemaExport").is_some() => {
+            Err("is an export, not a schema; load it with `corelog schema import`")
+        }
+        (None, "json") if is_data(&json) => {
+            Err("looks like a record: no keyword such as `type` or `properties` makes it a JSON \
+             Schema, so it would accept everything; give a schema, or add --format json")
+        }
         (Some(FormatName::Json), _) | (None, "json") => Ok(Format::Json),
         (None, _) if json.get("$schema").is_some() => Ok(Format::Json),
         (None, _) => Err("has no known extension; add --format avro, protobuf or json"),

@@ -1,12 +1,14 @@
 //! `corelog schema`: the subjects and settings of a schema registry, and topics as SQL tables.
 
 mod arguments;
+mod compare;
 mod ddl;
 mod delete;
 mod diff;
 mod export;
 mod file;
 mod import;
+mod keywords;
 mod layout;
 mod list;
 mod plan;
@@ -14,6 +16,7 @@ mod register;
 mod settings;
 mod show;
 mod snapshot;
+mod tree;
 
 use std::process::ExitCode;
 
@@ -28,9 +31,9 @@ pub(super) enum SchemaCommand {
     List(list::ListArguments),
     /// Print a schema.
     Show(show::ShowArguments),
-    /// Register the schema in a file as a subject's next version.
+    /// Register a file as a subject's next version, or a directory; also their imports.
     Register(register::RegisterArguments),
-    /// Test a schema against a subject; exit code 10 if it is incompatible or invalid.
+    /// Test a file or a directory; exit code 10 if a schema is incompatible or invalid.
     Check(register::CheckArguments),
     /// Compare two versions, or a version and a file.
     Diff(diff::DiffArguments),
@@ -44,6 +47,8 @@ pub(super) enum SchemaCommand {
     Export(export::ExportArguments),
     /// Load an export, with its ids and versions. Repeat the command after an interruption.
     Import(import::ImportArguments),
+    /// Compare an old registry with this one before a switch; exit code 10 if they differ.
+    Compare(compare::CompareArguments),
     /// Print a topic as a table of Flink SQL, from its schema or from sampled JSON records.
     Ddl(ddl::DdlArguments),
 }
@@ -60,6 +65,7 @@ pub(super) fn run(command: &SchemaCommand) -> Result<ExitCode, Failure> {
         SchemaCommand::Mode(arguments) => settings::mode(arguments),
         SchemaCommand::Export(arguments) => export::run(arguments),
         SchemaCommand::Import(arguments) => import::run(arguments),
+        SchemaCommand::Compare(arguments) => return compare::run(arguments),
         SchemaCommand::Ddl(arguments) => ddl::run(arguments),
     };
     done.map(|()| ExitCode::SUCCESS)

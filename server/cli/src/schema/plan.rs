@@ -24,9 +24,9 @@ pub(super) struct Plan<'a> {
     pub(super) modes: Vec<(&'a str, Option<&'a str>)>,
 }
 
-type Places<'a> = BTreeMap<(&'a str, i32), &'a Version>;
+pub(super) type Places<'a> = BTreeMap<(&'a str, i32), &'a Version>;
 
-fn places(snapshot: &Snapshot) -> Places<'_> {
+pub(super) fn places(snapshot: &Snapshot) -> Places<'_> {
     snapshot.versions.iter().map(|it| ((it.subject.as_str(), it.version), it)).collect()
 }
 
@@ -137,7 +137,7 @@ fn check_ids(wanted: &Snapshot, new: &Places<'_>, old: &Places<'_>) -> Result<()
 }
 
 /// A registry may store an imported schema in its own spelling.
-fn is_same(one: (&Version, &Places<'_>), other: (&Version, &Places<'_>)) -> bool {
+pub(super) fn is_same(one: (&Version, &Places<'_>), other: (&Version, &Places<'_>)) -> bool {
     let identity = |(version, places): (&Version, &Places<'_>)| {
         let find = |subject: &str, number| {
             let found = places.get(&(subject, number)).map(|it| Version::clone(it));

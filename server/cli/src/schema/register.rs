@@ -9,27 +9,35 @@ use serde::{Deserialize, Serialize};
 
 use super::arguments::{RegistryArguments, subject};
 use super::file::FileFlags;
+use super::tree::{self, TreeFlags};
+use crate::cluster::print_verdict;
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::print;
 use crate::registry::{Name, Registry, Version, encoded, found};
 
-const INCOMPATIBLE: u8 = 10;
-
 #[derive(Debug, Args)]
+#[command(override_usage = "corelog schema register [OPTIONS] <SUBJECT> <FILE>\n       \
+                            corelog schema register [OPTIONS] --dir <DIRECTORY>")]
 pub(crate) struct RegisterArguments {
     /// TOPIC-value or TOPIC-key for a topic's records
-    #[arg(value_parser = subject)]
-    subject: String,
+    #[arg(value_parser = subject, required_unless_present = "dir", conflicts_with = "dir")]
+    subject: Option<String>,
     #[command(flatten)]
     candidate: Candidate,
 }
 
 #[derive(Debug, Args)]
+#[command(override_usage = "corelog schema check [OPTIONS] <SUBJECT[@VERSION]> <FILE>\n       \
+                            corelog schema check [OPTIONS] --dir <DIRECTORY>")]
 pub(crate) struct CheckArguments {
     /// Test against the versions that this subject's level names, or against one version
-    #[arg(value_name = "SUBJECT[@VERSION]")]
-    name: Name,
+    #[arg(
+        value_name = "SUBJECT[@VERSION]",
+        required_unless_present = "dir",
+        conflicts_with = "dir"
+    )]
+    name: Option<Name>,
     #[command(flatten)]
     candidate: Candidate,
 }
@@ -37,7 +45,10 @@ pub(crate) struct CheckArguments {
 #[derive(Debug, Args)]
 struct Candidate {
     /// The schema, or - for standard input
-    file: PathBuf,
+    #[arg(required_unless_present = "dir")]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    tree: TreeFlags,
     #[command(flatten)]
     flags: FileFlags,
     /// Normalize the schema, so that two spellings get one id
@@ -48,12 +59,12 @@ struct Candidate {
 }
 
 #[derive(Deserialize, Serialize)]
-struct Registered {
+pub(super) struct Registered {
     #[serde(skip_deserializing)]
     subject: String,
     /// Only Confluent 8 and Corelog respond with the version.
-    version: Option<i32>,
-    id: i32,
+    pub(super) version: Option<i32>,
+    pub(super) id: i32,
 }
 
 #[derive(Deserialize)]
@@ -63,12 +74,12 @@ struct Response {
 }
 
 #[derive(Serialize)]
-struct Verdict {
+pub(super) struct Verdict {
     subject: String,
     /// Whether the subject has a version.
     exists: bool,
-    is_compatible: bool,
-    reasons: Vec<String>,
+    pub(super) is_compatible: bool,
+    pub(super) reasons: Vec<String>,
 }
 
 impl Candidate {
@@ -76,25 +87,26 @@ impl Candidate {
     fn query(&self) -> &'static str {
         if self.normalize { "?normalize=true" } else { "" }
     }
+}
 
-    fn test(
-        &self,
-        registry: &mut Registry,
-        draft: &Version,
-        number: Option<i32>,
-    ) -> Result<Verdict, Failure> {
-        let subject = draft.subject.clone();
-        let path = format!(
-            "/compatibility/subjects/{}/versions{}?verbose=true{}",
-            encoded(&subject),
-            number.map(|number| format!("/{number}")).unwrap_or_default(),
-            self.query().replace('?', "&"),
-        );
-        let Response { is_compatible, messages } = registry.post(&path, &draft.request())?;
-        let exists = found(registry.version(&subject, None))?.is_some();
-        let reasons = messages.iter().flatten().filter_map(|message| reason(message)).collect();
-        Ok(Verdict { subject, exists, is_compatible, reasons })
-    }
+/// The registry's verdict by the subject's level, or against one version.
+pub(super) fn test(
+    registry: &mut Registry,
+    draft: &Version,
+    number: Option<i32>,
+    query: &str,
+) -> Result<Verdict, Failure> {
+    let subject = draft.subject.clone();
+    let path = format!(
+        "/compatibility/subjects/{}/versions{}?verbose=true{}",
+        encoded(&subject),
+        number.map(|number| format!("/{number}")).unwrap_or_default(),
+        query.replace('?', "&"),
+    );
+    let Response { is_compatible, messages } = registry.post(&path, &draft.request())?;
+    let exists = found(registry.version(&subject, None))?.is_some();
+    let reasons = messages.iter().flatten().filter_map(|message| reason(message)).collect();
+    Ok(Verdict { subject, exists, is_compatible, reasons })
 }
 
 /// A message in Confluent's notation as a sentence. `None` for the old schema's text.
@@ -119,13 +131,32 @@ fn reason(message: &str) -> Option<String> {
 
 pub(super) fn run(arguments: &RegisterArguments) -> Result<(), Failure> {
     let RegisterArguments { subject, candidate } = arguments;
-    let mut registry = candidate.registry.open()?;
-    let draft = candidate.flags.read(&candidate.file, subject, &mut registry)?;
-    let (path, query) = (format!("/subjects/{}", encoded(subject)), candidate.query());
+    let (mut registry, query) = (candidate.registry.open()?, candidate.query());
+    let name = subject.clone().map(|subject| Name { subject, version: None });
+    let root = name.as_ref().zip(candidate.file.as_deref());
+    if let Some((name, file)) = root.filter(|_| !candidate.tree.has_include()) {
+        let draft = candidate.flags.read(file, &name.subject, &mut registry)?;
+        return print(candidate.registry.output, &add(&mut registry, &draft, query)?);
+    }
+    let mut report = candidate.tree.test(&mut registry, root, &candidate.flags, query)?;
+    tree::register(&mut registry, &mut report, query)?;
+    let printed = print(candidate.registry.output, &report);
+    let why = "nothing was registered, since a schema would be refused";
+    if report.is_compatible { printed } else { Err(Failure::Declined(why.to_owned())) }
+}
+
+/// Registers one schema.
+pub(super) fn add(
+    registry: &mut Registry,
+    draft: &Version,
+    query: &str,
+) -> Result<Registered, Failure> {
+    let subject = &draft.subject;
+    let path = format!("/subjects/{}", encoded(subject));
     let mut registered: Registered =
         match registry.post(&format!("{path}/versions{query}"), &draft.request()) {
             Err(Failure::RegistryRefused(refusal)) if refusal.status == 409 => {
-                let reasons = candidate.test(&mut registry, &draft, None).map(|it| it.reasons);
+                let reasons = test(registry, draft, None, query).map(|it| it.reasons);
                 let reasons = reasons.ok().filter(|reasons| !reasons.is_empty());
                 return Err(Failure::Declined(format!(
                     "the schema is incompatible with `{subject}`: {}. Change the schema, or the \
@@ -139,18 +170,20 @@ pub(super) fn run(arguments: &RegisterArguments) -> Result<(), Failure> {
         let known = registry.post::<Registered>(&format!("{path}{query}"), &draft.request());
         registered.version = known.ok().and_then(|known| known.version);
     }
-    print(candidate.registry.output, &Registered { subject: subject.clone(), ..registered })
+    Ok(Registered { subject: subject.clone(), ..registered })
 }
 
 pub(super) fn check(arguments: &CheckArguments) -> Result<ExitCode, Failure> {
     let CheckArguments { name, candidate } = arguments;
-    let mut registry = candidate.registry.open()?;
-    let draft = candidate.flags.read(&candidate.file, &name.subject, &mut registry)?;
-    let verdict = candidate.test(&mut registry, &draft, name.version)?;
-    // The verdict counts, even if nobody reads the reasons.
-    let printed = print(candidate.registry.output, &verdict);
-    printed.or_else(|failure| if failure.is_closed_pipe() { Ok(()) } else { Err(failure) })?;
-    Ok(if verdict.is_compatible { ExitCode::SUCCESS } else { INCOMPATIBLE.into() })
+    let (mut registry, query) = (candidate.registry.open()?, candidate.query());
+    let root = name.as_ref().zip(candidate.file.as_deref());
+    if let Some((name, file)) = root.filter(|_| !candidate.tree.has_include()) {
+        let draft = candidate.flags.read(file, &name.subject, &mut registry)?;
+        let verdict = test(&mut registry, &draft, name.version, query)?;
+        return print_verdict(candidate.registry.output, &verdict, verdict.is_compatible);
+    }
+    let report = candidate.tree.test(&mut registry, root, &candidate.flags, query)?;
+    print_verdict(candidate.registry.output, &report, report.is_compatible)
 }
 
 impl fmt::Display for Registered {

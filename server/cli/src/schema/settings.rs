@@ -108,6 +108,22 @@ pub(super) fn mode(arguments: &ModeArguments) -> Result<(), Failure> {
     scope.show(&mut registry, "mode", "mode")
 }
 
+/// The `config` or the `mode` that applies to a scope.
+pub(super) fn effective(
+    registry: &mut Registry,
+    setting: &str,
+    scope: &str,
+) -> Result<Value, Failure> {
+    let own = format!("{}?defaultToGlobal=true", setting_path(setting, scope));
+    // Some registries have no answer for a subject without schemas.
+    for path in [own, setting_path(setting, context(scope))] {
+        if let Some(value) = found(registry.get(&path))? {
+            return Ok(value);
+        }
+    }
+    registry.get(&setting_path(setting, ""))
+}
+
 impl Scope {
     fn name(&self) -> &str {
         self.subject.as_deref().unwrap_or_default()
@@ -116,11 +132,7 @@ impl Scope {
     fn show(&self, registry: &mut Registry, setting: &str, field: &str) -> Result<(), Failure> {
         let path = setting_path(setting, self.name());
         let is_inherited = found(registry.get::<Value>(&path))?.is_none();
-        // Some registries have no answer for a subject without schemas.
-        let effective = match found(registry.get(&format!("{path}?defaultToGlobal=true")))? {
-            Some(effective) => effective,
-            None => registry.get::<Value>(&setting_path(setting, context(self.name())))?,
-        };
+        let effective = effective(registry, setting, self.name())?;
         let value = effective[field].as_str().ok_or_else(|| Failure::Registry {
             url: registry.url(),
             why: format!("the response to GET {path} has no `{field}`"),

@@ -5,6 +5,7 @@ pub mod column;
 pub mod framing;
 pub mod json;
 pub mod limits;
+pub mod outline;
 pub mod sample;
 mod schema;
 

@@ -12,6 +12,7 @@ mod encode;
 mod logical;
 mod model;
 mod number;
+pub(crate) mod outline;
 mod parser;
 mod path;
 mod printer;

@@ -16,7 +16,7 @@ use crate::schema::{Reference, SchemaError};
 
 /// Bytes of all names, each with its namespace, at each use. A namespace is inherited, so the
 /// length of the text does not bound them.
-const NAME_BYTES: usize = 16 << 20;
+pub(super) const NAME_BYTES: usize = 16 << 20;
 
 /// The longest array of a JVM.
 const FIXED_BYTES: usize = i32::MAX as usize - 8;
@@ -385,7 +385,7 @@ fn properties(json: &Json, attributes: &[&str]) -> Properties {
 }
 
 /// Java accepts `/* */` and `//`. Blanks replace them, so that an error keeps its position.
-fn without_comments(text: &str) -> Cow<'_, str> {
+pub(super) fn without_comments(text: &str) -> Cow<'_, str> {
     let (mut cleaned, mut copied) = (String::new(), 0);
     let (bytes, mut at, mut in_string) = (text.as_bytes(), 0, false);
     while at < bytes.len() {

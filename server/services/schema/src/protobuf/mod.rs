@@ -14,6 +14,7 @@ mod limits;
 mod link;
 mod normal_option;
 mod option;
+pub(crate) mod outline;
 mod print;
 mod record;
 mod source;

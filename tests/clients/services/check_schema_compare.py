@@ -1,0 +1,101 @@
+"""`corelog schema compare`"""
+
+import json
+import re
+
+from check_advice import paste
+from check_cli import ID, NOTE, fill, found, has, record, register, schema, serving
+from nodes import PASSWORDS
+from report import expect
+from secured import write_properties
+
+
+def differences(node, old, *flags, **options):
+    report = found(node, "compare", "--old", old, *flags, code=10, **options)
+    return {(it["kind"], it["subject"], it["version"]): it for it in report["differences"]}
+
+
+def altered(node, change):
+    """The node's registry, whose responses pass through `change(request, status, body)`."""
+
+    def respond(request, body):
+        response = node.registry.request(request.command, request.path, body)
+        answer = response.status, response.json
+        return change(request, *answer) or answer
+
+    return serving(respond)
+
+
+def check_each_difference_is_named(site):
+    old, new = site.node("compare-old"), site.node("compare-new")
+    fill(old)
+    url = old.registry.url
+    assert ("missing_context", ":.other:", None) in differences(new, url)
+    schema(new, "import", "-", input=schema(old, "export", "-").stdout)
+    has(schema(new, "compare", "--old", url).stdout, "8 versions of 7 subjects", "no difference")
+    has(schema(old, "compare", "--old", url, code=2).stderr, "both registries")
+
+    reference = {"name": "Part", "subject": "gaps", "version": 2}
+    edits = {"gaps/versions/2": {"id": 99}, "a-whole/versions/1": {"references": [reference]},
+             "proto/versions/1": {"schema": "message X {}"}, "contract/versions/1": {"ruleSet": None},
+             "gaps/versions/3": {"schema": json.dumps(json.loads(record(NOTE)), sort_keys=True)}}
+
+    def damage(request, status, body):
+        path = request.path.removeprefix("/subjects/").split("?")[0]
+        if (request.command, path) == ("POST", "z-part"):
+            return 404, {"error_code": 40403, "message": "Schema not found"}
+        return path in edits and (status, body | edits[path])
+
+    with altered(new, damage) as damaged:
+        expect(set(differences(new, url, url=damaged)),
+               {("id", "gaps", 2), ("references", "a-whole", 1), ("schema", "proto", 1),
+                ("metadata", "contract", 1), ("lookup", "z-part", 1)}, "the contents")
+
+    for node in (old, new):
+        schema(node, "mode", "--set", "readwrite")
+        register(node, node.name, record(ID))
+    register(old, "z-part", record(ID, NOTE, name="Part"))
+    register(new, "gaps", '"int"')
+    schema(old, "delete", "contract")
+    schema(old, "level", "a $(b)", "--set", "none")
+    schema(new, "mode", "proto", "--unset")
+    new.registry.put("/config/:.other:", {"normalize": False}).ok()
+    settings = {("level", "a $(b)", None), ("mode", "proto", None)}
+    rest = {("missing_subject", old.name, None), ("extra_subject", new.name, None),
+            ("missing_version", "z-part", 2), ("extra_version", "gaps", 4),
+            ("deleted", "contract", 1), ("config", ":.other:", None)}
+    listed = differences(new, url, "--also", "a $(b)")
+    expect(set(listed), settings | rest, "the differences")
+    for key in settings:
+        paste(new, re.search("`(corelog .*)`", listed[key]["remedy"])[1])
+    expect(set(differences(new, url, "--also", "a $(b)")), rest, "after the remedies")
+    old.kill()
+    new.kill()
+
+
+def check_a_default_level_and_two_logins(site):
+    old = site.node("compare-default", {"schema.compatibility.level": "FULL"})
+    new, logins = site.node("compare-secured", is_secured=True), set()
+    for node in (old, new):
+        node.registry.post("/subjects/t-value/versions", {"schema": record(ID)}).ok()
+    ours, theirs = site.directory / "compare-ours", site.directory / "compare-theirs"
+    write_properties(ours, {"basic.auth.user.info": f"admin:{PASSWORDS['admin']}"})
+    write_properties(theirs, {"bearer.auth.token": "old"})
+
+    def guard(request, *_):
+        logins.add(login := request.headers["Authorization"])
+        return login != "Bearer old" and (401, {"error_code": 401, "message": "Unauthorized"})
+
+    with altered(old, guard) as url:
+        flags = "--command-config", ours, "--old-config", theirs
+        has(schema(new, "compare", "--old", url, *flags[:2], code=1).stderr, url, "--old-config")
+        listed = differences(new, url, *flags)
+        expect(list(listed), [("level", None, None)], "one difference for all subjects")
+        name, level = re.search(r"set (\S+)=(\w+)", listed["level", None, None]["remedy"]).groups()
+        new.kill()
+        new.configure({name: level})
+        new.start()
+        assert found(new, "compare", "--old", url, *flags)["is_same"]
+    expect(logins, {None, "Bearer old"}, "the logins at the old registry")
+    old.kill()
+    new.kill()
