@@ -7,8 +7,8 @@ use corelog_console::{CommandError, FailureKind};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
 
-use corelog_client::ClientError;
 use corelog_client::failure::{self, Cause, Fault, refusal};
+use corelog_client::{ClientError, shell};
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {
@@ -34,7 +34,10 @@ pub(super) enum Failure {
     /// Why a replica cannot be verified.
     #[error("{0}")]
     Replica(String),
-    #[error("there is no topic `{0}`; create it with `corelog topic create {0}`")]
+    #[error(
+        "there is no topic `{0}`; create it with `{command}`",
+        command = shell::command("topic create", .0, "")
+    )]
     NoTopic(String),
     /// A failure of the client that the command line neither words differently nor creates.
     #[error(transparent)]
@@ -44,8 +47,9 @@ pub(super) enum Failure {
     #[error("there is no share group `{0}`; `corelog group list --type share` shows all there are")]
     NoShareGroup(String),
     #[error(
-        "{what}: it has members, which `corelog group describe {group}` shows; end them, and try \
-         again (one with an instance leaves when its session times out)"
+        "{what}: it has members, which `{}` shows; end them, and try again (one with an instance \
+         leaves when its session times out)",
+        shell::command("group describe", .group, "")
     )]
     GroupInUse {
         /// What was requested.
@@ -63,7 +67,8 @@ pub(super) enum Failure {
     NoTransaction { id: String, state: String },
     #[error(
         "no open transaction begins at offset {offset} of partition {partition} of `{topic}`; \
-         `corelog topic describe {topic}` shows where the oldest does"
+         `{}` shows where the oldest does",
+        shell::command("topic describe", .topic, "")
     )]
     NoTransactionAt { topic: String, partition: i32, offset: i64 },
     #[error("the brokers are too old for {0}: leave it out")]

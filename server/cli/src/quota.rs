@@ -12,6 +12,7 @@ use corelog_wire::messages::describe_client_quotas::{DescribeClientQuotasRequest
 use serde::Serialize;
 
 use crate::client::{ClientArguments, Cluster, Connection, connect};
+use crate::confirm::Unasked;
 use crate::failure::{Failure, check};
 use crate::output::{Table, counted, print};
 use crate::separator::pair;
@@ -41,6 +42,8 @@ pub(super) enum QuotaCommand {
         /// The quotas [default: all of the entity]
         #[arg(value_name = "KEY")]
         keys: Vec<String>,
+        #[command(flatten)]
+        _yes: Unasked,
         #[command(flatten)]
         change: ChangeArguments,
     },
@@ -119,7 +122,7 @@ pub(super) fn run(command: QuotaCommand) -> Result<(), Failure> {
     match command {
         QuotaCommand::List(target) => list(&target),
         QuotaCommand::Set { quotas, change } => change.set(&quotas),
-        QuotaCommand::Remove { keys, change } => change.remove(&keys),
+        QuotaCommand::Remove { keys, change, .. } => change.remove(&keys),
     }
 }
 

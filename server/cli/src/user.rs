@@ -18,6 +18,7 @@ use corelog_wire::messages::describe_user_scram_credentials::{
 use serde::Serialize;
 
 use crate::client::{ClientArguments, Cluster, Connection, connect};
+use crate::confirm::Unasked;
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
@@ -44,7 +45,12 @@ pub(super) enum UserCommand {
         iterations: u16,
     },
     /// Remove a user's credentials. Its ACLs and open connections stay.
-    Remove(Target),
+    Remove {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        _yes: Unasked,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -116,7 +122,7 @@ pub(super) fn run(command: UserCommand) -> Result<(), Failure> {
             };
             target.add(password.map_err(Failure::Usage)?.expose(), iterations)
         }
-        UserCommand::Remove(target) => target.remove(),
+        UserCommand::Remove { target, .. } => target.remove(),
     }
 }
 

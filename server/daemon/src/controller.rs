@@ -9,6 +9,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use bytes::Bytes;
 use corelog_config::broker::Config;
 use corelog_config::controller::ControllerConfig;
+use corelog_config::shell;
 use corelog_core::id::{self, Timestamp};
 use corelog_core::metadata::command::Command;
 use corelog_core::metadata::image::Address;
@@ -226,9 +227,10 @@ fn explain_scram(security: &NodeSecurity, handle: Handle) {
         let is_empty = block_on(status(handle.clone())).is_some_and(|it| it.voters.is_empty());
         if is_empty && handle.awaits_vote() {
             let id = handle.cluster_id().unwrap_or_else(|| "ID".into());
+            let id = shell::flag("cluster-id", &id);
             let remedy = format!(
                 "stop this node, write {name}=[name=USER,password=PASSWORD] with the controllers' \
-                 user to a file USERS, run `corelog format --config FILE --cluster-id {id} \
+                 user to a file USERS, run `corelog format --config FILE {id} \
                  --ignore-formatted --no-initial-controllers --add-scram @USERS`, and start the \
                  node again. The cluster id is in meta.properties of the other nodes"
             );

@@ -37,7 +37,8 @@ def check_each_difference_is_named(site):
 
     reference = {"name": "Part", "subject": "gaps", "version": 2}
     edits = {"gaps/versions/2": {"id": 99}, "a-whole/versions/1": {"references": [reference]},
-             "proto/versions/1": {"schema": "message X {}"}, "contract/versions/1": {"ruleSet": None},
+             "proto/versions/1": {"schema": "message X {}"},
+             "contract/versions/1": {"ruleSet": None},
              "gaps/versions/3": {"schema": json.dumps(json.loads(record(NOTE)), sort_keys=True)}}
 
     def damage(request, status, body):

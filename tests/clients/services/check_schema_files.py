@@ -77,7 +77,7 @@ def check_a_directory_is_checked_registered_and_evolved(site):
     expect(states(node, *one, "-I", alone), "t-value=unchanged", "with one")
     pins = [f"--reference={name}={name}@1" for name in ("line.proto", "lib/money.proto")]
     expect([it["version"] for it in found(node, *one, "-I", shop, *pins)["schemas"]], [1], "pinned")
-    has(schema(node, *one, "-I", shop, "--reference=x=line.proto", code=2).stderr, "no file imports")
+    has(schema(node, *one, "-I", shop, "--reference=x=line.proto", code=2).stderr, "imports `x`")
     has(schema(node, "check", ":.none:t", alone / "o.proto", code=10).stderr,
         "line.proto, lib/money.proto", "--include")
     has(schema(node, "register", "t", shop, code=1).stderr, "--dir")
@@ -169,7 +169,8 @@ def check_a_predicted_verdict_is_the_registrys(site):
         expect(*reasons, f"{kind} under {level}")
     expect(verdicts, {("predicted", "changed"), ("real", "unchanged")}, "the import's states")
     for number, code in ((1, 10), (2, 0)):
-        schema(node, "check", f":.predicted:Whole@{number}", files / "w.avsc", "-I", files, code=code)
+        schema(node, "check", f":.predicted:Whole@{number}", files / "w.avsc", "-I", files,
+               code=code)
 
 
 def check_a_missing_right_or_a_mode_registers_nothing(site):

@@ -271,6 +271,7 @@ pub(super) mod tests {
         for (flags, expected) in [
             ("--producer --topic t", "t:CREATE t:DESCRIBE t:WRITE"),
             ("--topic . --prefixed --operation read --host 10.0.0.0/8", ".:READ"),
+            ("--topic d/a.proto --topic :.c:t --operation read", "d/a.proto:READ :.c:t:READ"),
             ("--group a/b --operation read --host 2001:db8::/32", "a/b:READ"),
             ("--group g,h --operation read --verbatim", "g,h:READ"),
             ("--user-principal * --operation all", "*:ALL"),
@@ -308,7 +309,7 @@ pub(super) mod tests {
             ("--topic t --operation read --principal user:b", "write `User:b`"),
             ("--topic t --operation read --suspect", "--verbatim adds"),
             ("--topic t,u --operation read", "a list"),
-            ("--topic a/b --operation read", "cannot be part of a topic name"),
+            ("--topic a:b --operation read", "cannot be part of a topic name"),
             ("--topic . --operation read", "cannot be named"),
             ("--topic t* --operation read", "--prefixed and a prefix"),
             ("--topic * --prefixed --operation read", "--prefixed and a prefix"),

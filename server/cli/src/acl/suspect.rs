@@ -62,7 +62,10 @@ fn of_resource(acl: &Acl) -> Option<String> {
         ResourceType::User if is_prefix && "User:".starts_with(name) => None,
         ResourceType::User => of_principal(name),
         kind => names::flaw(name).map(str::to_owned).or_else(|| {
-            let fault = topic_name::check(name).err().filter(|_| kind == ResourceType::Topic)?;
+            // The registry's imports and contexts are topic resources too.
+            let is_subject = name.contains('/') || name.starts_with(":.");
+            let is_topic = kind == ResourceType::Topic && !is_subject;
+            let fault = topic_name::check(name).err().filter(|_| is_topic)?;
             (!is_prefix || fault != NameFault::Dots).then(|| fault.to_string())
         }),
     }

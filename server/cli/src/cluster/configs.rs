@@ -93,12 +93,29 @@ pub(super) fn describe(
     names: &[&str],
     keys: &[&'static str],
 ) -> Result<BTreeMap<String, Configs>, Failure> {
+    let Described { found, denial } = describe_allowed(node, kind, names, keys)?;
+    denial.map_or(Ok(found), Err)
+}
+
+pub(super) struct Described {
+    pub(super) found: BTreeMap<String, Configs>,
+    /// That of the first topic whose configs the user may not see.
+    pub(super) denial: Option<Failure>,
+}
+
+/// As [`describe`], but also leaves out the topics that are denied.
+pub(super) fn describe_allowed(
+    node: &mut Connection,
+    kind: Kind,
+    names: &[&str],
+    keys: &[&'static str],
+) -> Result<Described, Failure> {
     let resource = |name: &&str| DescribeConfigsResource {
         resource_type: kind as i8,
         resource_name: (*name).into(),
         configuration_keys: Some(keys.iter().copied().map(Str::from_static).collect()),
     };
-    let mut found = BTreeMap::new();
+    let (mut found, mut denial) = (BTreeMap::new(), None);
     for names in names.chunks(RESOURCES_PER_REQUEST) {
         let resources = names.iter().map(resource).collect();
         let response = node.call(&DescribeConfigsRequest { resources, ..Default::default() })?;
@@ -107,7 +124,12 @@ pub(super) fn describe(
                 continue;
             }
             let name = result.resource_name;
-            check(result.error_code, result.error_message, || subject(kind, &name))?;
+            let checked = check(result.error_code, result.error_message, || subject(kind, &name));
+            if result.error_code == ErrorCode::TopicAuthorizationFailed {
+                denial = denial.or(checked.err());
+                continue;
+            }
+            checked?;
             let entries = result.configs.into_iter().map(|one| {
                 let entry = Entry { value: one.value.map(String::from), source: one.config_source };
                 (String::from(one.name), entry)
@@ -115,7 +137,7 @@ pub(super) fn describe(
             found.insert(String::from(name), Configs(entries.collect()));
         }
     }
-    Ok(found)
+    Ok(Described { found, denial })
 }
 
 /// Changes each resource atomically. Topics that do not exist are skipped.

@@ -19,6 +19,7 @@ use super::survey::{Survey, describe_brokers};
 use super::voters::{self, Route};
 use super::{NodeArguments, nodes};
 use crate::client::{Cluster, connect};
+use crate::confirm::Unasked;
 use crate::failure::{Failure, check};
 use crate::output::print;
 use crate::progress;
@@ -39,6 +40,8 @@ pub(crate) struct DecommissionArguments {
     /// Remove only the broker of a combined node, which then restarts with process.roles=controller
     #[arg(long)]
     keep_controller: bool,
+    #[command(flatten)]
+    _yes: Unasked,
     #[command(flatten)]
     common: NodeArguments,
 }

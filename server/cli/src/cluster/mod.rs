@@ -27,6 +27,7 @@ use corelog_metrics::report::is_internal_partition;
 use serde::Serialize;
 
 use crate::client::ClientArguments;
+use crate::confirm::Unasked;
 use crate::failure::Failure;
 use crate::output::{OutputFormat, print};
 use crate::progress;
@@ -53,7 +54,12 @@ pub(super) enum ClusterCommand {
     /// Make a running controller a voter, in place of its former identity if it has lost its disk.
     AddVoter(voters::AddArguments),
     /// Remove a voter from the quorum.
-    RemoveVoter(voters::VoterArguments),
+    RemoveVoter {
+        #[command(flatten)]
+        voter: voters::VoterArguments,
+        #[command(flatten)]
+        _yes: Unasked,
+    },
     #[command(flatten)]
     Offline(offline::Offline),
 }
@@ -82,7 +88,7 @@ pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
         ClusterCommand::Balance(arguments) => balance::run(&arguments),
         ClusterCommand::Decommission(arguments) => decommission::run(&arguments),
         ClusterCommand::AddVoter(arguments) => voters::run_add(&arguments),
-        ClusterCommand::RemoveVoter(arguments) => voters::run_remove(&arguments),
+        ClusterCommand::RemoveVoter { voter, .. } => voters::run_remove(&voter),
     };
     done.map(|()| ExitCode::SUCCESS)
 }

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::{Duration, UNIX_EPOCH};
 
 use clap::{Args, Subcommand};
+use corelog_client::shell;
 use corelog_config::load::{CONFIG_FILE_VARIABLE, Flags, load, load_voter};
 use corelog_daemon::{Recovery, Refusal, VoterState};
 use serde::Serialize;
@@ -103,8 +104,9 @@ impl fmt::Display for Grown {
             1 => writeln!(
                 f,
                 "1. Start it. It is the only voter, at {controller}.\n2. Format other nodes with \
-                 `corelog format --cluster-id {cluster} --no-initial-controllers`, and start \
-                 them. Each controller logs the command that makes it a voter."
+                 `corelog format {} --no-initial-controllers`, and start \
+                 them. Each controller logs the command that makes it a voter.",
+                shell::flag("cluster-id", &self.cluster_id)
             )?,
             _ => writeln!(
                 f,

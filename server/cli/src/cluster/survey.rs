@@ -10,7 +10,7 @@ use corelog_core::quorum::settings::DRAINED_NODES;
 use corelog_wire::error_code::ErrorCode::ClusterAuthorizationFailed;
 use corelog_wire::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
 
-use super::configs::{self, Configs, Kind, MIN_ISR, THROTTLED_REPLICAS};
+use super::configs::{self, Configs, Described, Kind, MIN_ISR, THROTTLED_REPLICAS};
 use super::nodes::{self, BULK, Report, View, symptom};
 use super::quorum::{Quorum, State, has_lasting_outage};
 use super::reassignments::Open;
@@ -36,6 +36,8 @@ pub(super) struct Survey {
     /// Sorted by name.
     pub(super) topics: Vec<Topic>,
     pub(super) topic_configs: BTreeMap<String, Configs>,
+    /// Why the configs of some topics are missing.
+    pub(super) configs_denial: Option<Failure>,
     /// `None` if no active controller has listed them.
     pub(super) reassignments: Option<Open>,
     pub(super) control: Control,
@@ -167,7 +169,7 @@ impl Survey {
             let topics = topics_with_configs(&mut node);
             Ok::<_, Failure>((joined(reports), joined(control), joined(open), topics))
         })?;
-        let (topics, topic_configs) = topics?;
+        let (topics, configs) = topics?;
         let all = cluster.brokers.into_iter().zip(listed).zip(fail_on_denial(reports)?);
         let brokers = all.map(|((one, (id, address)), report)| {
             let (rack, report) = (one.rack.map(String::from), report.map_err(|why| symptom(&why)));
@@ -179,7 +181,8 @@ impl Survey {
             cluster_id: Some(cluster_id),
             brokers: brokers.collect(),
             topics,
-            topic_configs,
+            topic_configs: configs.found,
+            configs_denial: configs.denial,
             reassignments,
             control,
         })
@@ -198,6 +201,9 @@ impl Survey {
         // A reassignment may start or end while the broker describes the topics.
         let earlier = list(&mut node)?;
         let mut survey = Survey::take(node)?;
+        if let Some(denial) = survey.configs_denial.take() {
+            return Err(denial);
+        }
         if let Some(why) = &survey.control.source_failure {
             return Err(Failure::NoQuorum(why.clone()));
         }
@@ -293,14 +299,12 @@ pub(crate) fn describe_brokers(
     Ok(cluster)
 }
 
-fn topics_with_configs(
-    broker: &mut Connection,
-) -> Result<(Vec<Topic>, BTreeMap<String, Configs>), Failure> {
+fn topics_with_configs(broker: &mut Connection) -> Result<(Vec<Topic>, Described), Failure> {
     broker.set_timeout(BULK)?;
     let topics = topics_at(broker, None)?;
     let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
     let keys = [&THROTTLED_REPLICAS[..], &[MIN_ISR]].concat();
-    let configs = configs::describe(broker, Kind::Topic, &names, &keys)?;
+    let configs = configs::describe_allowed(broker, Kind::Topic, &names, &keys)?;
     Ok((topics, configs))
 }
 

@@ -58,7 +58,7 @@ pub(super) const ALLOWED: &[Row] = {
             ],
         ),
         ("feature list", Reads, &[]),
-        ("group delete", Changes, &[]),
+        ("group delete", Changes, &["yes"]),
         ("group describe", Reads, &[]),
         ("group list", Reads, &["state type lag topic"]),
         ("group redrive", Changes, &["from count dry-run"]),
@@ -73,7 +73,7 @@ pub(super) const ALLOWED: &[Row] = {
             ],
         ),
         ("quota list", Reads, &[ENTITY]),
-        ("quota remove", Changes, &[ENTITY, "dry-run"]),
+        ("quota remove", Changes, &[ENTITY, "yes dry-run"]),
         ("quota set", Changes, &[ENTITY, "dry-run"]),
         ("schema check", Reads, &[SCHEMA_FILE]),
         ("schema delete", Changes, &["permanent yes"]),
@@ -85,8 +85,8 @@ pub(super) const ALLOWED: &[Row] = {
         ("schema show", Reads, &["id details"]),
         ("topic alter", Changes, &["config unset replication-factor throttle"]),
         ("topic create", Changes, &["partitions replication-factor config"]),
-        ("topic delete", Changes, &[]),
-        ("topic delete-records", Changes, &["before partition dry-run"]),
+        ("topic delete", Changes, &["yes"]),
+        ("topic delete-records", Changes, &["before partition yes dry-run"]),
         ("topic describe", Reads, &["no-configs"]),
         ("topic grow", Changes, &["partitions"]),
         ("topic list", Reads, &["details"]),
@@ -97,7 +97,7 @@ pub(super) const ALLOWED: &[Row] = {
         ("transaction list", Reads, &["state longer-than producer pattern details"]),
         ("user add", Changes, &["mechanism password-file iterations"]),
         ("user list", Reads, &[]),
-        ("user remove", Changes, &["mechanism"]),
+        ("user remove", Changes, &["mechanism yes"]),
     ]
 };
 

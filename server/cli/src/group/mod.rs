@@ -26,6 +26,7 @@ mod reset;
 use clap::Subcommand;
 
 use super::client::ClientArguments;
+use super::confirm::Unasked;
 use super::failure::Failure;
 
 #[derive(Debug, Subcommand)]
@@ -48,6 +49,8 @@ pub(super) enum GroupCommand {
         #[arg(required = true)]
         names: Vec<String>,
         #[command(flatten)]
+        _yes: Unasked,
+        #[command(flatten)]
         client: ClientArguments,
     },
     /// Set where a group without members is to go on reading a topic.
@@ -61,7 +64,7 @@ pub(super) fn run(command: GroupCommand) -> Result<(), Failure> {
         GroupCommand::List(arguments) if arguments.lag => lag::run(&arguments),
         GroupCommand::List(arguments) => list::run(&arguments),
         GroupCommand::Describe { name, client } => describe::run(&name, &client),
-        GroupCommand::Delete { names, client } => delete::run(&names, &client),
+        GroupCommand::Delete { names, client, .. } => delete::run(&names, &client),
         GroupCommand::Reset(arguments) => reset::run(&arguments),
         GroupCommand::Redrive(arguments) => redrive::run(&arguments),
     }

@@ -21,12 +21,10 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(90);
 const PAUSES_MS: [u64; 6] = [100, 400, 1000, 2000, 4000, 8000];
 
 /// The advice of the shared layers, and what applies to the old registry of a comparison.
-const OLD_FLAGS: [(&str, &str); 5] = [
+const OLD_FLAGS: [(&str, &str); 3] = [
     (RegistryService::REMEDY, "does the old registry still run at this URL?"),
     ("--sasl-user, or ", ""),
     ("--command-config", "--old-config"),
-    ("--tls-ca", "ssl.ca.location in --old-config"),
-    ("--tls-cert", "ssl.certificate.location in --old-config"),
 ];
 
 pub(super) struct Transport {

@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use super::TIMEOUT_MS;
 use crate::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Topic, connect};
+use crate::confirm::Unasked;
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
 use crate::place::Place;
@@ -33,6 +34,8 @@ pub(crate) struct DeleteRecordsArguments {
     /// Only show what would be deleted
     #[arg(long)]
     dry_run: bool,
+    #[command(flatten)]
+    _yes: Unasked,
     #[command(flatten)]
     client: ClientArguments,
 }

@@ -19,6 +19,7 @@ mod skip_damage;
 use clap::Subcommand;
 
 use super::client::ClientArguments;
+use super::confirm::Unasked;
 use super::failure::Failure;
 
 #[derive(Debug, Subcommand)]
@@ -63,6 +64,8 @@ pub(super) enum TopicCommand {
         /// The topic's name
         name: String,
         #[command(flatten)]
+        _yes: Unasked,
+        #[command(flatten)]
         client: ClientArguments,
     },
 }
@@ -80,7 +83,7 @@ pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
         TopicCommand::Grow(arguments) => grow::run(&arguments),
         TopicCommand::DeleteRecords(arguments) => delete_records::run(&arguments),
         TopicCommand::SkipDamage(arguments) => skip_damage::run(&arguments),
-        TopicCommand::Delete { name, client } => delete::run(&name, &client),
+        TopicCommand::Delete { name, client, .. } => delete::run(&name, &client),
     }
 }
 

@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use super::delete_records::request;
 use crate::client::{ClientArguments, Cluster, Topic, connect};
+use crate::confirm::Unasked;
 use crate::failure::{Failure, check};
 use crate::output::print;
 
@@ -20,6 +21,8 @@ pub(crate) struct SkipDamageArguments {
     /// The damaged partition
     #[arg(long, value_name = "N")]
     partition: i32,
+    #[command(flatten)]
+    _yes: Unasked,
     #[command(flatten)]
     client: ClientArguments,
 }

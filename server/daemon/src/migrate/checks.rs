@@ -121,7 +121,8 @@ impl Facts<'_> {
                     format!("{name} is {level}, which Corelog's controllers do not support"),
                     format!(
                         "under Kafka 4.3 or newer, run `kafka-features.sh {verb} --feature \
-                         {name}={wanted}`"
+                         {}={wanted}`",
+                        corelog_config::shell::word(name)
                     ),
                 )
             })

@@ -1,7 +1,9 @@
 //! A caller's rights on subjects, which are the rights on topics.
 
 use corelog_client::nonblocking::Caller;
-use corelog_core::acl::Operation;
+use corelog_client::shell;
+use corelog_core::acl::{Operation, WILDCARD};
+use corelog_core::metadata::name as topic_name;
 use corelog_http_listener::{Right, Rights};
 
 use crate::error::{Code, Result};
@@ -46,16 +48,10 @@ impl Access<'_> {
             Operation::AlterConfigs => ("AlterConfigs", "alter-configs"),
             other => unreachable!("the registry never asks for {other:?}"),
         };
-        let (resource, flags) = match &right.topic {
-            Some(topic) => (format!("the topic '{topic}'"), format!("--topic {}", quote(topic))),
-            None => ("the cluster".to_owned(), "--cluster".to_owned()),
-        };
-        let principal = &self.caller.principal;
-        Code::Denied.refuse(format!(
-            "{principal} lacks {name} on {resource}. To grant it: corelog acl add --principal {} \
-             --operation {flag} {flags}",
-            quote(principal)
-        ))
+        let (principal, topic) = (&self.caller.principal, right.topic.as_deref());
+        let resource = topic.map_or("the cluster".to_owned(), |it| format!("the topic '{it}'"));
+        let advice = advice(principal, flag, topic);
+        Code::Denied.refuse(format!("{principal} lacks {name} on {resource}. {advice}"))
     }
 
     /// Whether the caller may describe the scope. A denial is not audited.
@@ -90,7 +86,30 @@ fn right(operation: Operation, scope: &str) -> Right {
     Right { operation, topic: (!subject::is_wide(scope)).then(|| subject::topic(scope).to_owned()) }
 }
 
-/// A word for the shell: an administrator will paste the command.
-fn quote(word: &str) -> String {
-    format!("'{}'", word.replace('\'', r"'\''"))
+/// The command that grants a right and no more. The caller has chosen the subject, and an
+/// administrator will paste the command.
+fn advice(principal: &str, operation: &str, topic: Option<&str>) -> String {
+    let excess = match topic {
+        _ if principal == "User:*" => "all users; use another user",
+        Some(WILDCARD) => "all topics; use another subject",
+        Some(name) if name == "_schemas" || topic_name::is_internal(name) => {
+            "an internal topic; use another subject"
+        }
+        _ => "",
+    };
+    if !excess.is_empty() {
+        return format!("An ACL with that name would cover {excess}.");
+    }
+    let is_usual = |name: &str| {
+        let is_subject = name.contains('/') || name.starts_with(":.");
+        topic_name::check(name).is_ok() || is_subject && shell::word(name) == name
+    };
+    // `acl add` would trim or refuse other names.
+    let is_taken = topic.is_none_or(is_usual) && principal.bytes().all(|it| it.is_ascii_graphic());
+    format!(
+        "To grant it: corelog acl add {} --operation {operation} {}{}",
+        shell::flag("principal", principal),
+        topic.map_or("--cluster".to_owned(), |name| shell::flag("topic", name)),
+        if is_taken { "" } else { " --verbatim" }
+    )
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use corelog_client::shell;
 use corelog_core::balance;
 use corelog_core::metadata::record::BrokerId;
 use serde::Serialize;
@@ -263,7 +264,8 @@ fn too_few(survey: &Survey, goal: Goal<'_>, topic: &Topic, factor: usize) -> Fai
         Goal::Evacuate(id) => format!(
             "topic `{name}` has replication factor {factor}, and without node {id} only {count} \
              ({available}) can take replicas{skipped}: add a broker, or lower the factor with \
-             `corelog topic alter {name} --replication-factor N`"
+             `{}`",
+            shell::command("topic alter", name, "--replication-factor N")
         ),
         _ => format!(
             "topic `{name}` cannot have replication factor {factor}: only {count} ({available}) \

@@ -1,5 +1,7 @@
 //! Findings about the quorum.
 
+use corelog_client::shell;
+
 use super::{Finding, disks};
 use crate::cluster::quorum::{Quorum, Replica, State, majority};
 use crate::cluster::survey::Survey;
@@ -209,5 +211,8 @@ fn non_voters(survey: &Survey, quorum: &Quorum) -> Vec<Finding> {
 }
 
 fn add_voter(id: i32, address: Option<&str>) -> String {
-    format!("`corelog cluster add-voter {id} --address {}`", address.unwrap_or("HOST:PORT"))
+    format!(
+        "`corelog cluster add-voter {id} {}`",
+        shell::flag("address", address.unwrap_or("HOST:PORT"))
+    )
 }

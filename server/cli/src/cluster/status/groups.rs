@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use corelog_client::shell;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::list_groups::ListGroupsRequest;
 
@@ -105,13 +106,11 @@ fn of_group(
          {topic}-{index} is {offset}, and that log ends at {end}",
         some_partitions(&names)
     );
-    // The operator pastes the command into a shell.
-    let is_plain = group.starts_with(|first: char| first != '-')
-        && group.chars().all(|one| one.is_ascii_alphanumeric() || "._-".contains(one));
+    let flags = format!("{} --partition {index} --to TIME", shell::flag("topic", topic));
     let remedy = format!(
         "stop the group's consumers, and reset each such partition to the time at which its log \
-         lost its end: `corelog group reset {} --topic {topic} --partition {index} --to TIME`",
-        if is_plain { group } else { "GROUP" }
+         lost its end: `{}`",
+        shell::command("group reset", group, &flags)
     );
     Some(Finding::note(KIND, problem, remedy))
 }
@@ -131,7 +130,7 @@ mod tests {
             ("g", 0, 5, None),
             ("g", 1, 6, None),
             ("g", 0, 6, Some("corelog group reset g --topic t --partition 0 --to TIME")),
-            ("a; b", 0, 6, Some("corelog group reset GROUP --topic t --partition 0 --to TIME")),
+            ("a; b", 0, 6, Some("corelog group reset 'a; b' --topic t --partition 0 --to TIME")),
         ] {
             let found = judged(&[(group.to_owned(), vec![((0, index), offset)])].into());
             assert_eq!(found.first().and_then(|one| one.remedy.split('`').nth(1)), expected);

@@ -22,6 +22,7 @@ const FEW_BYTES: u64 = 64 << 20;
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let mut findings = replication(survey);
+    findings.extend(hidden_configs(survey));
     findings.extend(internal_topics(survey));
     findings.extend(reassignments(survey));
     // A broker that is away makes any placement look wrong.
@@ -72,6 +73,19 @@ fn replication(survey: &Survey) -> Vec<Finding> {
         .collect()
 }
 
+/// Without its topic's configs, a partition under min.insync.replicas counts as under-replicated.
+fn hidden_configs(survey: &Survey) -> Option<Finding> {
+    survey.configs_denial.as_ref()?;
+    let doubtful = survey.partitions().filter(|(topic, one)| {
+        one.in_sync.len() < one.replicas.len() && !survey.topic_configs.contains_key(&topic.name)
+    });
+    let names =
+        Vec::from_iter(doubtful.map(|(topic, one)| format!("{}-{}", topic.name, one.index)));
+    let problem = format!("{} may be under min.insync.replicas", some_partitions(&names));
+    let remedy = "ask as a user with DESCRIBE_CONFIGS on those topics";
+    (!names.is_empty()).then(|| Finding::note("configs_hidden", problem, remedy))
+}
+
 /// How the replicas on these brokers return. Only a broker that is down needs a start.
 fn restore(survey: &Survey, brokers: &BTreeSet<i32>) -> String {
     let responds = |id: &i32| survey.brokers.get(id).is_some_and(|one| one.report.is_ok());
@@ -96,7 +110,9 @@ fn internal_topics(survey: &Survey) -> impl Iterator<Item = Finding> {
     survey.topics.iter().filter(|topic| topic.internal).filter_map(move |topic| {
         let factor = topic.partitions.iter().map(|partition| partition.replicas.len()).min()?;
         let name = &topic.name;
-        let needs_min_isr = possible == INTERNAL_FACTOR && survey.min_isr(name, possible) < 2;
+        let needs_min_isr = possible == INTERNAL_FACTOR
+            && survey.topic_configs.contains_key(name)
+            && survey.min_isr(name, possible) < 2;
         let min_isr = if needs_min_isr { " --config min.insync.replicas=2" } else { "" };
         (factor < possible).then(|| {
             Finding::note(
@@ -135,8 +151,8 @@ fn reassignments(survey: &Survey) -> Vec<Finding> {
             "throttle",
             format!("replication is throttled on {brokers}, although nothing is reassigned"),
             format!(
-                "unless that is intended, run `corelog config set broker ID|all --unset {leader} \
-                 --unset {follower}`"
+                "unless that is intended, run `corelog config set broker all --unset {leader} \
+                 --unset {follower}`, or the same with a broker's id for `all`"
             ),
         ));
     }

@@ -240,3 +240,14 @@ fn users_topics_are_named_before_internal_ones() {
     assert!(found[0].problem.starts_with("broker 1, t"), "{found:?}");
     assert!(found[3].problem.contains("(t-0, t-1, t-2, __consumer_offsets-0"), "{found:?}");
 }
+
+#[test]
+fn hidden_configs_matter_only_while_a_replica_is_missing() {
+    let configs_denial = Some(crate::failure::Failure::Declined(String::new()));
+    let mut survey = Survey { configs_denial, ..Survey::healthy() };
+    survey.topic_configs.clear();
+    assert!(findings(&survey).is_empty());
+    survey.topics[0].partitions[0].in_sync.truncate(1);
+    let kinds = Vec::from_iter(findings(&survey).into_iter().map(|one| one.kind));
+    assert_eq!(kinds, ["under_replicated", "configs_hidden"]);
+}

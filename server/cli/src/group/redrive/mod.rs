@@ -20,6 +20,7 @@ mod verdict;
 use std::ops::Range;
 
 use clap::Args;
+use corelog_client::shell;
 
 use super::dead_letters::{self, TOPIC_CONFIG};
 use super::share;
@@ -206,10 +207,11 @@ impl Redrive<'_> {
                 return Ok(Span { partition, offsets, position });
             }
             let (name, group) = (&topic.name, dead_letters::bookmark(self.letters.group));
+            let flags = format!("{} --partition {partition} --to TIME", shell::flag("topic", name));
             Err(Failure::Declined(format!(
                 "partition {partition} of `{name}` has lost letters that were sent back, and new \
-                 ones may have their offsets; run `corelog group reset {group} --topic {name} \
-                 --partition {partition} --to TIME` with the time of the last redrive"
+                 ones may have their offsets; run `{}` with the time of the last redrive",
+                shell::command("group reset", &group, &flags)
             )))
         });
         spans.collect()
