@@ -140,7 +140,8 @@ pub fn load_planned(sources: &Sources) -> Result<Loaded, Rejected> {
 fn dev_entries() -> Vec<Entry> {
     let entry = |name: &str, raw| Entry { name: name.to_owned(), raw, origin: Origin::Dev };
     let services = super::services::SERVICES.map(|one| (one.address_setting, one.dev_address));
-    let texts = [("io.direct", "preferred")].into_iter().chain(services);
+    let texts =
+        [("io.direct", "preferred"), super::services::DEV_CONNECT].into_iter().chain(services);
     let texts = texts.map(|(name, text)| entry(name, Raw::Plain(text.to_owned())));
     [entry("clamp.replication.factor", Raw::Bool(true))].into_iter().chain(texts).collect()
 }

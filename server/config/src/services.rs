@@ -12,6 +12,9 @@ use crate::{form, roles};
 /// The setting that makes a taken port a warning.
 pub const PORTS_OPTIONAL: &str = "services.ports.optional";
 
+/// The setting and the value with which the console of `--dev` finds `scripts/connect`.
+pub const DEV_CONNECT: (&str, &str) = (CONNECT_CLUSTERS, "dev=http://127.0.0.1:8083");
+
 /// A service with a listener of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Service {

@@ -1,4 +1,4 @@
-"""`corelog connect` against workers that misbehave. tests/console has a real worker."""
+"""`corelog connect` against workers that misbehave. The ecosystem tests have real ones."""
 
 import base64
 import contextlib
@@ -9,6 +9,7 @@ import threading
 
 from broker import free_port
 from check_cli import has, run
+from console_support import Console
 from report import expect
 
 PIN, PASSWORD = "pin-4711", "hunter2-of-the-url"
@@ -37,7 +38,7 @@ class Worker(http.server.BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         route, login = f"{self.command} {self.path}", self.headers.get("Authorization")
         self.server.requests.append((route, json.loads(body) if body else None, login))
-        response = self.server.routes.get(route, (404, {"message": "not found"}))
+        response = self.server.routes.get(route, (404, {"error_code": 404, "message": "not found"}))
         if self.server.login not in (None, login):
             response = (401, "User cannot access the resource.")
         elif isinstance(response, list):
@@ -132,6 +133,92 @@ def check_failover_and_retries(site):
             create = ["create", name, "--config", "connector.class=Sink"]
             has(connect(site, server.url, *create, code=1), "exists")
         expect(len(changes(server)), 1, "the attempts")
+
+
+def check_a_starting_worker_is_passed_over(site):
+    no_routes, delete = (404, {"message": "Not Found", "status": "404"}), "DELETE /connectors/c"
+    no_topics = {LIST: (200, {}), "GET /health": (503, {"status": "starting"})}
+    with (worker(dict.fromkeys(ROUTES, no_routes)) as early, worker(no_topics) as later,
+          worker({LIST: [(404, "<html>"), ROUTES[LIST]]}) as only,
+          worker({delete: (204, ""), "GET /connectors/c/topics": no_routes}) as good):
+        for urls, arguments, words in (
+            ((early, good), ["list"], "RUNNING"),
+            ((later, good), ["list"], "RUNNING"),
+            ((only,), ["list"], "RUNNING"),
+            ((early, good), ["describe", "c"], "RUNNING"),
+            ((early, good), ["delete", "c", "--yes"], "deleted"),
+        ):
+            has(connect(site, ",".join(it.url for it in urls), *arguments), words)
+        expect(changes(good), [(delete, None)], "the changes")
+
+
+def check_forms_of_a_config(site):
+    file, config = site.directory / "connector", {"name": "d", "connector.class": "Sink", "a": "ë"}
+    request = {"name": "d", "config": config}
+    output = request | {"tasks": [{"connector": "d", "task": 0}], "type": "sink"}
+    properties = "# A sink\r\nname=d\r\nconnector.class : Si\\\r\n  nk\r\na = ë \r\n"
+    with worker({"POST /connectors": (201, {})}) as server:
+        for given, encoding, state in (
+            (properties, "utf-8-sig", None),
+            (properties + "initial_state=paused", "utf-16", "PAUSED"),
+            (json.dumps(request | {"initial_state": "STOPPED"}), "utf-8", "STOPPED"),
+            (json.dumps(request | {"initial_state": "RUNNING"}), "utf-8", None),
+            (json.dumps(output), "utf-8-sig", None),
+            (json.dumps({"c": {"info": INFO}, "d": {"info": output}}), "utf-8", None),
+        ):
+            file.write_bytes(given.encode(encoding))
+            connect(site, server.url, "create", "d", "--file", file)
+            wanted = request | ({"initial_state": state} if state else {})
+            expect(changes(server), [("POST /connectors", wanted)], given)
+            server.requests.clear()
+        for verb, words in ("create", "none of RUNNING"), ("alter", "only a new connector"):
+            has(connect(site, server.url, verb, "c", "--config=initial_state=x", code=2), words)
+
+
+def check_headers_are_hidden_and_never_stored_as_hidden(site):
+    headers = f"Authorization: Token {PIN}|X-Client-Secret: {PASSWORD}"
+    info = {"config": {"connector.class": "Sink", "headers": headers}, "type": "source"}
+    offset = {"partition": {"url": f"http://a/{PIN}", "headers": {"A": "b"}}, "offset": {"page": 7}}
+    with worker({LIST: (200, {"c": {"status": STATUS, "info": info}}),
+                 "GET /connectors/c": (200, info),
+                 "GET /connectors/c/offsets": (200, {"offsets": [offset]})}) as server:
+        for arguments, words in (
+            (["list"], "[hidden] or [hidden]"),
+            (["describe", "c"], "headers = [hidden]"),
+            (["offsets", "c"], "headers=[hidden]"),
+            (["alter", "c", "--dry-run", f"--config=header.A={PIN}"], "header.A = [hidden]"),
+        ):
+            has(connect(site, server.url, *arguments), words)
+        for shown in connect(site, server.url, "describe", "c", "-ojson"), "headers = [hidden]":
+            for verb in "create", "alter":
+                said = connect(site, server.url, verb, "c", "--file=-", input=shown, code=2)
+                has(said, "`headers` has [hidden]")
+        expect(changes(server), [], "the changes")
+
+
+def check_stop_and_offsets(site):
+    stop, reset, status = (f"{verb} /connectors/c/{part}" for verb, part in (
+        ("PUT", "stop"), ("DELETE", "offsets"), ("GET", "status")))
+    offsets = [{"partition": {"kafka_topic": "t", "kafka_partition": index},
+                "offset": {"kafka_offset": 2**63 - 1}} for index in (2, 10)]
+    with worker() as server:
+        has(connect(site, server.url, "stop", "c", code=1), "Kafka 3.5")
+        has(connect(site, server.url, "reset-offsets", "c", "--yes", code=1), "connect stop")
+        expect(changes(server), [(stop, None)], "the changes")
+    with worker({stop: (204, ""), reset: (200, {}),
+                 status: (200, {"connector": {"state": "STOPPED"}}),
+                 "GET /connectors/c/offsets": (200, {"offsets": offsets[::-1]})}) as server:
+        has(connect(site, server.url, "reset-offsets", "c", code=1), "add --yes")
+        settings = {"console.connect.clusters": f"main={server.url}"}
+        node, target = site.node("connect", settings, is_secured=True), ("--cluster=main", "c")
+        node.allow("alice", "--operation", "describe-configs", "--cluster")
+        admin, alice = Console.of(node), Console.of(node, "alice")
+        expect(alice.values("connect", "offsets", *target), [{"offsets": offsets}], "the offsets")
+        for words in ("connect", "stop", *target), ("connect", "reset-offsets", "--yes", *target):
+            has(alice.failure(*words), "ALTER")
+            expect(admin.values(*words)[0]["state"], "STOPPED", "the state")
+        expect(changes(server), [(stop, None), (reset, None)], "the changes")
+        node.kill()
 
 
 def check_bad_responses(site):

@@ -300,9 +300,10 @@ class Worker(http.server.BaseHTTPRequestHandler):
         self.server.logins.append(login)
         self.send_response(401 if not login else 200 if "/connectors?" in self.path else 404)
         self.send_header("WWW-Authenticate", "Basic")
-        self.send_header("Content-Length", "2")
+        body = b"{}" if "/connectors?" in self.path else b'{"error_code": 404}'
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
-        self.wfile.write(b"{}")
+        self.wfile.write(body)
 
     do_DELETE = do_GET
 
@@ -361,7 +362,9 @@ def check_dev_prints_the_url_and_survives_a_taken_port(site):
     web = Web(node.ports["console"], tls)
     web.post("/api/command", LIST).error(40101)
     login = {"user": "admin", "password": (node.data / "security/password").read_text().strip()}
-    expect(Console.log_in(web, login).topics(), [], "the topics")
+    console = Console.log_in(web, login)
+    expect(console.topics(), [], "the topics")
+    expect(console.web.get("/api/session").ok()["connect"], ["dev"], "the Connect clusters")
     node.kill()
     refused = "--set=console.connect.clusters=a=http://u:pepper@127.0.0.1:1"
     command = [*node.broker.command, refused]

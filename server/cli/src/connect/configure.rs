@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
-use super::input::ConfigFlags;
+use super::input::{ConfigFlags, INITIAL_STATE, take_initial_state};
 use super::plugins::Passwords;
 use super::status::Info;
 use super::validation::{Errors, lines, validate};
@@ -60,6 +60,7 @@ pub(super) fn create(arguments: &CreateArguments) -> Result<ExitCode, Failure> {
     }
     let mut given = arguments.config.read(name)?;
     given.retain(|_, value| value.is_some());
+    let initial_state = take_initial_state(&mut given).map_err(Failure::Usage)?;
     let mut workers = arguments.open("create")?;
     // This also refuses a name that the workers would store, and then could not address.
     let existing = unless::<IgnoredAny>(&[404], workers.get(&connector_path(name, "")))?;
@@ -71,7 +72,10 @@ pub(super) fn create(arguments: &CreateArguments) -> Result<ExitCode, Failure> {
         errors.insert("name".to_owned(), vec!["a connector with this name exists".to_owned()]);
     }
     if errors.is_empty() && !arguments.dry_run {
-        let body = json!({ "name": name, "config": config });
+        let mut body = json!({ "name": name, "config": config });
+        if let Some(state) = initial_state {
+            body[INITIAL_STATE] = state.into();
+        }
         workers.call::<IgnoredAny>(&Method::POST, "/connectors", Some(&body))?;
     }
     arguments.finish("created", errors, workers.secrets.hide_config(&given))
@@ -107,6 +111,12 @@ pub(super) fn alter(arguments: &AlterArguments) -> Result<ExitCode, Failure> {
 impl AlterArguments {
     fn changes(&self) -> Result<Config, Failure> {
         let mut changes = self.change.config.read(&self.change.target.name)?;
+        if changes.get(INITIAL_STATE).is_some_and(Option::is_some) {
+            return Err(Failure::Usage(format!(
+                "only a new connector has an `{INITIAL_STATE}`; remove that, and use `corelog \
+                 connect pause`, `stop` or `resume`"
+            )));
+        }
         for key in &self.unset {
             if key == "name" {
                 return Err(Failure::Usage("a connector's name cannot be removed".to_owned()));

@@ -1,4 +1,4 @@
-//! `corelog connect pause`, `resume`, `restart` and `delete`
+//! `corelog connect pause`, `stop`, `resume`, `restart`, `reset-offsets` and `delete`
 
 use std::fmt;
 use std::thread::sleep;
@@ -11,7 +11,7 @@ use serde::de::IgnoredAny;
 
 use super::plugins::Passwords;
 use super::status::{Info, Status};
-use super::workers::{Workers, unless};
+use super::workers::{Workers, since, unless};
 use super::{Target, connector_path};
 use crate::confirm::confirm;
 use crate::escape::Escaped;
@@ -66,6 +66,13 @@ pub(super) fn pause(target: &Target) -> Result<(), Failure> {
     settle(&mut workers, target, "paused", &["RUNNING", "STOPPED"])
 }
 
+pub(super) fn stop(target: &Target) -> Result<(), Failure> {
+    let (mut workers, path) = (open(target, "stop")?, connector_path(&target.name, "/stop"));
+    since("3.5", workers.call::<IgnoredAny>(&Method::PUT, &path, None))?;
+    let earlier = ["RUNNING", "PAUSED", "FAILED", "RESTARTING", "UNASSIGNED"];
+    settle(&mut workers, target, "stopped", &earlier)
+}
+
 pub(super) fn resume(target: &Target) -> Result<(), Failure> {
     let mut workers = open(target, "resume")?;
     workers.call::<IgnoredAny>(&Method::PUT, &connector_path(&target.name, "/resume"), None)?;
@@ -86,6 +93,25 @@ pub(super) fn restart(arguments: &RestartArguments) -> Result<(), Failure> {
     // Until then the status is still that from before the restart.
     sleep(2 * POLL);
     settle(&mut workers, target, verb, &["RESTARTING", "UNASSIGNED"])
+}
+
+pub(super) fn reset_offsets(arguments: &DeleteArguments) -> Result<(), Failure> {
+    let (DeleteArguments { yes, target }, verb) = (arguments, "reset the offsets of");
+    let (mut workers, name) = (open(target, verb)?, target.name.as_str());
+    let state = Status::read(&mut workers, name)?.connector.state;
+    if matches!(state.as_str(), "RUNNING" | "PAUSED") {
+        return Err(Failure::Declined(format!(
+            "`{name}` is {state}; to reset its offsets, stop it with `corelog connect stop`"
+        )));
+    }
+    if !yes {
+        progress::stop();
+        let object = format!("the offsets of connector `{}`", Escaped(name));
+        confirm(target.workers.output, "reset", &object)?;
+    }
+    let path = connector_path(name, "/offsets");
+    since("3.6", workers.call::<IgnoredAny>(&Method::DELETE, &path, None))?;
+    settle(&mut workers, target, verb, &[])
 }
 
 pub(super) fn delete(DeleteArguments { yes, target }: &DeleteArguments) -> Result<(), Failure> {

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::plugins::Passwords;
 use super::secrets::Secrets;
 use super::status::{Info, Status};
-use super::workers::WorkerArguments;
+use super::workers::{WorkerArguments, Workers};
 use super::{CLASS, value};
 use crate::failure::Failure;
 use crate::output::{Table, print};
@@ -43,9 +44,22 @@ struct Row {
     error: Option<String>,
 }
 
+fn read(workers: &mut Workers) -> Result<BTreeMap<String, Expanded>, Failure> {
+    let path = "/connectors?expand=status&expand=info";
+    let all: BTreeMap<String, Expanded> = workers.get(path)?;
+    if !all.is_empty() {
+        return Ok(all);
+    }
+    // A worker lists nothing until it has read its topics. Until then this route has 503.
+    match workers.get::<IgnoredAny>("/health") {
+        Err(failure @ Failure::Connect { status: Some(503), .. }) => Err(failure),
+        _ => workers.get(path),
+    }
+}
+
 pub(super) fn run(arguments: &WorkerArguments) -> Result<(), Failure> {
     let mut workers = arguments.open(None)?;
-    let all: BTreeMap<String, Expanded> = workers.get("/connectors?expand=status&expand=info")?;
+    let all = read(&mut workers)?;
     let (mut passwords, mut connectors) = (Passwords::default(), Vec::new());
     for (name, Expanded { mut status, info }) in all {
         workers.secrets = Secrets::default();

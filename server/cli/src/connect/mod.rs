@@ -2,16 +2,19 @@
 //!
 //! - `workers`: which workers, their login, and requests with retries
 //! - `secrets`: finds the secrets in a config, and hides them in any text
+//! - `headers`: finds the values of headers, which all count as secrets
 //! - `status`: the states of a connector and its tasks
 //! - `input`: a config from flags and a file
 //! - `validation`: a worker's verdict on a config
-//! - `list`, `describe`, `plugins`, `configure`, `control`: the commands
+//! - `list`, `describe`, `offsets`, `plugins`, `configure`, `control`: the commands
 
 mod configure;
 mod control;
 mod describe;
+mod headers;
 mod input;
 mod list;
+mod offsets;
 mod plugins;
 mod secrets;
 mod status;
@@ -48,10 +51,16 @@ pub(super) enum ConnectCommand {
     Alter(configure::AlterArguments),
     /// Pause a connector and its tasks.
     Pause(Target),
+    /// Stop a connector and shut down its tasks. Its config and offsets stay.
+    Stop(Target),
     /// Resume a paused or stopped connector.
     Resume(Target),
     /// Restart a connector and its tasks, only those that have failed, or one task.
     Restart(control::RestartArguments),
+    /// Show the offsets that a connector has committed.
+    Offsets(Target),
+    /// Delete the offsets of a stopped connector, which then starts over.
+    ResetOffsets(control::DeleteArguments),
     /// Delete a connector. Its topics and offsets stay.
     Delete(control::DeleteArguments),
 }
@@ -73,8 +82,11 @@ pub(super) fn run(command: &ConnectCommand) -> Result<ExitCode, Failure> {
         ConnectCommand::Create(arguments) => return configure::create(arguments),
         ConnectCommand::Alter(arguments) => return configure::alter(arguments),
         ConnectCommand::Pause(target) => control::pause(target),
+        ConnectCommand::Stop(target) => control::stop(target),
         ConnectCommand::Resume(target) => control::resume(target),
         ConnectCommand::Restart(arguments) => control::restart(arguments),
+        ConnectCommand::Offsets(target) => offsets::run(target),
+        ConnectCommand::ResetOffsets(arguments) => control::reset_offsets(arguments),
         ConnectCommand::Delete(arguments) => control::delete(arguments),
     };
     done.map(|()| ExitCode::SUCCESS)

@@ -5,8 +5,9 @@ use std::sync::LazyLock;
 
 use percent_encoding::percent_decode_str;
 use regex::Regex;
+use serde_json::Value;
 
-use super::{CLASS, Config};
+use super::{CLASS, Config, headers};
 
 /// In place of a secret, as in Kafka's own output.
 pub(super) const HIDDEN: &str = "[hidden]";
@@ -90,6 +91,8 @@ impl Types {
 pub(super) struct Secrets {
     names: BTreeSet<String>,
     values: BTreeSet<String>,
+    /// Short values of headers, such as `1`. Another setting has the same one by chance.
+    words: BTreeSet<String>,
 }
 
 impl Secrets {
@@ -102,8 +105,24 @@ impl Secrets {
                 // USER:PASSWORD
                 value.split_once(':').into_iter().for_each(|(_, password)| self.add(password));
             }
+            let is_plain = matches!(value.as_str(), "" | "true" | "false");
+            if !is_plain && !PUBLIC.contains(&name.as_str()) && headers::is_setting(config, name) {
+                self.names.insert(name.clone());
+                self.add_headers(value);
+            }
+            headers::inside(value).for_each(|range| self.add_headers(&value[range]));
             for (start, end) in inside(value) {
                 self.add(value[start..end].trim_matches(['"', '\'', '{', '}']));
+            }
+        }
+    }
+
+    fn add_headers(&mut self, text: &str) {
+        for part in headers::parts(text) {
+            if part.len() >= headers::SHORTEST_TOKEN {
+                self.add(part);
+            } else if !part.trim().is_empty() && self.words.len() <= MOST_SECRETS {
+                self.words.insert(part.to_owned());
             }
         }
     }
@@ -114,7 +133,7 @@ impl Secrets {
         if secret.is_empty() || self.values.len() > MOST_SECRETS {
             return;
         }
-        let quoted = serde_json::Value::from(secret).to_string();
+        let quoted = Value::from(secret).to_string();
         self.values.insert(quoted[1..quoted.len() - 1].to_owned());
         self.values.insert(percent_decode_str(secret).decode_utf8_lossy().into_owned());
         self.values.insert(secret.to_owned());
@@ -125,20 +144,42 @@ impl Secrets {
         let hide = |name: &String, value: &str| match PUBLIC.contains(&name.as_str()) {
             true => value.to_owned(),
             false if self.names.contains(name) => HIDDEN.to_owned(),
-            false => self.hide(value),
+            false => self.hide_with(value, &BTreeSet::new()),
         };
         let entries = config.iter();
         entries.map(|(name, it)| (name.clone(), it.as_deref().map(|it| hide(name, it)))).collect()
     }
 
+    /// Hides the secrets in all strings, and the fields that have headers.
+    pub(super) fn hide_json(&self, json: &mut Value) {
+        match json {
+            Value::String(text) => *text = self.hide_with(text, &BTreeSet::new()),
+            Value::Array(items) => items.iter_mut().for_each(|item| self.hide_json(item)),
+            Value::Object(fields) => {
+                for (name, mut field) in std::mem::take(fields) {
+                    match headers::is_named_in(&name) {
+                        true => field = HIDDEN.into(),
+                        false => self.hide_json(&mut field),
+                    }
+                    fields.insert(self.hide_with(&name, &BTreeSet::new()), field);
+                }
+            }
+            _ => {}
+        }
+    }
+
     /// Replaces the known secrets, and whatever looks like one.
     pub(super) fn hide(&self, text: &str) -> String {
-        if self.values.len() > MOST_SECRETS {
+        self.hide_with(text, &self.words)
+    }
+
+    fn hide_with(&self, text: &str, words: &BTreeSet<String>) -> String {
+        if self.values.len() + words.len() > MOST_SECRETS {
             return HIDDEN.to_owned();
         }
         let mut is_secret = vec![false; text.len()];
         let is_word = |c: Option<char>| c.is_some_and(char::is_alphanumeric);
-        for secret in &self.values {
+        for secret in self.values.iter().chain(words) {
             for (start, _) in text.match_indices(secret.as_str()) {
                 let end = start + secret.len();
                 let is_in_word = is_word(text[..start].chars().next_back())
@@ -149,6 +190,7 @@ impl Secrets {
             }
         }
         inside(text).for_each(|(start, end)| is_secret[start..end].fill(true));
+        headers::inside(text).for_each(|range| is_secret[range].fill(true));
         let mut shown = String::with_capacity(text.len());
         for (at, character) in text.char_indices() {
             if !is_secret[at] {
@@ -195,7 +237,7 @@ mod tests {
             ("redis.auth", "x", HIDDEN),
             ("http.basicAuth", "x", HIDDEN),
             ("ssl.client.auth", "none", "none"),
-            ("headers", "Accept: a\nCookie: id=1; b=2", "Accept: a\nCookie: [hidden]"),
+            ("request", "Accept: a\nCookie: id=1; b=2", "Accept: a\nCookie: [hidden]"),
             ("consumer.override.sasl.jaas.config", "M required;", HIDDEN),
             ("key.converter.basic.auth.user.info", "a:b", HIDDEN),
             ("password", "", ""),
@@ -213,8 +255,8 @@ mod tests {
             ("url", "jdbc:x://db;PWD={a;b};ssl=true", "jdbc:x://db;PWD=[hidden];ssl=true"),
             ("url", "https://blob/x?sv=1&sig=abc", "https://blob/x?sv=1&sig=[hidden]"),
             ("body", r#"{"apiKey": "a\"b", "n": 1}"#, r#"{"apiKey": [hidden], "n": 1}"#),
-            ("headers", "Authorization: Bearer abcdefgh", "Authorization: Bearer [hidden]"),
-            ("headers", "X-Api-Key: abcdefgh", "X-Api-Key: [hidden]"),
+            ("request", "with Bearer abcdefgh", "with Bearer [hidden]"),
+            ("request", "X-Api-Key: abcdefgh", "X-Api-Key: [hidden]"),
         ] {
             let (secrets, config) = learnt(&[(name, value)]);
             assert_eq!(secrets.hide_config(&config)[name].as_deref(), Some(shown), "{name}");
@@ -244,6 +286,67 @@ mod tests {
         ] {
             assert_eq!(secrets.hide(text), shown);
         }
+    }
+
+    #[test]
+    fn a_headers_value_is_hidden_in_its_setting_and_in_a_trace() {
+        for (name, value) in [
+            ("headers", "Authorization: Token @"),
+            ("headers", "Accept:a|Tenant:@|B:c"),
+            ("http.headers.additional", "X-Client-Secret: @, B: c"),
+            ("HTTP_HEADERS", "A=b;Tenant=@"),
+            ("requestHeaders", r#"{"Tenant": "@", "B": "c"}"#),
+            ("headers", r#"[{"name": "Tenant", "value": "@"}]"#),
+            ("headers", "Tenant @\r\nB c"),
+            ("header.1.value", "@"),
+            ("iceberg.catalog.header.Account-Type", "Token @"),
+            ("header.converter.request.header.Tenant", "@"),
+            ("transforms.a.value.literal", "@"),
+            ("transforms.a.headers", "Tenant:@"),
+            ("url", "jdbc:x://db?custom_http_headers=Tenant=@&a=b"),
+            ("request", "{\"headers\": {\n\"Tenant\": \"@\"\n}}"),
+            ("request", "GET /\nauthorization:Token @"),
+            ("options", "X-Tenant=@"),
+            ("command", "curl -H 'Tenant: @'"),
+        ] {
+            for secret in ["zq7", "zq7-of.some/length", "zq7AAA==", "zq7!\u{e4}#$"] {
+                let (secrets, config) = learnt(&[(name, &value.replace('@', secret))]);
+                let shown = format!("{:?}", secrets.hide_config(&config));
+                assert!(!shown.contains("zq7"), "{shown}");
+                assert_eq!(secrets.hide(&format!("bad <{secret}>")), "bad <[hidden]>", "{value}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_header_that_no_config_has_is_hidden_in_a_trace() {
+        for (text, shown) in [
+            ("sent Authorization: Token a\n\tat b", "sent Authorization: [hidden]\n\tat b"),
+            ("{X-Client-Secret=[a]}", "{X-Client-Secret=[hidden]"),
+            ("client-secret: a", "client-secret: [hidden]"),
+            ("Request{headers=[Tenant:a]}", "Request{headers=[hidden]"),
+            ("Headers: {Tenant=a}", "Headers: [hidden]"),
+            ("a.TopicAuthorizationException: b", "a.TopicAuthorizationException: b"),
+            ("\tat a.Headers.add(Headers.java:7)", "\tat a.Headers.add(Headers.java:7)"),
+        ] {
+            assert_eq!(Secrets::default().hide(text), shown);
+        }
+    }
+
+    #[test]
+    fn settings_beside_headers_are_shown() {
+        let (secrets, mut config) = learnt(&[
+            ("headers", "Version: 1"),
+            ("hosts", "x-db:5432,127.0.0.1:1"),
+            ("header.separator", "|"),
+            ("header.converter", "a.Converter"),
+            ("header.converter.encoding", "UTF-8"),
+            ("errors.deadletterqueue.context.headers.enable", "true"),
+            ("transforms.header.type", "org.apache.kafka.connect.transforms.InsertHeader"),
+            ("transforms.header.header", "Tenant"),
+        ]);
+        config.remove("headers");
+        assert_eq!(secrets.hide_config(&config), config);
     }
 
     #[test]

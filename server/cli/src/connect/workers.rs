@@ -27,11 +27,12 @@ const DEFAULT_URL: &str = "http://127.0.0.1:8083";
 const CLUSTERS: &str = "console.connect.clusters";
 const CLUSTERS_VARIABLE: &str = "CORELOG_CONSOLE_CONNECT_CLUSTERS";
 const USER_INFO: &str = "connect.basic.auth.user.info";
+const NO_API: &str = "is this a Connect worker, and has it started?";
 
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
 /// Longer than a worker waits for its leader.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(100);
-/// The pauses before the repeats of a request during a rebalance.
+/// The pauses before the repeats of a request during a start or a rebalance.
 const PAUSES_MS: [u64; 8] = [100, 400, 1000, 2000, 4000, 7500, 7500, 7500];
 
 #[derive(Debug, Args)]
@@ -69,7 +70,7 @@ impl WorkerArguments {
         let endpoints = endpoints.map_err(|why| Failure::Usage(format!("a worker's {why}")))?;
         let (count, service) = (endpoints.len(), Worker { is_console: invocation.is_some() });
         let transport = Transport::new(service, endpoints).map_err(Failure::Declined)?;
-        Ok(Workers { transport, count, secrets: Secrets::default() })
+        Ok(Workers { transport, count, started: None, secrets: Secrets::default() })
     }
 
     fn urls_at_terminal(&self) -> Result<String, String> {
@@ -154,6 +155,8 @@ impl Service for Worker {
 pub(super) struct Workers {
     transport: Transport<Worker>,
     count: usize,
+    /// The URL of the latest worker that has served a request.
+    started: Option<String>,
     /// Hidden in the workers' errors.
     pub(super) secrets: Secrets,
 }
@@ -161,6 +164,7 @@ pub(super) struct Workers {
 #[derive(Deserialize)]
 struct Refusal {
     message: Option<String>,
+    error_code: Option<u32>,
 }
 
 /// `None` in place of a refusal with one of these statuses.
@@ -174,6 +178,14 @@ pub(super) fn unless<T>(
         }
         other => other.map(Some),
     }
+}
+
+/// For a route that workers have had since this `version` of Kafka.
+pub(super) fn since<T>(version: &str, mut result: Result<T, Failure>) -> Result<T, Failure> {
+    if let Err(Failure::Connect { status: Some(404 | 405), why }) = &mut result {
+        *why = format!("{why}; this command needs workers of Kafka {version} or later");
+    }
+    result
 }
 
 impl Workers {
@@ -204,7 +216,7 @@ impl Workers {
         })
     }
 
-    /// Goes on to the next worker if one fails, and waits for the end of a rebalance.
+    /// Goes on to the next worker if one fails or still starts, and waits out a rebalance.
     fn send(
         &mut self,
         method: &Method,
@@ -226,9 +238,15 @@ impl Workers {
                     continue;
                 }
             };
-            let is_repeated = is_transient(status, &response) && !embedded::is_cancelled();
-            let Some(pause) = pauses.next().filter(|_| is_repeated) else {
-                return Ok((status, response));
+            if status.is_success() {
+                self.started = Some(self.url());
+            }
+            let is_starting = self.is_starting(status, &response);
+            let is_repeated = is_starting || is_transient(status, &response);
+            let pause = match pauses.next().filter(|_| is_repeated && !embedded::is_cancelled()) {
+                Some(pause) => pause,
+                None if is_starting => return Err(self.failure(&format!("{status}; {NO_API}"))),
+                None => return Ok((status, response)),
             };
             progress::set(format_args!("waiting for the workers ({status})"));
             sleep(Duration::from_millis(pause));
@@ -236,6 +254,13 @@ impl Workers {
                 self.transport.fail_over();
             }
         }
+    }
+
+    /// A worker opens its port long before it has routes. Its own 404 has an `error_code`.
+    fn is_starting(&self, status: StatusCode, body: &[u8]) -> bool {
+        status == StatusCode::NOT_FOUND
+            && self.started != Some(self.url())
+            && !serde_json::from_slice(body).is_ok_and(|it: Refusal| it.error_code.is_some())
     }
 
     fn refusal(&self, status: StatusCode, path: &str, body: &[u8]) -> String {
@@ -246,7 +271,7 @@ impl Workers {
             None if status == StatusCode::BAD_REQUEST && path.contains('%') => {
                 "a worker cannot address the names `.` and `..`, or one with `/`, `\\` or `%`"
             }
-            None => "is this a Connect worker, and has it started?",
+            None => NO_API,
         };
         format!("{}: {status}; {remedy}", self.url())
     }

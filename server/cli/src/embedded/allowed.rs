@@ -45,10 +45,13 @@ pub(super) const ALLOWED: &[Row] = {
         ("connect delete", Changes, &["cluster yes"]),
         ("connect describe", Reads, &["cluster"]),
         ("connect list", Reads, &["cluster"]),
+        ("connect offsets", Reads, &["cluster"]),
         ("connect pause", Changes, &["cluster"]),
         ("connect plugins", Reads, &["cluster all"]),
+        ("connect reset-offsets", Changes, &["cluster yes"]),
         ("connect restart", Changes, &["cluster failed task"]),
         ("connect resume", Changes, &["cluster"]),
+        ("connect stop", Changes, &["cluster"]),
         (
             "consume",
             ReadsRecords,

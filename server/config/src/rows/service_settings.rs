@@ -57,7 +57,8 @@ pub(crate) const SERVICES: &[Setting] = &[
     Setting { secret: true, ..row(CONNECT_CLUSTERS, Kind::Text(Form::ConnectClusters)) }.doc(
         "The Kafka Connect clusters that the console shows, such as `main=http://connect:8083`. \
          A vertical bar separates the URLs of one cluster's workers. A URL may hold \
-         `USER:PASSWORD@`, percent-encoded; `--set` refuses such a URL.",
+         `USER:PASSWORD@`, percent-encoded; `--set` refuses such a URL. With `--dev` the default \
+         is `dev=http://127.0.0.1:8083`.",
     ),
     row("services.ports.optional", Kind::Bool).default("false").doc(
         "Whether a taken port of the registry, the proxy or the console is only a warning, also \

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use corelog_config::broker::Config;
 use corelog_config::load::{Flags, Mode, Sources, load_voter};
 use corelog_config::origin::{Origin, Source};
-use corelog_config::services::{CONSOLE, PORTS_OPTIONAL, SERVICES, Service};
+use corelog_config::services::{CONSOLE, DEV_CONNECT, PORTS_OPTIONAL, SERVICES, Service};
 use corelog_config::table;
 use corelog_core::metadata::image::Address;
 use corelog_security::protocol::SecurityProtocol;
@@ -176,7 +176,10 @@ fn service_settings(base: &Config, on: &[(Service, Address)]) -> Vec<(&'static s
         let address = on.iter().find(|(one, _)| *one == service);
         (service.address_setting, address.map_or("off".to_owned(), |(_, it)| it.to_string()))
     });
-    addresses.into_iter().chain([(PORTS_OPTIONAL, are_optional.to_string())]).collect()
+    let (name, worker) = DEV_CONNECT;
+    let connect = (base.settings().origin(name) == Origin::Dev).then(|| (name, worker.to_owned()));
+    let optional = [(PORTS_OPTIONAL, are_optional.to_string())];
+    addresses.into_iter().chain(optional).chain(connect).collect()
 }
 
 /// The quorum stores its voters with their addresses.
@@ -275,6 +278,15 @@ mod tests {
         ] {
             let last = plan(&[set], &[0], 3).expect("a plan").pop().expect("a node");
             assert_eq!(last.console_url.as_deref(), expected, "{set}");
+        }
+    }
+
+    #[test]
+    fn the_consoles_know_the_local_worker_unless_the_user_names_another() {
+        let own = ["console.listener=off", "console.connect.clusters=a=http://a"];
+        for (set, expected) in [(&own[..1], DEV_CONNECT.1), (&own[..], "a=http://a")] {
+            let text = plan(set, &[0], 3).expect("a plan").pop().expect("a node").text;
+            assert!(text.contains(&format!("clusters={}\n", property_value(expected))), "{text}");
         }
     }
 

@@ -36,7 +36,8 @@ function fromJson(text) {
   // A number is sent as it is written: 1.10 is not 1.1.
   const quoted = [...tokens(text)].map(([kind, it]) => (kind === "number" ? `"${it}"` : it));
   const json = JSON.parse(quoted.join(""));
-  const settings = isObject(json.config) ? { name: json.name, ...json.config } : json;
+  const outer = { name: json.name, initial_state: json.initial_state };
+  const settings = isObject(json.config) ? { ...outer, ...json.config } : json;
   const entries = Object.entries(settings).filter(([, value]) => (value ?? null) !== null);
   const nested = entries.find(([, value]) => typeof value === "object");
   if (nested) throw new Error(`The value of ${nested[0]} must be a string, such as "a,b".`);
