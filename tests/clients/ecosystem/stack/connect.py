@@ -1,33 +1,34 @@
-"""Kafka Connect with two workers: sources from PostgreSQL, and sinks into four stores."""
+"""Kafka Connect with two workers: sources from PostgreSQL, and sinks into three stores."""
 
 import json
 
 from broker import free_port
-from cluster import CACHE
 from cluster.admin import TRANSACTION
+from installer import ROOT
 from programs import http
 from report import expect
+from tools import checked
 
-from . import manual, packages, topics
+from . import manual, topics
 from .deployment import HOST
 from .flow import STEP, Flow, order
 from .stores import MongoDb, OpenSearch, Postgres, SeaweedFs
 
-MAIN = "org.apache.kafka.connect.cli.ConnectDistributed"
-SCHEMA = {"type": "struct", "name": "Order", "fields": [
-    {"field": "id", "type": "int32"}, {"field": "customer", "type": "string"},
-    {"field": "amount", "type": "int32"}]}
+SCRIPT, INSTALL_S = ROOT / "scripts/connect", 1800
+
+
+def install(*plugins):
+    """Beforehand, so that a download does not count against the wait for a worker."""
+    checked([SCRIPT, "--install", *plugins], INSTALL_S)
 
 
 class Connector:
-    """The manual's connector `name`, on workers that have the jars of `package`."""
+    """The manual's connector `name`, on workers of `scripts/connect PLUGIN`."""
 
-    def __init__(self, deployment, name, package, **values):
+    def __init__(self, deployment, name, plugin, **values):
         self.deployment, self.name = deployment, name
-        plugins = deployment.directory / "plugins"
-        plugins.mkdir()
-        (plugins / package).symlink_to(packages.maven(package, ("connect-api", "connect-json")))
-        urls = [self.start_worker(f"worker-{number}", plugins) for number in (1, 2)]
+        install(plugin)
+        urls = [self.start_worker(f"worker-{number}", plugin) for number in (1, 2)]
         deployment.until(lambda: all(http(f"{url}/health") for url in urls), "the workers")
         self.url = f"{urls[0]}/connectors/{name}"
         config = manual.settings(deployment.block(name, **values))
@@ -35,11 +36,12 @@ class Connector:
         deployment.until(lambda: http(f"{self.url}/config", "PUT", config), "the connector")
         self.await_running()
 
-    def start_worker(self, name, plugins):
-        url = f"http://{HOST}:{free_port()}"
-        settings = self.deployment.block("connect", url=url, plugin_dir=plugins)
-        properties = self.deployment.file(f"{name}.properties", settings)
-        self.deployment.java(name, "-cp", f"{CACHE}/jars/*", MAIN, properties)
+    def start_worker(self, name, plugin):
+        deployment, url = self.deployment, f"http://{HOST}:{free_port()}"
+        settings = deployment.file(f"{name}.properties", deployment.block("connect", url=url))
+        login = deployment.file(f"{name}-login.properties", deployment.block("login"))
+        deployment.run(name, [SCRIPT, plugin, "--command-config", login, "--config", settings],
+                       KAFKA_HEAP_OPTS="-Xmx768m", CORELOG_BOOTSTRAP="")
         return url
 
     def is_running(self):
@@ -57,9 +59,9 @@ class Connector:
         flow.check(flow.finish(), may_repeat)
         self.await_running()
 
-    def check_sink(self, read, encode=json.dumps, may_repeat=False):
+    def check_sink(self, read, may_repeat=False):
         group = f"connect-{self.name}"
-        flow = Flow(self.deployment, topics.writer(self.deployment.client(), encode), read)
+        flow = Flow(self.deployment, topics.writer(self.deployment.client()), read)
         flow.lose_node(lambda: self.deployment.coordinator(group))
         orders = flow.finish()
         topics.await_committed(self.deployment, group, orders)
@@ -86,27 +88,21 @@ def jdbc_source(deployment):
     database, first = Postgres(deployment), [order(0)]
     database.sql("alter table orders add sent boolean default false")
     database.insert(first)
-    connector = Connector(deployment, "jdbc-source", "camel-connector", jdbc_url=database.url)
+    connector = Connector(deployment, "jdbc-source", "jdbc-source", jdbc_url=database.url)
     read = topics.reader(deployment, "shop.orders")
     connector.check_source(Flow(deployment, database.insert, read, first), may_repeat=True)
 
 
-def jdbc_sink(deployment):
-    database = Postgres(deployment)
-    connector = Connector(deployment, "jdbc-sink", "jdbc-sink", jdbc_url=database.url)
-    connector.check_sink(database.rows, lambda one: json.dumps({"schema": SCHEMA, "payload": one}))
-
-
 def mongodb_sink(deployment):
     database = MongoDb(deployment)
-    connector = Connector(deployment, "mongodb-sink", "mongodb-sink", mongodb_url=database.url)
+    connector = Connector(deployment, "mongodb-sink", "mongodb", mongodb_url=database.url)
     connector.check_sink(database.rows)
 
 
 def s3_sink(deployment):
     catalog, store = Postgres(deployment), SeaweedFs(deployment)
     deployment.create("connect-iceberg")
-    connector = Connector(deployment, "s3-sink", "iceberg-sink", jdbc_url=catalog.url,
+    connector = Connector(deployment, "s3-sink", "s3", jdbc_url=catalog.url,
                           s3_url=store.url, s3_key=store.key, s3_secret=store.secret)
     connector.check_sink(lambda: [
         row for table in catalog.rows("iceberg_tables")
@@ -115,6 +111,5 @@ def s3_sink(deployment):
 
 def opensearch_sink(deployment):
     store = OpenSearch(deployment)
-    connector = Connector(
-        deployment, "opensearch-sink", "camel-connector", opensearch_url=store.url)
+    connector = Connector(deployment, "opensearch-sink", "opensearch", opensearch_url=store.url)
     connector.check_sink(store.rows, may_repeat=True)

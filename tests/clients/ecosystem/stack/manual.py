@@ -4,8 +4,12 @@ import re
 
 from cluster import CLIENTS
 
-PAGE = CLIENTS.parents[1] / "docs/reference/ecosystem.md"
-BLOCKS = dict(re.findall(r"(?ms)^```\w+ (\S+)\n(.*?)^```", PAGE.read_text()))
+
+def blocks_of(page):
+    return dict(re.findall(r"(?ms)^```\w+ (\S+)\n(.*?)^```", page.read_text()))
+
+
+BLOCKS = blocks_of(CLIENTS.parents[1] / "docs/reference/ecosystem.md")
 
 
 def block(name, **values):

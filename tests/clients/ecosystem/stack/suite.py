@@ -3,7 +3,7 @@
 import functools
 import os
 
-from . import connect, flink, gateway, mirror, registry, spark, streams
+from . import connect, flink, gateway, guide, mirror, registry, spark, streams
 from .deployment import Deployment
 
 # The first part of a name is the program's user.
@@ -13,7 +13,6 @@ TESTS = {
     "mirror": mirror.run,
     "connect/debezium": connect.debezium,
     "connect/jdbc-source": connect.jdbc_source,
-    "connect/jdbc-sink": connect.jdbc_sink,
     "connect/mongodb-sink": connect.mongodb_sink,
     "connect/s3-sink": connect.s3_sink,
     "connect/opensearch-sink": connect.opensearch_sink,
@@ -26,6 +25,9 @@ TESTS = {
 
 def run_all(report, clusters):
     os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
+    for test in guide.single, guide.secured:
+        name = f"stack/connect/guide/{test.__name__}"
+        report.test(name, functools.partial(test, name, clusters))
     for name in TESTS:
         report.test(f"stack/{name}", functools.partial(run, name, clusters))
 

@@ -1,0 +1,42 @@
+"""What scripts/connect refuses, and its settings. The ecosystem tests run its worker."""
+
+import runpy
+import socket
+from pathlib import Path
+
+from broker import free_port
+from check_cli import has, run
+from report import expect
+
+SCRIPTS = Path(__file__).resolve().parents[3] / "scripts"
+
+
+def check_mistakes_are_named_before_a_download(site):
+    kcat, broken = site.directory / "kcat.conf", site.directory / "broken.properties"
+    kcat.write_text("sasl.password=pepper\n")
+    broken.write_text("a=b\\\n c\npepper\n")
+    unused = [f"--{flag}=127.0.0.1:{free_port()}" for flag in ("listen", "bootstrap")]
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        for arguments, code, words in (
+            (["oracle"], 2, "none of debezium, jdbc"),
+            (["--command-config", kcat], 2, "a setting of librdkafka"),
+            (["--config", broken], 2, "line 3 of"),
+            (["--config", site.directory / "none"], 1, "No such file"),
+            (["--listen=8083"], 2, "write HOST:PORT"),
+            ([f"--listen=127.0.0.1:{taken.getsockname()[1]}"], 1, "use --listen"),
+            (["jdbc"], 1, "no broker answers"),
+        ):
+            said = run([SCRIPTS / "connect", *unused, *arguments], code).stderr
+            has(said, words)
+            assert not any(word in said for word in ("pepper", "Traceback", "once")), said
+
+
+def check_each_client_gets_the_login(site):
+    module = runpy.run_path(SCRIPTS / "lib/connect_settings.py")
+    file = site.directory / "login.properties"
+    text = "# a \\\ngroup.id=mine\nssl.key.password : zoë\\\n   \\\\\n"
+    wanted = [rf"{client}ssl.key.password=zo\u00eb\\"
+              for client in ("", "producer.", "consumer.", "admin.")]
+    for encoding, end in ("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("l1", "\r"):
+        file.write_bytes(text.replace("\n", end).encode(encoding))
+        expect(module["encoded"](module["of_client"](file)).decode().splitlines(), wanted, encoding)
