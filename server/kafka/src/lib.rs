@@ -84,6 +84,7 @@ pub use credentials::ImageCredentials;
 pub use groups::OFFSETS_TOPIC;
 pub use peers::blocking::{BlockingLink, fetch_metadata};
 pub use produce::conditional::SCHEMAS_TOPIC;
+pub use quotas::registry::RegistryQuotas;
 pub use schema_index::{CatchUp, SchemaIndex, SchemaLookup, Subjects};
 pub use session::{BrokerService, LogNotice};
 

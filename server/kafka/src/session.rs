@@ -441,7 +441,8 @@ fn refuse_header(
 /// Begins a request, and counts it for the quotas of its client unless it is exempt.
 async fn begin(undecoded: UndecodedRequest, is_exempt: bool) -> Result<Response, Close> {
     let UndecodedRequest { client, header, body, .. } = &undecoded;
-    match is_exempt {
+    // The registry serves all users on these connections, and charges each user itself.
+    match is_exempt || client.is_node() {
         true => client.throttle.select_none(),
         false => client.throttle.select(&header.client_id),
     }

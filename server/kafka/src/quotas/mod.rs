@@ -12,5 +12,6 @@ pub(crate) mod entity;
 pub(crate) mod kind;
 pub(crate) mod mutations;
 mod mute;
+pub(crate) mod registry;
 pub(crate) mod stopwatch;
 pub(crate) mod throttle;
