@@ -39,6 +39,11 @@ impl Form {
             Form::Listener => return listener(text).ok_or(Invalid::Malformed(self.expected())),
             Form::AddressOrOff => text == "off" || text.parse::<SocketAddr>().is_ok(),
             Form::HostPortOrOff => text == "off" || host_and_port(text).is_some(),
+            Form::CompatibilityLevel => {
+                let level = text.to_ascii_uppercase();
+                let direction = level.strip_suffix("_TRANSITIVE").unwrap_or(&level);
+                level == "NONE" || ["BACKWARD", "FORWARD", "FULL"].contains(&direction)
+            }
             Form::Url => url(text).is_some(),
             Form::Origin => text == "*" || url(text).is_some_and(|(_, path)| path.is_empty()),
             Form::HostPattern => text == "*" || is_host(text.strip_prefix("*.").unwrap_or(text)),
@@ -80,6 +85,9 @@ impl Form {
             Form::Listener => "NAME://host:port, or host:port",
             Form::AddressOrOff => "an IP address and a port, such as 0.0.0.0:9404, or off",
             Form::HostPortOrOff => "HOST:PORT, such as 0.0.0.0:8081, or off",
+            Form::CompatibilityLevel => {
+                "NONE, BACKWARD, FORWARD or FULL, or one of the last three with _TRANSITIVE"
+            }
             Form::Url => "a URL such as https://kafka.example.com:8082",
             Form::Origin => "an origin without a path, such as https://app.example.com, or *",
             Form::HostPattern => "a host name without a port, *.example.com, or *",

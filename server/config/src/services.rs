@@ -121,6 +121,35 @@ impl ServiceSettings {
     }
 }
 
+/// The settings of the registry that shape its verdicts and responses.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
+pub struct RegistrySettings {
+    /// `schema.compatibility.level`
+    pub level: String,
+    /// `schema.validate.fields`
+    pub validates_fields: bool,
+    /// `schema.validate.new.schemas`
+    pub validates_new_schemas: bool,
+    /// `mode.mutability`
+    pub is_mode_mutable: bool,
+    /// `schema.registry.legacy.responses`
+    pub has_legacy_responses: bool,
+}
+
+impl RegistrySettings {
+    /// Parses the settings.
+    #[must_use]
+    pub fn of(s: &Settings) -> RegistrySettings {
+        RegistrySettings {
+            level: s.text("schema.compatibility.level").to_owned(),
+            validates_fields: s.bool("schema.validate.fields"),
+            validates_new_schemas: s.bool("schema.validate.new.schemas"),
+            is_mode_mutable: s.bool("mode.mutability"),
+            has_legacy_responses: s.bool("schema.registry.legacy.responses"),
+        }
+    }
+}
+
 /// The settings of the console, apart from its listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsoleSettings {

@@ -136,6 +136,8 @@ pub enum Form {
     HostPattern,
     /// `NAME=URL`, comma-separated, with `|` between the URLs of one name, or nothing.
     ConnectClusters,
+    /// A level of the schema registry, in any case.
+    CompatibilityLevel,
     /// `NAME:PROTOCOL`, comma-separated.
     ProtocolMap,
     /// `address:count`, comma-separated, or nothing.

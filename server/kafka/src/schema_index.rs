@@ -38,14 +38,11 @@ pub struct CatchUp {
 }
 
 /// The subjects whose schemas a topic accepts for its keys, or for its values.
-///
-/// The index parses no schema, and so knows no record name. Whatever is not the subject of a
-/// topic's keys or values passes for a record name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subjects {
     /// This subject.
     Exactly(String),
-    /// This prefix, which may be empty, followed by a record name.
+    /// This prefix, which may be empty, followed by the schema's record name.
     RecordNames(String),
 }
 
@@ -58,7 +55,8 @@ impl Subjects {
         }
     }
 
-    /// Whether a subject is one of these. A subject outside the default context never is.
+    /// Whether a subject may be one of these, for a schema whose record name is unknown. A subject
+    /// outside the default context never is.
     #[must_use]
     pub fn contains(&self, subject: &str) -> bool {
         match self {

@@ -199,10 +199,12 @@ def check_record_errors(site):
 def check_strategies(site):
     node, connection = single(site), registered(site)
     subjects = {20: "shop.Order", 21: "by-both-shop.Order", 22: "by-both-value", 23: "any-key"}
+    subjects |= {25: "shop.Other", 26: "by-both-eu-shop.Order"}
     for id, subject in subjects.items():
-        register(connection, subject, id)
+        schema = {"type": "record", "name": "shop.Order", "doc": str(id), "fields": []}
+        register(connection, subject, id, schema=json.dumps(schema))
     for topic, strategy, accepted in (
-        ("by-record", "RecordNameStrategy", [20, 21]),
+        ("by-record", "RecordNameStrategy", [20]),
         ("by-both", "TopicRecordNameStrategy", [21]),
     ):
         create(node, topic, {VALUES: "true", STRATEGY: CLASSES + strategy})

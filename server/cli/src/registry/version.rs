@@ -1,12 +1,11 @@
 //! A registered schema, its name on the command line, and its parsed form.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use corelog_schema::framing::SchemaId;
-use corelog_schema::limits::{CLOSURE_BYTES, REFERENCES};
+use corelog_schema::references::{Dependencies, Link, Target};
 use corelog_schema::{Format, Schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -140,30 +139,20 @@ impl Version {
         let invalid = |why: &dyn fmt::Display| Failure::BadSchema(format!("{self}: {why}"));
         let format = Format::from_name(&self.schema_type)
             .ok_or_else(|| invalid(&format_args!("unknown type {}", self.schema_type)))?;
-        // Depth first. An entry has a name, a version, and how many of its references are done.
-        let mut open = vec![(String::new(), self.clone(), 0)];
-        let (mut seen, mut texts, mut bytes) = (BTreeSet::new(), Vec::new(), 0);
-        while let Some((name, version, done)) = open.pop() {
-            let Some(next) = version.references.get(done).cloned() else {
-                texts.extend((!open.is_empty()).then_some((name, version.schema)));
-                continue;
-            };
-            let subject = within(&version.subject, &next.subject);
-            open.push((name, version, done + 1));
-            if seen.insert(next.name.clone()) {
-                let target = Version { subject: subject.clone(), ..find(&subject, next.version)? };
-                bytes += target.schema.len();
-                open.push((next.name, target, 0));
-            }
-            if seen.len() > REFERENCES || bytes > CLOSURE_BYTES {
-                let why = format!("more than {REFERENCES} references or {CLOSURE_BYTES} bytes");
-                return Err(invalid(&why));
-            }
-        }
-        let references = texts.iter().map(|(name, text)| corelog_schema::Reference { name, text });
+        let target = |link: &Link| {
+            let found = find(&link.subject, link.version)?;
+            let found = Version { subject: link.subject.clone(), ..found };
+            Ok(Target { links: found.links(), schema: Arc::new(found.schema) })
+        };
+        let dependencies = Dependencies::resolve(&self.links(), target, |why| invalid(&why))?;
         let _alone = PARSING.lock().unwrap_or_else(PoisonError::into_inner);
-        corelog_schema::parse(format, &self.schema, &Vec::from_iter(references))
-            .map_err(|error| invalid(&error))
+        dependencies.parse(format, &self.schema).map_err(|error| invalid(&error))
+    }
+
+    fn links(&self) -> Vec<Link> {
+        let names = self.references.iter().map(|it| it.name.clone());
+        let links = names.zip(self.targets());
+        links.map(|(name, (subject, version))| Link { name, version, subject }).collect()
     }
 }
 

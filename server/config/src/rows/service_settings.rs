@@ -20,6 +20,29 @@ pub(crate) const SERVICES: &[Setting] = &[
         "The group of another registry on the topic `_schemas`, such as Confluent's or Karapace. \
          While that group has members, this registry refuses writes.",
     ),
+    row("schema.compatibility.level", Kind::Text(Form::CompatibilityLevel))
+        .aliases(&["avro.compatibility.level"])
+        .default("BACKWARD")
+        .doc(
+            "The registry's compatibility level wherever no config in `_schemas` names one. Give \
+             all nodes the same value.",
+        ),
+    row("schema.validate.fields", Kind::Bool).default("false").doc(
+        "The default of the registry's config `validateFields`: whether a new schema is \
+         refused for a field that its metadata reserves.",
+    ),
+    row("schema.validate.new.schemas", Kind::Bool).default("true").doc(
+        "The default of the registry's config `validateNewSchemas`: whether a new schema must \
+         follow the strict rules for names and defaults.",
+    ),
+    row("mode.mutability", Kind::Bool).default("true").doc(
+        "Whether the registry's modes can be changed through this node. An import needs to \
+         change them.",
+    ),
+    row("schema.registry.legacy.responses", Kind::Bool).default("false").doc(
+        "Whether the registry omits the fields that Confluent's Java clients up to 6.1.1 \
+         refuse, such as `guid` and `ts`.",
+    ),
     row("rest.listener", Kind::Text(Form::HostPortOrOff)).default("off").doc(
         "Where the REST proxy listens. With `--dev` the default is `127.0.0.1:8082`. If that \
          default is taken, it is a warning; any other taken address is an error.",

@@ -112,7 +112,9 @@ impl SchemaIndex for SharedIndex {
         };
         let is_found = match subjects {
             Subjects::Exactly(subject) => index.contains(subject, id),
-            Subjects::RecordNames(_) => index.subjects(id).any(|one| subjects.contains(one)),
+            Subjects::RecordNames(prefix) => {
+                index.contains_by_name(prefix, id, |one| subjects.contains(one))
+            }
         };
         if is_found { SchemaLookup::Found } else { SchemaLookup::Missing }
     }

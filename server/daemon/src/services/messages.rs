@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use corelog_config::services::RegistrySettings;
 use corelog_security::properties::Properties;
 use corelog_security::tls::Stores;
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,7 @@ pub(super) struct Setup {
     pub(super) failure_delay_ms: u64,
     pub(super) allowed_origins: Vec<String>,
     pub(super) registry_group: String,
+    pub(super) registry: RegistrySettings,
     pub(super) replication_factor: i16,
     pub(super) advertised_url: Option<String>,
     pub(super) console: ConsoleSetup,

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use corelog_config::broker::Config;
 use corelog_config::loggers::Logger;
-use corelog_config::services::{CONSOLE, ConsoleSettings, REGISTRY, ServiceSettings};
+use corelog_config::services::{
+    CONSOLE, ConsoleSettings, REGISTRY, RegistrySettings, ServiceSettings,
+};
 use corelog_core::metadata::image::Address;
 use corelog_security::endpoint::{EndpointSettings, NodeSecurity};
 use corelog_security::sasl::Mechanism;
@@ -75,6 +77,7 @@ impl SetupSource {
             listeners: self.ports.iter().map(|port| self.listener(port, &settings)).collect(),
             allowed_origins: settings.allowed_origins,
             registry_group: settings.registry_group,
+            registry: RegistrySettings::of(config.settings()),
             replication_factor: of_offsets.unwrap_or(1),
             advertised_url: settings.advertised_url,
             console: self.console(),

@@ -1,16 +1,15 @@
 //! The state behind its lock, and a bounded cache of parsed schemas. No lock is held while a
 //! schema is parsed.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use corelog_schema::limits::REFERENCES;
+use corelog_schema::references::{Dependencies, Link, Target};
 use corelog_schema::{Schema, SchemaError};
 use md5::{Digest, Md5};
 
 use crate::definition::{Definition, Guid};
 use crate::error::{self, Code, Result};
-use crate::limits::REFERENCE_DEPTH;
 use crate::state::{Entry, State};
 use crate::subject;
 
@@ -102,8 +101,7 @@ impl Cache {
 #[derive(Debug)]
 pub(crate) struct Closure {
     pub(crate) definition: Arc<Definition>,
-    /// By the name of the reference, dependencies first.
-    dependencies: Vec<(String, Arc<Definition>)>,
+    pub(crate) dependencies: Dependencies<Definition>,
 }
 
 impl Closure {
@@ -113,9 +111,20 @@ impl Closure {
         definition: Arc<Definition>,
         with_deleted: bool,
     ) -> Result<Closure> {
-        let mut walk = Walk { state, with_deleted, names: HashSet::new(), found: Vec::new() };
-        walk.visit(subject, &definition, 0)?;
-        Ok(Closure { definition, dependencies: walk.found })
+        let find = |Link { name, version, subject }: &Link| {
+            let number = Some(*version).filter(|number| *number != -1);
+            let Some(entry) = state.version(subject, number, with_deleted) else {
+                return Code::InvalidSchema.refuse(format!(
+                    "Invalid schema: the reference '{name}' names version {version} of the \
+                     subject '{subject}', which does not exist. Register that schema first."
+                ));
+            };
+            let schema = entry.version.definition;
+            Ok(Target { links: links(subject, &schema), schema })
+        };
+        let exceeded = |why| Code::TooLarge.error(format!("The schema has {why}."));
+        let dependencies = Dependencies::resolve(&links(subject, &definition), find, exceeded)?;
+        Ok(Closure { definition, dependencies })
     }
 
     fn key(&self) -> Guid {
@@ -123,7 +132,7 @@ impl Closure {
         // A GUID hashes its parts without separators; the lengths tell the parts apart.
         md5.update(self.definition.guid);
         md5.update(self.definition.text.len().to_be_bytes());
-        for (name, definition) in &self.dependencies {
+        for (name, definition) in self.dependencies.all() {
             md5.update(definition.guid);
             md5.update(definition.text.len().to_be_bytes());
             md5.update(name);
@@ -132,53 +141,20 @@ impl Closure {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        let texts = self.dependencies.iter().map(|(_, definition)| definition.text.len());
-        self.definition.text.len() + texts.sum::<usize>()
+        self.definition.text.len() + self.dependencies.bytes()
     }
 
     /// Parses without the cache.
     pub(crate) fn parse(&self) -> std::result::Result<Arc<dyn Schema>, SchemaError> {
-        let references = self
-            .dependencies
-            .iter()
-            .map(|(name, definition)| corelog_schema::Reference { name, text: &definition.text });
-        let Definition { format, text, .. } = &*self.definition;
-        corelog_schema::parse(*format, text, &Vec::from_iter(references))
+        self.dependencies.parse(self.definition.format, &self.definition.text)
     }
 }
 
-struct Walk<'a> {
-    state: &'a State,
-    with_deleted: bool,
-    /// The first reference with a name wins, which also ends a cycle.
-    names: HashSet<String>,
-    found: Vec<(String, Arc<Definition>)>,
-}
-
-impl Walk<'_> {
-    fn visit(&mut self, parent: &str, definition: &Definition, depth: usize) -> Result<()> {
-        for reference in &definition.references {
-            let target = subject::within(subject::context(parent), &reference.subject);
-            let number = Some(reference.version).filter(|number| *number != -1);
-            let Some(entry) = self.state.version(&target, number, self.with_deleted) else {
-                return Code::InvalidSchema.refuse(format!(
-                    "Invalid schema: the reference '{}' names version {} of the subject \
-                     '{target}', which does not exist. Register that schema first.",
-                    reference.name, reference.version
-                ));
-            };
-            if !self.names.insert(reference.name.clone()) {
-                continue;
-            }
-            if depth >= REFERENCE_DEPTH || self.names.len() > REFERENCES {
-                return Code::TooLarge.refuse(format!(
-                    "The schema has more than {REFERENCES} direct and indirect references, or a \
-                     chain of more than {REFERENCE_DEPTH}."
-                ));
-            }
-            self.visit(&entry.subject, &entry.version.definition, depth + 1)?;
-            self.found.push((reference.name.clone(), entry.version.definition));
-        }
-        Ok(())
-    }
+fn links(parent: &str, definition: &Definition) -> Vec<Link> {
+    let links = definition.references.iter().map(|reference| Link {
+        name: reference.name.clone(),
+        version: reference.version,
+        subject: subject::within(subject::context(parent), &reference.subject),
+    });
+    links.collect()
 }

@@ -8,11 +8,32 @@ use crate::contract::{Contract, Metadata, RuleSet};
 use crate::error::{Code, Result};
 use crate::subject;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+/// What applies wherever no config in the topic says otherwise.
+#[derive(Clone, Copy, Debug)]
+pub struct Defaults {
+    pub(crate) level: Level,
+    pub(crate) validates_fields: bool,
+    pub(crate) validates_new_schemas: bool,
+}
+
+impl Defaults {
+    /// `None` for an unknown level.
+    #[must_use]
+    pub fn new(level: &str, validates_fields: bool, validates_new_schemas: bool) -> Option<Self> {
+        Some(Defaults { level: named(level)?, validates_fields, validates_new_schemas })
+    }
+}
+
+impl Default for Defaults {
+    fn default() -> Defaults {
+        Defaults { level: Level::Backward, validates_fields: false, validates_new_schemas: true }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub(crate) enum Level {
     None,
-    #[default]
     Backward,
     BackwardTransitive,
     Forward,
@@ -112,12 +133,18 @@ pub(crate) struct Config {
 
 impl Config {
     pub(crate) fn level(&self) -> Level {
-        self.compatibility_level.unwrap_or_default()
+        self.compatibility_level.expect("a served config has a level")
     }
 
     /// The config as a client sees it.
-    pub(crate) fn served(&self) -> Config {
-        Config { compatibility_level: Some(self.level()), unknown: Map::new(), ..self.clone() }
+    pub(crate) fn served(&self, defaults: Defaults) -> Config {
+        let compatibility_level = self.compatibility_level.or(Some(defaults.level));
+        Config { compatibility_level, unknown: Map::new(), ..self.clone() }
+    }
+
+    /// Only the alias.
+    pub(crate) fn hollow(self) -> Config {
+        Config { alias: self.alias, ..Config::default() }
     }
 
     /// Takes the settings that a subject with its own config still has from the registry's.

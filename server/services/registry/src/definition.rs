@@ -1,16 +1,21 @@
 //! What a schema id stands for: a text with its references, metadata and rules.
 
 use corelog_schema::Format;
+use corelog_schema::skim::record_names;
 use md5::{Digest, Md5};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::contract::Contract;
+use crate::limits::SUBJECT_BYTES;
+
+/// The record name of a schema whose own text does not tell its name.
+pub(crate) const UNKNOWN_NAME: &str = "\0";
 
 /// The MD5 of a definition, as Confluent computes it.
 pub(crate) type Guid = [u8; 16];
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize, Serialize)]
 pub(crate) struct Reference {
     pub(crate) name: String,
     /// Without a context, the subject lies in the context of the referring schema.
@@ -55,10 +60,20 @@ impl Definition {
         }
     }
 
-    /// A definition that has nothing but its GUID.
-    pub(crate) fn hollow(guid: Guid) -> Definition {
-        let (format, text, references) = Default::default();
-        Definition { format, text, references, contract: None, guid, foreign: None }
+    /// Only the GUID, and in place of the text the record name: the one that `subject` ends with,
+    /// or else the first. The name is empty if there is none.
+    pub(crate) fn hollow(&self, subject: &str) -> Definition {
+        let mut best = String::new();
+        let is_known = record_names(self.format, &self.text, &mut |name| {
+            let is_end = subject
+                .strip_suffix(name)
+                .is_some_and(|rest| rest.is_empty() || rest.ends_with('-'));
+            if is_end || (best.is_empty() && name.len() <= SUBJECT_BYTES) {
+                name.clone_into(&mut best);
+            }
+        });
+        let text = if is_known { best.into() } else { UNKNOWN_NAME.into() };
+        Definition { text, references: Box::default(), contract: None, foreign: None, ..*self }
     }
 
     pub(crate) fn contract(&self) -> &Contract {
@@ -76,6 +91,12 @@ impl Definition {
             && self.text == other.text
             && self.references == other.references
             && self.contract == other.contract
+    }
+}
+
+impl AsRef<str> for Definition {
+    fn as_ref(&self) -> &str {
+        &self.text
     }
 }
 

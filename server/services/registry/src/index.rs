@@ -2,7 +2,8 @@
 
 pub use corelog_schema::framing::SchemaId;
 
-use crate::state::State;
+use crate::definition::UNKNOWN_NAME;
+use crate::state::{Entry, State};
 use crate::subject::{self, DEFAULT_CONTEXT};
 
 /// The registry's state without the schemas' texts. Soft-deleted versions count.
@@ -40,13 +41,28 @@ impl Index {
         }
     }
 
-    /// The subject of each version with this schema in the default context.
-    pub fn subjects(&self, id: SchemaId) -> impl Iterator<Item = &str> {
+    /// Whether the schema is in the subject that `prefix` and its record name make. If only a
+    /// parser could tell the name, `may_fit` judges the schema's subjects.
+    pub fn contains_by_name(
+        &self,
+        prefix: &str,
+        id: SchemaId,
+        may_fit: impl Fn(&str) -> bool,
+    ) -> bool {
+        self.uses(id).any(|entry| match &*entry.version.definition.text {
+            "" => false,
+            UNKNOWN_NAME => may_fit(&entry.subject),
+            name => self.contains(&subject::join(DEFAULT_CONTEXT, &[prefix, name].concat()), id),
+        })
+    }
+
+    /// The versions with this schema in the default context.
+    fn uses(&self, id: SchemaId) -> impl Iterator<Item = Entry> {
         let (id, guid) = match id {
             SchemaId::Id(id) => (Some(id), None),
             SchemaId::Guid(guid) => (None, Some(guid)),
         };
         let of_guid = guid.into_iter().flat_map(|guid| self.0.ids(DEFAULT_CONTEXT, guid));
-        id.into_iter().chain(of_guid).flat_map(|id| self.0.subjects_of(DEFAULT_CONTEXT, id))
+        id.into_iter().chain(of_guid).flat_map(|id| self.0.uses(DEFAULT_CONTEXT, id))
     }
 }

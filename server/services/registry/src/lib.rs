@@ -27,6 +27,7 @@ mod subject;
 #[cfg(test)]
 mod tests;
 
+pub use config::Defaults;
 pub use http::router;
 pub use registry::{Registered, Registry};
 pub use store::Settings;

@@ -14,17 +14,14 @@ pub(crate) const CONTEXT_BYTES: usize = 255;
 /// Contexts that have ever held a schema. One record has the highest id of each.
 pub(crate) const CONTEXTS: usize = 10_000;
 
-/// Links of a chain of references.
-pub(crate) const REFERENCE_DEPTH: usize = 100;
-
 /// Entries of `GET /schemas` and `referencedby` without a `limit`, as in Confluent's registry.
 pub(crate) const SCHEMAS_PAGE: usize = 1000;
 
 /// Bytes of schemas in one response.
 pub(crate) const LISTED_BYTES: usize = 16 << 20;
 
-/// How long a transitive check may go on to further versions.
-pub(crate) const CHECK_TIME: Duration = Duration::from_secs(5);
+/// Bytes of the pairs of schemas that one transitive check compares.
+pub(crate) const CHECKED_BYTES: usize = 256 << 20;
 
 /// How long a change waits for its turn, and then how long the change is retried.
 pub(crate) const WRITE_TIME: Duration = Duration::from_secs(15);

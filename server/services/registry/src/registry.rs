@@ -58,6 +58,7 @@ impl Registry {
     /// Nothing is read before the first use. `node` acts as the node itself.
     pub fn new(node: Client, rights: Arc<dyn Rights>, settings: Settings) -> Arc<Registry> {
         let catalog = Arc::<Catalog>::default();
+        catalog.write().defaults = settings.defaults;
         let follower = Follower::new(&node, Arc::clone(&catalog));
         let writer =
             Writer::new(&node, Arc::clone(&catalog), Arc::clone(&follower), settings.clone());
@@ -296,6 +297,14 @@ impl Registry {
         for (is_needed, scope) in [(draft.id.is_some(), ""), (draft.force, subject.as_str())] {
             if is_needed {
                 self.access(caller).require(Operation::AlterConfigs, scope).await?;
+            }
+        }
+        // A long check must not hold up other changes. The draft remembers what has passed.
+        if self.catalog.read().effective_config(&subject).level().is_transitive() {
+            let (name, draft) = (Arc::clone(&name), Arc::clone(&draft));
+            match self.compute(move |all| register::register(all, &name, &draft).map(drop)).await {
+                Err(error) if error.status.is_server_error() => return Err(error),
+                Ok(()) | Err(_) => {}
             }
         }
         let audit = move |entry: Option<&Entry>| match entry {

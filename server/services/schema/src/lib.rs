@@ -6,8 +6,10 @@ pub mod framing;
 pub mod json;
 pub mod limits;
 pub mod outline;
+pub mod references;
 pub mod sample;
 mod schema;
+pub mod skim;
 
 mod avro;
 

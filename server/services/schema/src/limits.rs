@@ -8,6 +8,9 @@ pub const SCHEMA_BYTES: usize = 1 << 20;
 /// Schemas that one schema refers to, directly or not.
 pub const REFERENCES: usize = 1000;
 
+/// Links of a chain of references.
+pub const REFERENCE_DEPTH: usize = 100;
+
 /// Bytes of a schema together with those schemas.
 pub const CLOSURE_BYTES: usize = 8 << 20;
 

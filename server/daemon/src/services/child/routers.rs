@@ -8,7 +8,7 @@ use corelog_client::nonblocking::{Connector, Identity, Pool};
 use corelog_config::services::{CONSOLE, REGISTRY, REST};
 use corelog_console::{Commands, Dialers, Host};
 use corelog_metrics::version::{VERSION, commit};
-use corelog_registry::Registry;
+use corelog_registry::{Defaults, Registry};
 
 use super::link::Link;
 use super::process::DataLimit;
@@ -39,8 +39,13 @@ impl Routers<'_> {
         console: ConsoleParts,
     ) -> Routers<'_> {
         let pool = Pool::new(connector);
+        let own = &setup.registry;
+        let defaults = Defaults::new(&own.level, own.validates_fields, own.validates_new_schemas);
         let settings = corelog_registry::Settings {
             group: setup.registry_group.clone(),
+            defaults: defaults.expect("the broker has checked the level"),
+            is_mode_mutable: own.is_mode_mutable,
+            has_legacy_responses: own.has_legacy_responses,
             replication_factor: setup.replication_factor,
             min_insync_replicas: None,
             version: VERSION,

@@ -1,21 +1,39 @@
 //! Checks a schema against the versions that its subject's level names.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::time::Instant;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
+use corelog_http_listener::LogGate;
 use corelog_schema::{Incompatibility, Schema};
 
 use super::draft::{Draft, Parsed};
 use crate::catalog::Catalog;
 use crate::config::{self, Config, Level};
 use crate::contract::Contract;
+use crate::definition::Guid;
 use crate::error::{self, Code, Result};
-use crate::limits::CHECK_TIME;
+use crate::limits::CHECKED_BYTES;
 use crate::state::{Entry, Version};
 
 /// Characters of the old schema in a refusal.
 const QUOTED_CHARS: usize = 10_240;
+
+/// After this time a check lets other jobs run.
+const SLICE: Duration = Duration::from_millis(250);
+
+/// The pairs of a new and an old schema in which a request has found no fault at a level, each
+/// with its [`Verdict::unchecked`].
+pub(crate) type Passed = Mutex<HashMap<(Guid, Guid, Level), Option<String>>>;
+
+/// Messages in the form of Confluent's.
+#[derive(Debug, Default)]
+pub(crate) struct Verdict {
+    /// Empty if the schema is accepted.
+    pub(crate) faults: Vec<String>,
+    /// Why a version could not be compared.
+    pub(crate) unchecked: Option<String>,
+}
 
 /// `POST /compatibility/...`: why the draft would be refused, against `only` one version or as
 /// the level demands.
@@ -24,24 +42,25 @@ pub(crate) fn test(
     subject: &str,
     draft: &Draft,
     only: Option<&Version>,
-) -> Result<Vec<String>> {
+) -> Result<Verdict> {
     let config = catalog.read().effective_config(subject);
     let parsed = draft.parse_new(catalog, subject, &config)?;
     let latest = catalog.read().version(subject, None, false);
     let inherited = latest.as_ref().map_or(Contract::NONE, |at| at.version.definition.contract());
     let parsed = parsed.with_contract(draft.merged_contract(&config, inherited));
-    check(catalog, subject, &config, &parsed, only)
+    check(catalog, subject, &config, &parsed, only, &draft.passed)
 }
 
-/// The messages of a refusal, in the form of Confluent's. Empty if the schema is compatible.
+/// Fails with [`Code::Again`] after one slice of the versions.
 pub(super) fn check(
     catalog: &Catalog,
     subject: &str,
     config: &Config,
     parsed: &Parsed,
     only: Option<&Version>,
-) -> Result<Vec<String>> {
-    let (level, started) = (config.level(), Instant::now());
+    passed: &Passed,
+) -> Result<Verdict> {
+    let level = config.level();
     let group = config.compatibility_group.as_deref();
     let is_in_group = |version: &&Version| {
         let (old, new) = (version.definition.contract(), parsed.definition.contract());
@@ -55,54 +74,93 @@ pub(super) fn check(
         let earlier = Vec::from_iter(versions().filter(is_in_group).take(count).cloned());
         (versions().next().cloned(), earlier)
     };
-    let validates_fields = config.validate_fields == Some(true);
-    let mut messages = Vec::new();
+    let mut verdict = check_versions(catalog, subject, level, parsed, earlier, passed)?;
+    let validates_fields =
+        config.validate_fields.unwrap_or(catalog.read().defaults.validates_fields);
     if validates_fields {
-        messages = check_reserved(parsed, latest.as_ref());
+        verdict.faults.splice(..0, check_reserved(parsed, latest.as_ref()));
     }
-    let subject = Arc::<str>::from(subject);
-    for (checked, version) in earlier.into_iter().enumerate() {
-        if started.elapsed() > CHECK_TIME {
-            return Code::TooLarge.refuse(format!(
-                "The check against {checked} versions of '{subject}' reached the limit of \
-                 {CHECK_TIME:?}. Delete old versions, or use a level that is not transitive."
-            ));
-        }
-        let entry = Entry { subject: Arc::clone(&subject), version };
-        let faults = check_pair(catalog, level, &*parsed.schema, &entry)?;
-        if !faults.is_empty() {
-            messages.extend(faults);
-            messages.push(format!("{{oldSchemaVersion: {}}}", entry.version.number));
-            let old = &entry.version.definition.text;
-            messages.push(format!("{{oldSchema: '{old:.QUOTED_CHARS$}'}}"));
-            break;
-        }
-    }
-    if !messages.is_empty() {
+    if !verdict.faults.is_empty() {
         let level = config::name(level);
-        messages
-            .push(format!("{{validateFields: '{validates_fields}', compatibility: '{level}'}}"));
+        let settings =
+            format!("{{validateFields: '{validates_fields}', compatibility: '{level}'}}");
+        verdict.faults.push(settings);
     }
-    Ok(messages)
+    Ok(verdict)
 }
 
-fn check_pair(
+fn check_versions(
     catalog: &Catalog,
+    subject: &str,
     level: Level,
-    new: &dyn Schema,
-    entry: &Entry,
-) -> Result<Vec<String>> {
-    let format = entry.version.definition.format;
-    if format != new.format() {
-        let (old, new) = (format.name(), new.format().name());
-        let why = format!("The new schema has the type {new}, and the old schema has {old}");
-        return Ok(vec![message("SCHEMA_TYPE_CHANGED", &why, "schemaType")]);
+    parsed: &Parsed,
+    versions: Vec<Version>,
+    passed: &Passed,
+) -> Result<Verdict> {
+    let mut passed = passed.lock().expect("a panic ends the process");
+    let (subject, mut unchecked) = (Arc::<str>::from(subject), None);
+    let (mut started, mut bytes) = (None::<Instant>, 0);
+    for (checked, version) in versions.into_iter().enumerate() {
+        bytes += parsed.definition.text.len() + version.definition.text.len();
+        if bytes > CHECKED_BYTES {
+            return Code::TooLarge.refuse(format!(
+                "The check against {checked} versions of '{subject}' reached the limit of \
+                 {CHECKED_BYTES} compared bytes. Delete old versions, or use a level that is not \
+                 transitive."
+            ));
+        }
+        let pair = (parsed.definition.guid, version.definition.guid, level);
+        // A GUID leaves out the format.
+        if version.definition.format != parsed.definition.format || !passed.contains_key(&pair) {
+            if started.is_some_and(|at| at.elapsed() > SLICE) {
+                return Code::Again.refuse("The subject's versions are still being compared.");
+            }
+            started.get_or_insert_with(Instant::now);
+            let entry = Entry { subject: Arc::clone(&subject), version };
+            let mut verdict = check_pair(catalog, level, parsed, &entry)?;
+            if !verdict.faults.is_empty() {
+                let old = &entry.version.definition.text;
+                verdict.faults.push(format!("{{oldSchemaVersion: {}}}", entry.version.number));
+                verdict.faults.push(format!("{{oldSchema: '{old:.QUOTED_CHARS$}'}}"));
+                return Ok(verdict);
+            }
+            passed.insert(pair, verdict.unchecked);
+        }
+        unchecked = unchecked.or_else(|| passed[&pair].clone());
     }
-    let old = catalog.stored(entry)?;
+    Ok(Verdict { faults: Vec::new(), unchecked })
+}
+
+fn check_pair(catalog: &Catalog, level: Level, new: &Parsed, entry: &Entry) -> Result<Verdict> {
+    static LOG: LogGate = LogGate::new();
+    let format = entry.version.definition.format;
+    if format != new.definition.format {
+        let (old, new) = (format.name(), new.definition.format.name());
+        let why = format!("The new schema has the type {new}, and the old schema has {old}");
+        let faults = vec![message("SCHEMA_TYPE_CHANGED", &why, "schemaType")];
+        return Ok(Verdict { faults, unchecked: None });
+    }
+    match (&catalog.stored(entry), &new.schema) {
+        (Ok(old), Ok(new)) => {
+            Ok(Verdict { faults: compare(level, &**old, &**new)?, unchecked: None })
+        }
+        // Another registry has accepted that text, and its producers must be able to go on.
+        (Err(error), _) | (_, Err(error)) => {
+            let (subject, number) = (&*entry.subject, entry.version.number);
+            let why = format!("Version {number} was not compared. {:.500}", error.message);
+            if LOG.opens() {
+                tracing::warn!(?subject, ?why, "the schema registry cannot check compatibility");
+            }
+            Ok(Verdict { faults: Vec::new(), unchecked: Some(message("NOT_CHECKED", &why, "")) })
+        }
+    }
+}
+
+fn compare(level: Level, old: &dyn Schema, new: &dyn Schema) -> Result<Vec<String>> {
     let mut messages = Vec::new();
     for (is_demanded, reader, writer, sides) in [
-        (level.is_forward(), &*old, new, ("old", "new")),
-        (level.is_backward(), new, &*old, ("new", "old")),
+        (level.is_forward(), old, new, ("old", "new")),
+        (level.is_backward(), new, old, ("new", "old")),
     ] {
         if is_demanded {
             let faults = reader.check_reads(writer);
@@ -139,7 +197,7 @@ fn check_reserved(parsed: &Parsed, latest: Option<&Version>) -> Vec<String> {
         let why = format!("The old schema reserves '{name}', and the new schema does not");
         message("RESERVED_FIELD_REMOVED", &why, name)
     });
-    let fields = parsed.schema.columns().unwrap_or_default();
+    let fields = parsed.schema.as_ref().ok().and_then(|it| it.columns().ok()).unwrap_or_default();
     let taken = fields.iter().filter(|field| now.contains(field.name.as_str())).map(|field| {
         let why = format!("The new schema has the field '{}', which is reserved", field.name);
         message("FIELD_CONFLICTS_WITH_RESERVED_FIELD", &why, &field.name)

@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
-use corelog_schema::json::Json;
-use corelog_schema::{Format, Schema};
+use corelog_http_listener::ApiError;
+use corelog_schema::limits::SCHEMA_BYTES;
+use corelog_schema::skim::without_layout;
+use corelog_schema::{Format, Schema, SchemaError};
 
+use super::compatibility::Passed;
 use crate::catalog::{Catalog, Closure};
 use crate::config::Config;
 use crate::contract::Contract;
@@ -27,12 +30,16 @@ pub(crate) struct Draft {
     pub(crate) normalize: bool,
     /// Skips the compatibility check.
     pub(crate) force: bool,
+    /// How far the request's compatibility check has come.
+    pub(crate) passed: Arc<Passed>,
 }
 
-/// A draft that is valid in its subject's context.
+/// A draft in its subject's context.
 #[derive(Clone, Debug)]
 pub(crate) struct Parsed {
-    pub(crate) schema: Arc<dyn Schema>,
+    /// Another registry may have stored a text that our parsers refuse.
+    pub(crate) schema: Result<Arc<dyn Schema>>,
+    pub(crate) is_normalized: bool,
     /// What would be stored.
     pub(crate) definition: Arc<Definition>,
     /// The text that Karapace would have stored, if the text is JSON.
@@ -51,27 +58,64 @@ impl Draft {
         subject: &str,
         config: &Config,
     ) -> Result<Parsed> {
-        self.parse(catalog, subject, self.normalize || config.normalize == Some(true), false)
+        self.parse(catalog, subject, self.normalize || config.normalize == Some(true))
     }
 
-    /// Parses by the strict rules for a new schema, unless the config turns them off.
+    /// Parses by the strict rules for a new schema, unless the config turns them off. A schema may
+    /// keep the fault of its subject's latest version.
     pub(crate) fn parse_new(
         &self,
         catalog: &Catalog,
         subject: &str,
         config: &Config,
     ) -> Result<Parsed> {
-        let normalize = self.normalize || config.normalize == Some(true);
-        self.parse(catalog, subject, normalize, config.validate_new_schemas != Some(false))
+        let default = catalog.read().defaults.validates_new_schemas;
+        let is_strict = config.validate_new_schemas.unwrap_or(default);
+        let parsed = self.parse_known(catalog, subject, config)?;
+        let parsed = self.with_winners_first(catalog, subject, parsed, !is_strict)?;
+        let fault = |schema: &Result<Arc<dyn Schema>>| match schema {
+            Ok(schema) if is_strict => check_strictly(&**schema).err(),
+            schema => schema.as_ref().err().cloned(),
+        };
+        let Some(own) = fault(&parsed.schema) else { return Ok(parsed) };
+        let latest = catalog.read().version(subject, None, false);
+        let inherited =
+            latest.and_then(|latest| fault(&parse(catalog, &catalog.closure(&latest).ok()?)));
+        let may_inherit = match parsed.schema {
+            Ok(_) => config.validate_new_schemas.is_none(),
+            Err(_) => parsed.is_well_formed(),
+        };
+        match inherited {
+            Some(inherited) if may_inherit && is_same_fault(&own, &inherited) => Ok(parsed),
+            _ => Err(own),
+        }
     }
 
-    /// Without `is_strict`, references may be soft-deleted.
+    /// Where references disagree on a version, orders them so that every client takes the same.
+    fn with_winners_first(
+        &self,
+        catalog: &Catalog,
+        subject: &str,
+        parsed: Parsed,
+        with_deleted: bool,
+    ) -> Result<Parsed> {
+        let definition = Arc::clone(&parsed.definition);
+        let closure = Closure::of(&catalog.read(), subject, definition, with_deleted)?;
+        let mut references = parsed.definition.references.to_vec();
+        references.sort_by_cached_key(|one| closure.dependencies.rank(&one.name));
+        if references.iter().all(|one| closure.dependencies.rank(&one.name).is_none()) {
+            return Ok(parsed);
+        }
+        let ordered = self.parse_with(catalog, subject, &references, parsed.is_normalized);
+        Ok(if ordered.schema.is_ok() { ordered } else { parsed })
+    }
+
+    /// References may be soft-deleted.
     pub(crate) fn parse(
         &self,
         catalog: &Catalog,
         subject: &str,
         normalize: bool,
-        is_strict: bool,
     ) -> Result<Parsed> {
         if self.is_empty() {
             return Code::InvalidSchema.refuse("Empty schema: the field 'schema' needs a text.");
@@ -82,21 +126,37 @@ impl Draft {
             let latest = catalog.read().version(&target, None, false);
             reference.version = latest.map_or(-1, |latest| latest.version.number);
         }
-        let given = Definition::new(self.format, &self.text, &references, Contract::default());
-        let closure = Closure::of(&catalog.read(), subject, Arc::new(given), !is_strict)?;
-        let invalid = format!("Invalid schema of type {}", self.format.name());
-        let schema = catalog.parse(&closure).map_err(|error| error::of_schema(&invalid, &error))?;
-        if is_strict {
-            schema.validate_new().map_err(|error| error::of_schema(&invalid, &error))?;
-        }
-        let text = if normalize { schema.normalized() } else { schema.canonical() };
+        let mut parsed = self.parse_with(catalog, subject, &references, normalize);
         if normalize {
             references.sort_by(|a, b| (&a.subject, a.version).cmp(&(&b.subject, b.version)));
             references.dedup();
+            parsed.definition = self.definition(&parsed.definition.text, &references);
         }
-        let definition = Definition::new(self.format, &text, &references, self.contract.clone());
-        let sorted = sorted(self.format, &self.text).map(Arc::from);
-        Ok(Parsed { schema, definition: Arc::new(definition), sorted })
+        Ok(parsed)
+    }
+
+    fn parse_with(
+        &self,
+        catalog: &Catalog,
+        subject: &str,
+        references: &[Reference],
+        is_normalized: bool,
+    ) -> Parsed {
+        let given = Definition::new(self.format, &self.text, references, Contract::default());
+        let closure = Closure::of(&catalog.read(), subject, Arc::new(given), true);
+        let schema = closure.and_then(|closure| parse(catalog, &closure));
+        let text = match &schema {
+            Ok(schema) if is_normalized => schema.normalized(),
+            Ok(schema) => schema.canonical(),
+            Err(_) => self.text.clone(),
+        };
+        let sorted = schema.as_ref().ok().and_then(|_| sorted(self.format, &self.text));
+        let (definition, sorted) = (self.definition(&text, references), sorted.map(Arc::from));
+        Parsed { schema, is_normalized, definition, sorted }
+    }
+
+    fn definition(&self, text: &str, references: &[Reference]) -> Arc<Definition> {
+        Arc::new(Definition::new(self.format, text, references, self.contract.clone()))
     }
 
     /// The draft's metadata and rules, or else those of the latest version, between the config's
@@ -110,7 +170,36 @@ impl Draft {
     }
 }
 
+fn parse(catalog: &Catalog, closure: &Closure) -> Result<Arc<dyn Schema>> {
+    catalog.parse(closure).map_err(|error| invalid(closure.definition.format, &error))
+}
+
+fn invalid(format: Format, error: &SchemaError) -> ApiError {
+    error::of_schema(&format!("Invalid schema of type {}", format.name()), error)
+}
+
+fn check_strictly(schema: &dyn Schema) -> Result<()> {
+    schema.validate_new().map_err(|error| {
+        let mut error = invalid(schema.format(), &error);
+        error.message += ". If a connector generates the schema, set validateNewSchemas to false \
+                          in the config of the subject or the registry.";
+        error
+    })
+}
+
+/// Lines and columns may have moved.
+fn is_same_fault(one: &ApiError, other: &ApiError) -> bool {
+    let words = |error: &ApiError| error.message.replace(|c: char| c.is_ascii_digit(), "");
+    words(one) == words(other)
+}
+
 impl Parsed {
+    /// Whether the text is at least JSON, or Protobuf's blocks.
+    pub(super) fn is_well_formed(&self) -> bool {
+        let Definition { format, text, .. } = &*self.definition;
+        text.len() <= SCHEMA_BYTES && without_layout(*format, text).is_some()
+    }
+
     pub(crate) fn with_contract(&self, contract: Contract) -> Parsed {
         let Definition { format, text, references, .. } = &*self.definition;
         let definition = Arc::new(Definition::new(*format, text, references, contract));
@@ -120,10 +209,5 @@ impl Parsed {
 
 /// A JSON text with sorted keys and without white space.
 pub(super) fn sorted(format: Format, text: &str) -> Option<String> {
-    if format == Format::Protobuf {
-        return None;
-    }
-    let mut json = Json::parse(text).ok()?;
-    json.sort_keys();
-    Some(json.to_string())
+    (format != Format::Protobuf).then(|| without_layout(format, text)).flatten()
 }

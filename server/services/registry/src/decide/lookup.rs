@@ -3,13 +3,17 @@
 //! The GUID of the canonical text finds what Corelog and Confluent's registry have stored. Other
 //! spellings are found by fingerprints, for which each version of the subject is parsed once.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, LazyLock};
 
 use corelog_schema::Format;
+use corelog_schema::limits::SCHEMA_BYTES;
+use corelog_schema::skim::without_layout;
 
 use super::draft::{self, Draft, Parsed};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, Closure};
 use crate::contract::{Contract, VERSION_PROPERTY};
 use crate::definition::{Definition, Reference};
 use crate::error::{Code, Result};
@@ -39,13 +43,15 @@ pub(crate) fn look_up(
     if let Some(entry) = find(catalog, subject, &parsed, admits)? {
         return Ok(Some(entry));
     }
-    let Some(latest) = catalog.read().version(subject, None, false) else { return Ok(None) };
-    let merged =
-        draft.merged_contract(&config, &latest.version.definition.contract().unversioned());
-    match merged == draft.contract {
-        true => Ok(None),
-        false => find(catalog, subject, &parsed.with_contract(merged), admits),
+    let latest = catalog.read().version(subject, None, false);
+    let inherited = latest.map(|latest| latest.version.definition.contract().unversioned());
+    let merged = inherited.map(|inherited| draft.merged_contract(&config, &inherited));
+    if let Some(merged) = merged.filter(|merged| *merged != draft.contract)
+        && let Some(entry) = find(catalog, subject, &parsed.with_contract(merged), admits)?
+    {
+        return Ok(Some(entry));
     }
+    parsed.schema.map(|_| None)
 }
 
 /// A version of any subject in the subject's context for each id that has this very schema.
@@ -81,10 +87,9 @@ pub(super) fn find(
         }
     }
     let wanted = parsed.definition.contract().property(VERSION_PROPERTY);
-    for (number, offset) in candidates(catalog, subject, parsed)? {
-        let entry = catalog.read().version(subject, Some(number), true);
-        let entry = entry.filter(|entry| entry.version.offset == offset && admits(&entry.version));
-        let Some(entry) = entry else { continue };
+    let candidates = candidates(catalog, subject, parsed)?.into_iter();
+    for entry in candidates.filter(|entry| admits(&entry.version)) {
+        let number = entry.version.number;
         let stated = entry.version.definition.contract().property(VERSION_PROPERTY);
         if wanted.is_some_and(|wanted| wanted != stated.unwrap_or(&number.to_string())) {
             continue;
@@ -97,24 +102,42 @@ pub(super) fn find(
     Ok(deleted)
 }
 
-/// The numbers and offsets of the versions with one of the schema's fingerprints, newest first.
-fn candidates(catalog: &Catalog, subject: &str, parsed: &Parsed) -> Result<Vec<(i32, i64)>> {
+/// The versions with one of the schema's fingerprints: the closest spelling first, then the newest.
+fn candidates(catalog: &Catalog, subject: &str, parsed: &Parsed) -> Result<Vec<Entry>> {
     let table = match catalog.read().subject(subject) {
         Some(known) => Arc::clone(known.fingerprints.get_or_init(Arc::default)),
         None => return Ok(Vec::new()),
     };
     let Definition { format, text, references, .. } = &*parsed.definition;
     let contract = parsed.definition.contract().unversioned();
-    let wanted = [(Spelling::Exact, &**text), (Spelling::Any, &parsed.schema.identity())]
-        .map(|(spelling, text)| fingerprint(spelling, *format, text, references, &contract));
+    let print = |spelling, text: &str| fingerprint(spelling, *format, text, references, &contract);
+    // Each with whether only normalizing makes the texts equal.
+    let mut wanted = vec![(false, print(Spelling::Exact, text))];
+    match &parsed.schema {
+        Ok(schema) => {
+            wanted.push((false, print(Spelling::Any, &schema.identity())));
+            // Protobuf's identity covers that, and keeps the indexes of messages apart.
+            if *format != Format::Protobuf {
+                let stored = if parsed.is_normalized { Spelling::Normal } else { Spelling::Exact };
+                wanted.push((true, print(stored, &schema.normalized())));
+            }
+        }
+        Err(_) => wanted.push((false, print(Spelling::Unparsed, &unparsed(*format, text)))),
+    }
     let mut table = table.lock().expect("a panic ends the process");
     extend(catalog, subject, &mut table)?;
-    let matches = wanted
-        .iter()
-        .flat_map(|print| table.known.range((*print, 0, 0)..=(*print, i32::MAX, i64::MAX)));
-    let mut found = Vec::from_iter(matches.map(|(_, number, offset)| (*number, *offset)));
-    found.sort_unstable_by(|one, other| other.cmp(one));
-    Ok(found)
+    let mut found = Vec::new();
+    for (is_loose, print) in wanted {
+        for (_, number, offset) in table.known.range((print, 0, 0)..=(print, i32::MAX, i64::MAX)) {
+            let entry = catalog.read().version(subject, Some(*number), true);
+            found.extend(entry.filter(|at| at.version.offset == *offset).map(|at| (is_loose, at)));
+        }
+    }
+    found.sort_by_key(|(is_loose, Entry { version, .. })| {
+        let is_reordered = !references.is_empty() && version.definition.references != *references;
+        (*is_loose, is_reordered, Reverse(version.number))
+    });
+    Ok(found.into_iter().map(|(_, entry)| entry).collect())
 }
 
 /// Adds the versions that the table lacks. Fails with [`Code::Again`] after one slice of them.
@@ -149,27 +172,41 @@ enum Spelling {
     Exact,
     /// The text is the schema's identity, because the producer's spelling was not stored.
     Any,
+    /// The text is the normal form of the stored one.
+    Normal,
+    /// Our parser refuses the stored text, so only its layout may differ.
+    Unparsed,
 }
 
-/// None for a version that does not parse. Counts the parsed `bytes`.
+fn unparsed(format: Format, text: &str) -> String {
+    let bare = (text.len() <= SCHEMA_BYTES).then(|| without_layout(format, text)).flatten();
+    bare.unwrap_or_else(|| text.to_owned())
+}
+
+/// Counts the parsed `bytes`.
 fn fingerprints(catalog: &Catalog, entry: &Entry, bytes: &mut usize) -> Vec<u64> {
-    let Ok(closure) = catalog.closure(entry) else { return Vec::new() };
-    *bytes += closure.bytes();
-    let schema = catalog.cached(&closure).map_or_else(|| closure.parse(), Ok);
-    let Ok(schema) = schema else { return Vec::new() };
-    let Definition { format, text, references, .. } = &*closure.definition;
-    let contract = closure.definition.contract().unversioned();
+    let Definition { format, text, references, .. } = &*entry.version.definition;
+    let closure = catalog.closure(entry).ok();
+    *bytes += closure.as_ref().map_or(text.len(), Closure::bytes);
+    let schema = closure.and_then(|all| catalog.cached(&all).or_else(|| all.parse().ok()));
+    let contract = entry.version.definition.contract().unversioned();
     let print = |spelling, text: &str, references: &[Reference]| {
         fingerprint(spelling, *format, text, references, &contract)
+    };
+    let Some(schema) = schema else {
+        return vec![print(Spelling::Unparsed, &unparsed(*format, text), references)];
     };
     // A Protobuf file comes as text from some clients, and as a descriptor from others.
     let is_foreign = *format == Format::Protobuf
         || schema.canonical() != **text
         || draft::sorted(*format, text).is_some_and(|sorted| sorted == **text);
-    let mut prints = vec![match is_foreign {
-        true => print(Spelling::Any, &schema.identity(), references),
-        false => print(Spelling::Exact, text, references),
-    }];
+    let mut prints = vec![print(Spelling::Exact, text, references)];
+    if is_foreign {
+        prints.push(print(Spelling::Any, &schema.identity(), references));
+    }
+    if *format != Format::Protobuf {
+        prints.push(print(Spelling::Normal, &schema.normalized(), references));
+    }
     // The schema of a generated Avro class has the referenced types inline.
     if *format == Format::Avro
         && !references.is_empty()
@@ -190,5 +227,5 @@ fn fingerprint(
 ) -> u64 {
     // With a secret key nobody can construct a collision.
     static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
-    HASHER.hash_one((spelling, format, text, references, contract))
+    HASHER.hash_one((spelling, format, text, BTreeSet::from_iter(references), contract))
 }

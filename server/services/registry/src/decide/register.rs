@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use corelog_schema::limits::{CLOSURE_BYTES, SCHEMA_BYTES};
 
-use super::draft::{Draft, Parsed};
+use super::draft::Draft;
 use super::{Decision, compatibility, lookup, writable_mode, wrong_mode};
 use crate::catalog::{Catalog, Closure};
 use crate::config::Mode;
@@ -88,11 +88,13 @@ fn add(catalog: &Catalog, subject: &str, draft: &Draft) -> Result<Decision<Entry
     }
     let parsed = parsed.with_contract(contract);
     if !draft.force {
-        let faults = compatibility::check(catalog, subject, &config, &parsed, None)?;
+        let faults =
+            compatibility::check(catalog, subject, &config, &parsed, None, &draft.passed)?.faults;
         if !faults.is_empty() {
+            // Clients match the start of this message.
             return Code::Incompatible.refuse(format!(
-                "The schema being registered is incompatible with an earlier schema of the \
-                 subject '{subject}': [{}]",
+                "Schema being registered is incompatible with an earlier schema for subject \
+                 \"{subject}\", details: [{}]",
                 faults.join(", ")
             ));
         }
@@ -114,7 +116,11 @@ fn add(catalog: &Catalog, subject: &str, draft: &Draft) -> Result<Decision<Entry
 
 /// Keeps the id and the version of another registry. Nothing is checked, merged or normalized.
 fn import(catalog: &Catalog, subject: &str, draft: &Draft, id: i32) -> Result<Decision<Entry>> {
-    let Parsed { mut definition, .. } = draft.parse(catalog, subject, false, false)?;
+    let parsed = draft.parse(catalog, subject, false)?;
+    let mut definition = match &parsed.schema {
+        Err(error) if !parsed.is_well_formed() => return Err(error.clone()),
+        Ok(_) | Err(_) => parsed.definition,
+    };
     let holder = catalog.read().uses(subject::context(subject), id).next();
     if let Some(holder) = holder {
         let stored = &holder.version.definition;

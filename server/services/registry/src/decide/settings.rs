@@ -9,8 +9,8 @@ use crate::subject::{self, GLOBAL};
 
 /// The scope's own config. The registry always has one.
 pub(crate) fn own_config(state: &State, scope: &str) -> Option<Config> {
-    let default = || (scope.is_empty() || scope == GLOBAL).then(|| Config::default().served());
-    state.config(scope).map(Config::served).or_else(default)
+    let default = (scope.is_empty() || scope == GLOBAL).then(Config::default);
+    state.config(scope).or(default.as_ref()).map(|config| config.served(state.defaults))
 }
 
 /// The scope's own mode. The registry always has one.
@@ -26,10 +26,10 @@ pub(crate) fn set_config(
 ) -> Result<Decision<Config>> {
     writable_mode(state, scope)?;
     let mut config = update.apply(state.config(scope).unwrap_or(&Config::default()));
-    let mut response = config.served();
+    let mut response = config.served(state.defaults);
     (response.compatibility, response.compatibility_level) = (config.compatibility_level, None);
     // Karapace needs a level in every record, and to Confluent none means the default.
-    config.compatibility_level = Some(config.level());
+    config.compatibility_level.get_or_insert(state.defaults.level);
     let mut records = Vec::new();
     if state.config(scope) != Some(&config) {
         records.push(Record::Config(scope.to_owned(), Box::new(config)).into_raw());

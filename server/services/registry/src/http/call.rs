@@ -89,8 +89,10 @@ impl Call {
             Ok(number @ 1..) => Ok(Some(number)),
             Ok(-1) => Ok(None),
             _ if text.trim().eq_ignore_ascii_case("latest") => Ok(None),
+            // Clients match the start of this message.
             _ => Code::InvalidVersion.refuse(format!(
-                "The version '{text}' is not valid. Use 'latest' or a number from 1 to {}.",
+                "The specified version '{text}' is not a valid version id. Use 'latest' or a \
+                 number from 1 to {}.",
                 i32::MAX
             )),
         }
@@ -170,6 +172,7 @@ impl Call {
             version,
             normalize: self.flag("normalize")?,
             force: self.flag("force")?,
+            passed: Arc::default(),
         })
     }
 }

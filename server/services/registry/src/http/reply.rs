@@ -1,8 +1,10 @@
 //! The bodies of responses, with their fields in Confluent's order.
 
+use corelog_schema::Format;
 use serde::Serialize;
 
 use super::call::Call;
+use crate::contract::Contract;
 use crate::definition::{Definition, Reference, print_guid};
 use crate::error::{Code, Result};
 use crate::state::Entry;
@@ -51,11 +53,14 @@ pub(super) struct View {
     entry: Entry,
     formatted: Option<String>,
     qualified: Option<Vec<Reference>>,
+    /// Omits what old clients refuse. Metadata and rules stay: a client must not miss them.
+    is_legacy: bool,
 }
 
 impl View {
-    pub(super) const fn plain(entry: Entry) -> View {
-        View { entry, formatted: None, qualified: None }
+    pub(super) fn plain(call: &Call, entry: Entry) -> View {
+        let is_legacy = call.registry.settings.has_legacy_responses;
+        View { entry, formatted: None, qualified: None, is_legacy }
     }
 
     /// Refuses what no view can show. A registration must know before it writes.
@@ -69,13 +74,16 @@ impl View {
         Ok(())
     }
 
-    /// As in Confluent's registry, the format of another schema type gives the stored text.
+    /// As in Confluent's registry, the format of another schema type gives the stored text. So
+    /// does a version that our parser refuses.
     pub(super) async fn of(call: &Call, entry: Entry) -> Result<View> {
         View::check(call)?;
-        let mut view = View::plain(entry);
+        let mut view = View::plain(call, entry);
         if let Some(format) = call.text("format").filter(|format| !format.trim().is_empty()) {
             let (entry, format) = (view.entry.clone(), format.to_ascii_lowercase());
-            let job = call.registry.compute(move |all| Ok(all.stored(&entry)?.formatted(&format)));
+            let job = call.registry.compute(move |all| {
+                Ok(all.stored(&entry).ok().and_then(|schema| schema.formatted(&format)))
+            });
             view.formatted = job.await?;
         }
         let context = subject::context(&view.entry.subject);
@@ -110,6 +118,9 @@ impl View {
     /// For a registration.
     pub(super) fn registered(&self) -> Vec<u8> {
         let (mut object, version) = (self.object(), &self.entry.version);
+        if self.is_legacy && self.definition().contract() == Contract::NONE {
+            return object.field("id", version.id).end();
+        }
         self.kind(object.field("id", version.id).field("version", version.number));
         self.parts(&mut object);
         object.field("schema", self.text()).end()
@@ -118,7 +129,7 @@ impl View {
     /// For `/schemas/ids/{id}`, and without `is_placed` for a GUID.
     pub(super) fn schema(&self, is_placed: bool, highest_id: Option<i32>) -> Vec<u8> {
         let mut object = self.object();
-        if is_placed {
+        if is_placed && !self.is_legacy {
             object.field("subject", &*self.entry.subject);
             object.field("version", self.entry.version.number);
             // Confluent sends no id, but its Python client needs one for `use.schema.id`.
@@ -135,8 +146,10 @@ impl View {
     }
 
     fn kind(&self, object: &mut Object) {
-        object.field("guid", print_guid(self.definition().guid));
-        object.field("schemaType", self.definition().format.name());
+        let Definition { guid, format, .. } = *self.definition();
+        object.optional("guid", (!self.is_legacy).then(|| print_guid(guid)));
+        let is_implied = self.is_legacy && format == Format::Avro;
+        object.optional("schemaType", (!is_implied).then_some(format.name()));
     }
 
     fn parts(&self, object: &mut Object) {
@@ -148,6 +161,7 @@ impl View {
 
     fn history(&self, object: &mut Object) {
         let version = &self.entry.version;
-        object.field("ts", version.timestamp).field("deleted", version.is_deleted);
+        object.optional("ts", (!self.is_legacy).then_some(version.timestamp));
+        object.optional("deleted", Some(version.is_deleted).filter(|is| *is || !self.is_legacy));
     }
 }

@@ -149,7 +149,7 @@ pub(super) async fn list(call: &Call) -> Reply {
         }
         let names = aliases.get(&*entry.subject);
         body.extend((index > 0).then_some(b','));
-        body.extend(View::plain(entry).version().optional("aliases", names).end());
+        body.extend(View::plain(call, entry).version().optional("aliases", names).end());
     }
     body.push(b']');
     Ok(body)

@@ -31,6 +31,15 @@ async fn changeable(call: &Call) -> Result<String> {
     Ok(scope)
 }
 
+async fn mode_changeable(call: &Call) -> Result<String> {
+    let scope = changeable(call).await?;
+    match call.registry.settings.is_mode_mutable {
+        true => Ok(scope),
+        false => Code::NotPermitted
+            .refuse("Mode changes are not allowed: this node has mode.mutability=false."),
+    }
+}
+
 fn unset(code: Code, what: &str, scope: &str) -> ApiError {
     code.error(format!(
         "No {what} is configured for {}. Add defaultToGlobal=true for the {what} that applies.",
@@ -77,7 +86,7 @@ pub(super) async fn mode(call: &Call) -> Reply {
 
 /// A null deletes the mode, and ignores `force`: existing clients may send any value with it.
 pub(super) async fn set_mode(call: &Call) -> Reply {
-    let scope = changeable(call).await?;
+    let scope = mode_changeable(call).await?;
     subject::check_scope(&scope)?;
     let mode = match call.json::<Value>()?.get("mode") {
         Some(Value::Null) => {
@@ -99,7 +108,7 @@ pub(super) async fn set_mode(call: &Call) -> Reply {
 }
 
 pub(super) async fn delete_mode(call: &Call) -> Reply {
-    let (scope, is_recursive) = (changeable(call).await?, call.flag("recursive")?);
+    let (scope, is_recursive) = (mode_changeable(call).await?, call.flag("recursive")?);
     let how = if is_recursive { " recursively" } else { "" };
     let what = format!("delete the mode of {}{how}", describe(&scope));
     let decide = move |all: &Catalog| settings::delete_mode(&all.read(), &scope, is_recursive);

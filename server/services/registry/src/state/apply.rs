@@ -3,11 +3,16 @@
 use std::sync::Arc;
 
 use super::{Context, Place, State, Version};
+use crate::config::Defaults;
 use crate::definition::Definition;
 use crate::record::{self, Key, Record};
 use crate::subject;
 
 impl State {
+    pub(crate) fn new(defaults: Defaults) -> State {
+        State { defaults, ..State::default() }
+    }
+
     /// A state that knows which subjects have which ids and GUIDs, but no schema's text.
     pub(crate) fn hollow() -> State {
         State { is_hollow: true, ..State::default() }
@@ -57,10 +62,13 @@ impl State {
         match record {
             Record::Schema { subject, version: number, id, is_deleted, mut definition } => {
                 if self.is_hollow {
-                    definition = Arc::new(Definition::hollow(definition.guid));
+                    definition = Arc::new(definition.hollow(&subject));
                 }
                 let version = Version { number, id, is_deleted, timestamp, offset, definition };
                 self.insert(&subject, version);
+            }
+            Record::Config(scope, config) if self.is_hollow => {
+                drop(self.configs.insert(scope, config.hollow()))
             }
             Record::Config(scope, config) => drop(self.configs.insert(scope, *config)),
             Record::Mode(scope, mode) => _ = self.modes.insert(scope, mode),

@@ -8,7 +8,7 @@ mod query;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use crate::config::{Config, Mode};
+use crate::config::{Config, Defaults, Mode};
 use crate::definition::{Definition, Guid};
 use crate::record::Key;
 
@@ -17,7 +17,8 @@ type Place = (Arc<str>, i32);
 
 #[derive(Debug, Default)]
 pub(crate) struct State {
-    /// Whether definitions keep only their GUID.
+    pub(crate) defaults: Defaults,
+    /// Whether definitions keep only their GUID and record name, and configs their alias.
     is_hollow: bool,
     subjects: BTreeMap<Arc<str>, Subject>,
     contexts: BTreeMap<String, Context>,

@@ -96,14 +96,6 @@ impl State {
         self.places(context, id).map(|place| self.entry(place))
     }
 
-    pub(crate) fn subjects_of(
-        &self,
-        context: &str,
-        id: i32,
-    ) -> impl Iterator<Item = &str> + use<'_> {
-        self.places(context, id).map(|(name, _)| &**name)
-    }
-
     /// The versions of one subject with an id, newest first.
     pub(crate) fn uses_in(&self, name: &str, id: i32) -> impl Iterator<Item = Entry> + use<'_> {
         let known =
@@ -175,9 +167,9 @@ impl State {
     pub(crate) fn effective_config(&self, scope: &str) -> Config {
         let Some(own) = self.config(scope) else {
             let inherited = inherited(&self.configs, scope);
-            return inherited.unwrap_or(&Config::default()).served();
+            return inherited.unwrap_or(&Config::default()).served(self.defaults);
         };
-        let mut config = own.served();
+        let mut config = own.served(self.defaults);
         if let Some(global) = self.config("") {
             config.inherit(global);
         }

@@ -153,7 +153,7 @@ impl Follower {
                 "the topic {TOPIC} was deleted, and the schema registry has forgotten its schemas"
             );
             self.client.forget(TOPIC);
-            self.replace(State::default());
+            self.replace(self.empty());
             *position = None;
         }
         let Some(topic) = topic else { return Ok(()) };
@@ -208,7 +208,7 @@ impl Follower {
 
     /// Reads the whole topic into a new state, so that no request sees a part of the topic.
     async fn load(&self, topic: Uuid, end: i64) -> std::result::Result<Position, String> {
-        let mut state = State::default();
+        let mut state = self.empty();
         let offset = log::offset(&self.client, EARLIEST).await?;
         let (mut position, mut skipped) = (Position { topic, offset }, None);
         while position.offset < end {
@@ -233,6 +233,10 @@ impl Follower {
         state.keep_ids_of(&self.catalog.read());
         self.replace(state);
         Ok(position)
+    }
+
+    fn empty(&self) -> State {
+        State::new(self.catalog.read().defaults)
     }
 
     fn replace(&self, state: State) {

@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use corelog_wire::uuid::Uuid;
 
+use crate::config::Defaults;
+
 pub(crate) use follower::{Follower, doubt};
 pub(crate) use writer::{Committed, Writer};
 
@@ -22,6 +24,12 @@ const REQUEST_TIME: Duration = Duration::from_secs(4);
 pub struct Settings {
     /// `schema.registry.group`: the group in which another registry elects its writer.
     pub group: String,
+    /// The config wherever the topic has none.
+    pub defaults: Defaults,
+    /// `mode.mutability`
+    pub is_mode_mutable: bool,
+    /// `schema.registry.legacy.responses`
+    pub has_legacy_responses: bool,
     /// The replication factor of a new `_schemas`.
     pub replication_factor: i16,
     /// `min.insync.replicas` of a new `_schemas`, if not the brokers' default.

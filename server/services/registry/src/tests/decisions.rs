@@ -1,6 +1,7 @@
 //! Registrations, lookups, deletes, configs and modes.
 
 use corelog_schema::Format;
+use corelog_schema::limits::REFERENCE_DEPTH;
 use serde_json::json;
 
 use super::{Node, avro, raw, versions};
@@ -10,7 +11,6 @@ use crate::decide::draft::Draft;
 use crate::decide::{compatibility, delete, lookup, settings};
 use crate::definition::Reference;
 use crate::error::Code;
-use crate::limits::REFERENCE_DEPTH;
 
 fn with_property(draft: Draft, name: &str, value: &str) -> Draft {
     let metadata = serde_json::from_value(json!({"properties": {name: value}})).expect("metadata");
@@ -27,7 +27,12 @@ fn link(number: usize, version: i32) -> Draft {
     Draft { text: draft.text.replace("\"R\"", &format!("\"T{number}\"")), ..draft }
 }
 
-fn look_up(node: &Node, subject: &str, draft: &Draft, with_deleted: bool) -> Option<i32> {
+pub(super) fn look_up(
+    node: &Node,
+    subject: &str,
+    draft: &Draft,
+    with_deleted: bool,
+) -> Option<i32> {
     loop {
         match lookup::look_up(&node.catalog, subject, draft, with_deleted) {
             Err(error) if Code::Again.is(&error) => {}
@@ -36,7 +41,7 @@ fn look_up(node: &Node, subject: &str, draft: &Draft, with_deleted: bool) -> Opt
     }
 }
 
-fn set_mode(node: &mut Node, scope: &str, mode: Mode, force: bool) -> Result<(), u32> {
+pub(super) fn set_mode(node: &mut Node, scope: &str, mode: Mode, force: bool) -> Result<(), u32> {
     node.run(|all| settings::set_mode(&all.read(), scope, mode, force))
 }
 
@@ -73,7 +78,8 @@ fn a_refusal_names_the_field_both_sides_and_the_version() {
         (avro("depth:string"), ["TYPE_MISMATCH", "depth", "string", "int"]),
         (json, ["new schema has the type JSON", "AVRO", "{oldSchemaVersion: 1}", "'BACKWARD'"]),
     ] {
-        let messages = compatibility::test(&node.catalog, "s", &draft, None).expect("a verdict");
+        let messages =
+            compatibility::test(&node.catalog, "s", &draft, None).expect("a verdict").faults;
         assert!(parts.iter().all(|part| messages.concat().contains(part)), "{messages:?}");
     }
 }

@@ -4,16 +4,20 @@ mod decisions;
 mod losses;
 mod model;
 mod records;
+mod references;
+mod takeover;
 
 use std::collections::BTreeMap;
+
+use corelog_schema::Format;
 
 use crate::catalog::Catalog;
 use crate::config::ConfigUpdate;
 use crate::decide::draft::Draft;
 use crate::decide::{Decision, register, settings};
-use crate::definition::print_guid;
+use crate::definition::{Definition, print_guid};
 use crate::error::{Code, Result};
-use crate::record::Raw;
+use crate::record::{Raw, Record};
 use crate::state::State;
 
 #[derive(Default)]
@@ -95,6 +99,18 @@ impl Node {
 
 fn raw(key: &str, value: Option<&str>) -> Raw {
     Raw { key: key.into(), value: value.map(Into::into) }
+}
+
+fn draft(format: Format, text: &str) -> Draft {
+    Draft { format, text: text.to_owned(), ..Draft::default() }
+}
+
+/// A version as another registry has stored it.
+fn stored(subject: &str, version: i32, id: i32, draft: &Draft) -> Raw {
+    let Draft { format, text, references, contract, .. } = draft;
+    let definition = Definition::new(*format, text, references, contract.clone()).into();
+    Record::Schema { subject: subject.to_owned(), version, id, is_deleted: false, definition }
+        .into_raw()
 }
 
 /// An Avro record with fields such as `a:int`, and `b:int=0` with a default.

@@ -17,6 +17,7 @@ mod option;
 pub(crate) mod outline;
 mod print;
 mod record;
+pub(crate) mod skim;
 mod source;
 #[cfg(test)]
 mod tests;
