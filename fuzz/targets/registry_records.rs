@@ -15,7 +15,7 @@ libfuzzer_sys::fuzz_target!(|input: &[u8]| {
     let ids = || (0..20).map(SchemaId::Id);
     for id in ids() {
         // An alias may hide the subject, so only the search itself is tested.
-        index.subjects(id).for_each(|subject| _ = index.contains(subject, id));
+        index.subjects(id).for_each(|subject| _ = index.contains(&subject, id));
     }
     for key in keys {
         index.apply(i64::MAX, key, None);

@@ -397,7 +397,6 @@ def write_large_schema(producer: Producer, number: int) -> None:
 def services_memory(stage: Stage) -> None:
     """The schemas outgrow the memory of the registry's process."""
     node, setting = stage.cluster.broker(1), "services.memory.bytes"
-    stage.expect_errors(node, "the process of the services")
     registry.enable(node)
     node.settings[setting] = "4GiB"
 
@@ -410,19 +409,17 @@ def services_memory(stage: Stage) -> None:
         write_large_schema(producer, ids[-1])
         with contextlib.suppress(NotYet):
             registry.request(node, "GET", "/subjects")
-        require(setting in str(ask_status(stage.cluster)), f"status does not name {setting}")
+        require(f"set {setting}" in str(ask_status(stage.cluster)), f"status lacks {setting}")
 
     with misconfigured(node, setting, "256MiB"):
         ids, producer = [register("before")], Producer(client_settings(stage.cluster, "schemas"))
         until(grow, RECENT_ENDS_S, pause_s=0)
-        assert await_finding(stage, "services", "memory allocation", f"raise {setting}")["is_fault"]
-        assert "memory allocation" in node.output()
-        with contextlib.suppress(NotYet):
-            raise AssertionError(f"it serves {registry.request(node, 'GET', '/subjects')}")
+        assert await_finding(stage, "registry_memory", "_schemas", f"set {setting}")["is_fault"]
+        assert registry.CHILD_ENDED not in node.output()
     assert {f"large-{one}" for one in ids[1:]} <= set(registry.call(node, "GET", "/subjects"))
     assert register("after") == ids[-1] + 1
     assert registry.CHILD_ENDED not in node.output()
-    await_none(stage, "services")
+    await_none(stage, "registry_memory")
 
 
 def throttles(stage: Stage) -> None:

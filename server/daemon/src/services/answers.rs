@@ -4,11 +4,12 @@
 use std::net::IpAddr;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use corelog_config::broker::Config;
 use corelog_core::acl::{CLUSTER, Operation, Policy, ResourceType, Subject, host_text};
 use corelog_http::Access;
-use corelog_kafka::{Actor, LocalListener, audit_service_denial};
+use corelog_kafka::{Actor, LocalListener, RegistryQuotas, audit_service_denial};
 use corelog_metrics::monitor::Monitor;
 use corelog_security::principal::Principal;
 use corelog_security::sasl::HttpLogin;
@@ -24,6 +25,8 @@ pub(super) struct Answers {
     policy: Option<Arc<Policy>>,
     monitor: Arc<Monitor>,
     local: Arc<LocalListener>,
+    quotas: RegistryQuotas,
+    started: Instant,
 }
 
 impl Answers {
@@ -40,6 +43,8 @@ impl Answers {
             policy: config.security.authorizer.clone(),
             monitor: monitor.clone(),
             local,
+            quotas: RegistryQuotas::default(),
+            started: Instant::now(),
         })
     }
 
@@ -50,11 +55,20 @@ impl Answers {
                 let principal = self.logins[listener].check(peer, login).await;
                 Answer::Login(principal.map(|principal| principal.to_string()))
             }
+            Question::Quota { principal, bytes } => {
+                self.charge(&principal, bytes).await.map_or(Answer::Unavailable, Answer::Debt)
+            }
             Question::Rights { caller: (principal, address), rights, audited } => {
                 let decisions = self.decide((&principal, address), &rights, audited).await;
                 decisions.map_or(Answer::Unavailable, Answer::Rights)
             }
         }
+    }
+
+    async fn charge(&self, principal: &str, bytes: u64) -> Option<Duration> {
+        let (user, image) = (Principal::parse(principal)?, self.monitor.image().await?);
+        let now = corelog_core::id::Instant(self.started.elapsed().as_micros() as u64);
+        Some(Duration::from_millis(self.quotas.charge(&image, user.name(), bytes, now)))
     }
 
     async fn decide(

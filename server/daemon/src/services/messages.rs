@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -118,6 +119,8 @@ pub(super) enum ToBroker {
     Question(u64, Question),
     /// For the audit log.
     Change(Api, CallerName, String),
+    /// Whether the registry's memory is a fault, the problem, and the remedy.
+    RegistryFinding(Option<(bool, String, String)>),
     /// With one end of a socket pair. Without a caller the connection acts for the node.
     Connect(Option<CallerName>),
 }
@@ -146,6 +149,8 @@ pub(super) type CallerName = (String, IpAddr);
 pub(super) enum Question {
     /// The principal of an `Authorization` header on the listener with this index.
     Login { listener: usize, peer: SocketAddr, header: String },
+    /// The debt of a user's quota after so many more bytes in the registry.
+    Quota { principal: String, bytes: u64 },
     /// Whether the caller may perform each operation, by its code, on a topic or on the cluster.
     /// With `audited`, a denial goes to the audit log.
     Rights { caller: CallerName, rights: Vec<(i8, Option<String>)>, audited: Option<Api> },
@@ -156,6 +161,7 @@ pub(super) enum Answer {
     /// `None` for wrong credentials.
     Login(Option<String>),
     Rights(Vec<bool>),
+    Debt(Duration),
     /// The broker stops, or its shard does not respond.
     Unavailable,
 }

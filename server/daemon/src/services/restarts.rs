@@ -64,7 +64,6 @@ impl Restarts {
             RECENT.as_secs() / 60
         );
         let remedy = "see the node's log; if memory has run out, raise services.memory.bytes";
-        // The child serves before it has loaded the schemas, which may never fit.
         if recent > 1 && now - self.ends[0] < OUT_OF_MEMORY && cause.contains("memory allocation") {
             return Some(Finding::fault(kind, problem, remedy));
         }

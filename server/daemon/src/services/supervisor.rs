@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use corelog_core::finding::Findings;
+use corelog_core::finding::{Finding, Findings};
 use corelog_drive::Stop;
 use corelog_kafka::audit_service_change;
 use corelog_metrics::monitor::Monitor;
@@ -43,6 +43,8 @@ pub(super) struct Supervisor {
     source: SetupSource,
     answers: Arc<Answers>,
     restarts: Arc<Mutex<Restarts>>,
+    /// The child's last word on the registry's memory.
+    of_registry: watch::Sender<Option<Finding>>,
     stop: Stop,
 }
 
@@ -76,10 +78,12 @@ impl Supervisor {
     ) -> Supervisor {
         let restarts = Arc::<Mutex<Restarts>>::default();
         let seen = restarts.clone();
+        let (of_registry, reported) = watch::channel(None::<Finding>);
         monitor.add_findings(Arc::new(move |findings: &mut Findings| {
             findings.add_all(lock(&seen).finding(Instant::now()).into_iter());
+            findings.add_all(reported.borrow().iter().cloned());
         }));
-        Supervisor { source, answers, restarts, stop }
+        Supervisor { source, answers, restarts, of_registry, stop }
     }
 
     /// Begins when the broker is ready, and ends when the sender of `is_ready` is dropped.
@@ -196,6 +200,7 @@ impl Supervisor {
                 ToBroker::Alive if IS_RUNNING.swap(true, Ordering::Relaxed) => {}
                 ToBroker::Alive => {
                     lock(&self.restarts).started();
+                    self.of_registry.send_replace(None);
                     tracing::info!(pid, "the process of the services has started");
                 }
                 ToBroker::Question(number, question) => {
@@ -207,6 +212,14 @@ impl Supervisor {
                 }
                 ToBroker::Change(api, (principal, address), what) => {
                     audit_service_change(api.name(), (&principal, address), &what);
+                }
+                ToBroker::RegistryFinding(parts) => {
+                    self.of_registry.send_replace(parts.map(|(is_fault, problem, remedy)| {
+                        Finding {
+                            is_fault,
+                            ..Finding::note(corelog_registry::FINDING, problem, remedy)
+                        }
+                    }));
                 }
                 ToBroker::Connect(caller) => {
                     if let Some(socket) = descriptors.pop() {

@@ -8,16 +8,21 @@ use corelog_schema::references::{Dependencies, Link, Target};
 use corelog_schema::{Schema, SchemaError};
 use md5::{Digest, Md5};
 
+use crate::config::Defaults;
 use crate::definition::{Definition, Guid};
 use crate::error::{self, Code, Result};
+use crate::room::Room;
 use crate::state::{Entry, State};
 use crate::subject;
 
 /// Schemas in each of the cache's two generations.
 const CACHED_SCHEMAS: usize = 500;
 
-/// Bytes of their texts, with references.
-const CACHED_BYTES: usize = 2 << 20;
+/// The most memory for one generation.
+const CACHED_BYTES: usize = 64 << 20;
+
+/// About the memory of a parsed schema for each byte of its texts.
+const PARSED_FACTOR: usize = 32;
 
 #[derive(Debug, Default)]
 pub(crate) struct Catalog {
@@ -26,6 +31,13 @@ pub(crate) struct Catalog {
 }
 
 impl Catalog {
+    pub(crate) fn new(defaults: Defaults, room: Room) -> Catalog {
+        let cache = Cache { limit: CACHED_BYTES.min(room.readable / 6), ..Cache::default() };
+        let catalog = Catalog { state: RwLock::default(), cache: Mutex::new(cache) };
+        catalog.write().defaults = defaults;
+        catalog
+    }
+
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, State> {
         self.state.read().expect("a panic ends the process")
     }
@@ -59,7 +71,8 @@ impl Catalog {
             cache.old.remove(&key)
         };
         let schema = known.map_or_else(|| closure.parse(), Ok)?;
-        let evicted = lock().insert(key, Arc::clone(&schema), closure.bytes());
+        let bytes = closure.bytes() * PARSED_FACTOR + schema.implied_bytes();
+        let evicted = lock().insert(key, Arc::clone(&schema), bytes);
         drop(evicted);
         Ok(schema)
     }
@@ -80,6 +93,8 @@ type Generation = HashMap<Guid, Arc<dyn Schema>>;
 struct Cache {
     young: Generation,
     young_bytes: usize,
+    /// Bytes of a generation, unless it has a single schema.
+    limit: usize,
     old: Generation,
 }
 
@@ -87,7 +102,7 @@ impl Cache {
     /// Returns the evicted schemas, to be freed without the lock.
     fn insert(&mut self, key: Guid, schema: Arc<dyn Schema>, bytes: usize) -> Generation {
         let mut evicted = Generation::new();
-        if self.young.len() >= CACHED_SCHEMAS || self.young_bytes >= CACHED_BYTES {
+        if self.young.len() >= CACHED_SCHEMAS || self.young_bytes + bytes > self.limit {
             evicted = std::mem::replace(&mut self.old, std::mem::take(&mut self.young));
             self.young_bytes = 0;
         }

@@ -35,9 +35,12 @@ pub(crate) enum Code {
     TooLarge = 42209,
     InvalidRuleSet = 42210,
     ContextNotEmpty = 42211,
+    Throttled = 42901,
     Store = 50001,
     Timeout = 50002,
     Unavailable = 50301,
+    /// `_schemas` does not fit into memory. Unlike `Unavailable`, a change is not retried.
+    Oversized = 50302,
     /// Never sent: a job has done one slice of a long task, and wants to run again.
     Again = 50399,
 }

@@ -12,7 +12,7 @@ pub struct Index(State);
 
 impl Default for Index {
     fn default() -> Index {
-        Index(State::hollow())
+        Index(State::index())
     }
 }
 
@@ -26,7 +26,7 @@ impl Index {
     /// Applies the next record of `_schemas`. A record that the registry skips changes nothing.
     pub fn apply(&mut self, offset: i64, key: Option<&[u8]>, value: Option<&[u8]>) {
         // The registry logs what it skips.
-        self.0.apply(offset, 0, key, value).ok();
+        self.0.apply(offset, 0, "", key, value).ok();
     }
 
     /// Whether a version of the subject, or of the subject that it is an alias of, has this schema.
@@ -54,6 +54,11 @@ impl Index {
             UNKNOWN_NAME => may_fit(&entry.subject),
             name => self.contains(&subject::join(DEFAULT_CONTEXT, &[prefix, name].concat()), id),
         })
+    }
+
+    /// The subject of each version with this schema in the default context.
+    pub fn subjects(&self, id: SchemaId) -> impl Iterator<Item = String> {
+        self.uses(id).map(|entry| entry.subject.to_string())
     }
 
     /// The versions with this schema in the default context.

@@ -8,11 +8,13 @@ mod http;
 mod registry;
 
 mod access;
+mod broker;
 mod store;
 
 mod catalog;
 mod decide;
 pub mod index;
+mod room;
 mod state;
 
 mod config;
@@ -27,7 +29,9 @@ mod subject;
 #[cfg(test)]
 mod tests;
 
+pub use broker::Broker;
 pub use config::Defaults;
 pub use http::router;
 pub use registry::{Registered, Registry};
+pub use room::{FINDING, Room};
 pub use store::Settings;

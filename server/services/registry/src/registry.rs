@@ -1,6 +1,7 @@
 //! The registry's operations with a caller's rights, for its own routes and for the REST proxy.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use corelog_client::nonblocking::{Caller, Client};
 use corelog_core::acl::Operation;
@@ -9,11 +10,13 @@ use corelog_schema::framing::SchemaId;
 use corelog_schema::{Format, Schema};
 
 use crate::access::{Access, CHUNK, Page};
+use crate::broker::Broker;
 use crate::catalog::Catalog;
 use crate::decide::draft::Draft;
 use crate::decide::{Decision, lookup, register};
 use crate::definition::print_guid;
 use crate::error::{self, Code, Result};
+use crate::limits::QUOTA_TIME;
 use crate::state::{Entry, State};
 use crate::store::{Committed, Follower, Settings, Writer, doubt};
 use crate::subject;
@@ -24,6 +27,7 @@ pub struct Registry {
     pub(crate) node: Client,
     pub(crate) settings: Settings,
     rights: Arc<dyn Rights>,
+    broker: Arc<dyn Broker>,
     follower: Arc<Follower>,
     writer: Writer,
 }
@@ -56,13 +60,18 @@ impl Opened {
 
 impl Registry {
     /// Nothing is read before the first use. `node` acts as the node itself.
-    pub fn new(node: Client, rights: Arc<dyn Rights>, settings: Settings) -> Arc<Registry> {
-        let catalog = Arc::<Catalog>::default();
-        catalog.write().defaults = settings.defaults;
-        let follower = Follower::new(&node, Arc::clone(&catalog));
+    pub fn new(
+        node: Client,
+        rights: Arc<dyn Rights>,
+        broker: Arc<dyn Broker>,
+        settings: Settings,
+    ) -> Arc<Registry> {
+        let catalog = Arc::new(Catalog::new(settings.defaults, settings.room));
+        let follower =
+            Follower::new(&node, Arc::clone(&catalog), Arc::clone(&broker), settings.room);
         let writer =
             Writer::new(&node, Arc::clone(&catalog), Arc::clone(&follower), settings.clone());
-        Arc::new(Registry { catalog, node, settings, rights, follower, writer })
+        Arc::new(Registry { catalog, node, settings, rights, broker, follower, writer })
     }
 
     /// The schema with an id or a GUID. `subject` tells the context.
@@ -177,10 +186,12 @@ impl Registry {
         decide: impl Fn(&Catalog) -> Result<Decision<T>> + Send + Sync + 'static,
         audit: impl FnOnce(Option<&T>) -> String + Send + 'static,
     ) -> Result<T> {
-        let turn = self.writer.turn().await?;
+        let turn = self.turn(caller).await?;
         let (registry, caller) = (Arc::clone(self), caller.clone());
         let task = tokio::spawn(async move {
-            let Committed { response, has_written } = registry.writer.write(decide).await;
+            let Committed { response, has_written, bytes } =
+                registry.writer.write(Arc::clone(&caller.principal), decide).await;
+            registry.broker.charge(&caller, bytes).await;
             drop(turn);
             if has_written {
                 let doubt = if response.is_ok() { "" } else { " (outcome unknown)" };
@@ -190,6 +201,27 @@ impl Registry {
             response
         });
         task.await.map_err(|error| Code::Store.error(format!("The change failed: {error}")))?
+    }
+
+    /// The writer's turn, at a moment when the caller is within its quota.
+    async fn turn(&self, caller: &Caller) -> Result<impl Send + use<>> {
+        let started = Instant::now();
+        loop {
+            let turn = self.writer.turn().await?;
+            let debt = self.broker.charge(caller, 0).await;
+            if debt.is_zero() {
+                return Ok(turn);
+            }
+            drop(turn);
+            if started.elapsed() + debt > QUOTA_TIME {
+                return Code::Throttled.refuse(format!(
+                    "{} has exceeded its quota producer_byte_rate. Try again in {} s.",
+                    caller.principal,
+                    debt.as_secs() + 1
+                ));
+            }
+            tokio::time::sleep(debt).await;
+        }
     }
 
     /// The right is checked first, so that a denial says nothing about what exists.

@@ -88,6 +88,11 @@ pub trait Schema: Any + fmt::Debug + Send + Sync {
         Ok(())
     }
 
+    /// About the memory that the length of the texts does not bound, as for built-in imports.
+    fn implied_bytes(&self) -> usize {
+        0
+    }
+
     /// The text that Confluent's registry stores for this schema.
     fn canonical(&self) -> String;
 

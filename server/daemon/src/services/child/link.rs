@@ -45,7 +45,7 @@ impl Link {
     pub(super) async fn ask(&self, question: Question) -> Answer {
         let permits = match question {
             Question::Login { .. } => &self.logins,
-            Question::Rights { .. } => &self.rights,
+            Question::Rights { .. } | Question::Quota { .. } => &self.rights,
         };
         let permit = permits.clone().acquire_owned().await.expect("it is never closed");
         let ((sender, answer), number) =
@@ -91,7 +91,7 @@ impl Logins for BrokerLogins {
         Box::pin(async move {
             match self.link.ask(question).await {
                 Answer::Login(principal) => Ok(principal.map(Arc::from)),
-                Answer::Rights(_) | Answer::Unavailable => Err(unavailable()),
+                Answer::Rights(_) | Answer::Debt(_) | Answer::Unavailable => Err(unavailable()),
             }
         })
     }

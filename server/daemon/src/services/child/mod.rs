@@ -5,6 +5,7 @@ mod dialer;
 mod directory;
 mod link;
 mod process;
+mod registry;
 mod rights;
 mod routers;
 

@@ -30,8 +30,11 @@ pub(super) fn prepare(memory_bytes: u64) -> io::Result<DataLimit> {
     // stop the broker too.
     let stacks = (compute_threads() * COMPUTE_STACK_BYTES + Workers::STACK_BYTES) as u64;
     let heap = memory_bytes.max((compute_threads() * JOB_BYTES + BESIDE_JOBS_BYTES) as u64);
-    let limit =
-        DataLimit { bytes: heap.saturating_add(stacks), inherited: getrlimit(Resource::Data) };
+    let limit = DataLimit {
+        heap,
+        bytes: heap.saturating_add(stacks),
+        inherited: getrlimit(Resource::Data),
+    };
     limit.apply(0)?;
     // Without the file the kernel chooses its victim by size.
     _ = fs::write("/proc/self/oom_score_adj", "1000");
@@ -41,6 +44,7 @@ pub(super) fn prepare(memory_bytes: u64) -> io::Result<DataLimit> {
 /// `RLIMIT_DATA`, which also counts the whole stack of each thread.
 #[derive(Clone, Copy)]
 pub(super) struct DataLimit {
+    pub(super) heap: u64,
     /// Without the stacks of the console's commands.
     bytes: u64,
     inherited: Rlimit,

@@ -8,7 +8,7 @@ use corelog_client::nonblocking::{Connector, Identity, Pool};
 use corelog_config::services::{CONSOLE, REGISTRY, REST};
 use corelog_console::{Commands, Dialers, Host};
 use corelog_metrics::version::{VERSION, commit};
-use corelog_registry::{Defaults, Registry};
+use corelog_registry::{Defaults, Registry, Room};
 
 use super::link::Link;
 use super::process::DataLimit;
@@ -44,6 +44,7 @@ impl Routers<'_> {
         let settings = corelog_registry::Settings {
             group: setup.registry_group.clone(),
             defaults: defaults.expect("the broker has checked the level"),
+            room: Room::new(setup.memory_bytes, console.data_limit.heap),
             is_mode_mutable: own.is_mode_mutable,
             has_legacy_responses: own.has_legacy_responses,
             replication_factor: setup.replication_factor,
@@ -53,7 +54,8 @@ impl Routers<'_> {
         };
         let rights =
             BrokerRights::new(Api::SchemaRegistry, link.clone(), setup.super_users.clone());
-        let registry = Registry::new(pool.client(Identity::Node), Arc::new(rights), settings);
+        let registry =
+            Registry::new(pool.client(Identity::Node), Arc::new(rights), link.clone(), settings);
         Routers { setup, pool, registry, link, console }
     }
 

@@ -126,7 +126,7 @@ fn candidates(catalog: &Catalog, subject: &str, parsed: &Parsed) -> Result<Vec<E
     }
     let mut table = table.lock().expect("a panic ends the process");
     extend(catalog, subject, &mut table)?;
-    let mut found = Vec::new();
+    let mut found = Vec::<(bool, Entry)>::new();
     for (is_loose, print) in wanted {
         for (_, number, offset) in table.known.range((print, 0, 0)..=(print, i32::MAX, i64::MAX)) {
             let entry = catalog.read().version(subject, Some(*number), true);

@@ -16,7 +16,9 @@ use crate::decide::draft::Draft;
 use crate::definition::Reference;
 use crate::error::{Code, Result};
 use crate::lenient::{ObjectOnly, integer, or_default};
+use crate::limits::STRUCTURE_BYTES;
 use crate::registry::Registry;
+use crate::state::ledger::structure_bytes;
 use crate::subject::{self, DEFAULT_CONTEXT};
 
 pub(super) struct Call {
@@ -130,10 +132,17 @@ impl Call {
     }
 
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T> {
+        let invalid = |error| Code::BadRequest.error(format!("Invalid request body: {error}."));
         match self.body.trim_ascii() {
             b"" | b"null" => Code::NoBody.refuse("The request needs a JSON object as its body."),
-            body @ [b'{', ..] => serde_json::from_slice(body)
-                .map_err(|error| Code::BadRequest.error(format!("Invalid request body: {error}."))),
+            body @ [b'{', ..] if structure_bytes(body) > STRUCTURE_BYTES => {
+                serde_json::from_slice::<IgnoredAny>(body).map_err(invalid)?;
+                Code::TooLarge.refuse(format!(
+                    "The body's entries take more than {STRUCTURE_BYTES} bytes of memory. Use \
+                     fewer properties, tags or rules."
+                ))
+            }
+            body @ [b'{', ..] => serde_json::from_slice(body).map_err(invalid),
             _ => Code::BadRequest.refuse("Invalid request body: expected a JSON object."),
         }
     }

@@ -160,7 +160,8 @@ async fn handle(call: &Call) -> Reply {
 
 fn refuse(error: ApiError) -> Response {
     static LOG: LogGate = LogGate::new();
-    let is_logged = [Code::TooLarge, Code::InvalidSubject, Code::Store, Code::Timeout];
+    let is_logged =
+        [Code::TooLarge, Code::InvalidSubject, Code::Throttled, Code::Store, Code::Timeout];
     if is_logged.iter().any(|code| code.is(&error)) && LOG.opens() {
         let why = format!("{:.500}", error.message);
         tracing::warn!(code = error.code, ?why, "the schema registry refused a request");

@@ -2,20 +2,16 @@
 
 use std::sync::Arc;
 
-use super::{Context, Place, State, Version};
-use crate::config::Defaults;
+use super::ledger::record_bytes;
+use super::{Context, Entry, Place, State, Version};
 use crate::definition::Definition;
 use crate::record::{self, Key, Record};
 use crate::subject;
 
 impl State {
-    pub(crate) fn new(defaults: Defaults) -> State {
-        State { defaults, ..State::default() }
-    }
-
     /// A state that knows which subjects have which ids and GUIDs, but no schema's text.
-    pub(crate) fn hollow() -> State {
-        State { is_hollow: true, ..State::default() }
+    pub(crate) fn index() -> State {
+        State { is_index: true, is_hollow: true, ..State::default() }
     }
 
     /// The error says why the record was skipped.
@@ -23,6 +19,7 @@ impl State {
         &mut self,
         offset: i64,
         timestamp: i64,
+        user: &str,
         key: Option<&[u8]>,
         value: Option<&[u8]>,
     ) -> Result<(), String> {
@@ -30,7 +27,7 @@ impl State {
         let Some((key, expected_offset)) = Key::parse(spelling)? else { return Ok(()) };
         // Karapace deletes with an empty value.
         let value = value.filter(|value| !value.is_empty());
-        if !self.is_hollow && key.to_bytes() != spelling {
+        if !self.is_index && key.to_bytes() != spelling {
             let entry = (key.clone(), spelling.to_vec());
             match value {
                 Some(_) => self.spellings.insert(entry),
@@ -46,7 +43,13 @@ impl State {
             return Ok(());
         }
         match Record::parse(key.clone(), value) {
-            Ok(record) => self.set(offset, timestamp, record),
+            Ok(record) => {
+                let bytes = (!self.is_index).then(|| kept_bytes(&record, spelling, value));
+                self.set(offset, timestamp, record);
+                if let Some(bytes) = bytes.flatten() {
+                    self.ledger.charge(key, offset, user, bytes);
+                }
+            }
             Err(error) => {
                 // Records with this id may exist, so no other schema may get the id.
                 if let (Key::Schema(name, _), Ok(id)) = (&key, record::field(value, "id")) {
@@ -90,6 +93,7 @@ impl State {
     }
 
     fn delete(&mut self, key: &Key) {
+        self.ledger.release(key);
         match key {
             Key::Schema(subject, number) => self.remove(subject, *number),
             Key::Config(scope) => drop(self.configs.remove(scope)),
@@ -126,6 +130,7 @@ impl State {
         let twin = self.uses(subject::context(name), version.id).next();
         if let Some(twin) = twin.filter(|twin| twin.version.definition == version.definition) {
             version.definition = twin.version.definition;
+            self.ledger.shared += version.definition.text.len();
         }
         let known = self.subjects.get_key_value(name).map(|(name, _)| Arc::clone(name));
         let place = (known.unwrap_or_else(|| name.into()), version.number);
@@ -166,6 +171,25 @@ impl State {
         if *count == 0 {
             context.guids.remove(&guid);
         }
+        self.ledger.release(&Key::Schema(name.to_owned(), number));
+        let is_twin = |other: Entry| Arc::ptr_eq(&other.version.definition, &version.definition);
+        if self.uses(subject::context(name), version.id).any(is_twin) {
+            self.ledger.shared -= version.definition.text.len();
+        }
+    }
+}
+
+/// `None` for a record of which next to nothing stays.
+fn kept_bytes(record: &Record, key: &[u8], value: &[u8]) -> Option<usize> {
+    match record {
+        // All but the text is held a second time, as the other registry has written it.
+        Record::Schema { definition, .. } if definition.foreign.is_some() => {
+            Some(2 * record_bytes(key, value) - definition.text.len())
+        }
+        Record::Schema { .. } | Record::Config(..) | Record::Mode(..) => {
+            Some(record_bytes(key, value))
+        }
+        _ => None,
     }
 }
 

@@ -2,12 +2,14 @@
 //! search in a tree.
 
 mod apply;
+pub(crate) mod ledger;
 mod lost;
 mod query;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 
+use self::ledger::Ledger;
 use crate::config::{Config, Defaults, Mode};
 use crate::definition::{Definition, Guid};
 use crate::record::Key;
@@ -18,8 +20,11 @@ type Place = (Arc<str>, i32);
 #[derive(Debug, Default)]
 pub(crate) struct State {
     pub(crate) defaults: Defaults,
-    /// Whether definitions keep only their GUID and record name, and configs their alias.
-    is_hollow: bool,
+    pub(crate) ledger: Ledger,
+    /// The broker's index keeps no ledger and no spellings.
+    is_index: bool,
+    /// Whether further definitions keep only their GUID and record name, and configs their alias.
+    pub(crate) is_hollow: bool,
     subjects: BTreeMap<Arc<str>, Subject>,
     contexts: BTreeMap<String, Context>,
     /// Dropped records may have had the ids up to this one.

@@ -9,16 +9,18 @@ use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 
 use corelog_client::nonblocking::{Client, Dedicated, EARLIEST, LATEST};
-use corelog_core::record::Record;
+use corelog_core::finding::Finding;
 use corelog_http_listener::{ApiError, LogGate};
-use corelog_wire::uuid::Uuid;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
+use super::load::{Loaded, Pass, apply, load};
 use super::topic::{self, unavailable};
 use super::{Position, REQUEST_TIME, TOPIC, log};
+use crate::broker::Broker;
 use crate::catalog::Catalog;
 use crate::error::{Code, Result};
+use crate::room::Room;
 use crate::state::State;
 
 /// How long a read waits for the first load, for a round, and for a round after a failed one.
@@ -36,6 +38,32 @@ const GROWTH_WAIT: Duration = Duration::from_millis(200);
 /// For so long, a log that ends before our position is taken for that of a deposed leader.
 const TRUNCATION_WAIT: Duration = Duration::from_secs(20);
 
+/// The least pause between two surveys of a topic that does not fit.
+const SURVEY_PAUSE: Duration = Duration::from_secs(30);
+
+/// What the rounds remember.
+#[derive(Default)]
+struct Progress {
+    position: Option<Position>,
+    /// Since when the log ends before the position.
+    short_since: Option<Instant>,
+    oversized: Option<Oversized>,
+}
+
+/// The result of a survey of a topic that does not fit.
+struct Oversized {
+    end: Position,
+    at: Instant,
+    finding: Finding,
+}
+
+impl Oversized {
+    fn error(&self) -> ApiError {
+        let Finding { problem, remedy, .. } = &self.finding;
+        Code::Oversized.error(format!("The registry lacks memory: {problem}; {remedy}."))
+    }
+}
+
 /// The outcome of the last round.
 #[derive(Clone, Debug, Default)]
 struct Round {
@@ -51,6 +79,8 @@ struct Round {
 pub(crate) struct Follower {
     client: Client,
     catalog: Arc<Catalog>,
+    broker: Arc<dyn Broker>,
+    room: Room,
     start: Once,
     tickets: AtomicU64,
     wanted: Notify,
@@ -58,10 +88,17 @@ pub(crate) struct Follower {
 }
 
 impl Follower {
-    pub(crate) fn new(client: &Client, catalog: Arc<Catalog>) -> Arc<Follower> {
+    pub(crate) fn new(
+        client: &Client,
+        catalog: Arc<Catalog>,
+        broker: Arc<dyn Broker>,
+        room: Room,
+    ) -> Arc<Follower> {
         Arc::new(Follower {
             client: client.with_timeout(REQUEST_TIME),
             catalog,
+            broker,
+            room,
             start: Once::new(),
             tickets: AtomicU64::new(0),
             wanted: Notify::new(),
@@ -90,6 +127,9 @@ impl Follower {
     pub(crate) async fn confirm(&self, error: ApiError) -> ApiError {
         if error.status != 404 || Code::NoRoute.is(&error) {
             return error;
+        }
+        if matches!(*self.rounds.borrow(), Round { is_loaded: false, ticket: 1.., .. }) {
+            return doubt(error, Some(&unavailable("read the topic _schemas", "it is loading")));
         }
         let known = self.rounds.borrow().position.map(|position| position.topic);
         let behind = Box::pin(topic::confirm(&self.client, known)).await.err();
@@ -123,11 +163,20 @@ impl Follower {
 
     async fn run(self: Arc<Self>) {
         static LOG: LogGate = LogGate::new();
-        let (mut position, mut short_since) = (None, None);
+        let (mut progress, mut reported) = (Progress::default(), None);
         loop {
             self.wanted.notified().await;
             let ticket = self.tickets.load(Ordering::SeqCst);
-            let failure = Box::pin(self.round(&mut position, &mut short_since)).await.err();
+            let failure = Box::pin(self.round(&mut progress)).await.err();
+            let finding = progress.oversized.as_ref().map(|it| it.finding.clone());
+            let finding = finding.or_else(|| self.room.finding(self.total()));
+            if finding != reported {
+                if let Some(fault) = finding.as_ref().filter(|it| it.is_fault) {
+                    tracing::warn!("{}; {}", fault.problem, fault.remedy);
+                }
+                reported.clone_from(&finding);
+                self.broker.report(finding);
+            }
             if let Some(failure) = &failure {
                 self.client.forget(TOPIC);
                 if LOG.opens() {
@@ -136,16 +185,13 @@ impl Follower {
             }
             self.rounds.send_modify(|round| {
                 let is_loaded = round.is_loaded || failure.is_none();
-                *round = Round { ticket, is_loaded, position, failure };
+                *round = Round { ticket, is_loaded, position: progress.position, failure };
             });
         }
     }
 
-    async fn round(
-        &self,
-        position: &mut Option<Position>,
-        short_since: &mut Option<Instant>,
-    ) -> Result<()> {
+    async fn round(&self, progress: &mut Progress) -> Result<()> {
+        let Progress { position, short_since, oversized } = progress;
         let failed = |why| unavailable("read the topic _schemas", why);
         let topic = topic::find(&self.client).await?;
         if position.is_some_and(|known| Some(known.topic) != topic) {
@@ -153,12 +199,17 @@ impl Follower {
                 "the topic {TOPIC} was deleted, and the schema registry has forgotten its schemas"
             );
             self.client.forget(TOPIC);
-            self.replace(self.empty());
+            self.replace(State::default());
             *position = None;
         }
+        oversized.take_if(|known| Some(known.end.topic) != topic);
         let Some(topic) = topic else { return Ok(()) };
         let end = log::offset(&self.client, LATEST).await.map_err(failed)?;
-        if let Some(position) = position {
+        if let Some(known) = oversized {
+            if known.end.offset == end || known.at.elapsed() < SURVEY_PAUSE {
+                return Err(known.error());
+            }
+        } else if let Some(position) = position {
             if end >= position.offset {
                 *short_since = None;
                 if self.advance(position, end).await.map_err(failed)? {
@@ -174,12 +225,14 @@ impl Follower {
                 );
             }
         }
-        *position = Some(self.load(topic, end).await.map_err(failed)?);
-        *short_since = None;
+        let end = Position { topic, offset: end };
+        let loaded = self.load(end, position, oversized).await?;
+        (*position, *short_since, *oversized) = (Some(self.adopt(loaded)), None, None);
         Ok(())
     }
 
-    /// False if compaction has overtaken the position: a tombstone may be among the lost records.
+    /// False if the room is used up, or if compaction has overtaken the position: a tombstone may
+    /// be among the lost records.
     async fn advance(
         &self,
         position: &mut Position,
@@ -196,6 +249,9 @@ impl Follower {
             for batch in log::split(&batches, position.offset)? {
                 tokio::task::coop::consume_budget().await;
                 let mut state = self.catalog.write();
+                if state.ledger.total() > self.room.readable {
+                    return Ok(false);
+                }
                 let scanned = log::scan(&batch, position.offset, true, |at| apply(&mut state, at))?;
                 if scanned.has_gap {
                     return Ok(false);
@@ -207,21 +263,41 @@ impl Follower {
     }
 
     /// Reads the whole topic into a new state, so that no request sees a part of the topic.
-    async fn load(&self, topic: Uuid, end: i64) -> std::result::Result<Position, String> {
-        let mut state = self.empty();
-        let offset = log::offset(&self.client, EARLIEST).await?;
-        let (mut position, mut skipped) = (Position { topic, offset }, None);
-        while position.offset < end {
-            let batches = log::fetch(&self.client, position).await?;
-            for batch in log::split(&batches, position.offset)? {
-                // The heartbeat to the parent runs on this thread.
-                tokio::task::coop::consume_budget().await;
-                let scanned =
-                    log::scan(&batch, position.offset, false, |at| apply(&mut state, at))?;
-                position.offset = scanned.next_offset;
-                skipped = scanned.skipped.or(skipped);
+    /// The old state is served meanwhile, if there is room for both.
+    async fn load(
+        &self,
+        end: Position,
+        position: &mut Option<Position>,
+        oversized: &mut Option<Oversized>,
+    ) -> Result<Loaded> {
+        let failed = |why| unavailable("read the topic _schemas", why);
+        let readable = self.room.readable;
+        let free = readable.saturating_sub(self.total());
+        if oversized.is_none() {
+            let whole = load(&self.client, end, Pass::Whole(free)).await.map_err(failed)?;
+            if whole.is_complete() {
+                return Ok(whole);
             }
         }
+        let pass = Pass::Survey(free.max(readable / 2));
+        let survey = load(&self.client, end, pass).await.map_err(failed)?;
+        let (total, live) = (survey.total(), survey.state.ledger.offsets());
+        if !survey.is_complete() || total > readable {
+            let finding = self.room.oversized(total.max(readable));
+            return Err(oversized.insert(Oversized { end, at: Instant::now(), finding }).error());
+        }
+        drop(survey);
+        if total > free {
+            self.rounds.send_modify(|round| round.is_loaded = false);
+            let mut empty = State::default();
+            empty.keep_ids_of(&self.catalog.read());
+            self.replace(empty);
+            *position = None;
+        }
+        load(&self.client, end, Pass::Live(&live)).await.map_err(failed)
+    }
+
+    fn adopt(&self, Loaded { mut state, position, skipped, .. }: Loaded) -> Position {
         if let Some(below) = skipped {
             state.note_skipped(below, position.offset);
             tracing::warn!(
@@ -232,14 +308,15 @@ impl Follower {
         }
         state.keep_ids_of(&self.catalog.read());
         self.replace(state);
-        Ok(position)
+        position
     }
 
-    fn empty(&self) -> State {
-        State::new(self.catalog.read().defaults)
+    fn total(&self) -> usize {
+        self.catalog.read().ledger.total()
     }
 
-    fn replace(&self, state: State) {
+    fn replace(&self, mut state: State) {
+        state.defaults = self.catalog.read().defaults;
         let old = std::mem::replace(&mut *self.catalog.write(), state);
         drop(old);
     }
@@ -284,15 +361,5 @@ pub(crate) fn doubt(error: ApiError, behind: Option<&ApiError>) -> ApiError {
             Code::Unavailable.error(message)
         }
         _ => error,
-    }
-}
-
-fn apply(state: &mut State, record: &Record<'_>) {
-    static LOG: LogGate = LogGate::new();
-    let offset = record.offset.0;
-    if let Err(why) = state.apply(offset, record.timestamp.0, record.key, record.value)
-        && LOG.opens()
-    {
-        tracing::warn!(offset, why, "the schema registry skips a record of {TOPIC}");
     }
 }

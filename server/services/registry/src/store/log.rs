@@ -28,6 +28,16 @@ const INFLATED_BYTES: u64 = 64 << 20;
 /// The header of a batch's first record, by which a writer knows its batch.
 const WRITE_HEADER: &str = "corelog.write";
 
+/// The header with the principal whose share of the room a record takes.
+const USER_HEADER: &str = "corelog.user";
+
+/// Empty if the record names none.
+pub(super) fn user<'a>(record: &Record<'a>) -> &'a str {
+    let mut headers = record.headers;
+    let value = headers.find(|(name, _)| *name == USER_HEADER.as_bytes()).and_then(|(_, it)| it);
+    value.and_then(|value| str::from_utf8(value).ok()).unwrap_or_default()
+}
+
 pub(super) async fn offset(client: &Client, timestamp: i64) -> Result<i64, String> {
     let offsets = client.list_offsets(&[(TOPIC, 0)], timestamp).await;
     let offset = offsets.and_then(|mut offsets| offsets.pop().expect("one for each partition"));
@@ -138,17 +148,17 @@ pub(super) fn scan(
 }
 
 /// One batch whose base offset is the condition of the append. Offset 0 is no condition.
-pub(super) fn batch(offset: i64, records: &[Raw], token: u64) -> Bytes {
+pub(super) fn batch(offset: i64, records: &[Raw], token: u64, user: &str) -> Bytes {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let token = format!("{token:016x}");
-    let headers = [(WRITE_HEADER, Some(token.as_bytes()))];
+    let headers = [(WRITE_HEADER, Some(token.as_bytes())), (USER_HEADER, Some(user.as_bytes()))];
     let mut batch = BatchBuilder::new(Codec::None).base_offset(Offset(offset));
     for (index, Raw { key, value }) in records.iter().enumerate() {
         batch.append(NewRecord {
             timestamp: Timestamp(now.as_millis() as i64),
             key: Some(key),
             value: value.as_deref(),
-            headers: if index == 0 { &headers } else { &[] },
+            headers: &headers[usize::from(index > 0)..1 + usize::from(value.is_some())],
         });
     }
     batch.build().expect("a decision is smaller than 2 GiB")

@@ -1,6 +1,7 @@
 //! The topic `_schemas`: following it, and appending to it on condition of its end offset.
 
 mod follower;
+mod load;
 mod log;
 mod topic;
 mod writer;
@@ -10,6 +11,7 @@ use std::time::Duration;
 use corelog_wire::uuid::Uuid;
 
 use crate::config::Defaults;
+use crate::room::Room;
 
 pub(crate) use follower::{Follower, doubt};
 pub(crate) use writer::{Committed, Writer};
@@ -26,6 +28,8 @@ pub struct Settings {
     pub group: String,
     /// The config wherever the topic has none.
     pub defaults: Defaults,
+    /// The memory for the topic's records.
+    pub room: Room,
     /// `mode.mutability`
     pub is_mode_mutable: bool,
     /// `schema.registry.legacy.responses`

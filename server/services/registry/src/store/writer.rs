@@ -37,6 +37,8 @@ type Decide<T> = Arc<dyn Fn(&Catalog) -> Result<Decision<T>> + Send + Sync>;
 pub(crate) struct Committed<T> {
     pub(crate) response: Result<T>,
     pub(crate) has_written: bool,
+    /// Of the batches that are in the log, or may be.
+    pub(crate) bytes: usize,
 }
 
 pub(crate) struct Writer {
@@ -61,6 +63,8 @@ struct Sent<T> {
 /// The progress of one change.
 struct Write<T> {
     decide: Decide<T>,
+    user: Arc<str>,
+    bytes: usize,
     deadline: Instant,
     checked_at: Option<Instant>,
     sent: Option<Sent<T>>,
@@ -94,16 +98,31 @@ impl Writer {
     /// The caller holds the turn.
     pub(crate) async fn write<T: Send + 'static>(
         &self,
+        user: Arc<str>,
         decide: impl Fn(&Catalog) -> Result<Decision<T>> + Send + Sync + 'static,
     ) -> Committed<T> {
+        let (room, writer) = (self.settings.room, Arc::clone(&user));
+        let decide = move |catalog: &Catalog| {
+            let decision = decide(catalog)?;
+            room.admit(&catalog.read().ledger, &writer, &decision.records)?;
+            Ok(decision)
+        };
         let (decide, deadline) = (Arc::new(decide), Instant::now() + WRITE_TIME);
-        let mut write = Write { decide, deadline, checked_at: None, sent: None, response: None };
+        let mut write = Write {
+            decide,
+            user,
+            bytes: 0,
+            deadline,
+            checked_at: None,
+            sent: None,
+            response: None,
+        };
         let mut has_written = false;
         let failure = loop {
             let (pause, why) = match Box::pin(self.step(&mut write, &mut has_written)).await {
                 Ok(Step::Done) => {
                     let response = Ok(write.response.expect("a finished change has a response"));
-                    return Committed { response, has_written };
+                    return Committed { response, has_written, bytes: write.bytes };
                 }
                 Ok(Step::Repeat(pause)) => {
                     (pause, unavailable("change the registry", "other nodes keep writing first"))
@@ -118,11 +137,13 @@ impl Writer {
                 sleep(pause * (random() % 100) as u32 / 100).await;
             }
         };
-        if !has_written && !write.sent.is_some_and(|sent| sent.is_in_doubt) {
-            return Committed { response: Err(failure), has_written };
+        let in_doubt = write.sent.filter(|sent| sent.is_in_doubt).map(|sent| sent.batch.len());
+        let bytes = write.bytes + in_doubt.unwrap_or(0);
+        if !has_written && in_doubt.is_none() {
+            return Committed { response: Err(failure), has_written, bytes };
         }
         let why = format!("The change may or may not be stored; repeat it. {}", failure.message);
-        Committed { response: Code::Timeout.refuse(why), has_written: true }
+        Committed { response: Code::Timeout.refuse(why), has_written: true, bytes }
     }
 
     async fn step<T: Send + 'static>(
@@ -160,7 +181,7 @@ impl Writer {
         let is_last_part = count == records.len();
         records.truncate(count);
         let token = random();
-        let batch = log::batch(at.offset, &records, token);
+        let batch = log::batch(at.offset, &records, token, &write.user);
         write.sent = Some(Sent { at, batch, token, response, is_last_part, is_in_doubt: false });
         self.append(write, has_written).await
     }
@@ -183,7 +204,7 @@ impl Writer {
             Some(at) if at.offset > 0 => return Ok(position),
             // A base offset of 0 is an ordinary append.
             Some(at) => {
-                let noop = log::batch(0, &[Raw { key: NOOP_KEY.into(), value: None }], 0);
+                let noop = log::batch(0, &[Raw { key: NOOP_KEY.into(), value: None }], 0, "");
                 let response = log::append(&self.client, at, noop).await.map_err(unwritten)?;
                 if response.error_code != ErrorCode::None {
                     return Err(refusal(response.error_code, response.error_message.as_deref()));
@@ -222,6 +243,7 @@ impl<T> Write<T> {
     fn commit(&mut self, has_written: &mut bool) -> Step {
         let sent = self.sent.take().expect("a batch was sent");
         *has_written = true;
+        self.bytes += sent.batch.len();
         self.response.get_or_insert(sent.response);
         if sent.is_last_part { Step::Done } else { self.progress() }
     }

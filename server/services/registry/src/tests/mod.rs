@@ -5,6 +5,7 @@ mod losses;
 mod model;
 mod records;
 mod references;
+mod room;
 mod takeover;
 
 use std::collections::BTreeMap;
@@ -36,7 +37,7 @@ impl Log {
 
     fn replay(&self, state: &mut State, from: i64) {
         for (offset, Raw { key, value }) in self.records.range(from..) {
-            state.apply(*offset, 0, Some(key), value.as_deref()).ok();
+            state.apply(*offset, 0, "", Some(key), value.as_deref()).ok();
         }
     }
 

@@ -180,6 +180,7 @@ fn the_index_knows_live_and_soft_deleted_versions_and_aliases() {
     }
     let guid = node.catalog.read().version("a", None, false).expect("one").version.definition.guid;
     for id in [SchemaId::Id(1), SchemaId::Guid(guid)] {
+        assert_eq!(Vec::from_iter(index.subjects(id)), ["a", "b"]);
         assert_eq!(
             ["a", "b", "alias", "c"].map(|it| index.contains(it, id)),
             [true, true, true, false]

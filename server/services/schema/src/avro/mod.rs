@@ -55,6 +55,12 @@ impl Schema for Model {
         }
     }
 
+    fn implied_bytes(&self) -> usize {
+        let named = self.types.iter().filter_map(|one| one.kind.named());
+        let names = named.flat_map(|named| named.aliases.iter().chain([&named.name]));
+        names.map(|name| name.full().len()).sum()
+    }
+
     fn canonical(&self) -> String {
         printer::print(self, Form::Canonical)
     }

@@ -122,6 +122,13 @@ impl Schema for Protobuf {
         Format::Protobuf
     }
 
+    fn implied_bytes(&self) -> usize {
+        let pool = self.file.parent_pool();
+        let fields = pool.all_messages().map(|one| (one.fields().len(), one.full_name().len()));
+        let values = pool.all_enums().map(|one| (one.values().len(), one.full_name().len()));
+        fields.chain(values).map(|(count, name)| (count + 1) * (1024 + 2 * name)).sum()
+    }
+
     fn canonical(&self) -> String {
         self.canonical.clone()
     }

@@ -1,0 +1,152 @@
+"""The registry on a topic that others have filled: their schemas, their clients, and too much."""
+
+import json
+import re
+
+from check_registry import create_topic, record, reference, register, walk
+from confluent_kafka import Producer
+from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
+from report import eventually, expect
+
+SMALL = {"services.memory.bytes": "256MiB"}
+# About 4 MB in memory.
+TAGS = {"tags": {f"f{number}": ["x"] for number in range(7500)}}
+
+
+def store(node, versions):
+    """Writes version 1 of each subject as another registry does. `None` is a tombstone."""
+    producer = Producer(node.kafka_config() | {"batch.num.messages": 1})
+    for subject, value in versions:
+        key = {"keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1}
+        producer.produce("_schemas", value and json.dumps(value), json.dumps(key))
+    expect(producer.flush(60), 0, "unsent records")
+
+
+def has(text, *parts):
+    expect([part for part in parts if part not in text], [], f"what is missing in {text}")
+
+
+def restart(node, settings):
+    node.kill()
+    node.configure(settings)
+    node.start()
+
+
+def check_settings_and_old_clients(site):
+    settings = {
+        "schema.compatibility.level": "full_transitive",
+        "schema.validate.new.schemas": "false",
+        "schema.validate.fields": "true",
+        "mode.mutability": "false",
+        "schema.registry.legacy.responses": "true",
+    }
+    node = site.node("takeover-settings", settings)
+    web, old, one = node.registry, record("a-b:int"), record("a:int", name="db-1.R")
+    create_topic(node, "--config", "cleanup.policy=compact")
+    store(node, [("old", old | {"id": 1})])
+    # The fields of the classes that Confluent's client 6.1.1 reads these responses into.
+    version = {"subject": "t-value", "version": 1, "id": 2}
+    expect(register(web, "t-value", one), {"id": 2}, "a registration")
+    text = {"schema": web.get("/schemas/ids/2/schema").body.decode()}
+    expect(web.get("/schemas/ids/2").ok(), text, "a schema")
+    expect(web.post("/subjects/t-value", one).ok(), version | text, "a lookup")
+    expect(web.get("/config").ok(), {"compatibilityLevel": "FULL_TRANSITIVE"}, "the config")
+    reserved = record("a:int", metadata={"properties": {"confluent:reserved": "a"}})
+    rows = [
+        ("POST /subjects/reserved/versions", reserved, 409),
+        ("PUT /mode", {"mode": "READONLY"}, 42205),
+        ("GET /schemas/ids/1?format=resolved", old),
+        ("POST /subjects/old/versions", record("a-b:int", "c:int=0"), {"id": 3}),
+    ]
+    walk(web, rows)
+    node.await_log("cannot check compatibility", "Version 1")
+    client = SchemaRegistryClient({"url": web.url})
+    expect(client.lookup_schema("old", Schema(old["schema"])).schema_id, 1, "Python's lookup")
+    expect(client.register_schema("t-value", Schema(one["schema"])), 2, "Python's registration")
+    # The integration tests of confluent-kafka-python match these phrases.
+    refusal = web.post("/subjects/t-value/versions", record("a:long", name="db-1.R")).error(409)
+    has(refusal, "Schema being registered is incompatible with an earlier schema")
+    refusal = web.get("/subjects/t-value/versions/a").error(42202)
+    has(refusal, "The specified version 'a' is not a valid version id")
+    node.cli("topic", "create", "t")
+    node.cli("produce", "t", "--encode", "value", "--registry", web.url, input='{"a":1}')
+    node.kill()
+
+
+def check_the_stated_version_wins(site):
+    node = site.plain
+    web, flags = node.registry, ("value", "--registry", node.registry.url)
+    money, line = reference("M", "stated-money", 2), reference("L", "stated-line")
+    register(web, "stated-money", record("cents:int", name="M"))
+    register(web, "stated-money", record("cents:int", "unit:int=0", name="M"))
+    register(web, "stated-line", record("m:M", name="L", references=reference("M", "stated-money")))
+    register(web, "stated-value", record("total:M", references=line + money))
+    node.cli("topic", "create", "stated", "--partitions", "1")
+    value = {"total": {"cents": 1, "unit": 2}}
+    node.cli("produce", "stated", "--encode", *flags, input=json.dumps(value))
+    body = {"value_schema_id": web.get("/subjects/stated-value/versions/1").ok()["id"]}
+    body["records"] = [{"value": value}]
+    node.rest.post("/topics/stated", body, content_type="application/vnd.kafka.avro.v2+json").ok()
+    lines = node.cli("consume", "stated", "--decode", *flags).splitlines()
+    expect([json.loads(one) for one in lines], [value, value], "the records")
+
+
+def check_one_user_cannot_fill_the_registry(site):
+    node = site.node("takeover-room", SMALL, is_secured=True)
+    alice, bob = (node.web("registry", user) for user in ("alice", "bob"))
+    for user in ("alice", "bob"):
+        node.allow(user, "--operation", "write", "--topic", user)
+
+    def fill(subject):
+        for number in range(50):
+            body = record(f"f{number}:int=0", metadata=TAGS)
+            response = alice.post(f"/subjects/{subject}/versions", body)
+            if response.status != 200:
+                break
+        return response.error(42209)
+
+    has(fill("alice-value"), "subject 'alice-value' has used its share", "services.memory.bytes")
+    node.await_log("has used its share")
+    fill("alice-key")
+    restart(node, SMALL)
+    has(fill("alice"), "User:alice has used its share")
+    has(node.attempt("cluster", "status").stdout, "the registry's schemas take")
+    many = record(metadata={"tags": {f"f{number}": [] for number in range(10_000)}})
+    has(bob.post("/subjects/bob/versions", many).error(42209), "fewer properties")
+    node.cli("quota", "set", "--user", "bob", "producer_byte_rate=100")
+    large = record("a:int", metadata=TAGS)
+    first = register(bob, "bob", large)
+    has(bob.post("/subjects/bob/versions", record("a:long")).error(42901), "producer_byte_rate")
+    expect(register(bob, "bob", large), first, "a known schema beyond the quota")
+    for query in ("", "?permanent=true"):
+        node.registry.delete(f"/subjects/alice-value{query}").ok()
+    register(alice, "alice", record("a:int=0"))
+    node.kill()
+
+
+def check_an_oversized_topic(site):
+    node = site.node("takeover-oversized", SMALL)
+    web, names = node.registry, [f"s{number}" for number in range(1, 17)]
+    create_topic(node, "--config", "cleanup.policy=compact")
+    # Each counts as 45 MB, which is more than it takes.
+    large = record(notes=[[]] * 50_000)
+    store(node, [(name, large | {"id": int(name[1:])}) for name in names[:1]])
+    walk(web, [("GET /subjects", ["s1"])])
+    store(node, [(name, large | {"id": int(name[1:])}) for name in names[1:]])
+    node.await_log("set services.memory.bytes=")
+    walk(web, [("GET /schemas/ids/1", {"id": 1}), ("GET /schemas/ids/16", 50301)])
+    restart(node, SMALL)
+    refusal = web.get("/subjects").error(50302)
+    (setting,) = re.findall(r"services.memory.bytes=(\w+)", refusal)
+    eventually(lambda: setting in node.attempt("cluster", "status").stdout, True, "the status")
+    node.rest.get("/topics").ok()
+    expect(node.console.get("/").status, 200, "the console")
+    expect(node.metric("corelog_services_restarts_total"), 0, "restarts")
+    restart(node, {"services.memory.bytes": setting})
+    expect(register(web, "new", record("a:int"))["id"], 17, "the next id")
+    # Before compaction the deleted records are still in the log.
+    store(node, [(name, None) for name in names[:-1]])
+    restart(node, SMALL)
+    walk(web, [("GET /subjects", ["new", "s16"]), ("GET /schemas/ids/16", record())])
+    expect(register(web, "newer", record("b:int"))["id"], 18, "the next id")
+    node.kill()
