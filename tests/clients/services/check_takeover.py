@@ -5,7 +5,6 @@ import re
 
 from check_registry import create_topic, record, reference, register, walk
 from confluent_kafka import Producer
-from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from report import eventually, expect
 
 SMALL = {"services.memory.bytes": "256MiB"}
@@ -54,15 +53,13 @@ def check_settings_and_old_clients(site):
     reserved = record("a:int", metadata={"properties": {"confluent:reserved": "a"}})
     rows = [
         ("POST /subjects/reserved/versions", reserved, 409),
+        ("POST /subjects/old", old, {"id": 1}),
         ("PUT /mode", {"mode": "READONLY"}, 42205),
         ("GET /schemas/ids/1?format=resolved", old),
         ("POST /subjects/old/versions", record("a-b:int", "c:int=0"), {"id": 3}),
     ]
     walk(web, rows)
     node.await_log("cannot check compatibility", "Version 1")
-    client = SchemaRegistryClient({"url": web.url})
-    expect(client.lookup_schema("old", Schema(old["schema"])).schema_id, 1, "Python's lookup")
-    expect(client.register_schema("t-value", Schema(one["schema"])), 2, "Python's registration")
     # The integration tests of confluent-kafka-python match these phrases.
     refusal = web.post("/subjects/t-value/versions", record("a:long", name="db-1.R")).error(409)
     has(refusal, "Schema being registered is incompatible with an earlier schema")

@@ -114,7 +114,10 @@ fn a_schema_is_found_by_its_text_normalized_or_not() {
                 [first, second].map(|normalize| Draft { normalize, ..draft(format, text) });
             node.register("s", &first).expect(text);
             assert_eq!(look_up(&node, "s", &second, false), Some(1), "{second:?}");
-            assert_eq!(node.register("s", &second), Ok((1, 1)), "{second:?}");
+            // Without normalizing, Protobuf's fields in another order are a new version.
+            if format != Format::Protobuf || second.normalize || !first.normalize {
+                assert_eq!(node.register("s", &second), Ok((1, 1)), "{second:?}");
+            }
         }
     }
 }
