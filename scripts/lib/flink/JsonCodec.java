@@ -1,0 +1,221 @@
+package corelog.flink;
+
+import com.fasterxml.jackson.core.JsonProcessingException;
+import com.fasterxml.jackson.databind.DeserializationFeature;
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.cfg.JsonNodeFeature;
+import com.fasterxml.jackson.databind.json.JsonMapper;
+import com.fasterxml.jackson.databind.node.BooleanNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import com.fasterxml.jackson.databind.node.TextNode;
+import com.networknt.schema.Schema;
+import com.networknt.schema.SchemaLocation;
+import com.networknt.schema.SchemaRegistry;
+import com.networknt.schema.SchemaRegistryConfig;
+import com.networknt.schema.SpecificationVersion;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.math.BigDecimal;
+import java.math.MathContext;
+import java.time.LocalDate;
+import java.time.LocalDateTime;
+import java.time.LocalTime;
+import java.time.OffsetDateTime;
+import java.time.format.DateTimeFormatter;
+import java.util.Base64;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.Function;
+import org.apache.flink.table.types.logical.LogicalType;
+import org.apache.flink.table.types.logical.LogicalTypeFamily;
+import org.apache.flink.table.types.logical.MapType;
+
+/** JSON Schema. What is read must fit the columns, and what is written must fit the schema. */
+final class JsonCodec implements Codec {
+  static final JsonMapper MAPPER = JsonMapper.builder()
+      .enable(DeserializationFeature.USE_BIG_DECIMAL_FOR_FLOATS)
+      .enable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS)
+      .disable(JsonNodeFeature.STRIP_TRAILING_BIGDECIMAL_ZEROES).build();
+  private static final String DRAFTS =
+      "https?://json-schema.org/draft(-0[467]|/2019-09|/2020-12)/schema#?";
+
+  private final Map<String, JsonNode> references = new HashMap<>();
+  private final JsonNode root;
+  private final JsonShape own;
+  private final boolean quotesMixed;
+  private Schema validator;
+
+  JsonCodec(Registry registry, Registry.Version version, boolean quotesMixed) throws IOException {
+    for (var reference : registry.references(version).entrySet()) {
+      JsonNode document = parse(reference.getValue());
+      references.put(reference.getKey().replaceFirst("^(\\.{0,2}/)+", ""), document);
+      if (document.has("$id")) {
+        references.putIfAbsent(document.get("$id").asText(), document);
+      }
+    }
+    root = parse(version);
+    own = new JsonShape(root, this::document);
+    this.quotesMixed = quotesMixed;
+  }
+
+  /** As in the registry, an unknown `$schema` means draft 7. */
+  private static JsonNode parse(Registry.Version version) throws IOException {
+    JsonNode schema = MAPPER.readTree(version.text());
+    if (schema instanceof ObjectNode object && !schema.path("$schema").asText().matches(DRAFTS)) {
+      object.remove("$schema");
+    }
+    return schema;
+  }
+
+  /** The reference that a URI means. Either may be relative. */
+  private JsonNode document(String uri) {
+    return references.keySet().stream()
+        .filter(name -> ("/" + uri).endsWith("/" + name) || name.endsWith("/" + uri))
+        .min(Comparator.comparing(name -> Math.abs(name.length() - uri.length())))
+        .map(references::get).orElse(null);
+  }
+
+  @Override
+  public Reader reader(Registry.Version writer) {
+    return (payload, type) -> read(
+        MAPPER.readValue(payload.array(), payload.position(), payload.remaining(), JsonNode.class),
+        own, type);
+  }
+
+  private Object read(JsonNode node, JsonShape shape, LogicalType type) {
+    if (node == null || node.isNull()) {
+      return null;
+    }
+    if (type.is(LogicalTypeFamily.CHARACTER_STRING)) {
+      boolean isBare = node.isTextual() && (!quotesMixed || shape.isOnlyString());
+      return Rows.scalar(isBare ? node.textValue() : node.toString(), type);
+    }
+    if (node.isArray()) {
+      return Rows.array(type, node, (one, inner) -> read(one, shape.elements(), inner));
+    }
+    if (node.isObject() && type instanceof MapType) {
+      return Rows.map(type, node.properties(), (one, inner) -> Rows.scalar(one.getKey(), inner),
+          (one, inner) -> read(one.getValue(), shape.elements(), inner));
+    }
+    if (node.isObject()) {
+      return Rows.row(type, (name, inner) -> read(node.get(name), shape.property(name), inner));
+    }
+    Object value = node.isNumber() ? node.decimalValue()
+        : node.isBoolean() ? node.booleanValue() : node.textValue();
+    return Rows.scalar(Refusal.exactly(value, type, () -> parsed(value, type)), type);
+  }
+
+  private static Object parsed(Object value, LogicalType type) {
+    return switch (type.getTypeRoot()) {
+      case FLOAT -> nearest((BigDecimal) value, ((BigDecimal) value).floatValue());
+      case DOUBLE -> nearest((BigDecimal) value, ((BigDecimal) value).doubleValue());
+      case BINARY, VARBINARY -> Base64.getDecoder().decode((String) value);
+      case DATE -> LocalDate.parse((String) value);
+      case TIME_WITHOUT_TIME_ZONE -> LocalTime.parse((String) value);
+      case TIMESTAMP_WITHOUT_TIME_ZONE, TIMESTAMP_WITH_LOCAL_TIME_ZONE -> {
+        String text = ((String) value).replace(' ', 'T');
+        Object at = DateTimeFormatter.ISO_DATE_TIME
+            .parseBest(text.toUpperCase(Locale.ROOT), OffsetDateTime::from, LocalDateTime::from);
+        yield at instanceof OffsetDateTime zoned ? zoned.toInstant() : at;
+      }
+      default -> value;
+    };
+  }
+
+  /** A fraction means the nearest binary number, but an integer must keep its digits. */
+  private static double nearest(BigDecimal number, double near) {
+    var digits = new MathContext(number.stripTrailingZeros().precision());
+    boolean keepsDigits = new BigDecimal(near, digits).compareTo(number) == 0;
+    Exact.require(keepsDigits || number.scale() != 0 && near != 0);
+    return near;
+  }
+
+  @Override
+  public void write(Object value, OutputStream out) throws IOException {
+    JsonNode record = node(value, own);
+    var errors = validator().validate(record);
+    if (!errors.isEmpty()) {
+      throw new Refusal("it does not match the schema: " + errors.stream().limit(3).toList());
+    }
+    out.write(MAPPER.writeValueAsBytes(record));
+  }
+
+  private Schema validator() {
+    if (validator == null) {
+      Function<String, String> texts = uri -> Objects.toString(document(uri), null);
+      var config = SchemaRegistryConfig.builder().locale(Locale.ENGLISH)
+          .formatAssertionsEnabled(false).build();
+      validator = SchemaRegistry.withDefaultDialect(SpecificationVersion.DRAFT_7, all -> all
+              .schemaRegistryConfig(config).schemas(texts)
+              .schemaLoader(loader -> loader.fetchRemoteResources(false)))
+          .getSchema(SchemaLocation.of("registry://subject/.root"), root);
+    }
+    return validator;
+  }
+
+  private JsonNode node(Object value, JsonShape shape) {
+    if (value instanceof List<?> list) {
+      var array = MAPPER.createArrayNode();
+      list.forEach(one -> array.add(node(one, shape.elements())));
+      return array;
+    }
+    if (!(value instanceof Map<?, ?> map)) {
+      return value == null ? MAPPER.nullNode() : value instanceof String text ? text(text, shape)
+          : Refusal.exactly(value, "JSON", () -> scalar(value));
+    }
+    var object = MAPPER.createObjectNode();
+    map.forEach((key, one) -> {
+      String name = Refusal.exactly(key, "the name of a property", () -> (String) key);
+      if (!(value instanceof Rows.Fields)) {
+        object.set(name, node(one, shape.elements()));
+      } else if (one != null || shape.needsNull(name)) {
+        object.set(name, Refusal.within(name, () -> node(one, shape.property(name))));
+      }
+    });
+    return object;
+  }
+
+  /** Where the schema allows more than strings, a STRING may be JSON text. */
+  private JsonNode text(String text, JsonShape shape) {
+    JsonNode string = TextNode.valueOf(text);
+    if (shape.isOnlyString()) {
+      return string;
+    }
+    JsonNode json = json(text);
+    if (quotesMixed || !shape.allows(string)) {
+      if (json == null) {
+        throw Refusal.misfit(text, "a column of JSON text, where a string needs double quotes");
+      }
+      return json;
+    }
+    if (json != null && !json.isTextual() && !json.isNull() && shape.allows(json)) {
+      throw new Refusal("the schema allows this text both as a string and as JSON; use "
+          + "--full-types or 'quote-mixed', where a string has double quotes");
+    }
+    return string;
+  }
+
+  private static JsonNode json(String text) {
+    try {
+      return MAPPER.readValue(text, JsonNode.class);
+    } catch (JsonProcessingException invalid) {
+      return null;
+    }
+  }
+
+  private static JsonNode scalar(Object value) {
+    if (value instanceof Number) {
+      JsonNode number = json(value.toString());
+      Exact.require(number != null);
+      return number;
+    }
+    return value instanceof Boolean flag ? BooleanNode.valueOf(flag) : TextNode.valueOf(
+        value instanceof byte[] bytes ? Base64.getEncoder().encodeToString(bytes)
+            : value instanceof LocalTime time ? DateTimeFormatter.ISO_LOCAL_TIME.format(time)
+            : value instanceof LocalDate ? value.toString() : Exact.instant(value).toString());
+  }
+}
