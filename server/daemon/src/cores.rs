@@ -19,7 +19,9 @@ use super::refusal::Refusal;
 /// The cores and the memory that this process may use.
 #[must_use]
 pub fn machine() -> Machine {
-    let memory_bytes = MachineMemory::now().ok().map(|memory| memory.total);
+    // Beyond `memory.high` the kernel throttles the process.
+    let limit = Host::at("/".as_ref()).memory_limit().map_or(u64::MAX, |limit| limit.value);
+    let memory_bytes = MachineMemory::now().ok().map(|memory| memory.total.min(limit));
     // A start reports why the cores cannot be listed.
     let Ok(allowed) = allowed_cores() else {
         return Machine { memory_bytes, ..Machine::default() };

@@ -3,8 +3,8 @@
 //! logged and ignored.
 
 use std::process;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
@@ -23,16 +23,41 @@ const AT_ONCE: Duration = Duration::from_secs(1);
 
 /// Signals received so far.
 #[derive(Clone, Default)]
-pub(super) struct Received(Arc<AtomicUsize>);
+pub(super) struct Received {
+    count: Arc<AtomicUsize>,
+    before_stop: Arc<OnceLock<BeforeStop>>,
+}
+
+/// Work that needs a serving broker. The first signal stops the broker when this has returned.
+pub(super) type BeforeStop = Box<dyn Fn() + Send + Sync>;
 
 impl Received {
+    pub(super) fn before_stop(&self, work: BeforeStop) {
+        assert!(self.before_stop.set(work).is_ok(), "it is set once");
+    }
+
+    /// On a thread of its own, so that a second signal is heard meanwhile.
+    fn stop_gracefully(&self, stop: &Stop, main: &thread::Thread) {
+        let (before, stop, main) = (self.before_stop.clone(), stop.clone(), main.clone());
+        let work = move || {
+            if let Some(before) = before.get() {
+                before();
+            }
+            stop.request();
+            main.unpark();
+        };
+        if thread::Builder::new().spawn(work.clone()).is_err() {
+            work();
+        }
+    }
+
     /// Whether there was a second signal.
     pub(super) fn at_once(&self) -> bool {
-        self.0.load(Ordering::SeqCst) > 1
+        self.count.load(Ordering::SeqCst) > 1
     }
 
     fn another(&self) -> usize {
-        self.0.fetch_add(1, Ordering::SeqCst) + 1
+        self.count.fetch_add(1, Ordering::SeqCst) + 1
     }
 }
 
@@ -62,8 +87,7 @@ pub(super) fn watch(stop: Stop, reload: Option<Trigger>) -> Result<Received, Ref
             match seen.another() {
                 1 => {
                     tracing::info!(signal = name, "stopping; a second signal stops at once");
-                    stop.request();
-                    main.unpark();
+                    seen.stop_gracefully(&stop, &main);
                 }
                 _ => {
                     tracing::warn!(signal = name, "stopping at once");

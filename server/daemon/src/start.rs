@@ -70,7 +70,7 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
     };
     let systemd = Systemd::start(monitor.clone(), stop.clone());
     let node = Node { config, waived, security, restore, dev, monitor, stop, systemd };
-    match node.run(settings) {
+    match node.run(settings, &received) {
         Err(refusals) => refuse(&refusals, FAILED),
         Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
         Ok(()) => {
@@ -94,7 +94,7 @@ struct Node {
 }
 
 impl Node {
-    fn run(&self, mut settings: Settings) -> Result<(), Vec<Refusal>> {
+    fn run(&self, mut settings: Settings, signals: &signals::Received) -> Result<(), Vec<Refusal>> {
         let Node { config, monitor, stop, systemd, .. } = self;
         if config.controller.as_ref().is_some_and(|own| !own.has_broker) {
             monitor.set_controller_only();
@@ -105,6 +105,7 @@ impl Node {
         }
         control::start(config, monitor.clone(), &self.security)?;
         let services = &Services::start(config, &self.security, monitor, stop)?;
+        signals.before_stop(services.finisher());
         corelog_drive::replace_metadata_directory(&settings)
             .map_err(|error| remedy::of_run(&error, true))?;
         if let Some(own) = &config.controller {

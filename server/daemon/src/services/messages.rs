@@ -21,6 +21,9 @@ pub(super) struct Setup {
     pub(super) node_id: i32,
     pub(super) logs_json: bool,
     pub(super) memory_bytes: u64,
+    pub(super) heap_bytes: u64,
+    /// Whether the machine or cgroup has no memory to spare beyond `heap_bytes`.
+    pub(super) is_confined: bool,
     /// `None` without an authorizer.
     pub(super) super_users: Option<Vec<String>>,
     pub(super) failure_delay_ms: u64,
@@ -72,6 +75,8 @@ pub(super) struct NodeLogin {
 /// The settings that change while the broker runs.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Live {
+    /// Whether the broker serves.
+    pub(super) is_ready: bool,
     /// The level of each logger.
     pub(super) levels: Vec<String>,
     /// For each listener, and then for the connections to brokers and to controllers.
@@ -125,10 +130,11 @@ pub(super) enum ToBroker {
     Connect(Option<CallerName>),
 }
 
-/// A service that asks for rights and makes changes itself. The proxy only sends Kafka requests.
+/// A service that asks for rights, or makes changes itself.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) enum Api {
     SchemaRegistry,
+    RestProxy,
     Console,
 }
 
@@ -137,6 +143,7 @@ impl Api {
     pub(super) fn name(self) -> &'static str {
         match self {
             Api::SchemaRegistry => "SchemaRegistry",
+            Api::RestProxy => "RestProxy",
             Api::Console => "Console",
         }
     }

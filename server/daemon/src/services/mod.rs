@@ -8,6 +8,7 @@
 mod answers;
 mod channel;
 mod child;
+mod memory;
 mod messages;
 mod ports;
 mod restarts;
@@ -16,22 +17,28 @@ mod supervisor;
 
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
 use corelog_config::broker::Config;
 use corelog_config::services::CONSOLE;
 use corelog_drive::Stop;
+use corelog_http_listener::Stage;
 use corelog_kafka::{LocalListener, ServiceFactory};
 use corelog_metrics::monitor::Monitor;
 use corelog_security::endpoint::NodeSecurity;
 use tokio::runtime;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
 use crate::refusal::Refusal;
+use crate::signals::BeforeStop;
 use answers::Answers;
 pub use child::run as run_services;
 pub use messages::SERVICES_COMMAND;
 use setup::SetupSource;
 use supervisor::Supervisor;
+
+/// The time between two looks at whether the child has finished.
+const FINISH_POLL: Duration = Duration::from_millis(2);
 
 /// The broker's side of the services. Dropping it ends the child.
 #[derive(Default)]
@@ -40,8 +47,10 @@ pub(crate) struct Services(Option<Running>);
 struct Running {
     local: Arc<LocalListener>,
     console_url: Option<String>,
-    /// Whether the broker serves. The thread ends when this is dropped.
-    is_ready: watch::Sender<bool>,
+    /// Only the thread has a receiver.
+    stage: watch::Sender<Stage>,
+    /// The thread ends when this is dropped.
+    alive: oneshot::Sender<()>,
     thread: JoinHandle<()>,
 }
 
@@ -66,13 +75,14 @@ impl Services {
         let console = ports.iter().find(|port| port.listener.service == CONSOLE);
         let console_url = console.map(|port| port.url.clone());
         let source = SetupSource { config: config.clone(), security: security.clone(), ports };
-        let supervisor = Supervisor::new(source, answers, monitor, stop.clone());
-        let (is_ready, readiness) = watch::channel(false);
+        let ((stage, stages), (alive, dropped)) =
+            (watch::channel(Stage::Starting), oneshot::channel());
+        let supervisor = Supervisor::new(source, answers, monitor, stop.clone(), stages);
         let mut builder = runtime::Builder::new_current_thread();
         let thread =
             builder.enable_all().thread_name("corelog-logins").build().and_then(|runtime| {
                 let run = move || {
-                    runtime.block_on(supervisor.run(readiness));
+                    runtime.block_on(supervisor.run(dropped));
                     // A login may wait for an identity provider.
                     runtime.shutdown_background();
                 };
@@ -82,7 +92,7 @@ impl Services {
             let remedy = "see what limits this process, such as its container";
             Refusal::new(format!("the thread for the services cannot start: {error}"), remedy)
         })?;
-        Ok(Services(Some(Running { local, console_url, is_ready, thread })))
+        Ok(Services(Some(Running { local, console_url, stage, alive, thread })))
     }
 
     /// The same brokers, which also serve the child's local connections.
@@ -101,18 +111,30 @@ impl Services {
         self.0.as_ref()?.console_url.as_deref()
     }
 
-    /// The broker serves. Connections to the services have queued up so far.
+    /// The broker serves. The services have answered 503 so far.
     pub(crate) fn set_ready(&self) {
         if let Some(running) = &self.0 {
-            running.is_ready.send_replace(true);
+            running.stage.send_modify(|stage| *stage = Stage::Serving.max(*stage));
         }
+    }
+
+    /// Lets the child finish its requests and leave its groups, and returns when it has ended.
+    pub(crate) fn finisher(&self) -> BeforeStop {
+        let stage = self.0.as_ref().map(|running| running.stage.clone());
+        Box::new(move || {
+            let Some(stage) = &stage else { return };
+            stage.send_replace(Stage::Stopping);
+            while !stage.is_closed() {
+                thread::sleep(FINISH_POLL);
+            }
+        })
     }
 }
 
 impl Drop for Services {
     fn drop(&mut self) {
-        if let Some(Running { is_ready, thread, .. }) = self.0.take() {
-            drop(is_ready);
+        if let Some(Running { alive, thread, .. }) = self.0.take() {
+            drop(alive);
             thread.join().expect("a panic ends the process");
         }
     }

@@ -1,7 +1,7 @@
 //! Binds the services' ports. The broker keeps the sockets, so connections queue up while the child
 //! restarts.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::time::Duration;
 use std::{io, thread};
 
@@ -43,8 +43,12 @@ pub(super) fn bind(config: &Config, security: &NodeSecurity) -> Result<Vec<Port>
             Ok((socket, address)) => {
                 let scheme = if security.tls.is_some() { "https" } else { "http" };
                 let shown = match &*listener.address.host {
-                    "" | "0.0.0.0" => ([0, 0, 0, 0], address.port()).into(),
-                    _ => address,
+                    "" | "0.0.0.0" => format!("0.0.0.0:{}", address.port()),
+                    // A certificate has the name, and seldom the address.
+                    name if security.tls.is_some() && name.parse::<IpAddr>().is_err() => {
+                        format!("{name}:{}", address.port())
+                    }
+                    _ => address.to_string(),
                 };
                 let url = format!("{scheme}://{shown}");
                 tracing::info!("the {} is at {url}", listener.service.title);

@@ -13,15 +13,11 @@ use corelog_security::sasl::Mechanism;
 use corelog_security::tls::{Reloadable, Stores};
 use tracing::level_filters::LevelFilter;
 
+use super::memory;
 use super::messages::{
     ConsoleSetup, EncodedStores, ListenerSetup, Live, NodeLogin, Setup, exposed,
 };
 use super::ports::Port;
-use crate::cores::machine;
-
-/// The bounds of the default of `services.memory.bytes`.
-const LEAST_MEMORY: u64 = 256 << 20;
-const MOST_MEMORY: u64 = 4 << 30;
 
 /// Everything that a child is started from.
 pub(super) struct SetupSource {
@@ -30,8 +26,9 @@ pub(super) struct SetupSource {
     pub(super) ports: Vec<Port>,
 }
 
-/// The current log levels and stores. Cheap to take and to compare.
+/// The current readiness, log levels and stores. Cheap to take and to compare.
 pub(super) struct LiveState {
+    is_ready: bool,
     levels: Vec<LevelFilter>,
     stores: Vec<Option<Arc<Stores>>>,
 }
@@ -39,12 +36,14 @@ pub(super) struct LiveState {
 impl LiveState {
     pub(super) fn differs_from(&self, other: &LiveState) -> bool {
         let address = |stores: &Option<Arc<Stores>>| stores.as_ref().map(Arc::as_ptr);
-        self.levels != other.levels
+        self.is_ready != other.is_ready
+            || self.levels != other.levels
             || self.stores.iter().map(address).ne(other.stores.iter().map(address))
     }
 
     pub(super) fn encode(&self) -> Live {
         Live {
+            is_ready: self.is_ready,
             levels: self.levels.iter().map(ToString::to_string).collect(),
             stores: self.stores.iter().map(|one| one.as_deref().map(EncodedStores::new)).collect(),
         }
@@ -52,26 +51,27 @@ impl LiveState {
 }
 
 impl SetupSource {
-    pub(super) fn live(&self) -> LiveState {
+    pub(super) fn live(&self, is_ready: bool) -> LiveState {
         let servers =
             self.ports.iter().map(|port| port.security.tls.as_ref().map(|it| it.stores()));
         let clients = [&self.security.to_brokers, &self.security.to_controllers];
         let clients = clients.map(|client| client.tls.as_ref().map(|tls| tls.stores()));
         let levels = Logger::all().map(Logger::level).collect();
-        LiveState { levels, stores: servers.chain(clients).collect() }
+        LiveState { is_ready, levels, stores: servers.chain(clients).collect() }
     }
 
     pub(super) fn setup(&self, live: &LiveState) -> Setup {
         let (config, settings) = (&*self.config, ServiceSettings::of(self.config.settings()));
         let security = &config.security;
-        let quarter = || machine().memory_bytes.map_or(0, |all| all / 4);
-        let default_memory = || quarter().clamp(LEAST_MEMORY, MOST_MEMORY);
+        let memory = memory::plan(config, settings.memory_bytes);
         let policy = security.authorizer.as_ref();
         let of_offsets = config.cluster.as_ref().map(|_| config.groups.topic.replication_factor);
         Setup {
             node_id: config.node_id,
             logs_json: config.logs_json,
-            memory_bytes: settings.memory_bytes.unwrap_or_else(default_memory),
+            memory_bytes: memory.setting,
+            heap_bytes: memory.heap,
+            is_confined: memory.is_confined,
             super_users: policy.map(|policy| policy.super_users.iter().cloned().collect()),
             failure_delay_ms: security.failed_authentication_delay_ms,
             listeners: self.ports.iter().map(|port| self.listener(port, &settings)).collect(),

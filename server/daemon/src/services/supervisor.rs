@@ -1,6 +1,6 @@
 //! Starts the child at the first connection, serves its control socket, and restarts it.
 
-use std::future::{pending, poll_fn};
+use std::future::poll_fn;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
@@ -13,13 +13,15 @@ use std::time::{Duration, Instant};
 
 use corelog_core::finding::{Finding, Findings};
 use corelog_drive::Stop;
+use corelog_http_listener::Stage;
 use corelog_kafka::audit_service_change;
 use corelog_metrics::monitor::Monitor;
 use corelog_metrics::services::{IS_RUNNING, RESTARTS};
+use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::{self, UnboundedSender};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
 
 use super::answers::Answers;
@@ -30,6 +32,9 @@ use super::setup::{LiveState, SetupSource};
 
 /// A child that is silent for so long is killed.
 const SILENCE: Duration = Duration::from_secs(30);
+
+/// A child that has not ended so long after its SIGTERM is killed.
+const STOP_TIME: Duration = Duration::from_secs(8);
 
 /// The time between two looks at the log levels and the stores.
 const LIVE_POLL: Duration = Duration::from_millis(250);
@@ -46,6 +51,7 @@ pub(super) struct Supervisor {
     /// The child's last word on the registry's memory.
     of_registry: watch::Sender<Option<Finding>>,
     stop: Stop,
+    stage: watch::Receiver<Stage>,
 }
 
 /// Dropping it kills the child.
@@ -75,6 +81,7 @@ impl Supervisor {
         answers: Arc<Answers>,
         monitor: &Monitor,
         stop: Stop,
+        stage: watch::Receiver<Stage>,
     ) -> Supervisor {
         let restarts = Arc::<Mutex<Restarts>>::default();
         let seen = restarts.clone();
@@ -83,29 +90,38 @@ impl Supervisor {
             findings.add_all(lock(&seen).finding(Instant::now()).into_iter());
             findings.add_all(reported.borrow().iter().cloned());
         }));
-        Supervisor { source, answers, restarts, of_registry, stop }
+        Supervisor { source, answers, restarts, of_registry, stop, stage }
     }
 
-    /// Begins when the broker is ready, and ends when the sender of `is_ready` is dropped.
-    pub(super) async fn run(self, mut is_ready: watch::Receiver<bool>) {
-        if is_ready.wait_for(|is_ready| *is_ready).await.is_ok() {
-            tokio::select! {
-                _ = is_ready.changed() => {}
-                () = self.supervise() => {}
-            }
+    /// Ends after a stop, or when the sender of `dropped` is dropped.
+    pub(super) async fn run(self, dropped: oneshot::Receiver<()>) {
+        tokio::select! {
+            _ = dropped => {}
+            () = self.supervise() => {}
         }
     }
 
+    async fn stopping(&self) {
+        _ = self.stage.clone().wait_for(|stage| *stage == Stage::Stopping).await;
+    }
+
+    fn live(&self) -> LiveState {
+        let is_ready = *self.stage.borrow() == Stage::Serving;
+        self.source.live(is_ready)
+    }
+
     async fn supervise(&self) {
-        self.await_connection().await;
+        tokio::select! {
+            () = self.await_connection() => {}
+            () = self.stopping() => return,
+        }
         loop {
             let cause = self.run_child().await.unwrap_or_else(|error| error.to_string());
             let has_served = IS_RUNNING.swap(false, Ordering::Relaxed);
             let pause = lock(&self.restarts).ended(&cause, has_served, Instant::now());
-            sleep(pause).await;
             // systemd signals every process of the unit.
-            if self.stop.is_requested() {
-                return pending().await;
+            if timeout(pause, self.stopping()).await.is_ok() || self.stop.is_requested() {
+                return;
             }
             RESTARTS.fetch_add(1, Ordering::Relaxed);
             let what = if has_served { "has ended" } else { "has failed to start" };
@@ -146,7 +162,10 @@ impl Supervisor {
         let (channel, errors) = (Channel::new(control)?, tokio::net::UnixStream::from_std(errors)?);
         let mut process = spawn(childs_control.into(), childs_errors.into())?;
         let last_error = tokio::spawn(log_errors(errors));
-        let failure = self.serve(&channel, process.0.id()).await;
+        let failure = tokio::select! {
+            failure = self.serve(&channel, process.0.id()) => failure,
+            failure = self.terminate(&process.0) => failure,
+        };
         let status = process.end();
         let last_error = last_error.await.unwrap_or_default();
         Ok(match (failure.kind(), last_error) {
@@ -156,10 +175,19 @@ impl Supervisor {
         })
     }
 
+    /// Passes a stop on to the child, and returns if the child outlasts its time.
+    async fn terminate(&self, child: &Child) -> io::Error {
+        self.stopping().await;
+        _ = kill_process(Pid::from_child(child), Signal::TERM);
+        sleep(STOP_TIME).await;
+        tracing::warn!("the process of the services has not stopped in time, and is killed");
+        io::ErrorKind::Interrupted.into()
+    }
+
     /// Returns when the control socket fails.
     async fn serve(&self, channel: &Channel, pid: u32) -> io::Error {
         let (outbox, queue) = mpsc::unbounded_channel();
-        let live = self.source.live();
+        let live = self.live();
         let setup = self.source.setup(&live);
         let send = async {
             let sockets = Vec::from_iter(self.source.ports.iter().map(|port| port.socket.as_fd()));
@@ -176,9 +204,10 @@ impl Supervisor {
     }
 
     async fn send_changes(&self, mut sent: LiveState, outbox: &Outbox) -> io::Error {
+        let mut stage = self.stage.clone();
         loop {
-            sleep(LIVE_POLL).await;
-            let live = self.source.live();
+            _ = timeout(LIVE_POLL, stage.changed()).await;
+            let live = self.live();
             if live.differs_from(&sent) {
                 if outbox.send((ToChild::Live(live.encode()), Vec::new())).is_err() {
                     return io::ErrorKind::BrokenPipe.into();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use corelog_http_listener::{ApiError, LogGate, reserve};
+use corelog_http_listener::{ApiError, LogGate, Stage, Tenant, reserve};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
@@ -45,7 +45,7 @@ pub(crate) async fn on_thread<T: Send + 'static>(
     user: &User,
     parse: impl FnOnce(&Console) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    let slot = console.pool.slot(Lane::Parsing, &user.caller.principal).await?;
+    let slot = console.pool.slot(Lane::Parsing, &Tenant::of(&user.caller).name()).await?;
     let ((sender, parsed), console) = (oneshot::channel(), console.clone());
     slot.spawn(move || _ = sender.send(parse(&console)))?;
     parsed.await.expect("a panic ends the process")
@@ -65,7 +65,7 @@ pub(crate) async fn start(
         return Err(refusal(40301, why.to_owned()));
     }
     let reservation = reserve(input.len()).await?;
-    let slot = console.pool.slot(Lane::Running(effect), &caller.principal).await?;
+    let slot = console.pool.slot(Lane::Running(effect), &Tenant::of(&caller).name()).await?;
     let dialer = console.dialers.dialer(&caller);
     let run = Run::new(effect, form, dialer.clone());
     let job = (effect == Effect::Changes).then(random_id);
@@ -119,9 +119,13 @@ async fn watch(console: Arc<Console>, user: User, run: Arc<Run>, effect: Effect,
         (_, Form::Raw) => Some(Presence::Active),
         (_, Form::Lines) => Some(Presence::Passive),
     };
+    let is_view = matches!((effect, form), (Effect::ReadsRecords, Form::Lines));
     let why = tokio::select! {
         () = run.finished() => return,
         why = user.gone(&console, presence) => why,
+        () = Stage::Stopping.reached(), if is_view => {
+            "The node is stopping; try again, or use another node"
+        }
         () = sleep(READING_TIME), if effect == Effect::Reads => {
             "The command has taken too long for the console; use the command line"
         }

@@ -8,7 +8,7 @@ use axum::http::{Request, Response};
 use bytes::Bytes;
 use corelog_client::nonblocking::Caller;
 use corelog_core::acl::Operation;
-use corelog_http_listener::Right;
+use corelog_http_listener::{Right, Tenant};
 use tokio::runtime::Handle;
 use tower_service::Service;
 
@@ -33,6 +33,7 @@ impl CallerServices {
         work: impl Future<Output = T> + Send + 'static,
     ) -> io::Result<T> {
         let ((sender, result), run) = (mpsc::channel(), self.run.clone());
+        let work = Tenant::of(&self.caller).scope(work);
         self.runtime.spawn(async move {
             tokio::select! {
                 biased;

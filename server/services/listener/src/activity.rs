@@ -1,6 +1,7 @@
 //! What a connection is doing, and since when. The listener enforces all deadlines from this
 //! record, so a request sets no timer.
 
+use std::collections::HashMap;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,6 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
 use crate::cut::OpenBody;
+use crate::tenant::Tenant;
 
 /// The time for a TLS handshake and a request's head.
 const HEAD_TIME: Duration = Duration::from_secs(30);
@@ -36,8 +38,11 @@ pub(crate) enum Phase {
     Busy,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct State {
+    /// The tenant of the latest request; before the first, the address.
+    tenant: Tenant,
+    opened: Instant,
     phase: Phase,
     /// The start of a head; in the other phases the latest transfer.
     since: Instant,
@@ -66,10 +71,22 @@ impl State {
 
 /// The connection that makes room for a new one: the longest quiet, and one with a request in
 /// progress only if all have one. `None` while that connection is within its grace.
-pub(crate) fn victim(states: impl Iterator<Item = State>, now: Instant) -> Option<usize> {
-    let ranks = states.map(|one| (one.phase == Phase::Busy && one.stalled.is_none(), one.since));
-    let (index, (is_busy, since)) = ranks.enumerate().min_by_key(|(_, rank)| *rank)?;
-    (now - since >= if is_busy { BUSY_GRACE } else { GRACE }).then_some(index)
+///
+/// A tenant with more than half of the connections loses one of its own. Its grace counts from the
+/// connection's start, so steady traffic keeps nobody out.
+pub(crate) fn victim(states: &[State], now: Instant) -> Option<usize> {
+    let mut counts = HashMap::<&Tenant, usize>::new();
+    states.iter().for_each(|one| *counts.entry(&one.tenant).or_default() += 1);
+    let greedy = counts.into_iter().find(|(_, count)| 2 * count > states.len());
+    let is_busy = |one: &State| one.phase == Phase::Busy && one.stalled.is_none();
+    let grace = |one: &State| if is_busy(one) { BUSY_GRACE } else { GRACE };
+    let candidates = states
+        .iter()
+        .enumerate()
+        .filter(|(_, one)| greedy.is_none_or(|(tenant, _)| one.tenant == *tenant));
+    let (index, one) = candidates.min_by_key(|(_, one)| (is_busy(one), one.since))?;
+    let start = if greedy.is_some() { one.opened } else { one.since };
+    (now - start >= grace(one)).then_some(index)
 }
 
 /// Shared by a connection's task and its listener.
@@ -84,8 +101,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Activity {
-    pub(crate) fn new() -> Arc<Activity> {
-        let state = State { phase: Phase::Idle, since: Instant::now(), stalled: None };
+    pub(crate) fn new(tenant: Tenant) -> Arc<Activity> {
+        let now = Instant::now();
+        let state = State { tenant, opened: now, phase: Phase::Idle, since: now, stalled: None };
         Arc::new(Activity {
             state: state.into(),
             revocation: Mutex::default(),
@@ -94,7 +112,14 @@ impl Activity {
     }
 
     pub(crate) fn state(&self) -> State {
-        *lock(&self.state)
+        lock(&self.state).clone()
+    }
+
+    /// The connection's task has found the caller of a request.
+    pub(crate) fn admit(&self, tenant: Tenant) {
+        lock(&self.state).tenant = tenant.clone();
+        tenant.enter();
+        self.enter(Phase::Busy);
     }
 
     pub(crate) fn enter(&self, phase: Phase) {
@@ -197,7 +222,8 @@ mod tests {
 
     fn state((phase, ms, is_stalled): Row, now: Instant) -> State {
         let since = now - Duration::from_millis(ms);
-        State { phase, since, stalled: is_stalled.then_some(since) }
+        let tenant = Tenant::Principal(ms.to_string().into());
+        State { tenant, opened: since, phase, since, stalled: is_stalled.then_some(since) }
     }
 
     #[test]
@@ -222,7 +248,20 @@ mod tests {
             (&[(Busy, 900, false)], None),
         ];
         for (rows, expected) in table {
-            assert_eq!(victim(rows.iter().map(|row| state(*row, now)), now), expected, "{rows:?}");
+            let states = Vec::from_iter(rows.iter().map(|row| state(*row, now)));
+            assert_eq!(victim(&states, now), expected, "{rows:?}");
+        }
+    }
+
+    #[test]
+    fn a_user_with_most_connections_loses_its_own() {
+        let now = Instant::now() + QUIET_TIME;
+        for (count, age, expected) in
+            [(1, BUSY_GRACE, Some(0)), (2, BUSY_GRACE, Some(1)), (2, GRACE, None)]
+        {
+            let busy = State { opened: now - age, ..state((Busy, 5, false), now) };
+            let states = [vec![state((Idle, 9000, false), now)], vec![busy; count]].concat();
+            assert_eq!(victim(&states, now), expected, "{count} {age:?}");
         }
     }
 }

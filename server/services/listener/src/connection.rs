@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::net::SocketAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
@@ -14,7 +14,7 @@ use axum::body::{Body, Bytes, HttpBody};
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
     ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD, AUTHORIZATION, CONNECTION,
-    EXPECT, VARY,
+    EXPECT, RETRY_AFTER, VARY,
 };
 use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Version};
 use axum::response::{IntoResponse, Response};
@@ -29,7 +29,7 @@ use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, copy, sink};
 use tokio::net::TcpStream;
 use tokio::task::yield_now;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use crate::activity::{Activity, Phase, Recorded};
@@ -39,6 +39,8 @@ use crate::error::ApiError;
 use crate::log_gate::LogGate;
 use crate::origin::OriginPolicy;
 use crate::request_login::RequestLogin;
+use crate::stage::Stage;
+use crate::tenant::Tenant;
 use crate::visitor::{LoginBy, Visitor};
 
 /// Bytes of a request's head, and of each of a connection's two buffers.
@@ -47,6 +49,10 @@ const BUFFER_BYTES: usize = 64 << 10;
 /// How long the input of a finished connection is discarded. Closing a socket with unread input
 /// resets it, and the client would lose the response that refuses its large body.
 const LINGER: Duration = Duration::from_secs(5);
+const LINGER_AT_STOP: Duration = Duration::from_millis(100);
+
+/// How long a connection waits for a node that is starting.
+const START_WAIT: Duration = Duration::from_secs(2);
 
 /// What the connections of a listener share.
 pub(crate) struct Site {
@@ -75,8 +81,14 @@ pub(crate) async fn serve(
         Ok(socket) => Recorded { socket, activity: activity.clone() },
         Err(error) => return log_closed(&site, peer, &error.to_string()),
     };
+    // The handshake waits too, since the node's recovery may replace the truststore.
+    let ready = timeout(START_WAIT, Stage::Serving.reached()).await.map_err(|_| {
+        let why = "This node is recovering its data or waiting for its quorum; try again, or use \
+                   another node";
+        ApiError::new(503, why)
+    });
     let Some(tls) = &site.admission.tls else {
-        let principal = site.admission.of_connection(None);
+        let principal = ready.and(site.admission.of_connection(None));
         return Box::pin(Connection::new(site, peer, activity, principal).run(socket)).await;
     };
     // A client without a certificate gets a response that says so.
@@ -85,7 +97,7 @@ pub(crate) async fn serve(
             let chain = stream.get_ref().1.peer_certificates();
             activity.watch(tls.watch(chain));
             activity.enter(Phase::Idle);
-            let principal = site.admission.of_connection(chain);
+            let principal = ready.and(site.admission.of_connection(chain));
             Box::pin(Connection::new(site, peer, activity.clone(), principal).run(&mut stream))
                 .await;
             if activity.body.is_open() {
@@ -125,9 +137,18 @@ impl Connection {
         // A vectored write keeps a response's own buffer, and so its charge, until it is sent.
         http.max_buf_size(BUFFER_BYTES).writev(true);
         let logs_in = matches!(this.principal, Ok(None)) && this.site.login_by == LoginBy::Listener;
+        let serving = Box::pin(async {
+            let mut connection = pin!(http.serve_connection(TokioIo::new(&mut stream), service));
+            tokio::select! {
+                biased;
+                ended = connection.as_mut() => return ended,
+                () = Stage::Stopping.reached() => connection.as_mut().graceful_shutdown(),
+            }
+            connection.await
+        });
         let ended = tokio::select! {
             biased;
-            ended = http.serve_connection(TokioIo::new(&mut stream), service) => ended,
+            ended = serving => ended,
             () = Box::pin(this.login.revoked(&this.site.admission, this.peer)), if logs_in => {
                 let why = "the credentials of its request have expired or were removed";
                 return log_closed(&this.site, this.peer, why);
@@ -150,7 +171,14 @@ impl Connection {
             stream.shutdown().await?;
             copy(&mut stream, &mut sink()).await
         };
-        _ = timeout(LINGER, linger).await;
+        let patience = async {
+            _ = timeout(LINGER, Stage::Stopping.reached()).await;
+            sleep(LINGER_AT_STOP).await;
+        };
+        tokio::select! {
+            _ = linger => {}
+            () = patience => {}
+        }
     }
 
     async fn respond(
@@ -196,6 +224,10 @@ impl Connection {
                 return response;
             }
             Ok(principal) => principal.clone().or_else(|| admission.known(header)),
+            Err(error) if error.status == StatusCode::SERVICE_UNAVAILABLE => {
+                let headers = [(CONNECTION, "close"), (RETRY_AFTER, "1")];
+                return (headers, self.refuse(request, error.clone())).into_response();
+            }
             Err(error) => return self.refuse(request, error.clone()),
         };
         let principal = match known {
@@ -208,8 +240,9 @@ impl Connection {
         if matches!(self.principal, Ok(None)) {
             self.login.set(header.cloned());
         }
-        self.activity.enter(Phase::Busy);
-        request.extensions_mut().insert(Caller { principal, address: self.peer.ip() });
+        let caller = Caller { principal, address: self.peer.ip() };
+        self.activity.admit(Tenant::of(&caller));
+        request.extensions_mut().insert(caller);
         request.extensions_mut().insert(admission.scheme());
         if awaits_continue(&request) {
             send_continue(request.body_mut()).await;

@@ -16,6 +16,8 @@ use crate::admission::Admission;
 use crate::connection::{self, Site, log_closed};
 use crate::log_gate::LogGate;
 use crate::origin::OriginPolicy;
+use crate::stage::Stage;
+use crate::tenant::Tenant;
 use crate::visitor::LoginBy;
 use crate::workers::Workers;
 
@@ -48,7 +50,7 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Serves until the process ends.
+    /// Serves until the process stops, and returns when the last connection has ended.
     ///
     /// # Errors
     /// The socket cannot be polled.
@@ -65,6 +67,7 @@ impl Listener {
         sweeps.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
+                () = Stage::Stopping.reached() => break,
                 _ = sweeps.tick() => connections.sweep(),
                 accepted = accept(&socket) => match accepted {
                     Ok((socket, peer)) => connections.add(socket, peer, &workers).await,
@@ -78,6 +81,10 @@ impl Listener {
                 },
             }
         }
+        for open in connections.open {
+            _ = open.task.await;
+        }
+        Ok(())
     }
 }
 
@@ -110,9 +117,10 @@ impl Connections {
         while self.open.len() >= self.max && !self.make_room() {
             sleep(PAUSE).await;
         }
-        let activity = Activity::new();
+        let tenant = Tenant::at(peer.ip());
+        let activity = Activity::new(tenant.clone());
         let serve = connection::serve(self.site.clone(), socket, peer, activity.clone());
-        self.open.push(Open { peer, activity, task: workers.spawn(serve) });
+        self.open.push(Open { peer, activity, task: workers.spawn(tenant.scope(serve)) });
     }
 
     /// Returns whether there is room for one more connection.
@@ -121,8 +129,8 @@ impl Connections {
         if self.open.len() < self.max {
             return true;
         }
-        let states = self.open.iter().map(|one| one.activity.state());
-        let Some(index) = victim(states, Instant::now()) else { return false };
+        let states = Vec::from_iter(self.open.iter().map(|one| one.activity.state()));
+        let Some(index) = victim(&states, Instant::now()) else { return false };
         let evicted = self.open.swap_remove(index);
         evicted.task.abort();
         let why = format!(

@@ -1,4 +1,4 @@
-//! One budget for the bodies of all requests and responses of the process.
+//! One budget for the bodies of all requests and responses of the process, in shares by tenant.
 //!
 //! A small body is not charged, so that clients with large ones cannot lock out the others. The
 //! limit on connections bounds the small bodies.
@@ -9,14 +9,16 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody};
 use futures_util::StreamExt;
-use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::encoding::text_start;
 use crate::error::ApiError;
+use crate::fair::{FairPermit, FairSemaphore};
 use crate::log_gate::LogGate;
+use crate::tenant::Tenant;
 
 /// Bytes of a reservation that are not charged.
-const FREE_BYTES: usize = 32 << 10;
+pub const FREE_BYTES: usize = 32 << 10;
 
 /// Bytes of one permit.
 const UNIT: usize = 1 << 10;
@@ -36,13 +38,14 @@ const GROWTH: usize = 4;
 static BUDGET: OnceLock<Budget> = OnceLock::new();
 
 struct Budget {
+    /// The most that one tenant may hold: two thirds of the permits.
     bytes: usize,
-    permits: Semaphore,
+    permits: FairSemaphore,
 }
 
 impl Budget {
     fn new(bytes: usize) -> Budget {
-        Budget { bytes, permits: Semaphore::new(bytes / UNIT) }
+        Budget { bytes, permits: FairSemaphore::new(bytes / UNIT * 3 / 2) }
     }
 
     fn get() -> &'static Budget {
@@ -50,11 +53,11 @@ impl Budget {
     }
 
     /// The permits of a reservation of this size.
-    fn permits_for(&self, bytes: usize) -> Result<u32, ApiError> {
-        let permits = u32::try_from(bytes.saturating_sub(FREE_BYTES).div_ceil(UNIT));
-        permits.ok().filter(|_| bytes <= self.bytes).ok_or_else(|| {
+    fn permits_for(&self, bytes: usize) -> Result<usize, ApiError> {
+        let permits = bytes.saturating_sub(FREE_BYTES).div_ceil(UNIT);
+        (bytes <= self.bytes).then_some(permits).ok_or_else(|| {
             let why = format!(
-                "The request needs {bytes} bytes of memory, and the services have {} for all \
+                "The request needs {bytes} bytes of memory, and one user may have {} for all \
                  requests; ask for less at a time, or raise services.memory.bytes",
                 self.bytes
             );
@@ -63,7 +66,7 @@ impl Budget {
     }
 }
 
-/// Sets the size of the budget.
+/// Sets the bytes that one tenant may hold. All together may hold half as much again.
 ///
 /// # Panics
 /// The budget is in use already.
@@ -73,7 +76,11 @@ pub fn set_budget(bytes: usize) {
 
 /// A share of the budget, until it is dropped.
 #[derive(Debug, Default)]
-pub struct Reservation(Option<SemaphorePermit<'static>>);
+pub struct Reservation {
+    permits: Vec<FairPermit>,
+    /// Their sum.
+    held: usize,
+}
 
 impl Reservation {
     /// Enlarges the share to `bytes` in all.
@@ -82,17 +89,13 @@ impl Reservation {
     /// 503 if no memory comes free in time; 413 if the whole budget is smaller.
     pub async fn grow_to(&mut self, bytes: usize) -> Result<(), ApiError> {
         let budget = Budget::get();
-        let held = self.0.as_ref().map_or(0, SemaphorePermit::num_permits);
-        let missing = budget.permits_for(bytes)?.saturating_sub(held as u32);
+        let missing = budget.permits_for(bytes)?.saturating_sub(self.held);
         if missing == 0 {
             return Ok(());
         }
-        let more = timeout(MEMORY_WAIT, budget.permits.acquire_many(missing)).await;
-        let more = more.ok().and_then(Result::ok).ok_or_else(exhausted)?;
-        match &mut self.0 {
-            Some(permit) => permit.merge(more),
-            None => self.0 = Some(more),
-        }
+        let more = timeout(MEMORY_WAIT, budget.permits.acquire(missing)).await;
+        self.permits.push(more.map_err(|_| exhausted())?);
+        self.held += missing;
         Ok(())
     }
 }
@@ -118,9 +121,9 @@ impl Charged {
     /// The same bytes, which count until their last slice is dropped.
     #[must_use]
     pub fn into_bytes(self) -> Bytes {
-        match self.reservation.0 {
-            Some(_) => Bytes::from_owner(self),
-            None => self.bytes.into(),
+        match self.reservation.held {
+            0 => self.bytes.into(),
+            _ => Bytes::from_owner(self),
         }
     }
 }
@@ -139,10 +142,11 @@ impl AsRef<[u8]> for Charged {
     }
 }
 
-/// Reads a whole body of at most `limit` bytes.
+/// Reads a whole body of text, of at most `limit` bytes, and drops its byte order mark.
 ///
 /// # Errors
-/// 413 if the body is larger, 408 if it is late, 400 if it is malformed, 503 without memory.
+/// 413 if the body is larger, 408 if it is late, 400 if it is malformed, 415 if it is compressed,
+/// 503 without memory.
 pub async fn read_body(body: Body, limit: usize) -> Result<Charged, ApiError> {
     let too_large = || {
         refusal(413, format!("The request body is larger than {limit} bytes; send a smaller one"))
@@ -155,7 +159,11 @@ pub async fn read_body(body: Body, limit: usize) -> Result<Charged, ApiError> {
     let deadline = Instant::now() + BODY_TIME;
     loop {
         let next = timeout_at(deadline.min(Instant::now() + BODY_PAUSE), chunks.next()).await;
-        let Some(chunk) = next.map_err(|_| late())? else { return Ok(read) };
+        let Some(chunk) = next.map_err(|_| late())? else {
+            let start = text_start(&read)?;
+            read.bytes.drain(..start);
+            return Ok(read);
+        };
         let chunk = chunk.map_err(|error| {
             ApiError::new(400, format!("The request body cannot be read: {error}"))
         })?;
@@ -182,8 +190,9 @@ pub fn charged_body(mut bytes: Vec<u8>) -> Result<Body, ApiError> {
     }
     bytes.shrink_to_fit();
     let budget = Budget::get();
-    let permit = budget.permits.try_acquire_many(budget.permits_for(bytes.len())?);
-    let reservation = Reservation(Some(permit.map_err(|_| exhausted())?));
+    let held = budget.permits_for(bytes.len())?;
+    let permit = (held > 0).then(|| budget.permits.try_acquire(held).ok_or_else(exhausted));
+    let reservation = Reservation { permits: Vec::from_iter(permit.transpose()?), held };
     Ok(Charged { bytes, reservation }.into_bytes().into())
 }
 
@@ -196,15 +205,15 @@ fn late() -> ApiError {
 }
 
 fn exhausted() -> ApiError {
-    let why = "The memory for requests and responses is used up; try again, or raise \
-               services.memory.bytes";
+    let why = "This user's share of the memory for requests and responses is used up; try again, \
+               or raise services.memory.bytes";
     refusal(503, why.to_owned())
 }
 
 fn refusal(code: u32, why: String) -> ApiError {
     static LOG: LogGate = LogGate::new();
     if LOG.opens() {
-        tracing::warn!(why, "refused an HTTP request");
+        tracing::warn!(user = ?Tenant::current().name(), why, "refused an HTTP request");
     }
     ApiError::new(code, why)
 }
@@ -222,8 +231,7 @@ mod tests {
     #[tokio::test]
     async fn bodies_count_until_they_are_dropped() {
         const LIMIT: usize = 100_000;
-        let free = || Budget::get().permits.available_permits();
-        let all = free();
+        let is_in_use = || Budget::get().permits.try_acquire(DEFAULT_BUDGET / UNIT).is_none();
         for (body, expected, is_charged) in [
             (Body::empty(), Ok(0), false),
             (Body::from(vec![7; FREE_BYTES]), Ok(FREE_BYTES), false),
@@ -234,17 +242,19 @@ mod tests {
         ] {
             let read = read_body(body, LIMIT).await.map_err(|error| error.code);
             assert_eq!(read.as_ref().map(|bytes| bytes.len()).map_err(|code| *code), expected);
-            assert_eq!(free() < all, is_charged, "{expected:?}");
+            assert_eq!(is_in_use(), is_charged, "{expected:?}");
         }
         assert_eq!(reserve(DEFAULT_BUDGET + 1).await.expect_err("too large").code, 413);
         let whole = reserve(DEFAULT_BUDGET).await.expect("the whole budget");
         assert_eq!(charged_body(vec![7; LIMIT]).expect_err("no memory").code, 503);
         assert!(charged_body(vec![7; FREE_BYTES]).is_ok(), "a small response needs no share");
+        let other = Tenant::Principal("User:other".into());
+        other.scope(reserve(DEFAULT_BUDGET / 3)).await.expect("another user has a share");
         drop(whole);
         let response = charged_body(vec![7; LIMIT]).expect("memory");
         let chunk = response.into_data_stream().next().await;
-        assert!(free() < all, "the connection's buffer holds the share");
+        assert!(is_in_use(), "the connection's buffer holds the share");
         drop(chunk);
-        assert_eq!(free(), all);
+        assert!(!is_in_use());
     }
 }

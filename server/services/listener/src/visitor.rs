@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use corelog_client::nonblocking::Caller;
 
-use crate::activity::{Activity, Phase};
+use crate::activity::Activity;
 use crate::admission::{Admission, Scheme};
 use crate::error::ApiError;
+use crate::tenant::Tenant;
 
 /// Who finds the caller of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +64,8 @@ impl Visitor {
     /// head, and its connection has been among the first to be evicted.
     #[must_use]
     pub fn admit(&self, principal: Arc<str>) -> Caller {
-        self.activity.enter(Phase::Busy);
-        Caller { principal, address: self.peer.ip() }
+        let caller = Caller { principal, address: self.peer.ip() };
+        self.activity.admit(Tenant::of(&caller));
+        caller
     }
 }

@@ -10,6 +10,10 @@ use tokio::task::JoinHandle;
 const MAX_THREADS: usize = 4;
 const STACK_BYTES: usize = 8 << 20;
 
+fn threads() -> usize {
+    thread::available_parallelism().map_or(1, usize::from).min(MAX_THREADS)
+}
+
 /// The threads. They run until the process ends.
 pub struct Workers {
     runtimes: Vec<Handle>,
@@ -18,7 +22,10 @@ pub struct Workers {
 
 impl Workers {
     /// The address space of all stacks.
-    pub const STACK_BYTES: usize = MAX_THREADS * STACK_BYTES;
+    #[must_use]
+    pub fn stack_bytes() -> usize {
+        threads() * STACK_BYTES
+    }
 
     /// Starts a thread for each core, up to four.
     ///
@@ -32,8 +39,7 @@ impl Workers {
             let run = move || runtime.block_on(future::pending::<()>());
             thread.stack_size(STACK_BYTES).spawn(run).map(|_| handle)
         };
-        let count = thread::available_parallelism().map_or(1, usize::from).min(MAX_THREADS);
-        let runtimes = (0..count).map(start).collect::<io::Result<_>>()?;
+        let runtimes = (0..threads()).map(start).collect::<io::Result<_>>()?;
         Ok(Arc::new(Workers { runtimes, next: AtomicUsize::new(0) }))
     }
 

@@ -188,7 +188,7 @@ impl Registry {
     ) -> Result<T> {
         let turn = self.turn(caller).await?;
         let (registry, caller) = (Arc::clone(self), caller.clone());
-        let task = tokio::spawn(async move {
+        let task = corelog_http_listener::spawn_ahead(async move {
             let Committed { response, has_written, bytes } =
                 registry.writer.write(Arc::clone(&caller.principal), decide).await;
             registry.broker.charge(&caller, bytes).await;

@@ -11,7 +11,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use corelog_client::nonblocking::{Caller, Client, Identity, Pool};
-use corelog_http_listener::{ApiError, Charged, Scheme, charged_body, read_body};
+use corelog_http_listener::{ApiError, Charged, Rights, Scheme, charged_body, read_body};
 use corelog_registry::Registry;
 use serde::de::DeserializeOwned;
 
@@ -30,6 +30,7 @@ pub(crate) type Reply = Result<Response>;
 pub(crate) struct Proxy {
     pub(crate) pool: Arc<Pool>,
     pub(crate) registry: Arc<Registry>,
+    pub(crate) rights: Arc<dyn Rights>,
     pub(crate) advertised_url: Option<String>,
     pub(crate) consumers: Arc<Consumers>,
     pub(crate) cluster_id: OnceLock<String>,
@@ -182,8 +183,8 @@ impl Call {
     }
 
     /// A body of JSON, unparsed.
-    pub(crate) async fn bytes(&self, limit: usize) -> Result<Charged> {
-        let bytes = read_body(self.take_body(), limit).await?;
+    async fn bytes(&self) -> Result<Charged> {
+        let bytes = read_body(self.take_body(), limits::OTHER_BODY).await?;
         if !bytes.is_empty() {
             self.check_json()?;
         }
@@ -191,11 +192,11 @@ impl Call {
     }
 
     pub(crate) async fn body<T: DeserializeOwned>(&self) -> Result<T> {
-        json::parse(&self.bytes(limits::OTHER_BODY).await?)
+        json::parse(&self.bytes().await?)
     }
 
     pub(crate) async fn optional_body<T: DeserializeOwned>(&self) -> Result<Option<T>> {
-        let bytes = self.bytes(limits::OTHER_BODY).await?;
+        let bytes = self.bytes().await?;
         let is_absent = matches!(bytes.trim_ascii(), b"" | b"null");
         (!is_absent).then(|| json::parse(&bytes)).transpose()
     }

@@ -23,6 +23,7 @@ mod produce;
 mod read;
 mod routes;
 mod time;
+mod upload;
 mod v2;
 mod v3;
 mod window;
@@ -30,7 +31,9 @@ mod window;
 use std::sync::{Arc, OnceLock};
 
 use corelog_client::nonblocking::Pool;
+use corelog_http_listener::Rights;
 use corelog_registry::Registry;
+use futures_util::future::BoxFuture;
 
 /// The settings of the proxy.
 #[derive(Clone, Debug)]
@@ -42,12 +45,22 @@ pub struct Settings {
 }
 
 /// The routes of the proxy. Each request must have the extensions `Caller` and `Scheme`.
-pub fn router(pool: Arc<Pool>, registry: Arc<Registry>, settings: Settings) -> axum::Router {
-    routes::router().with_state(Arc::new(call::Proxy {
+///
+/// Await the future after the last request: the consumer instances commit and leave their groups.
+pub fn router(
+    pool: Arc<Pool>,
+    registry: Arc<Registry>,
+    rights: Arc<dyn Rights>,
+    settings: Settings,
+) -> (axum::Router, BoxFuture<'static, ()>) {
+    let consumers = consumer::Consumers::new(settings.node_id);
+    let router = routes::router().with_state(Arc::new(call::Proxy {
         pool,
         registry,
+        rights,
         advertised_url: settings.advertised_url,
-        consumers: consumer::Consumers::new(settings.node_id),
+        consumers: Arc::clone(&consumers),
         cluster_id: OnceLock::new(),
-    }))
+    }));
+    (router, Box::pin(async move { consumers.delete_all().await }))
 }

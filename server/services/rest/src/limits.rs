@@ -62,15 +62,15 @@ pub(crate) fn exceeded(code: u32, message: String) -> ApiError {
     ApiError::new(code, message)
 }
 
-/// Refuses one more of `what` to a user, given the principal of each one that exists.
+/// Refuses one more of `what` to a user, given the tenant of each one that exists.
 pub(crate) fn check_room<'a>(
     owners: impl ExactSizeIterator<Item = &'a str>,
-    principal: &str,
+    tenant: &str,
     what: &str,
 ) -> Result<()> {
     let message = if owners.len() >= PER_NODE {
         format!("this node has {PER_NODE} {what}; use another node, or end some")
-    } else if owners.filter(|owner| *owner == principal).count() >= PER_USER {
+    } else if owners.filter(|owner| *owner == tenant).count() >= PER_USER {
         format!("the user has {PER_USER} {what} on this node; end those that are not used")
     } else {
         return Ok(());

@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use corelog_client::nonblocking::Caller;
-use corelog_http_listener::{ApiError, Logins};
+use corelog_http_listener::{ApiError, FairPermit, FairSemaphore, Logins};
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::oneshot;
 
 use crate::services::channel::Packet;
 use crate::services::messages::{Answer, CallerName, Question, ToBroker};
@@ -21,19 +21,19 @@ const OPEN_LOGINS: usize = 8;
 const OPEN_RIGHTS: usize = 64;
 
 /// The permit stays here until the answer, also if nobody waits for the answer any more.
-type Open = HashMap<u64, (oneshot::Sender<Answer>, OwnedSemaphorePermit)>;
+type Open = HashMap<u64, (oneshot::Sender<Answer>, FairPermit)>;
 
 pub(super) struct Link {
     outbox: UnboundedSender<Packet<ToBroker>>,
     next: AtomicU64,
     open: Mutex<Open>,
-    logins: Arc<Semaphore>,
-    rights: Arc<Semaphore>,
+    logins: FairSemaphore,
+    rights: FairSemaphore,
 }
 
 impl Link {
     pub(super) fn new(outbox: UnboundedSender<Packet<ToBroker>>) -> Arc<Link> {
-        let [logins, rights] = [OPEN_LOGINS, OPEN_RIGHTS].map(Semaphore::new).map(Arc::new);
+        let [logins, rights] = [OPEN_LOGINS, OPEN_RIGHTS].map(FairSemaphore::new);
         Arc::new(Link { outbox, next: AtomicU64::new(0), open: Mutex::default(), logins, rights })
     }
 
@@ -47,7 +47,7 @@ impl Link {
             Question::Login { .. } => &self.logins,
             Question::Rights { .. } | Question::Quota { .. } => &self.rights,
         };
-        let permit = permits.clone().acquire_owned().await.expect("it is never closed");
+        let permit = permits.acquire(1).await;
         let ((sender, answer), number) =
             (oneshot::channel(), self.next.fetch_add(1, Ordering::Relaxed));
         self.open().insert(number, (sender, permit));

@@ -20,13 +20,13 @@ use corelog_config::loggers::Logger;
 use corelog_config::services::CONSOLE;
 use corelog_console::Commands;
 use corelog_http_listener::{
-    Admission, Listener, LoginBy, Logins, OriginPolicy, Workers, set_budget,
+    Admission, Listener, LoginBy, Logins, OriginPolicy, Stage, Workers, set_budget,
 };
 use corelog_security::tls::{Reloadable, Stores, TlsServer};
 use tokio::runtime;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::channel::Channel;
 use super::messages::{EncodedStores, ListenerSetup, Setup, ToBroker, ToChild};
@@ -40,10 +40,14 @@ use routers::{ConsoleParts, Routers};
 /// The time between two signs of life.
 const HEARTBEAT: Duration = Duration::from_secs(2);
 
+/// At a stop: the time for requests in progress, and then for consumer instances to leave.
+const FINISH_TIME: Duration = Duration::from_secs(4);
+const LEAVE_TIME: Duration = Duration::from_secs(3);
+
 /// Bytes of `services.memory.bytes` for each connection of a listener.
 const CONNECTION_BYTES: u64 = 512 << 10;
 
-/// The part of `services.memory.bytes` for the bodies of requests and responses.
+/// The part of `services.memory.bytes` for the bodies of one user's requests and responses.
 const BODIES_DIVISOR: u64 = 4;
 
 type Failure = Box<dyn Error>;
@@ -75,7 +79,11 @@ async fn serve(commands: Arc<dyn Commands>) -> Result<(), Failure> {
     })?;
     let _flush = logging::start_in_child(setup.logs_json);
     set_levels(&setup.live.levels);
-    let data_limit = process::prepare(setup.memory_bytes)?;
+    let data_limit = process::prepare(setup.heap_bytes, setup.is_confined)?;
+    let terminated = process::terminated()?;
+    if setup.live.is_ready {
+        Stage::Serving.enter();
+    }
     set_budget(usize::try_from(setup.memory_bytes / BODIES_DIVISOR)?);
     let mut stores = Vec::from_iter(decode(std::mem::take(&mut setup.live.stores)));
     let to_controllers =
@@ -99,11 +107,31 @@ async fn serve(commands: Arc<dyn Commands>) -> Result<(), Failure> {
     }
     tls_users.extend(tls_clients.map(|tls| tls.map(|tls| tls as Arc<dyn Reloadable>)));
     tokio::select! {
+        biased;
         _ = channel.send_all(queue) => Ok(()),
         ended = receive_all(&channel, &link, &tls_users) => ended,
-        Some(ended) = listeners.join_next() => Ok(ended??),
+        ended = finish(terminated, listeners, &routers) => ended,
         () = beat(&workers, &link) => Ok(()),
     }
+}
+
+/// Returns when a listener has failed, or when the work that SIGTERM has found is done.
+async fn finish(
+    terminated: impl Future<Output = ()>,
+    mut listeners: JoinSet<io::Result<()>>,
+    routers: &Routers<'_>,
+) -> Result<(), Failure> {
+    tokio::select! {
+        Some(ended) = listeners.join_next() => return Ok(ended??),
+        () = terminated => Stage::Stopping.enter(),
+    }
+    if timeout(FINISH_TIME, listeners.join_all()).await.is_err() {
+        tracing::warn!("the stop cuts HTTP requests that have not ended in {FINISH_TIME:?}");
+    }
+    if timeout(LEAVE_TIME, routers.leave_groups()).await.is_err() {
+        tracing::warn!("consumer instances could not commit and leave within {LEAVE_TIME:?}");
+    }
+    Ok(())
 }
 
 async fn greet() -> io::Result<(Channel, Setup, Vec<OwnedFd>)> {
@@ -170,6 +198,9 @@ async fn receive_all(channel: &Channel, link: &Link, tls_users: &TlsUsers) -> Re
                 set_levels(&live.levels);
                 for (user, stores) in tls_users.iter().zip(decode(live.stores)) {
                     user.iter().zip(stores).try_for_each(|(user, stores)| user.adopt(&stores))?;
+                }
+                if live.is_ready {
+                    Stage::Serving.enter();
                 }
             }
         }

@@ -1,20 +1,18 @@
 //! The child's name, limits and signals.
 
+use std::os::unix::net::UnixStream;
 use std::{fs, io, panic, process};
 
-use corelog_http_listener::{COMPUTE_STACK_BYTES, Workers, compute_threads};
+use corelog_host::Host;
+use corelog_http_listener::{COMPUTE_STACK_BYTES, Workers, compute_threads, keep_compute_threads};
 use rustix::process::{
     Resource, Rlimit, Signal, getrlimit, set_parent_process_death_signal, setrlimit,
 };
-use signal_hook::consts::SIGHUP;
-
-/// The peak of one job on the worst schema within the limits, and the memory for everything else
-/// meanwhile. The limit always has room for such a job on each thread.
-const JOB_BYTES: usize = 272 << 20;
-const BESIDE_JOBS_BYTES: usize = 128 << 20;
+use signal_hook::consts::{SIGHUP, SIGTERM};
+use tokio::io::AsyncReadExt;
 
 /// Applies them. Call it before any other thread serves.
-pub(super) fn prepare(memory_bytes: u64) -> io::Result<DataLimit> {
+pub(super) fn prepare(heap: u64, is_confined: bool) -> io::Result<DataLimit> {
     let report = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         report(info);
@@ -26,25 +24,37 @@ pub(super) fn prepare(memory_bytes: u64) -> io::Result<DataLimit> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
     // The broker reloads certificates and passes them on.
     signal_hook::flag::register(SIGHUP, Default::default())?;
-    // A failed allocation ends only this process. After an OOM kill, systemd and Kubernetes would
-    // stop the broker too.
-    let stacks = (compute_threads() * COMPUTE_STACK_BYTES + Workers::STACK_BYTES) as u64;
-    let heap = memory_bytes.max((compute_threads() * JOB_BYTES + BESIDE_JOBS_BYTES) as u64);
-    let limit = DataLimit {
-        heap,
-        bytes: heap.saturating_add(stacks),
-        inherited: getrlimit(Resource::Data),
-    };
+    // A broker that is still starting has not raised this limit yet.
+    let most = getrlimit(Resource::Nofile).maximum;
+    _ = setrlimit(Resource::Nofile, Rlimit { current: most, maximum: most });
+    if is_confined {
+        keep_compute_threads();
+    }
+    // A failed allocation ends only this process, whereas an OOM kill may take the broker too.
+    let stacks = (compute_threads() * COMPUTE_STACK_BYTES + Workers::stack_bytes()) as u64;
+    let limit =
+        DataLimit { bytes: heap.saturating_add(stacks), inherited: getrlimit(Resource::Data) };
     limit.apply(0)?;
-    // Without the file the kernel chooses its victim by size.
-    _ = fs::write("/proc/self/oom_score_adj", "1000");
+    // Where the whole cgroup is killed, a high score would only draw the killer to the broker.
+    if !Host::at("/".as_ref()).oom_kills_group() {
+        // Without the file the kernel chooses its victim by size.
+        _ = fs::write("/proc/self/oom_score_adj", "1000");
+    }
     Ok(limit)
+}
+
+/// Resolves at SIGTERM, which the broker sends before it stops, and systemd sends to both.
+pub(super) fn terminated() -> io::Result<impl Future<Output = ()>> {
+    let (signals, sender) = UnixStream::pair()?;
+    signal_hook::low_level::pipe::register(SIGTERM, sender)?;
+    signals.set_nonblocking(true)?;
+    let mut signals = tokio::net::UnixStream::from_std(signals)?;
+    Ok(async move { _ = signals.read_u8().await })
 }
 
 /// `RLIMIT_DATA`, which also counts the whole stack of each thread.
 #[derive(Clone, Copy)]
 pub(super) struct DataLimit {
-    pub(super) heap: u64,
     /// Without the stacks of the console's commands.
     bytes: u64,
     inherited: Rlimit,
@@ -60,7 +70,7 @@ impl DataLimit {
     }
 }
 
-/// The limit of open descriptors, which the broker has raised.
+/// The limit of open descriptors.
 pub(super) fn descriptors() -> usize {
     let limit = getrlimit(Resource::Nofile).current;
     limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)

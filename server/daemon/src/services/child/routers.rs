@@ -1,5 +1,6 @@
 //! The router of each service.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use corelog_config::services::{CONSOLE, REGISTRY, REST};
 use corelog_console::{Commands, Dialers, Host};
 use corelog_metrics::version::{VERSION, commit};
 use corelog_registry::{Defaults, Registry, Room};
+use futures_util::future::BoxFuture;
 
 use super::link::Link;
 use super::process::DataLimit;
@@ -29,6 +31,8 @@ pub(super) struct Routers<'a> {
     registry: Arc<Registry>,
     link: Arc<Link>,
     console: ConsoleParts,
+    /// Present if the proxy is on.
+    leave_groups: Cell<Option<BoxFuture<'static, ()>>>,
 }
 
 impl Routers<'_> {
@@ -44,7 +48,7 @@ impl Routers<'_> {
         let settings = corelog_registry::Settings {
             group: setup.registry_group.clone(),
             defaults: defaults.expect("the broker has checked the level"),
-            room: Room::new(setup.memory_bytes, console.data_limit.heap),
+            room: Room::new(setup.memory_bytes, setup.heap_bytes),
             is_mode_mutable: own.is_mode_mutable,
             has_legacy_responses: own.has_legacy_responses,
             replication_factor: setup.replication_factor,
@@ -56,7 +60,14 @@ impl Routers<'_> {
             BrokerRights::new(Api::SchemaRegistry, link.clone(), setup.super_users.clone());
         let registry =
             Registry::new(pool.client(Identity::Node), Arc::new(rights), link.clone(), settings);
-        Routers { setup, pool, registry, link, console }
+        Routers { setup, pool, registry, link, console, leave_groups: Cell::default() }
+    }
+
+    /// The proxy's consumer instances commit and leave their groups.
+    pub(super) async fn leave_groups(&self) {
+        if let Some(leaving) = self.leave_groups.take() {
+            leaving.await;
+        }
     }
 
     /// The router of the service with this name, and the name again.
@@ -67,7 +78,12 @@ impl Routers<'_> {
             _ if service == REST.name => {
                 let (node_id, advertised_url) = (*node_id, advertised_url.clone());
                 let settings = corelog_rest::Settings { advertised_url, node_id };
-                (REST.name, corelog_rest::router(self.pool.clone(), registry, settings))
+                let users = self.setup.super_users.clone();
+                let rights = Arc::new(BrokerRights::new(Api::RestProxy, self.link.clone(), users));
+                let (router, leave) =
+                    corelog_rest::router(self.pool.clone(), registry, rights, settings);
+                self.leave_groups.set(Some(leave));
+                (REST.name, router)
             }
             _ if service == CONSOLE.name => (CONSOLE.name, self.console()),
             _ => unreachable!("the service {service} has no router"),

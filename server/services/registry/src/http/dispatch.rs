@@ -9,6 +9,7 @@ use axum::http::header::{ACCEPT, ALLOW, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use corelog_client::nonblocking::Caller;
+use corelog_core::acl::Operation;
 use corelog_http_listener::{ApiError, Charged, LogGate, charged_body, read_body};
 use serde_json::json;
 
@@ -86,11 +87,11 @@ async fn respond(
     let caller = head.extensions.remove::<Caller>().expect("the listener has logged the caller in");
     let query = form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
     let query = query.into_owned().collect();
-    let body = match route.body {
-        "" => Charged::default(),
-        _ => read(&head.headers, body).await?,
-    };
-    let call = Call { registry, caller, route, path, query, body };
+    let mut call = Call { registry, caller, route, path, query, body: Charged::default() };
+    if !route.body.is_empty() {
+        call.access().require(right_to_send(route.action), &call.subject()).await?;
+        call.body = read(&head.headers, body).await?;
+    }
     let reply = match route.action {
         // The busiest route needs no room for the others' futures.
         Action::SchemaById => schemas::by_id(&call).await,
@@ -100,6 +101,15 @@ async fn respond(
     match route.action {
         Action::DeleteContext => Ok(StatusCode::NO_CONTENT.into_response()),
         _ => Ok(Response::new(charged_body(bytes)?)),
+    }
+}
+
+/// The right without which a body is not read. The handler checks what depends on the body.
+fn right_to_send(action: Action) -> Operation {
+    match action {
+        Action::Register => Operation::Write,
+        Action::SetConfig | Action::SetMode => Operation::AlterConfigs,
+        _ => Operation::Describe,
     }
 }
 

@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use corelog_client::nonblocking::Client;
-use corelog_http_listener::{ApiError, compute};
+use corelog_http_listener::{ApiError, FairPermit, FairSemaphore, compute};
 use corelog_wire::error_code::ErrorCode;
-use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{sleep, timeout};
 
 use super::follower::Follower;
@@ -46,7 +45,7 @@ pub(crate) struct Writer {
     catalog: Arc<Catalog>,
     follower: Arc<Follower>,
     settings: Settings,
-    turn: Arc<Mutex<()>>,
+    turn: FairSemaphore,
 }
 
 /// A batch that may be in the log. Its condition lets it in at one offset or never.
@@ -86,12 +85,12 @@ impl Writer {
         settings: Settings,
     ) -> Writer {
         let client = client.with_timeout(REQUEST_TIME);
-        Writer { client, catalog, follower, settings, turn: Arc::default() }
+        Writer { client, catalog, follower, settings, turn: FairSemaphore::new(1) }
     }
 
-    /// A node makes one change at a time.
-    pub(crate) async fn turn(&self) -> Result<OwnedMutexGuard<()>> {
-        let turn = timeout(WRITE_TIME, Arc::clone(&self.turn).lock_owned()).await;
+    /// A node makes one change at a time, and its users take turns.
+    pub(crate) async fn turn(&self) -> Result<FairPermit> {
+        let turn = timeout(WRITE_TIME, self.turn.acquire(1)).await;
         turn.map_err(|_| unavailable("change the registry", "too many changes are waiting"))
     }
 

@@ -9,7 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use axum::body::Body;
-use corelog_http_listener::ApiError;
+use corelog_http_listener::{ApiError, Stage, Tenant};
+use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 pub(crate) use instance::{Config, Instance, Reset};
@@ -34,6 +35,7 @@ type Key = (Arc<str>, String, String);
 /// An instance with its connections for fetches.
 pub(crate) struct Consumer {
     pub(crate) instance: Arc<Instance>,
+    tenant: Arc<str>,
     /// Held during a read.
     reader: tokio::sync::Mutex<Option<Reader>>,
 }
@@ -45,7 +47,13 @@ impl Consumer {
         else {
             return Ok(Body::from("[]"));
         };
-        Reader::of(&mut slot, context, &self.instance).read(context, &self.instance, demand).await
+        let reader = Reader::of(&mut slot, context, &self.instance);
+        // Positions move only in a read's last step, so a read that ends here skips nothing.
+        tokio::select! {
+            biased;
+            () = Stage::Stopping.reached() => Ok(Body::from("[]")),
+            records = reader.read(context, &self.instance, demand) => records,
+        }
     }
 }
 
@@ -78,11 +86,16 @@ impl Consumers {
             let message = format!("the group has a consumer instance `{}` already", brief(name));
             return Err(ApiError::new(error::INSTANCE_EXISTS, message));
         }
-        limits::check_room(table.keys().map(|key| &*key.0), &key.0, "consumer instances")?;
+        let tenant = Tenant::of(&context.caller).name();
+        limits::check_room(
+            table.values().map(|row| &*row.0.tenant),
+            &tenant,
+            "consumer instances",
+        )?;
         let instance = Instance::new(context.caller.clone(), context.client.clone(), group, config);
         let instance = Arc::new(instance);
         tokio::spawn(Arc::clone(self).keep(key.clone(), Arc::clone(&instance)));
-        let consumer = Consumer { instance, reader: tokio::sync::Mutex::default() };
+        let consumer = Consumer { instance, tenant, reader: tokio::sync::Mutex::default() };
         table.insert(key, (Arc::new(consumer), Instant::now()));
         Ok(())
     }
@@ -112,6 +125,13 @@ impl Consumers {
         let (consumer, _) = removed.ok_or_else(|| self.missing(group, name))?;
         consumer.instance.release(true).await;
         Ok(())
+    }
+
+    /// The same for every instance.
+    pub(crate) async fn delete_all(&self) {
+        let all = Vec::from_iter(self.table().drain().map(|(_, (consumer, _))| consumer));
+        let releases = Vec::from_iter(all.iter().map(|one| one.instance.release(true)));
+        join_all(releases).await;
     }
 
     fn missing(&self, group: &str, name: &str) -> ApiError {

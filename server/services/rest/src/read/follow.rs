@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::body::Body;
-
+use corelog_http_listener::{Stage, Tenant, spawn};
 use tokio::time::Instant;
 
 use super::cursor::Cursor;
@@ -33,18 +33,18 @@ pub(super) struct End {
     pub(super) deadline: Option<Instant>,
 }
 
-/// The principal of each stream.
+/// The tenant of each stream.
 static PLACES: Mutex<Vec<Arc<str>>> = Mutex::new(Vec::new());
 
 /// A stream's entry in [`PLACES`].
 struct Place(Arc<str>);
 
 impl Place {
-    fn take(principal: &Arc<str>) -> Result<Place> {
+    fn take(tenant: &Arc<str>) -> Result<Place> {
         let mut places = PLACES.lock().expect("a panic ends the process");
-        limits::check_room(places.iter().map(|owner| &**owner), principal, "event streams")?;
-        places.push(Arc::clone(principal));
-        Ok(Place(Arc::clone(principal)))
+        limits::check_room(places.iter().map(|owner| &**owner), tenant, "event streams")?;
+        places.push(Arc::clone(tenant));
+        Ok(Place(Arc::clone(tenant)))
     }
 }
 
@@ -57,16 +57,17 @@ impl Drop for Place {
 }
 
 /// Starts the stream. Its first event has only an id, so that a reader resumes at the start.
-pub(super) async fn start(mut scan: Scan, end: End, principal: &Arc<str>) -> Result<Body> {
-    let place = Place::take(principal)?;
+pub(super) async fn start(mut scan: Scan, end: End) -> Result<Body> {
+    let place = Place::take(&Tenant::current().name())?;
     let (outlet, body) = Outlet::new(WINDOW);
     outlet.send(format!("id: {}\n\n", scan.cursor()).into_bytes()).await?;
     // The first fetch decides the status of a reader without rights.
     let mut first = Gathering::new(end.records, WINDOW);
     scan.poll(&mut first, Duration::from_millis(100)).await?;
-    tokio::spawn(async move {
+    spawn(async move {
         let result = tokio::select! {
             result = Box::pin(follow(scan, first, end, &outlet)) => result,
+            () = Stage::Stopping.reached() => Ok(()),
             () = outlet.closed() => Ok(()),
         };
         if let Err(error) = result {

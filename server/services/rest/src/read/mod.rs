@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use axum::http::header::CACHE_CONTROL;
 use axum::http::{HeaderValue, StatusCode};
-use corelog_http_listener::charged_body;
+use corelog_http_listener::{ApiError, Stage, charged_body};
 use tokio::time::Instant;
 
 use cursor::Cursor;
@@ -16,7 +16,7 @@ use scan::{Scan, Source, Start};
 
 use crate::call::{Call, Reply, respond};
 use crate::decode::{self, Layout, Shape, View};
-use crate::error::{Result, bad_request};
+use crate::error::{Result, UNAVAILABLE, bad_request};
 use crate::gather::Gathering;
 use crate::json::Object;
 use crate::media::{self, Embedded};
@@ -72,7 +72,7 @@ pub(crate) async fn records(call: Call) -> Reply {
     }
     let deadline = timeout.map(|timeout| Instant::now() + timeout);
     let end = follow::End { records: max_records.unwrap_or(usize::MAX), deadline };
-    let events = Box::pin(follow::start(scan, end, &call.context.caller.principal)).await?;
+    let events = Box::pin(follow::start(scan, end)).await?;
     let mut response = respond(StatusCode::OK, media::EVENT_STREAM, events);
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     // Or nginx holds the events back.
@@ -105,7 +105,13 @@ async fn page(call: &Call, mut scan: Scan, mut gathering: Gathering, timeout: Du
         scan.poll(&mut gathering, POLL).await?;
     }
     while gathering.records.is_empty() && began.elapsed() < timeout {
-        scan.poll(&mut gathering, timeout.saturating_sub(began.elapsed())).await?;
+        tokio::select! {
+            biased;
+            polled = scan.poll(&mut gathering, timeout.saturating_sub(began.elapsed())) => polled?,
+            () = Stage::Stopping.reached() => {
+                return Err(ApiError::new(UNAVAILABLE, "the node is stopping; use another"));
+            }
+        }
     }
     let lines = scan.take(&mut gathering).await?;
     drop(gathering);

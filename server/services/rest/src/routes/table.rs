@@ -30,14 +30,14 @@ pub(super) const ROUTES: &[Route] = routes! {
     "GET /brokers" => metadata::brokers, "200:BrokerIds", "List the brokers' ids";
     "GET /topics" => metadata::topics, "200:[string]", "List the topics' names";
     "GET /topics/{topic_name}" => metadata::topic, "200:TopicV2", "Describe a topic";
-    "POST /topics/{topic_name}" => v2::produce::records, "200:Produced 403:Produced",
+    "POST /topics/{topic_name}" => v2::produce::records, "200:Produced 403:Produced|Error",
         "Produce records", body: "Records";
     "GET /topics/{topic_name}/partitions" => metadata::partitions, "200:[PartitionV2]",
         "List a topic's partitions";
     "GET /topics/{topic_name}/partitions/{partition_id}" => metadata::partition,
         "200:PartitionV2", "Describe a partition";
     "POST /topics/{topic_name}/partitions/{partition_id}" => v2::produce::records,
-        "200:Produced 403:Produced", "Produce records to a partition", body: "Records";
+        "200:Produced 403:Produced|Error", "Produce records to a partition", body: "Records";
     "GET /topics/{topic_name}/partitions/{partition_id}/offsets" => metadata::offsets,
         "200:OffsetRange", "Get a partition's first and next offset";
     "GET /topics/{topic_name}/records" => read::records, "200:Page",

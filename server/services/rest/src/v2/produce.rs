@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use corelog_client::nonblocking::{Produced, ProducerRecord};
-use corelog_http_listener::{ApiError, compute, read_body, reserve};
+use corelog_http_listener::{ApiError, compute, reserve};
 use corelog_schema::Format;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -15,11 +15,11 @@ use crate::admin::topics;
 use crate::call::{Call, Reply, unsupported};
 use crate::error::{self, Result, bad_request};
 use crate::json::{self, Bounded, Loose};
-use crate::limits;
 use crate::media::{Embedded, V2_FORMATS};
 use crate::produce::encode::{Encoder, Output};
 use crate::produce::schema::{self, Choice, Side, Source, Strategy};
 use crate::produce::{check_topic, send};
+use crate::{limits, upload};
 
 /// The memory of a record beside its bytes, from the parser to the response.
 const RECORD_OVERHEAD: usize = 512;
@@ -65,7 +65,7 @@ pub(crate) async fn records(call: Call) -> Reply {
     };
     let topic = call.path("topic_name");
     let partition = call.has("partition_id").then(|| call.id("partition_id")).transpose()?;
-    let body = read_body(call.take_body(), limits::RECORDS_BODY).await?.into_bytes();
+    let body = upload::read(&call).await?.into_bytes();
     check_topic(topic)?;
     if let Some(index) = partition {
         Box::pin(check_partition(&call, topic, index)).await?;

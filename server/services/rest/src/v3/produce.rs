@@ -8,15 +8,18 @@
 //! answered at once, and a fast client's records share their batches.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream};
 use axum::http::StatusCode;
 use bytes::Bytes;
-use corelog_http_listener::{ApiError, Reservation, compute, reserve};
+use corelog_http_listener::{
+    ApiError, FREE_BYTES, Reservation, SIGNATURE_BYTES, Stage, compute, reserve, spawn, text_start,
+};
 use futures_util::StreamExt;
 use serde::Deserialize;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::call::{Call, Reply, respond};
 use crate::error::{self, Result, bad_request, nested_code};
@@ -25,7 +28,7 @@ use crate::produce::check_topic;
 use crate::produce::entry::{self, Entry};
 use crate::produce::splitter::{Fault, Objects, Splitter};
 use crate::window::{Outlet, Window};
-use crate::{limits, media};
+use crate::{limits, media, upload};
 
 /// The bytes of a stream's records that wait or are being produced.
 const INPUT: usize = 512 << 10;
@@ -39,6 +42,9 @@ const GROUP: usize = 2000;
 /// The memory of a record beside its bytes, from the parser to the response.
 const RECORD_OVERHEAD: usize = 1024;
 
+/// While the node stops, a stream ends after this pause between two records.
+const LAST_PAUSE: Duration = Duration::from_millis(250);
+
 /// Records with the end of each, or the error that ends a stream.
 type Piece = Result<(Bytes, Vec<usize>)>;
 
@@ -47,26 +53,27 @@ pub(crate) async fn stream(call: Call) -> Reply {
     check_topic(call.path("topic_name"))?;
     let mut chunks = call.take_body().into_data_stream();
     // Reading also answers `Expect: 100-continue`, which must precede the response.
-    let first = next(&mut chunks, false, Instant::now()).await?.ok_or_else(|| {
-        ApiError::new(error::INVALID_PAYLOAD, "the request has no body; send a JSON object")
-    })?;
+    let mut first = beginning(&mut chunks).await?;
     let length = call.header("content-length").and_then(|text| text.parse().ok());
-    if length == Some(first.len()) && first.iter().all(|byte| b" \t\r\n".contains(byte)) {
+    let is_whole = length == Some(first.len());
+    first = first.slice(text_start(&first)?..);
+    if is_whole && first.iter().all(|byte| b" \t\r\n".contains(byte)) {
         // No record gives no line, and an empty body is not JSON.
         return Ok(respond(StatusCode::OK, media::TEXT, Body::empty()));
     }
     let (outlet, body) = Outlet::new(OUTPUT);
-    tokio::spawn(async move {
+    spawn(async move {
+        let call = &call;
         let (sender, receiver) = mpsc::unbounded_channel();
         let reading = async move {
-            if let Err(error) = split(first, chunks, &sender).await {
+            if let Err(error) = split(call, first, chunks, &sender).await {
                 let _ = sender.send(Err(error));
             }
             drop(sender);
             std::future::pending::<()>().await;
         };
         tokio::select! {
-            result = Box::pin(answer(&call, receiver, &outlet)) => {
+            result = Box::pin(answer(call, receiver, &outlet)) => {
                 if let Err(error) = result {
                     outlet.finish(line(failure(Object::new(), &error)));
                 }
@@ -75,6 +82,20 @@ pub(crate) async fn stream(call: Call) -> Reply {
         }
     });
     Ok(respond(StatusCode::OK, media::JSON, body))
+}
+
+/// The first bytes of a stream: the start of a record, or enough to tell the encoding.
+async fn beginning(chunks: &mut BodyDataStream) -> Result<Bytes> {
+    let mut first = next(chunks, false, Instant::now()).await?.ok_or_else(|| {
+        ApiError::new(error::INVALID_PAYLOAD, "the request has no body; send a JSON object")
+    })?;
+    while first.len() < SIGNATURE_BYTES
+        && !matches!(first.trim_ascii(), [] | [b'{', ..])
+        && let Some(more) = next(chunks, true, Instant::now()).await?
+    {
+        first = [first, more].concat().into();
+    }
+    Ok(first)
 }
 
 /// The next bytes of a stream. `since` is when the last record ended or the present one began.
@@ -88,11 +109,21 @@ async fn next(
         false => (limits::IDLE, "a stream had no record"),
     };
     let late = |_| limits::exceeded(408, format!("{what} for {} s", limit.as_secs()));
-    let chunk = timeout_at(since + limit, chunks.next()).await.map_err(late)?;
+    let stopped = async {
+        Stage::Stopping.reached().await;
+        sleep(LAST_PAUSE).await;
+        ApiError::new(error::UNAVAILABLE, "the node is stopping; send further records to another")
+    };
+    let chunk = tokio::select! {
+        biased;
+        chunk = timeout_at(since + limit, chunks.next()) => chunk.map_err(late)?,
+        error = stopped, if !is_inside => return Err(error),
+    };
     chunk.transpose().map_err(|why| bad_request(format!("the body cannot be read: {why}")))
 }
 
 async fn split(
+    call: &Call,
     mut chunk: Bytes,
     mut chunks: BodyDataStream,
     pieces: &mpsc::UnboundedSender<Piece>,
@@ -104,6 +135,9 @@ async fn split(
         for part in chunk.chunks(32 << 10) {
             let was_inside = splitter.is_inside();
             incomplete += part.len();
+            if incomplete > FREE_BYTES {
+                upload::require_write(call).await?;
+            }
             share.grow_to(2 * incomplete).await?;
             let (Objects { text, ends }, fault) = splitter.push(part, limits::RECORDS_BODY);
             if !ends.is_empty() || !was_inside {
@@ -216,7 +250,10 @@ struct Batch {
 
 pub(crate) async fn batch(call: Call) -> Reply {
     let (cluster_id, topic) = (call.path("cluster_id"), call.path("topic_name"));
-    let body = call.bytes(limits::RECORDS_BODY).await?;
+    let body = upload::read(&call).await?;
+    if !body.is_empty() {
+        call.check_json()?;
+    }
     check_topic(topic)?;
     let bytes = body.len();
     let mut share = reserve(3 * bytes).await?;
