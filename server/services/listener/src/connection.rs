@@ -82,11 +82,7 @@ pub(crate) async fn serve(
         Err(error) => return log_closed(&site, peer, &error.to_string()),
     };
     // The handshake waits too, since the node's recovery may replace the truststore.
-    let ready = timeout(START_WAIT, Stage::Serving.reached()).await.map_err(|_| {
-        let why = "This node is recovering its data or waiting for its quorum; try again, or use \
-                   another node";
-        ApiError::new(503, why)
-    });
+    let ready = await_serving().await;
     let Some(tls) = &site.admission.tls else {
         let principal = ready.and(site.admission.of_connection(None));
         return Box::pin(Connection::new(site, peer, activity, principal).run(socket)).await;
@@ -109,6 +105,16 @@ pub(crate) async fn serve(
             None => tracing::debug!(%peer, %error, "an HTTP connection has failed"),
         },
     }
+}
+
+async fn await_serving() -> Result<(), ApiError> {
+    _ = timeout(START_WAIT, Stage::Serving.reached()).await;
+    let what = match Stage::current() {
+        Stage::Serving => return Ok(()),
+        Stage::Starting => "recovering its data or waiting for its quorum",
+        Stage::Stopping => "stopping",
+    };
+    Err(ApiError::new(503, format!("This node is {what}; try again, or use another node")))
 }
 
 struct Connection {

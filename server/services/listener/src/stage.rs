@@ -19,6 +19,10 @@ pub enum Stage {
 }
 
 impl Stage {
+    pub(crate) fn current() -> Stage {
+        *STAGE.borrow()
+    }
+
     /// Moves the process on to this stage, unless the process is further.
     pub fn enter(self) {
         STAGE.send_if_modified(|stage| std::mem::replace(stage, self.max(*stage)) < self);

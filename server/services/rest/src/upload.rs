@@ -14,7 +14,8 @@ use crate::limits::RECORDS_BODY;
 /// The body of a produce to the path's topic.
 pub(crate) async fn read(call: &Call) -> Result<Charged> {
     let (body, caller) = (call.take_body(), &call.context.caller);
-    match body.size_hint().exact() {
+    let declared = body.size_hint().exact();
+    match declared {
         Some(length) if length > FREE_BYTES as u64 => require_write(call).await?,
         None if call.proxy.rights.filter(caller, vec![write(call)]).await? != [true] => {
             let small = read_body(body, FREE_BYTES).await;
