@@ -8,8 +8,8 @@ from confluent_kafka import Producer
 from report import eventually, expect
 
 SMALL = {"services.memory.bytes": "256MiB"}
-# About 4 MB in memory.
-TAGS = {"tags": {f"f{number}": ["x"] for number in range(7500)}}
+# About 260 KB in memory.
+TAGS = {"tags": {f"f{number}": ["x"] for number in range(500)}}
 
 
 def store(node, versions):
@@ -94,6 +94,10 @@ def check_one_user_cannot_fill_the_registry(site):
     for user in ("alice", "bob"):
         node.allow(user, "--operation", "write", "--topic", user)
 
+    # Another registry's schemas leave 4 MB of the room.
+    create_topic(node, "--config", "cleanup.policy=compact")
+    store(node, [(f"s{id}", record(notes=[[]] * 48_000, id=id)) for id in (1, 2, 3)])
+
     def fill(subject):
         for number in range(50):
             body = record(f"f{number}:int=0", metadata=TAGS)
@@ -127,7 +131,7 @@ def check_an_oversized_topic(site):
     create_topic(node, "--config", "cleanup.policy=compact")
     # Each counts as 45 MB, which is more than it takes.
     large = record(notes=[[]] * 50_000)
-    store(node, [(name, large | {"id": int(name[1:])}) for name in names[:1]])
+    store(node, [("s1", large | {"id": 1})])
     walk(web, [("GET /subjects", ["s1"])])
     store(node, [(name, large | {"id": int(name[1:])}) for name in names[1:]])
     node.await_log("set services.memory.bytes=")
