@@ -19,7 +19,7 @@ mod protobuf;
 
 use std::sync::Arc;
 
-pub use schema::{Format, Incompatibility, JsonStyle, Reference, Schema, SchemaError};
+pub use schema::{Format, Incompatibility, JsonStyle, Likeness, Reference, Schema, SchemaError};
 
 /// Parses a schema. `references` holds each direct or indirect reference once, dependencies first.
 pub fn parse(

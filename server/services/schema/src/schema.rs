@@ -77,6 +77,17 @@ pub enum JsonStyle {
     Plain,
 }
 
+/// What a stored schema is to a request that has not found its own identity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Likeness {
+    /// The same schema.
+    Same,
+    /// A lookup may answer with the stored schema, but a registration adds a version.
+    Usable,
+    /// The stored schema only looks the same, for this reason.
+    Unusable(&'static str),
+}
+
 /// A parsed schema with its references resolved.
 pub trait Schema: Any + fmt::Debug + Send + Sync {
     /// The schema's language.
@@ -102,6 +113,16 @@ pub trait Schema: Any + fmt::Debug + Send + Sync {
     /// A text that is equal for two spellings of one schema, also after Karapace has stored one
     /// of them with sorted keys. It is never stored or served.
     fn identity(&self) -> String;
+
+    /// The texts besides its identity by which `fallbacks` find this schema once it is stored.
+    fn aliases(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// The identities and aliases to look for if no stored schema has this identity, best first.
+    fn fallbacks(&self, _is_normalized: bool) -> Box<dyn Iterator<Item = (Likeness, String)> + '_> {
+        Box::new(std::iter::empty())
+    }
 
     /// The text for a `format` parameter, such as `serialized` or `resolved`. `None` if the
     /// language has no such format.

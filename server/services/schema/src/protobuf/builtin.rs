@@ -4,7 +4,8 @@ use std::sync::LazyLock;
 
 use prost_reflect::DescriptorPool;
 use prost_reflect::prost_types::FileDescriptorProto;
-use protox::file::File;
+
+use super::parser::parse;
 
 /// Each file's path without `.proto`, and its definitions. The package is the directory.
 const FILES: [(&str, &str); 21] = [
@@ -122,16 +123,51 @@ const FILES: [(&str, &str); 21] = [
     ),
 ];
 
+const DESCRIPTOR: &str = "google/protobuf/descriptor.proto";
+
+/// What editions have added or changed since prost-reflect's copy of descriptor.proto.
+const SUPPLEMENT: &str = "
+    message FileDescriptorProto { repeated string option_dependency = 15; }
+    message DescriptorProto { optional SymbolVisibility visibility = 11; }
+    message EnumDescriptorProto { optional SymbolVisibility visibility = 6; }
+    enum SymbolVisibility { VISIBILITY_UNSET = 0; VISIBILITY_LOCAL = 1; VISIBILITY_EXPORT = 2; }
+    message FeatureSet {
+      optional EnforceNamingStyle enforce_naming_style = 7;
+      optional DefaultSymbolVisibility default_symbol_visibility = 8;
+      enum Utf8Validation { UTF8_VALIDATION_UNKNOWN = 0; VERIFY = 2; NONE = 3; }
+      enum EnforceNamingStyle { ENFORCE_NAMING_STYLE_UNKNOWN = 0; STYLE2024 = 1; STYLE_LEGACY = 2; }
+      enum DefaultSymbolVisibility {
+        DEFAULT_SYMBOL_VISIBILITY_UNKNOWN = 0; EXPORT_ALL = 1; EXPORT_TOP_LEVEL = 2; LOCAL_ALL = 3;
+        STRICT = 4;
+      }
+      extensions 1002 to 9994, 10000;
+    }";
+
+fn supplemented(mut file: FileDescriptorProto) -> FileDescriptorProto {
+    let added = parse(DESCRIPTOR, SUPPLEMENT).expect("a built-in file parses").file;
+    file.enum_type.extend(added.enum_type);
+    for more in added.message_type {
+        let known = file.message_type.iter_mut().find(|one| one.name == more.name);
+        let known = known.expect("descriptor.proto has the message");
+        known.enum_type.retain(|one| more.enum_type.iter().all(|new| new.name != one.name));
+        known.enum_type.extend(more.enum_type);
+        known.field.extend(more.field);
+        known.extension_range.extend(more.extension_range);
+    }
+    file
+}
+
 /// The file that an import names, if that file is built in.
 pub(super) fn file(path: &str) -> Option<FileDescriptorProto> {
     if let Some(file) = DescriptorPool::global().get_file_by_name(path) {
-        return Some(file.file_descriptor_proto().clone());
+        let file = file.file_descriptor_proto().clone();
+        return Some(if path == DESCRIPTOR { supplemented(file) } else { file });
     }
     let stem = path.strip_suffix(".proto")?;
     let (_, definitions) = FILES.iter().find(|(known, _)| *known == stem)?;
     let package = stem.rsplit_once('/')?.0.replace('/', ".");
     let text = format!("syntax = \"proto3\"; package {package}; {definitions}");
-    Some(File::from_source(path, &text).expect("a built-in file parses").into())
+    Some(parse(path, &text).expect("a built-in file parses").file)
 }
 
 /// The types of a serialized descriptor, with Confluent's options.
@@ -140,8 +176,9 @@ pub(super) fn descriptors() -> &'static DescriptorPool {
         let mut meta = file("confluent/meta.proto").expect("the file is built in");
         // As a list of entries, `params` keeps its order.
         meta.message_type[0].nested_type[0].options = None;
-        let mut pool = DescriptorPool::global();
-        pool.add_file_descriptor_proto(meta).expect("a built-in file links");
+        let mut pool = DescriptorPool::new();
+        pool.add_file_descriptor_protos(file(DESCRIPTOR).into_iter().chain([meta]))
+            .expect("a built-in file links");
         pool
     });
     &POOL

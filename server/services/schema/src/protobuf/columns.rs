@@ -53,7 +53,7 @@ impl Table<'_> {
             kind if field.is_list() => ColumnType::Array(element(self.kind(&kind, field)?)),
             kind => self.kind(&kind, field)?,
         };
-        let nullable = field.supports_presence() && !field.is_required();
+        let nullable = super::lower::has_presence(field) && !field.is_required();
         Ok(Column { name: field.name().to_owned(), kind, nullable })
     }
 

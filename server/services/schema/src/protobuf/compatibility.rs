@@ -5,10 +5,10 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 
 use prost_reflect::{
-    Cardinality, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, OneofDescriptor, Syntax,
+    Cardinality, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, OneofDescriptor,
 };
 
-use super::limits;
+use super::{limits, lower};
 use crate::limits::{CHECK_STEPS, INCOMPATIBILITIES};
 use crate::schema::{Incompatibility, SchemaError};
 
@@ -134,7 +134,8 @@ impl Check {
             };
             let numbers = Vec::from_iter(known.iter().take(10).map(|one| one.number().to_string()));
             let fields = format!("fields {}", numbers.join(", "));
-            let path = format!("{}.{}", local(oneof.parent_message()), oneof.name());
+            let path =
+                format!("{}.{}", local(oneof.parent_message()), lower::written(oneof.name()));
             self.report(kind, &path, format!("{fields} in one oneof"), format!("{fields} apart"));
         }
     }
@@ -198,16 +199,13 @@ fn map_of(field: &FieldDescriptor) -> Option<[Kind; 2]> {
     Some([entry.map_entry_key_field().kind(), entry.map_entry_value_field().kind()])
 }
 
-/// The label that a field was written with.
+/// The label that a field was written with, or that its features stand for.
 fn label(field: &FieldDescriptor) -> Option<&'static str> {
     match field.cardinality() {
         Cardinality::Repeated => Some("repeated "),
         Cardinality::Required => Some("required "),
         Cardinality::Optional if oneof_of(field).is_some() => None,
-        Cardinality::Optional => {
-            let is_proto2 = field.parent_file().syntax() == Syntax::Proto2;
-            (is_proto2 || field.containing_oneof().is_some()).then_some("optional ")
-        }
+        Cardinality::Optional => (!lower::is_implicit(field)).then_some("optional "),
     }
 }
 
@@ -236,6 +234,6 @@ fn describe(field: &FieldDescriptor) -> String {
             format!("{}{group}{}", label(field).unwrap_or_default(), type_name(&field.kind()))
         }
     };
-    let oneof = oneof_of(field).map(|oneof| format!(" in oneof {}", oneof.name()));
+    let oneof = oneof_of(field).map(|oneof| format!(" in oneof {}", lower::written(oneof.name())));
     format!("{kind} {} = {}{}", field.name(), field.number(), oneof.unwrap_or_default())
 }

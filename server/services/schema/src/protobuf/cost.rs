@@ -1,7 +1,7 @@
 //! What converting a record will cost, found before prost-reflect allocates anything.
 
 use prost::encoding::{WireType, decode_key, decode_varint};
-use prost_reflect::{DescriptorPool, Kind, MessageDescriptor};
+use prost_reflect::{Kind, MessageDescriptor};
 
 use super::limits::{self, RECORD_MEMORY, RECORD_NESTING, RECORD_STEPS, invalid};
 use crate::schema::SchemaError;
@@ -12,38 +12,11 @@ const VALUE_BYTES: usize = 64;
 /// Bytes of a message that has a field: one node of a B-tree.
 const MESSAGE_BYTES: usize = 768;
 
-/// The dearest case of a schema, for JSON, whose values have no type before they are converted.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Rates {
-    /// Some well-known types make a message of a number or a short string.
-    value_bytes: usize,
-    /// Setting a field visits the members of its oneof, or the extensions of its message.
-    field_steps: usize,
-}
-
-impl Rates {
-    pub(super) fn of(pool: &DescriptorPool) -> Rates {
-        let has =
-            |name: &&str| pool.get_message_by_name(&format!("google.protobuf.{name}")).is_some();
-        let is_wrapped = ["Value", "Int32Value", "Duration", "FieldMask"].iter().any(has);
-        let widths = pool.all_messages().map(|message| {
-            let oneofs = message.oneofs().map(|oneof| oneof.fields().len());
-            oneofs.fold(message.extensions().len(), usize::max)
-        });
-        Rates {
-            value_bytes: if is_wrapped { MESSAGE_BYTES } else { VALUE_BYTES },
-            field_steps: widths.fold(1, usize::max),
-        }
-    }
-}
-
 /// The memory and the work of one record so far.
 #[derive(Default)]
 pub(super) struct Cost {
     memory: usize,
     steps: usize,
-    /// Whether the record has an entry of a map.
-    pub(super) has_map: bool,
 }
 
 impl Cost {
@@ -55,7 +28,7 @@ impl Cost {
     }
 
     /// Adds a record in JSON, which need not be valid.
-    pub(super) fn add_json(&mut self, json: &str, rates: Rates) -> Result<(), SchemaError> {
+    pub(super) fn add_json(&mut self, json: &str) -> Result<(), SchemaError> {
         let (mut in_string, mut is_escaped) = (false, false);
         for byte in json.bytes() {
             in_string ^= byte == b'"' && !is_escaped;
@@ -63,8 +36,7 @@ impl Cost {
             match byte {
                 _ if in_string => {}
                 b'{' => self.add(MESSAGE_BYTES, 0)?,
-                b'[' | b',' => self.add(rates.value_bytes, 0)?,
-                b':' => self.add(0, rates.field_steps)?,
+                b'[' | b',' => self.add(VALUE_BYTES, 0)?,
                 _ => {}
             }
         }
@@ -78,7 +50,6 @@ impl Cost {
         mut bytes: &[u8],
         depth: usize,
     ) -> Result<(), SchemaError> {
-        self.has_map |= message.is_map_entry();
         self.add_fields(Some(message), &mut bytes, depth, None)
     }
 

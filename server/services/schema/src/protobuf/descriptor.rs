@@ -6,16 +6,20 @@ use base64::Engine;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use prost::Message;
 use prost_reflect::prost_types::FileDescriptorProto;
-use prost_reflect::{DescriptorPool, DynamicMessage, Kind, ReflectMessage, Value};
+use prost_reflect::{
+    DescriptorPool, DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Value,
+};
 
 use super::builtin;
+use super::compiled_option::Options;
 use super::cost::Cost;
+use super::edition::Edition;
 use super::limits::invalid;
 use super::normal_option::Scope;
-use super::option::{self, Assignment, Literal};
+use super::option::{self, Literal};
 use super::print::{Mode, print};
-use super::source::{self, NO_EDITIONS, Source, child, tag};
-use super::token::is_word;
+use super::source::{self, Source, VISIBILITIES, child};
+use super::token::is_name;
 use crate::schema::SchemaError;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -23,31 +27,24 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// The options that Confluent prints first. The others follow by number.
-const FIRST_OPTIONS: [&str; 8] = [
-    "java_package",
-    "java_outer_classname",
-    "java_multiple_files",
-    "java_generate_equals_and_hash",
-    "java_string_check_utf8",
-    "ctype",
-    "packed",
-    "jstype",
-];
-
 /// Whether a schema is in base64. Any .proto text with a statement has other characters.
 pub(super) fn is_serialized(text: &str) -> bool {
     let is_digit = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
     !text.trim().is_empty() && !text.starts_with("//") && text.trim().bytes().all(is_digit)
 }
 
-/// The .proto text for a descriptor. As in Confluent, custom options other than its own are lost.
-pub(super) fn to_text(name: &str, serialized: &str) -> Result<String, SchemaError> {
+/// The .proto text for a descriptor. As in Confluent, custom options other than its own are lost,
+/// unless `custom` defines them.
+pub(super) fn to_text(
+    name: &str,
+    serialized: &str,
+    custom: Option<&DescriptorPool>,
+) -> Result<String, SchemaError> {
     let neither = |why: String| {
         invalid(format!("{name} is neither .proto text nor a FileDescriptorProto in base64: {why}"))
     };
     let bytes = BASE64.decode(serialized.trim()).map_err(|error| neither(error.to_string()))?;
-    let file_type = source::file_type(builtin::descriptors());
+    let file_type = file_type();
     Cost::default().add_encoded(&file_type, &bytes, 0).map_err(|error| match error {
         SchemaError::Invalid(why) => neither(why),
         limit => limit,
@@ -55,11 +52,16 @@ pub(super) fn to_text(name: &str, serialized: &str) -> Result<String, SchemaErro
     let decoded = FileDescriptorProto::decode(&bytes[..])
         .and_then(|file| Ok((file, DynamicMessage::decode(file_type, &bytes[..])?)));
     let (mut file, with_options) = decoded.map_err(|error| neither(error.to_string()))?;
-    match file.syntax() {
-        "" | "proto2" | "proto3" => {}
-        "editions" => return Err(invalid(format!("{name}: {NO_EDITIONS}"))),
-        other => return Err(invalid(format!("{name}: unknown syntax '{other}'"))),
-    }
+    let edition = match file.syntax() {
+        "" | "proto2" | "proto3" => Ok(None),
+        "editions" => {
+            let number =
+                with_options.get_field_by_name("edition").and_then(|one| one.as_enum_number());
+            Edition::numbered(number.unwrap_or_default()).map(Some)
+        }
+        other => Err(format!("unknown syntax '{other}'")),
+    };
+    let edition = edition.map_err(|why| invalid(format!("{name}: {why}")))?;
     if with_options.unknown_fields().next().is_some() && file.message_type.is_empty() {
         return Err(neither("it has unknown fields and no message".to_owned()));
     }
@@ -70,8 +72,8 @@ pub(super) fn to_text(name: &str, serialized: &str) -> Result<String, SchemaErro
             false => Err(invalid(format!("a field of {name} is in a oneof that does not exist"))),
         }
     })?;
-    let mut source = Source::of(file);
-    read_element(&with_options, &[], &mut source)?;
+    let mut source = Source { edition, ..Source::of(file) };
+    read_element(&with_options, &[], &mut source, &mut Options::new(custom))?;
     Ok(print(&source, Mode::Descriptor, builtin::descriptors()))
 }
 
@@ -80,20 +82,29 @@ fn read_element(
     element: &DynamicMessage,
     path: &[i32],
     source: &mut Source,
+    reader: &mut Options<'_>,
 ) -> Result<(), SchemaError> {
     for (field, value) in element.fields() {
         match (field.name(), value) {
             ("options", Value::Message(options)) => {
-                source.options.insert(path.to_vec(), assignments(options));
+                source.options.insert(path.to_vec(), reader.read(options)?);
+            }
+            ("visibility", Value::EnumNumber(number @ 1..=2)) => {
+                source.visibilities.insert(path.to_vec(), VISIBILITIES[*number as usize - 1]);
+            }
+            ("option_dependency", Value::List(paths)) => {
+                source
+                    .option_imports
+                    .extend(paths.iter().filter_map(Value::as_str).map(str::to_owned));
             }
             ("name" | "syntax", _) if path.is_empty() => {}
             ("json_name" | "default_value", _) => {}
-            (what, Value::String(name)) if !name.bytes().all(is_word) => {
+            (what, Value::String(name)) if !is_name(name) => {
                 return Err(invalid(format!("the descriptor has the invalid {what} {name:?}")));
             }
             (_, Value::List(elements)) => {
                 for (at, inner) in elements.iter().filter_map(Value::as_message).enumerate() {
-                    read_element(inner, &child(path, field.number() as i32, at), source)?;
+                    read_element(inner, &child(path, field.number() as i32, at), source, reader)?;
                 }
             }
             _ => {}
@@ -102,62 +113,15 @@ fn read_element(
     Ok(())
 }
 
-fn assignments(options: &DynamicMessage) -> Vec<Assignment> {
-    let mut all = Vec::new();
-    for (field, value) in options.fields() {
-        if field.number() != tag::UNINTERPRETED_OPTION as u32 {
-            let values = literal(value, &field.kind()).into_elements();
-            all.extend(values.into_iter().map(|value| Assignment::new(field.name(), value)));
-        }
-    }
-    all.sort_by_key(|one| {
-        FIRST_OPTIONS.iter().position(|name| *name == one.name[0]).unwrap_or(usize::MAX)
-    });
-    for (extension, value) in options.extensions() {
-        let value = literal(value, &extension.kind());
-        if value != Literal::Message(Vec::new()) {
-            all.push(Assignment::new(format!("({})", extension.full_name()), value));
-        }
-    }
-    all
-}
-
-fn literal(value: &Value, kind: &Kind) -> Literal {
-    match value {
-        Value::Bool(value) => Literal::Word(value.to_string()),
-        Value::I32(value) => Literal::Word(value.to_string()),
-        Value::String(text) => Literal::Text(text.clone().into_bytes()),
-        Value::EnumNumber(number) => {
-            let known = kind.as_enum().and_then(|kind| kind.get_value(*number));
-            Literal::Word(known.map_or(number.to_string(), |known| known.name().to_owned()))
-        }
-        Value::List(all) => Literal::List(all.iter().map(|one| literal(one, kind)).collect()),
-        Value::Message(message) => {
-            let fields = message.fields();
-            let fields =
-                fields.map(|(one, value)| (one.name().into(), literal(value, &one.kind())));
-            let mut fields: Vec<(String, Literal)> = fields.collect();
-            // Confluent prints these two parameters of a decimal with the value first.
-            if let [(name, Literal::Text(key)), _] = &fields[..]
-                && name == "key"
-                && matches!(&key[..], b"precision" | b"scale")
-            {
-                fields.reverse();
-            }
-            Literal::Message(fields)
-        }
-        // No standard option has another type.
-        _ => Literal::List(Vec::new()),
-    }
+fn file_type() -> MessageDescriptor {
+    let found = builtin::descriptors().get_message_by_name("google.protobuf.FileDescriptorProto");
+    found.expect("the pool has descriptor.proto")
 }
 
 /// Serializes a file whose type names are full, with the standard options and Confluent's.
 pub(super) fn serialize(source: &Source, pool: &DescriptorPool) -> String {
     let mut file = source.file.clone();
     (file.name, file.source_code_info) = (Some("default".to_owned()), None);
-    if file.syntax.is_none() && source.spelling(&[tag::FILE_SYNTAX]).is_some() {
-        file.syntax = Some("proto2".to_owned());
-    }
     // A client cannot load a file that repeats an import, or has an import without a reference.
     let public: HashSet<_> = file.public_dependency.drain(..).collect();
     file.weak_dependency.clear();
@@ -170,8 +134,11 @@ pub(super) fn serialize(source: &Source, pool: &DescriptorPool) -> String {
             file.dependency.push(import);
         }
     }
-    let mut out = DynamicMessage::new(source::file_type(builtin::descriptors()));
+    let mut out = DynamicMessage::new(file_type());
     out.transcode_from(&file).expect("both types are FileDescriptorProto");
+    if let Some(edition) = source.edition {
+        out.set_field_by_name("edition", Value::EnumNumber(edition.number));
+    }
     let scope = Scope { pool: builtin::descriptors(), name: file.package() };
     write_element(&mut out, &[], source, &scope);
     BASE64.encode(out.encode_to_vec())
@@ -179,6 +146,10 @@ pub(super) fn serialize(source: &Source, pool: &DescriptorPool) -> String {
 
 /// Sets the options of an element and of the elements in it, and gives messages their indexes.
 fn write_element(element: &mut DynamicMessage, path: &[i32], source: &Source, scope: &Scope<'_>) {
+    if let Some(at) = VISIBILITIES.iter().position(|one| Some(one) == source.visibilities.get(path))
+    {
+        element.set_field_by_name("visibility", Value::EnumNumber(at as i32 + 1));
+    }
     for assignment in source.options(path) {
         let Some(Value::Message(options)) = element.get_field_by_name_mut("options") else { break };
         let extension = assignment.extension().and_then(|name| scope.extension(name));

@@ -21,6 +21,16 @@ struct Entry {
     nested: Messages,
 }
 
+/// How the map entries that are written as messages move the indexes of other messages.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Shift {
+    None,
+    /// Each moved index would lead to a map entry, from which [`Messages::read`] recovers.
+    Evident,
+    /// An index would lead to another message.
+    Misleading,
+}
+
 impl Messages {
     /// `undeclared` has the full names of the groups and of the entries of `map<K, V>` fields.
     pub(super) fn of(file: &FileDescriptor, undeclared: &HashSet<String>) -> Messages {
@@ -35,6 +45,21 @@ impl Messages {
         }));
         entries.sort_by_key(|entry| !entry.is_declared);
         Messages(entries)
+    }
+
+    /// What becomes of these indexes under a text that has `map<K, V>` for each map.
+    pub(super) fn shift(&self) -> Shift {
+        let others = || self.0.iter().enumerate().filter(|(_, one)| !one.message.is_map_entry());
+        let count = others().count();
+        let shifts = others().enumerate().map(|(rank, (index, one))| {
+            let own = match index - rank {
+                moved if moved == 0 || !one.is_declared => Shift::None,
+                moved if index >= count && moved == self.0.len() - count => Shift::Evident,
+                _ => Shift::Misleading,
+            };
+            own.max(one.nested.shift())
+        });
+        shifts.max().unwrap_or(Shift::None)
     }
 
     pub(super) fn first(&self) -> Result<&MessageDescriptor, SchemaError> {

@@ -1,22 +1,28 @@
 //! Protobuf, as .proto text or as a serialized descriptor.
 //!
-//! A descriptor is first printed as text, so both forms pass through one parser (`source`) and one
+//! A descriptor is first printed as text, so both forms pass through one parser (`parser`) and one
 //! linker (`link`). A schema keeps its text and its linked types, and parses the text again for
 //! the rarer questions.
 
 mod builtin;
 mod columns;
 mod compatibility;
+mod compiled_option;
 mod cost;
 mod descriptor;
+mod edition;
 mod index;
 mod limits;
 mod link;
+mod lower;
 mod normal_option;
 mod option;
 pub(crate) mod outline;
+mod parser;
 mod print;
 mod record;
+mod repair;
+mod search;
 pub(crate) mod skim;
 mod source;
 #[cfg(test)]
@@ -29,25 +35,29 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use prost_reflect::FileDescriptor;
+use prost_reflect::prost_types::DescriptorProto;
 
-use self::cost::Rates;
 use self::index::Messages;
+use self::link::Linked;
 use self::print::{Mode, print};
 use self::source::Source;
 use crate::column::Column;
 use crate::limits::SCHEMA_BYTES;
-use crate::schema::{Format, Incompatibility, JsonStyle, Reference, Schema, SchemaError};
+use crate::schema::{Format, Incompatibility, JsonStyle, Likeness, Reference, Schema, SchemaError};
 
 pub(crate) fn parse(
     schema: &str,
     references: &[Reference<'_>],
 ) -> Result<Arc<dyn Schema>, SchemaError> {
     let text = link::text_of(link::ROOT, schema)?.into_owned();
-    let mut source = Source::parse(link::ROOT, &text)?;
-    let file = link::link(&source.file, references)?;
+    let mut source = parser::parse(link::ROOT, &text)?;
+    let Linked { file, fault, ambiguity } = link::link(&source, references)?;
     let canonical = print(&source, Mode::Canonical, file.parent_pool());
     limits::check(canonical.len(), SCHEMA_BYTES, "bytes in a schema's canonical text")?;
     link::qualify(&mut source.file, &file)?;
+    let fault = fault.or_else(|| link::check_defaults(&mut source.file, file.parent_pool()).err());
+    let descriptor = descriptor::is_serialized(schema).then(|| schema.to_owned());
+    let counts_entries = descriptor.is_some() && lacks_json_names(&source.file.message_type);
     let (typed, undeclared) = match exported_file(&source, &file) {
         Some(exported) => (exported.clone(), map_entries(&exported)),
         None => (file.clone(), undeclared(source)?),
@@ -55,9 +65,29 @@ pub(crate) fn parse(
     let first_enum = typed.enums().next().map(|first| first.full_name().to_owned());
     let messages = Messages::of(&typed, &undeclared);
     let name = messages.first().ok().map(|first| first.full_name().to_owned()).or(first_enum);
-    let rates = Rates::of(file.parent_pool());
     let (identity, serialized) = Default::default();
-    Ok(Arc::new(Protobuf { text, canonical, identity, serialized, file, name, messages, rates }))
+    Ok(Arc::new(Protobuf {
+        text,
+        descriptor,
+        counts_entries,
+        canonical,
+        identity,
+        serialized,
+        file,
+        name,
+        messages,
+        fault,
+        ambiguity,
+    }))
+}
+
+/// Python's client and JavaScript's both send a descriptor, but only Python's counts map entries
+/// in message indexes. In JavaScript's descriptor each field has a JSON name.
+fn lacks_json_names(messages: &[DescriptorProto]) -> bool {
+    messages.iter().any(|message| {
+        message.field.iter().any(|field| field.json_name.is_none())
+            || lacks_json_names(&message.nested_type)
+    })
 }
 
 /// A file that has only one public import stands for the imported file.
@@ -88,6 +118,10 @@ fn undeclared(mut source: Source) -> Result<HashSet<String>, SchemaError> {
 
 struct Protobuf {
     text: String,
+    /// What the text was printed from, with the custom options that the text lacks.
+    descriptor: Option<String>,
+    /// Whether the sender counts map entries in message indexes even if it asks to normalize.
+    counts_entries: bool,
     canonical: String,
     identity: OnceLock<String>,
     serialized: OnceLock<String>,
@@ -95,12 +129,19 @@ struct Protobuf {
     file: FileDescriptor,
     name: Option<String>,
     messages: Messages,
-    rates: Rates,
+    fault: Option<SchemaError>,
+    ambiguity: Option<SchemaError>,
 }
 
 impl Protobuf {
+    fn check_unambiguous(&self) -> Result<(), SchemaError> {
+        let refuse =
+            |why| Err(limits::invalid(format!("the schema cannot convert records: {why}")));
+        self.ambiguity.as_ref().map_or(Ok(()), refuse)
+    }
+
     fn source(&self) -> Source {
-        Source::parse(link::ROOT, &self.text).expect("the text has been parsed before")
+        parser::parse(link::ROOT, &self.text).expect("the text has been parsed before")
     }
 
     /// The source with full type names.
@@ -129,17 +170,33 @@ impl Schema for Protobuf {
         fields.chain(values).map(|(count, name)| (count + 1) * (1024 + 2 * name)).sum()
     }
 
+    fn validate_new(&self) -> Result<(), SchemaError> {
+        self.fault.clone().map_or(Ok(()), Err)
+    }
+
     fn canonical(&self) -> String {
         self.canonical.clone()
     }
 
     fn normalized(&self) -> String {
-        print(&self.qualified(), Mode::Normalized, self.file.parent_pool())
+        let mut source = self.qualified();
+        if !self.counts_entries {
+            source.hide_entries();
+        }
+        print(&source, Mode::Normalized, self.file.parent_pool())
     }
 
     fn identity(&self) -> String {
         let identity = || print(&self.qualified(), Mode::Identity, self.file.parent_pool());
         self.identity.get_or_init(identity).clone()
+    }
+
+    fn aliases(&self) -> Vec<String> {
+        search::aliases(self)
+    }
+
+    fn fallbacks(&self, is_normalized: bool) -> Box<dyn Iterator<Item = (Likeness, String)> + '_> {
+        Box::new(search::fallbacks(self, is_normalized))
     }
 
     fn formatted(&self, format: &str) -> Option<String> {
@@ -170,12 +227,14 @@ impl Schema for Protobuf {
         message: Option<&str>,
         out: &mut Vec<u8>,
     ) -> Result<(), SchemaError> {
+        self.check_unambiguous()?;
         let start = out.len();
         let message = self.messages.write(message, out)?;
-        record::encode(message, json, self.rates, out).inspect_err(|_| out.truncate(start))
+        record::encode(message, json, out).inspect_err(|_| out.truncate(start))
     }
 
     fn decode(&self, mut payload: &[u8], style: JsonStyle) -> Result<String, SchemaError> {
+        self.check_unambiguous()?;
         let message = self.messages.read(&mut payload)?;
         record::decode(message, payload, style)
     }

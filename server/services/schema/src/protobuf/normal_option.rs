@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, HashMap};
 
 use prost_reflect::{DescriptorPool, ExtensionDescriptor, Kind};
 
-use super::builtin;
 use super::option::{self, Assignment, Literal};
+use super::{builtin, lower};
 
 /// Where the names of extensions are looked up.
 pub(super) struct Scope<'a> {
@@ -54,6 +54,14 @@ impl Scope<'_> {
         merged.collect()
     }
 
+    /// Leaves of a normalized option only what a compiler keeps of its value.
+    pub(super) fn reduce(&self, option: &mut Assignment) {
+        if let Some(known) = option.extension().and_then(|name| self.extension(&format!(".{name}")))
+        {
+            reduce(&mut option.value, &known.kind());
+        }
+    }
+
     /// Messages are merged. Of other values the last one counts.
     fn singular(&self, values: Vec<Literal>, kind: Option<&Kind>) -> Option<Literal> {
         let last = values.into_iter().reduce(|earlier, later| match (earlier, later) {
@@ -91,6 +99,45 @@ impl Scope<'_> {
         });
         Literal::Message(fields.collect())
     }
+}
+
+fn reduce(value: &mut Literal, kind: &Kind) {
+    match (value, kind) {
+        (Literal::Word(word), Kind::Float) => *word = rounded(word),
+        (Literal::Word(word), Kind::Bool) => match word.as_str() {
+            "True" | "t" | "1" => *word = true.to_string(),
+            "False" | "f" | "0" => *word = false.to_string(),
+            _ => {}
+        },
+        (Literal::Word(word), Kind::Enum(kind)) => {
+            if let Some(number) = lower::enum_number(kind, word) {
+                *word = number.to_string();
+            }
+        }
+        (Literal::List(all), _) => {
+            all.iter_mut().for_each(|one| reduce(one, kind));
+            if kind.as_message().is_some_and(|kind| kind.is_map_entry()) {
+                all.sort_unstable();
+            }
+        }
+        (Literal::Message(fields), Kind::Message(kind)) => fields.retain_mut(|(key, value)| {
+            let Some(field) = kind.get_field_by_name(key) else { return true };
+            reduce(value, &field.kind());
+            let is_zero = match value {
+                Literal::Word(word) => matches!(word.as_str(), "0" | "false"),
+                Literal::Text(bytes) => bytes.is_empty(),
+                Literal::Message(_) | Literal::List(_) => false,
+            };
+            !(is_zero && lower::is_implicit(&field))
+        }),
+        _ => {}
+    }
+}
+
+/// A number with the digits that a `float` has.
+pub(super) fn rounded(word: &str) -> String {
+    let float = word.parse::<f32>().or_else(|_| word.trim_end_matches(['f', 'F']).parse());
+    float.map_or_else(|_| word.to_owned(), |float| float.to_string())
 }
 
 /// A number in decimal, without needless digits. Confluent also rounds it to three decimals,

@@ -5,11 +5,11 @@ use std::collections::HashMap;
 use std::iter::Peekable;
 
 use super::limits::{self, NESTING, invalid};
-use super::token::{self, Token, Tokens};
+use super::token::{self, Token, Tokens, is_name};
 use crate::schema::SchemaError;
 
 /// An option's value.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Literal {
     /// A number, a Boolean or an enum's value.
     Word(String),
@@ -115,7 +115,9 @@ impl<'a> Parser<'a> {
     fn bracketed(&mut self, close: u8) -> Result<String, SchemaError> {
         let mut name = String::new();
         while name.is_empty() || !self.skip(close) {
-            let part = self.take(Token::Word).or_else(|| self.take(Token::Symbol(b'/')));
+            let part = [Token::Word, Token::Symbol(b'/'), Token::Symbol(b'-')]
+                .into_iter()
+                .find_map(|token| self.take(token));
             name += part.ok_or_else(|| self.expected("a name"))?;
         }
         Ok(name)
@@ -131,7 +133,10 @@ impl<'a> Parser<'a> {
                 name.extend(word.split('.').filter(|part| !part.is_empty()).map(str::to_owned));
             }
         }
-        Ok(Assignment { value: self.value(name.len() - 1)?, name })
+        let depth = name.len() - 1;
+        limits::check(depth, NESTING, "levels in an option")?;
+        let value = if self.skip(b'[') { self.list(depth)? } else { self.value(depth)? };
+        Ok(Assignment { name, value })
     }
 
     fn value(&mut self, depth: usize) -> Result<Literal, SchemaError> {
@@ -150,7 +155,14 @@ impl<'a> Parser<'a> {
         }
         let sign = self.take(Token::Symbol(b'-')).unwrap_or_default();
         let word = self.take(Token::Word).ok_or_else(|| self.expected("a value"))?;
-        Ok(Literal::Word(format!("{sign}{word}")))
+        let mut word = format!("{sign}{word}");
+        while let Some((_, place)) = self.tokens.next_if(|(token, place)| {
+            let touches = is_name(self.text.get(place.start - 1..place.start).unwrap_or(" "));
+            touches && matches!(token, Token::Word | Token::Symbol(b'-'))
+        }) {
+            word += &self.text[place];
+        }
+        Ok(Literal::Word(word))
     }
 
     fn list(&mut self, depth: usize) -> Result<Literal, SchemaError> {

@@ -24,6 +24,8 @@ pub(crate) fn read(text: &str) -> Outline {
     Outline { imports, ..Outline::default() }
 }
 
+/// The features of a language are only options, and need no definition.
 pub(crate) fn is_built_in(path: &str) -> bool {
     builtin::file(path).is_some()
+        || (path.starts_with("google/protobuf/") && path.ends_with("_features.proto"))
 }

@@ -8,13 +8,13 @@ use prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, ServiceDescriptorProto,
 };
 
-use super::normal_option::Scope;
+use super::edition;
+use super::normal_option::{Scope, rounded};
 use super::option::{Assignment, Literal, comma_lines, indent};
-use super::source::{Source, child, full_name, is_map_entry, tag};
-use super::token::quote;
-
-/// The highest field number.
-const MAX_FIELD: i32 = (1 << 29) - 1;
+use super::source::{
+    MAX_FIELD, Source, camel_case, child, entry_name, full_name, is_map_entry, tag,
+};
+use super::token::{is_identifier, quote};
 
 /// Which text is printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,13 +25,15 @@ pub(super) enum Mode {
     WithoutExtensions,
     /// The text for a serialized descriptor.
     Descriptor,
-    /// One spelling, in the order in which the file was written. Only options are sorted.
+    /// One spelling, in the order in which the file was written. Options and imports are sorted.
     Identity,
-    /// One spelling, sorted.
+    /// The identity of the normalized text.
+    SortedIdentity,
+    /// Confluent's normal form.
     Normalized,
 }
 
-/// `Identity` and `Normalized` need full type names in `source`, and the extensions in `pool`.
+/// The last three modes need full type names in `source`, and the extensions in `pool`.
 pub(super) fn print(source: &Source, mode: Mode, pool: &DescriptorPool) -> String {
     Printer { source, mode, pool }.file()
 }
@@ -87,11 +89,15 @@ impl Printer<'_> {
     }
 
     fn has_one_spelling(&self) -> bool {
-        matches!(self.mode, Mode::Identity | Mode::Normalized)
+        self.is_identity() || self.mode == Mode::Normalized
+    }
+
+    fn is_identity(&self) -> bool {
+        matches!(self.mode, Mode::Identity | Mode::SortedIdentity)
     }
 
     fn sort<T, K: Ord>(&self, items: &mut [T], key: impl FnMut(&T) -> K) {
-        if self.mode == Mode::Normalized {
+        if matches!(self.mode, Mode::Normalized | Mode::SortedIdentity) {
             items.sort_by_cached_key(key);
         }
     }
@@ -99,11 +105,11 @@ impl Printer<'_> {
     fn file(&self) -> String {
         let file = &self.source.file;
         let mut out = String::new();
-        let is_written =
-            !file.syntax().is_empty() || self.source.spelling(&[tag::FILE_SYNTAX]).is_some();
-        if file.syntax() == "proto3" {
+        if let Some(edition) = self.source.edition {
+            out += &format!("edition = \"{}\";\n", edition.name);
+        } else if file.syntax() == "proto3" {
             out += "syntax = \"proto3\";\n";
-        } else if is_written && !self.has_one_spelling() {
+        } else if !file.syntax().is_empty() && !self.has_one_spelling() {
             out += "syntax = \"proto2\";\n";
         }
         let scope = file.package();
@@ -135,10 +141,11 @@ impl Printer<'_> {
             }
         }
         imports.sort_by_key(|import| import.0);
-        if self.mode == Mode::Normalized {
+        if self.has_one_spelling() {
             imports.sort_unstable();
             imports.dedup();
         }
+        imports.extend(self.source.option_imports.iter().map(|path| ("option ", path)));
         let line =
             |(kind, path): (&str, &String)| format!("import {kind}{};\n", quote(path.as_bytes()));
         imports.into_iter().map(line).collect()
@@ -154,6 +161,7 @@ impl Printer<'_> {
     ) -> String {
         let mut out = String::new();
         for (message, path) in nested.waiting.into_iter().flatten() {
+            out += &self.visibility(&path);
             out +=
                 &format!("message {} {}", message.name(), self.body(message, &path, nested.scope));
         }
@@ -161,6 +169,15 @@ impl Printer<'_> {
             out += &self.enumeration(one, &child(parent, list, at), nested.scope);
         }
         out
+    }
+
+    fn visibility(&self, path: &[i32]) -> String {
+        self.source.visibilities.get(path).map(|word| format!("{word} ")).unwrap_or_default()
+    }
+
+    /// Whether the file is in proto3 or has an edition.
+    fn is_after_proto2(&self) -> bool {
+        matches!(self.source.file.syntax(), "proto3" | "editions")
     }
 
     /// A message or a group, from its opening brace.
@@ -192,7 +209,7 @@ impl Printer<'_> {
         let reserved = message.reserved_range.iter();
         let reserved = reserved.map(|range| (range.start(), range.end().saturating_sub(1)));
         let mut reserved = ranges(reserved, MAX_FIELD, path, tag::MESSAGE_RESERVED_RANGE);
-        reserved.extend(names(&message.reserved_name, path, tag::MESSAGE_RESERVED_NAME));
+        reserved.extend(self.names(&message.reserved_name, path, tag::MESSAGE_RESERVED_NAME));
         let open = message.extension_range.iter().filter(|_| self.mode != Mode::WithoutExtensions);
         let open = open.map(|range| (range.start(), range.end().saturating_sub(1)));
         let open = ranges(open, MAX_FIELD, path, tag::MESSAGE_EXTENSION_RANGE);
@@ -233,7 +250,7 @@ impl Printer<'_> {
     }
 
     fn label(&self, field: &FieldDescriptorProto) -> &'static str {
-        let is_implicit = field.oneof_index.is_some() || self.source.file.syntax() == "proto3";
+        let is_implicit = field.oneof_index.is_some() || self.is_after_proto2();
         match field.label() {
             Label::Repeated => "repeated ",
             Label::Required => "required ",
@@ -243,21 +260,20 @@ impl Printer<'_> {
     }
 
     /// A field's type as `map<K, V>`. An entry that is declared as a message counts in message
-    /// indexes, so only normalization removes it from before another message.
+    /// indexes, so it stays before another message.
     fn map(&self, field: &FieldDescriptorProto, nested: &mut Nested<'_>) -> Option<String> {
         let at = nested.place(field)?;
         let (entry, path) = nested.waiting[at].as_ref()?;
         let [key, value] = &entry.field[..] else { return None };
         let is_shorthand = match self.mode {
-            Mode::Normalized => true,
             Mode::Descriptor => at >= nested.indexed,
-            Mode::Identity => at >= nested.indexed || self.source.spelling(path).is_none(),
-            Mode::Canonical | Mode::WithoutExtensions => self.source.spelling(path).is_none(),
+            Mode::Canonical | Mode::WithoutExtensions => !self.source.is_declared(path),
+            _ => at >= nested.indexed || !self.source.is_declared(path),
         };
         let is_map = is_map_entry(entry)
             && field.label() == Label::Repeated
             && field.extendee.is_none()
-            && entry.name() == camel_case(&format!("_{}_entry", field.name()))
+            && entry.name() == entry_name(field.name())
             && (key.name(), key.number(), value.name(), value.number()) == ("key", 1, "value", 2)
             && entry.nested_type.len() + entry.enum_type.len() + entry.extension.len() == 0;
         let text = format!("map<{}, {}>", type_of(key), type_of(value));
@@ -267,18 +283,19 @@ impl Printer<'_> {
     fn field_options(&self, field: &FieldDescriptorProto, path: &[i32]) -> Vec<Assignment> {
         let mut options = self.source.options(path).to_vec();
         if let Some(default) = &field.default_value {
-            let spelling = self.source.spelling(&[path, &[tag::FIELD_DEFAULT]].concat());
+            let spelling = self.source.defaults.get(path).unwrap_or(default);
             let value = match field.r#type() {
                 Type::String => Literal::Text(default.clone().into_bytes()),
                 // A descriptor has bytes with their escapes.
                 Type::Bytes => Literal::Word(format!("\"{default}\"")),
-                _ => Literal::Word(spelling.unwrap_or(default).split_whitespace().collect()),
+                Type::Float if self.is_identity() => Literal::Word(rounded(default)),
+                _ if self.is_identity() => Literal::Word(default.clone()),
+                _ => Literal::Word(spelling.clone()),
             };
             options.push(Assignment::new("default", value));
         }
         // Some compilers give every field its default JSON name.
-        let counts =
-            |name: &&String| self.mode != Mode::Identity || **name != camel_case(field.name());
+        let counts = |name: &&String| !self.is_identity() || **name != camel_case(field.name());
         if let Some(name) = field.json_name.as_ref().filter(counts) {
             options.push(Assignment::new("json_name", Literal::Text(name.clone().into_bytes())));
         }
@@ -308,11 +325,23 @@ impl Printer<'_> {
         if self.mode == Mode::WithoutExtensions { String::new() } else { text }
     }
 
+    fn names(&self, all: &[String], parent: &[i32], list: i32) -> Vec<Item> {
+        let items = all.iter().enumerate().map(|(at, name)| Item {
+            path: child(parent, list, at),
+            start: i32::MAX,
+            text: match self.source.edition {
+                Some(_) if is_identifier(name) => name.clone(),
+                _ => quote(name.as_bytes()),
+            },
+        });
+        items.collect()
+    }
+
     /// The `reserved` or the `extensions` statements.
     fn items(&self, keyword: &str, mut items: Vec<Item>, scope: &str) -> String {
         let statement = |item: &Item| self.source.statement(&item.path);
         if self.is_as_written() {
-            items.sort_by_cached_key(|item| statement(item).map(|place| place.start));
+            items.sort_by_cached_key(statement);
         }
         self.sort(&mut items, |item| (item.start, item.text.clone()));
         let together = |a: &Item, b: &Item| self.is_as_written() && statement(a) == statement(b);
@@ -327,20 +356,20 @@ impl Printer<'_> {
     fn enumeration(&self, one: &EnumDescriptorProto, path: &[i32], scope: &str) -> String {
         let reserved = one.reserved_range.iter().map(|range| (range.start(), range.end()));
         let mut reserved = ranges(reserved, i32::MAX, path, tag::ENUM_RESERVED_RANGE);
-        reserved.extend(names(&one.reserved_name, path, tag::ENUM_RESERVED_NAME));
+        reserved.extend(self.names(&one.reserved_name, path, tag::ENUM_RESERVED_NAME));
         let mut body = self.items("reserved", reserved, scope) + &self.statements(path, scope);
         let mut values = Vec::from_iter(one.value.iter().enumerate());
-        // The first value of a proto3 enum must stay 0, also before negative numbers.
-        let is_proto3 = self.source.file.syntax() == "proto3";
+        // The first value of an open enum must stay 0, also before negative numbers.
+        let is_open = self.is_after_proto2();
         self.sort(&mut values, |(_, value)| {
-            (is_proto3 && value.number() != 0, value.number(), value.name().to_owned())
+            (is_open && value.number() != 0, value.number(), value.name().to_owned())
         });
         for (at, value) in values {
             let options = self.source.options(&child(path, tag::ENUM_VALUE, at)).to_vec();
             let options = self.brackets(options, scope);
             body += &format!("{} = {}{options};\n", value.name(), value.number());
         }
-        format!("enum {} {}\n", one.name(), block([body]))
+        format!("{}enum {} {}\n", self.visibility(path), one.name(), block([body]))
     }
 
     fn service(&self, service: &ServiceDescriptorProto, at: usize, scope: &str) -> String {
@@ -364,7 +393,15 @@ impl Printer<'_> {
             options.retain(|one| one.extension().is_none_or(|name| name.starts_with("confluent.")));
         }
         if self.has_one_spelling() {
-            options = Scope { pool: self.pool, name: scope }.normalize(&options);
+            let scope = Scope { pool: self.pool, name: scope };
+            if self.source.edition.is_some() {
+                options = edition::flatten(options);
+                options.sort_by(|one, other| edition::feature(one).cmp(&edition::feature(other)));
+            }
+            options = scope.normalize(&options);
+            if self.is_identity() {
+                options.iter_mut().for_each(|option| scope.reduce(option));
+            }
             // A descriptor does not keep the order of options.
             options.sort_by_cached_key(|one| one.extension().unwrap_or(&one.name[0]).to_owned());
         }
@@ -406,31 +443,9 @@ fn ranges(all: impl Iterator<Item = (i32, i32)>, max: i32, parent: &[i32], list:
     items.collect()
 }
 
-fn names(all: &[String], parent: &[i32], list: i32) -> Vec<Item> {
-    let items = all.iter().enumerate().map(|(at, name)| Item {
-        path: child(parent, list, at),
-        start: i32::MAX,
-        text: quote(name.as_bytes()),
-    });
-    items.collect()
-}
-
 fn type_of(field: &FieldDescriptorProto) -> String {
     match field.type_name() {
         "" => field.r#type().as_str_name().trim_start_matches("TYPE_").to_ascii_lowercase(),
         name => name.to_owned(),
     }
-}
-
-/// Removes each underscore, and capitalizes the letter after it.
-fn camel_case(name: &str) -> String {
-    let mut out = String::new();
-    for (at, part) in name.split('_').enumerate() {
-        let mut letters = part.chars();
-        if at > 0 {
-            out.extend(letters.next().map(|first| first.to_ascii_uppercase()));
-        }
-        out.extend(letters);
-    }
-    out
 }

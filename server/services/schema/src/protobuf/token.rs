@@ -16,6 +16,7 @@ pub(super) enum Token {
 }
 
 /// The tokens of a text with their places. Comments are skipped.
+#[derive(Clone)]
 pub(super) struct Tokens<'a> {
     text: &'a str,
     at: usize,
@@ -56,8 +57,18 @@ impl Iterator for Tokens<'_> {
     }
 }
 
-/// Whether a byte can be part of a dotted name.
-pub(super) fn is_word(byte: u8) -> bool {
+/// Whether a text has only the characters that Confluent's registry takes in a dotted name.
+pub(super) fn is_name(text: &str) -> bool {
+    text.bytes().all(|byte| is_word(byte) || byte == b'-')
+}
+
+/// Whether compilers take a text as the name of a definition.
+pub(super) fn is_identifier(text: &str) -> bool {
+    text.starts_with(|first: char| !first.is_ascii_digit())
+        && text.bytes().all(|byte| is_word(byte) && byte != b'.')
+}
+
+fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'.'
 }
 
@@ -71,7 +82,6 @@ fn text_length(bytes: &[u8]) -> Option<usize> {
     let mut at = 1;
     loop {
         match *bytes.get(at)? {
-            b'\n' => return None,
             b'\\' => at += 2,
             byte if byte == bytes[0] => return Some(at + 1),
             _ => at += 1,
@@ -141,16 +151,16 @@ pub(super) fn quote(bytes: &[u8]) -> String {
     out + "\""
 }
 
-/// Appends a token, with escapes for what is not ASCII. protox's lexer recurses for each such
-/// character, and a long string would overflow the stack.
-pub(super) fn push_ascii(token: &str, out: &mut String) {
-    for character in token.chars() {
-        // After a backslash, an escape could turn an invalid string into a valid one.
-        match character.is_ascii() || out.ends_with('\\') {
-            true => out.push(character),
-            false => character.encode_utf8(&mut [0; 4]).bytes().for_each(|byte| octal(byte, out)),
+/// Bytes as a descriptor has them in a default.
+pub(super) fn escape_bytes(bytes: &[u8]) -> String {
+    let mut out = String::new();
+    for byte in bytes {
+        match byte {
+            b'\t' | b'\n' | b'\r' | b' '..=b'~' => out.extend(byte.escape_ascii().map(char::from)),
+            _ => octal(*byte, &mut out),
         }
     }
+    out
 }
 
 fn octal(byte: u8, out: &mut String) {

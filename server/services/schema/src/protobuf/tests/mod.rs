@@ -1,13 +1,14 @@
 //! Tests through the `Schema` trait, and the schemas that they share.
 
 mod compatibility;
+mod dialects;
 mod hostile;
 mod record;
 mod text;
 
 use std::sync::Arc;
 
-use crate::schema::{Reference, Schema, SchemaError};
+use crate::schema::{JsonStyle, Reference, Schema, SchemaError};
 
 /// Most of proto2, untidily.
 const PROTO2: &str = r#"syntax = 'proto2'; package a.b; // A comment.
@@ -71,4 +72,16 @@ fn proto3(definitions: &str) -> String {
 
 fn serialized(schema: &dyn Schema) -> String {
     schema.formatted("serialized").expect("a known format")
+}
+
+/// The JSON and the bytes of a first message convert to each other, also through the other style.
+fn assert_copies(schema: &dyn Schema, plain: &str, hex: &str) {
+    let digits = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).expect(hex);
+    let bytes = Vec::from_iter([0].into_iter().chain((0..hex.len()).step_by(2).map(digits)));
+    assert_eq!(schema.decode(&bytes, JsonStyle::Plain).expect(plain), plain, "{schema:?}");
+    for json in [plain, &schema.decode(&bytes, JsonStyle::Standard).expect(plain)] {
+        let mut out = Vec::new();
+        schema.encode(json, None, &mut out).expect(json);
+        assert_eq!(out, bytes, "{json} {schema:?}");
+    }
 }

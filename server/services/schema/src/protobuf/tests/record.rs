@@ -1,6 +1,6 @@
 //! Records, message indexes and columns.
 
-use super::{PROTO2, PROTO3, parse, proto3};
+use super::{PROTO2, PROTO3, assert_copies, parse, proto3};
 use crate::column::{Column, ColumnType};
 use crate::schema::{JsonStyle, SchemaError};
 
@@ -22,11 +22,40 @@ fn records_follow_the_json_mapping() {
         (PROTO3, ORDER, JsonStyle::Plain, &plain),
         (PROTO3, &plain, JsonStyle::Standard, ORDER),
         (PROTO3, r#"{"note":null}"#, JsonStyle::Standard, empty),
+        (PROTO3, &plain.replace("993", "99.30e1"), JsonStyle::Standard, ORDER),
         (PROTO2, two, JsonStyle::Standard, two),
     ] {
         let (schema, mut out) = (parse(schema), Vec::new());
         schema.encode(json, None, &mut out).expect(json);
         assert_eq!(schema.decode(&out, style).expect(json), expected);
+    }
+}
+
+#[test]
+fn a_copy_of_a_record_has_the_same_bytes() {
+    let wrapped = "google.protobuf.DoubleValue w = 1;";
+    let envelope = "string id = 1; google.protobuf.Any body = 2;";
+    let swapped = "optional bool a = 1 [json_name = 'b']; optional bool b = 2 [json_name = 'c'];";
+    for (fields, json, hex) in [
+        (wrapped, r#"{"w":"NaN"}"#, "0a0909000000000000f87f"),
+        (wrapped, r#"{"w":"Infinity"}"#, "0a0909000000000000f07f"),
+        (wrapped, r#"{"w":-0.0}"#, "0a09090000000000000080"),
+        ("google.protobuf.FloatValue w = 1;", r#"{"w":"-Infinity"}"#, "0a050d000080ff"),
+        ("float f = 1;", r#"{"f":-0.0}"#, "0d00000080"),
+        (envelope, r#"{"id":"1","body":{}}"#, "0a01311200"),
+        (
+            envelope,
+            r#"{"id":"1","body":{"@type":"x/Login","@value":""}}"#,
+            "0a013112090a07782f4c6f67696e",
+        ),
+        (envelope, r#"{"id":"","body":{"@type":"","@value":"CAE="}}"#, "120412020801"),
+        (envelope, r#"{"id":"","body":{"@type":"/A","id":"1"}}"#, "12090a022f4112030a0131"),
+        ("map<bool, int32> m = 1;", r#"{"m":{"false":0,"true":1}}"#, "0a04080010000a0408011001"),
+        (swapped, r#"{"c":true}"#, "1001"),
+    ] {
+        let imports =
+            "import 'google/protobuf/any.proto'; import 'google/protobuf/wrappers.proto';";
+        assert_copies(&*parse(&proto3(&format!("{imports} message A {{ {fields} }}"))), json, hex);
     }
 }
 
@@ -65,6 +94,12 @@ fn invalid_records_are_refused() {
     for (schema, name, json, why) in [
         (&three, None, r#"{"nope":1}"#, "no valid shop.Order: unrecognized field name 'nope'"),
         (&three, None, r#"{"card":"1","cash":true}"#, "oneof 'paid'"),
+        (&three, None, r#"{"extra":{"@type":"a/X","b":1}}"#, "neither defines nor imports"),
+        (&three, None, r#"{"lines":{"a":{"count":-1}}}"#, "found -1, at lines.a.count"),
+        (&three, None, r#"{"orderId":9223372036854775808.0}"#, "of type int64"),
+        (&three, None, r#"{"orderId":1.5}"#, "of type int64"),
+        (&three, None, r#"{"weights":["1e39"]}"#, "of type float"),
+        (&three, None, r#"{"state":"NEW#1"}"#, "a value of shop.Order.State"),
         (&three, None, "{} {}", "trailing characters"),
         (&three, Some("Line"), "{}", "several messages named 'Line': choose shop.Order.Line, "),
         (&three, Some("LinesEntry"), "{}", "no message named 'LinesEntry'"),
@@ -82,7 +117,6 @@ fn invalid_records_are_refused() {
         (&[2, 4], "no message at indexes [2]"),
         (&[0, 18, 5, b'a'], "field 2 is cut short"),
         (&[0, 18, 1, 0xff], "UTF-8"),
-        (&[0, 74, 5, 10, 3, b'a', b'/', b'X'], "an Any holds a 'X'"),
     ] {
         says(three.decode(bytes, JsonStyle::Standard).expect_err(why), why);
     }

@@ -282,8 +282,12 @@ fn invalid_schemas_say_what_is_wrong_and_where() {
         ("import 'Cargo.toml'; message A { optional B b = 1; }", "named \"Cargo.toml\""),
         ("import 'bad';", "bad:2:9: expected an identifier"),
         ("import 'x';", "x imports itself"),
-        ("// New.\nedition = \"2023\";", "editions are not supported"),
-        ("YghlZGl0aW9ucw==", "editions are not supported"),
+        ("// New.\nedition = \"2099\";", "2:11: the edition 2099 is not supported"),
+        ("YghlZGl0aW9ucw==", "the edition with the number 0 is not supported"),
+        ("edition = '2023'; message A { optional A a = 1; }", "use the option features.field_"),
+        ("edition = '2023'; option features.field_presence = NO;", "unknown feature or value"),
+        ("edition = '2023'; local message A {}", "but found 'local'"),
+        ("option a = 'x;\noption b = 'y';", "1:12: the string has no end"),
         ("invalid", "neither .proto text nor a FileDescriptorProto"),
         ("IgUKA2EgYg==", "invalid name \"a b\""),
         ("IgcKAUESAkgB", "a oneof that does not exist"),
@@ -299,7 +303,8 @@ fn invalid_schemas_say_what_is_wrong_and_where() {
         (twice, "two extensions of A have number 1"),
         ("package google.protobuf; message FieldOptions {}", "differs from Protobuf's own"),
     ] {
-        let error = try_parse(text, &references).expect_err(text);
+        let error =
+            try_parse(text, &references).and_then(|one| one.validate_new()).expect_err(text);
         assert!(matches!(&error, SchemaError::Invalid(said) if said.contains(why)), "{error:?}");
     }
 }
