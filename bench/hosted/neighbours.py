@@ -3,12 +3,11 @@
 import http.client
 import json
 import multiprocessing
+import threading
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from itertools import count
-from multiprocessing.synchronize import Event
 
 from .loads import Meter, Sample, settle
 from .servers import HOST, TIMEOUT_S, Corelog
@@ -17,7 +16,7 @@ HEAVY_HOST, TOPIC, SUBJECT = "127.0.0.2", "light", "heavy"
 AVRO = "application/vnd.kafka.avro.v2+json"
 CHECKS, UPLOADS, UPLOAD_BYTES, FIELDS, VERSIONS = 48, 8, 16 << 20, 4000, 5
 RAMP_S, PAUSE_S = 1, 0.002
-Load = Callable[[Corelog, int, Event], None]
+Load = Callable[[Corelog, int], None]
 
 
 def wide_schema(mark: str) -> dict[str, str]:
@@ -44,25 +43,26 @@ def connect(port: int) -> AbstractContextManager[http.client.HTTPConnection]:
     return closing(http.client.HTTPConnection(HOST, port, TIMEOUT_S, (HEAVY_HOST, 0)))
 
 
-def check(node: Corelog, number: int, done: Event) -> None:
+def check(node: Corelog, number: int) -> None:
     path, turns = f"/compatibility/subjects/{SUBJECT}/versions", count()
     body = json.dumps(wide_schema("MARK"))
     with connect(node.registry().port) as connection:
-        while not done.is_set():
+        while True:
             connection.request("POST", path, body.replace("MARK", f"new_{number}_{next(turns)}"))
             response = connection.getresponse()
             text = response.read()
             assert response.status == 503 or b'"is_compatible":true' in text, text
 
 
-def upload(node: Corelog, _: int, done: Event) -> None:
+def upload(node: Corelog, _: int) -> None:
     """Sends most of a body at once, and then trickles. A refused upload starts again."""
     refusals = (BrokenPipeError, ConnectionResetError)
-    while not done.is_set():
+    while True:
         with connect(node.rest().port) as connection, suppress(*refusals):
             headers = {"Content-Type": AVRO, "Content-Length": str(UPLOAD_BYTES)}
             connection.request("POST", f"/topics/{TOPIC}", b" " * (UPLOAD_BYTES - 10_000), headers)
-            while not done.wait(0.5):
+            while True:
+                time.sleep(0.5)
                 connection.send(b" ")
 
 
@@ -70,19 +70,22 @@ def upload(node: Corelog, _: int, done: Event) -> None:
 def running(node: Corelog, load: Load, connections: int) -> Iterator[None]:
     """The heavy user has its own process, since threads would share the interpreter's lock."""
     def work() -> None:
-        with ThreadPoolExecutor(connections) as pool:
-            list(pool.map(lambda number: load(node, number, done), range(connections)))
+        threads = [threading.Thread(target=load, args=(node, number), daemon=True)
+                   for number in range(connections)]
+        for thread in threads:
+            thread.start()
+        while all(thread.is_alive() for thread in threads):
+            time.sleep(0.1)
 
-    context = multiprocessing.get_context("fork")
-    done, process = context.Event(), context.Process(target=work, daemon=True)
+    process = multiprocessing.get_context("fork").Process(target=work, daemon=True)
     process.start()
     try:
         time.sleep(RAMP_S)
         yield
+        assert process.is_alive(), "the heavy user has failed"
     finally:
-        done.set()
+        process.kill()
         process.join()
-    assert process.exitcode == 0, "the heavy user has failed"
     settle(node)
 
 
