@@ -25,7 +25,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("cluster verify", ["READ and DESCRIBE_CONFIGS", "", "", "DESCRIBE"]),
     ("cluster", ["ALTER_CONFIGS", "", "", OPERATE]),
     ("config get", ["DESCRIBE and DESCRIBE_CONFIGS", CONFIG_GET, "", CONFIG_GET]),
-    ("config set", [CONFIG_SET, CONFIG_SET, "", CONFIG_SET]),
+    ("config set", ["DESCRIBE and ALTER_CONFIGS", CONFIG_SET, "", CONFIG_SET]),
     ("consume", ["READ", "READ", "", ""]),
     ("feature list", ["", "", "", "DESCRIBE"]),
     ("feature", ["", "", "", "ALTER"]),

@@ -78,17 +78,21 @@ def check_names_survive_a_shell(site):
     paste(node, f"corelog topic delete --yes -- {topic}")
 
 
-def check_a_reading_command_asks_only_for_what_it_needs(site):
+def check_a_command_asks_only_for_what_it_needs(site):
     node = own_node(site)
     node.cli("topic", "create", "least")
-    for command in ("cluster activity", "cluster status", "topic describe least",
-                    "topic retention least", "config get topic least", "acl list", "quota list"):
+    reading = ("cluster activity", "cluster status", "topic describe least", "acl list",
+               "topic retention least", "config get topic least", "quota list")
+    changing = ("config set topic least retention.ms=9000", "topic grow least --partitions 9",
+                "topic delete-records least --before end --yes", "topic delete least")
+    for command in reading + changing:
         rights = set()
         while (done := node.attempt(*command.split(), user="bob")).returncode == 1:
             names, resource = re.search("` needs (.*) on the (topic|cluster)", done.stderr).groups()
             flag = "--cluster" if resource == "cluster" else "--topic=least"
             for name in names.split(" and "):
-                assert name.startswith("DESCRIBE") and (name, flag) not in rights, done.stderr
+                assert name.startswith("DESCRIBE") or command in changing, done.stderr
+                assert (name, flag) not in rights, done.stderr
                 rights.add((name, flag))
                 node.allow("bob", "--operation", name, flag)
         assert rights, command

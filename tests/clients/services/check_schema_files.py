@@ -136,6 +136,13 @@ def check_one_fault_registers_nothing(site):
         expect(stored(node, "bad"), [], f"the versions after {files}")
 
 
+def check_a_lenient_subject_takes_a_file_with_new_imports(site):
+    files = write(site, "lenient", {"x.avsc": using("X"), "y.avsc": using("a-b.Y", "X")})
+    site.plain.registry.put("/config/:.lenient:", {"validateNewSchemas": False}).ok()
+    expect(states(site.plain, "register", "--dir", files, "--context", "lenient"),
+           "X=registered a-b.Y=registered", "the states")
+
+
 def check_a_predicted_verdict_is_the_registrys(site):
     """The context `real` has the changed import, and so tests the importing file itself."""
     node, verdicts = site.plain, set()

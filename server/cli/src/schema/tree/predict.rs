@@ -8,7 +8,9 @@ use corelog_schema::{Incompatibility, Schema, SchemaError};
 use serde_json::Value;
 
 use crate::failure::Failure;
+use crate::progress;
 use crate::registry::{Registry, Version};
+use crate::schema::register::test;
 use crate::schema::settings::effective;
 
 /// The versions that were read or assumed, by subject and number.
@@ -34,20 +36,30 @@ impl Predictor {
         })
     }
 
-    /// Why the draft's subject would refuse the draft. `numbers` has the newest version first.
-    pub(super) fn reasons(
+    /// Whether the subject would take the draft, and why not. `numbers` has the newest first.
+    pub(super) fn verdict(
         &mut self,
         registry: &mut Registry,
         draft: &Version,
         numbers: &[i32],
-    ) -> Result<Vec<String>, Failure> {
+    ) -> Result<(bool, Vec<String>), Failure> {
         let invalid = |why: SchemaError| Failure::BadSchema(why.to_string());
         let new = self.parse(registry, draft)?;
         let latest = numbers.first().map(|_| registry.version(&draft.subject, None)).transpose()?;
         // An alias has the config of its subject.
         let config = effective(registry, "config", &latest.as_ref().unwrap_or(draft).subject)?;
-        if config["validateNewSchemas"] != false {
-            new.validate_new().map_err(invalid)?;
+        if let Err(fault) = new.validate_new() {
+            // A node's setting may allow the fault, so the registry judges what can stand alone.
+            if let Some(schema) = new.formatted("resolved") {
+                let alone = Version { schema, references: Vec::new(), ..draft.clone() };
+                let only = numbers.first().copied().filter(|_| numbers.len() == 1);
+                return test(registry, &alone, only, "").map(|it| (it.is_compatible, it.reasons));
+            }
+            let old = latest.as_ref().and_then(|latest| self.parse(registry, latest).ok());
+            let is_inherited = old.is_some_and(|old| old.validate_new().is_err());
+            if config["validateNewSchemas"].as_bool().unwrap_or(!is_inherited) {
+                return Err(invalid(fault));
+            }
         }
         let inherited = latest.and_then(|latest| latest.metadata).unwrap_or_default();
         let layers = [&config["overrideMetadata"], &inherited, &config["defaultMetadata"]];
@@ -64,7 +76,13 @@ impl Predictor {
             if group.is_some_and(|name| property(metadata, name) != own(name)) {
                 continue;
             }
-            let faults = faults(level, &*new, &*self.parse(registry, &old)?).map_err(invalid)?;
+            let faults = match self.parse(registry, &old) {
+                Err(Failure::BadSchema(why)) => {
+                    progress::warn(format_args!("no comparison is possible with {why}"));
+                    Vec::new()
+                }
+                old => faults(level, &*new, &*old?).map_err(invalid)?,
+            };
             if !faults.is_empty() {
                 reasons.extend(faults);
                 reasons.push(format!("The old schema is version {number}"));
@@ -74,7 +92,7 @@ impl Predictor {
                 break;
             }
         }
-        Ok(reasons)
+        Ok((reasons.is_empty(), reasons))
     }
 }
 

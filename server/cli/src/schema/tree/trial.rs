@@ -113,8 +113,7 @@ impl<'a> Trial<'a> {
         }
         let verdict = if is_pending {
             let numbers = only.map_or_else(|| live.iter().rev().copied().collect(), |it| vec![it]);
-            let reasons = self.predictor.reasons(self.registry, draft, &numbers);
-            reasons.map(|reasons| (reasons.is_empty(), reasons))
+            self.predictor.verdict(self.registry, draft, &numbers)
         } else {
             test(self.registry, draft, only, self.query).map(|it| (it.is_compatible, it.reasons))
         };
