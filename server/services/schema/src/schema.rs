@@ -156,4 +156,8 @@ pub trait Schema: Any + fmt::Debug + Send + Sync {
 
     /// The schema as the columns of a table. A schema that is no record has one unnamed column.
     fn columns(&self) -> Result<Vec<Column>, SchemaError>;
+
+    /// As [`Schema::columns`], with the types that Flink's own formats cannot read. `message`
+    /// names a Protobuf message other than the first.
+    fn full_columns(&self, message: Option<&str>) -> Result<Vec<Column>, SchemaError>;
 }

@@ -8,6 +8,8 @@ use corelog_security::secret::Secret;
 /// Where `flink-sql-connector-kafka` has Kafka's classes.
 const SHADED: &str = "org.apache.flink.kafka.shaded.org.apache.kafka.";
 
+const USER_INFO: &str = "basic-auth.user-info";
+
 /// The Java client's settings for TLS and SASL, or their beginnings.
 const JAVA: [&str; 11] = [
     "ssl.truststore.",
@@ -25,14 +27,26 @@ const JAVA: [&str; 11] = [
 
 #[derive(Debug, Default)]
 pub(super) struct Options {
-    pub(super) pairs: Vec<(String, String)>,
+    pairs: Vec<(String, String)>,
     /// The options that were left out because they are secret.
     pub(super) omitted: Vec<String>,
 }
 
 impl Options {
-    fn add(&mut self, name: &str, value: &str) {
+    pub(super) fn add(&mut self, name: &str, value: &str) {
         self.pairs.push((name.to_owned(), value.to_owned()));
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    fn add_unless_secret(&mut self, name: String, value: &str, with_secrets: bool) {
+        let public = ["location", "type", "algorithm", "protocol", "protocols", "suites", "name"];
+        match with_secrets || public.iter().any(|end| name.ends_with(end)) {
+            true => self.add(&name, value),
+            false => self.omitted.push(name),
+        }
     }
 }
 
@@ -59,13 +73,7 @@ pub(super) fn kafka(
         options.add("properties.sasl.mechanism", sasl.mechanism().name());
     }
     for (name, value) in java_settings(settings.properties())? {
-        let name = format!("properties.{name}");
-        let is_public =
-            ["location", "type", "algorithm", "protocol", "protocols", "suites", "name"];
-        match with_secrets || is_public.iter().any(|end| name.ends_with(end)) {
-            true => options.add(&name, &value),
-            false => options.omitted.push(name),
-        }
+        options.add_unless_secret(format!("properties.{name}"), &value, with_secrets);
     }
     Ok(options)
 }
@@ -106,17 +114,12 @@ pub(super) fn registry(url: &str, login: Option<Secret>, properties: &Properties
     let mut options = Options::default();
     let mut add = |name, value: &str| options.add(&format!("value.avro-confluent.{name}"), value);
     add("url", url);
-    match login.as_ref().and_then(|login| login.expose().split_once(' ')) {
-        Some(("Basic", encoded)) => {
-            let info = BASE64_STANDARD.decode(encoded).unwrap_or_default();
-            add("basic-auth.credentials-source", "USER_INFO");
-            add("basic-auth.user-info", &String::from_utf8_lossy(&info));
+    if let Some((name, value)) = login.as_ref().and_then(credentials) {
+        match name {
+            USER_INFO => add("basic-auth.credentials-source", "USER_INFO"),
+            _ => add("bearer-auth.credentials-source", "STATIC_TOKEN"),
         }
-        Some((_, token)) => {
-            add("bearer-auth.credentials-source", "STATIC_TOKEN");
-            add("bearer-auth.token", token);
-        }
-        None => {}
+        add(name, &value);
     }
     let tls = java_settings(&properties.with_prefix("schema.registry.")).unwrap_or_default();
     for (name, value) in tls.iter().filter(|_| url.starts_with("https:")) {
@@ -127,6 +130,39 @@ pub(super) fn registry(url: &str, login: Option<Secret>, properties: &Properties
         }
     }
     options
+}
+
+/// The options with which the format `corelog-registry` reaches the registry.
+pub(super) fn corelog_registry(
+    prefix: &str,
+    url: &str,
+    login: Option<Secret>,
+    properties: &Properties,
+    with_secrets: bool,
+) -> Result<Options, String> {
+    let mut options = Options::default();
+    options.add(&format!("{prefix}url"), url);
+    if let Some((name, value)) = login.and_then(|login| credentials(&login)) {
+        options.add_unless_secret(format!("{prefix}{name}"), &value, with_secrets);
+    }
+    if url.starts_with("https:") {
+        let settings = java_settings(&properties.with_prefix("schema.registry."))?;
+        for (name, value) in settings.iter().filter(|(name, _)| name.starts_with("ssl.")) {
+            options.add_unless_secret(format!("{prefix}{name}"), value, with_secrets);
+        }
+    }
+    Ok(options)
+}
+
+/// An `Authorization` header as an option of either format.
+fn credentials(login: &Secret) -> Option<(&'static str, String)> {
+    Some(match login.expose().split_once(' ')? {
+        ("Basic", encoded) => {
+            let info = BASE64_STANDARD.decode(encoded).unwrap_or_default();
+            (USER_INFO, String::from_utf8_lossy(&info).into_owned())
+        }
+        (_, token) => ("bearer-auth.token", token.to_owned()),
+    })
 }
 
 #[cfg(test)]

@@ -3,10 +3,12 @@
 //! - `sample`: how the newest records are encoded
 //! - `connector`: the options with which Flink reaches the brokers and the registry
 //! - `avro`: what Flink's Avro format needs
+//! - `registered`: what Corelog's format needs
 //! - `table`: the statements
 
 mod avro;
 mod connector;
+mod registered;
 mod sample;
 mod table;
 
@@ -15,7 +17,7 @@ use std::fmt;
 use clap::Args;
 use corelog_client::ClientSettings;
 use corelog_schema::Format;
-use corelog_schema::column::Column;
+use corelog_schema::column::{Column, ColumnType};
 use corelog_schema::framing::SchemaId;
 use serde::Serialize;
 
@@ -27,7 +29,7 @@ use crate::progress;
 use crate::registry::{Name, Registry, RegistryFlag, Version, found};
 use connector::Options;
 use sample::Sample;
-use table::{Table, Values};
+use table::{Key, Table, Values};
 
 const COPY: &str = "copy the topic as JSON: `corelog consume TOPIC --decode value | corelog \
                     produce COPY`";
@@ -41,6 +43,19 @@ pub(crate) struct DdlArguments {
     /// JSON]
     #[arg(long, value_name = "SUBJECT[@VERSION]", requires = "topics")]
     value_schema: Option<Name>,
+    /// Read and write Avro, Protobuf and JSON Schema with the Flink format of scripts/sql
+    #[arg(long)]
+    registry_format: bool,
+    /// Also decode keys, JSON's arrays and maps, and Avro's unions and finer timestamps
+    #[arg(long, requires = "registry_format")]
+    full_types: bool,
+    /// The Protobuf message of the table, which skips other messages [default: those of the
+    /// records, else the first]
+    #[arg(long, value_name = "NAME", requires_all = ["registry_format", "topics"])]
+    value_message: Option<String>,
+    /// Give this topic's table one row for each key, which a tombstone deletes; may be repeated
+    #[arg(long, value_name = "TOPIC")]
+    upsert: Vec<String>,
     /// How many of the newest records to look at
     #[arg(long, value_name = "N", default_value_t = 1000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
@@ -70,6 +85,20 @@ struct Described {
     problem: Option<String>,
 }
 
+/// The values of one table.
+struct Layout {
+    /// A sentence on where the columns come from.
+    source: String,
+    values: Values,
+    columns: Vec<Column>,
+    /// The table's record or message, if the topic has several.
+    record_type: Option<String>,
+}
+
+fn refused(why: &dyn fmt::Display) -> Failure {
+    Failure::BadSchema(format!("{why}; {COPY}"))
+}
+
 pub(super) fn run(arguments: &DdlArguments) -> Result<(), Failure> {
     let (settings, bootstrap) = (ClientSettings::current(), &arguments.client.bootstrap);
     let options = connector::kafka(settings, bootstrap, arguments.bounded, arguments.with_secrets);
@@ -95,6 +124,11 @@ pub(super) fn run(arguments: &DdlArguments) -> Result<(), Failure> {
             Described { topic: name, format: None, ddl: None, problem: Some(failure.to_string()) }
         }));
     }
+    if let Some(name) = arguments.upsert.iter().find(|it| tables.iter().all(|t| t.topic != **it)) {
+        return Err(Failure::Usage(format!(
+            "--upsert names `{name}`, which is none of the topics"
+        )));
+    }
     print(arguments.client.output, &Tables(tables))
 }
 
@@ -109,16 +143,20 @@ impl Describer<'_> {
     fn describe(&mut self, topic: Topic) -> Result<Described, Failure> {
         let name = topic.name.clone();
         let sample = Sample::read(&mut self.cluster, topic, self.arguments.sample)?;
-        let (source, values, columns) = match self.schema(&name, &sample)? {
-            Some(version) => {
-                let (values, columns) = self.registered(&version, &sample)?;
-                (format!("From {version}."), values, columns)
-            }
-            None => sample.inferred(),
+        let layouts = match self.schema(&name, &sample)? {
+            Some(it) if self.arguments.registry_format => self.layouts(&name, &it, &sample)?,
+            Some(version) => vec![self.with_flinks_format(&version, &sample)?],
+            None => vec![sample.inferred()],
         };
-        let (topic, options) = (name.as_str(), &self.options);
-        let table = Table { topic, source, key: sample.key(), values, columns, options };
-        let (format, ddl) = (Some(table.values.format()), Some(table.statements()));
+        let is_upsert = self.arguments.upsert.contains(&name);
+        let decoded =
+            if self.arguments.full_types { self.decoded_key(&name, &sample)? } else { None };
+        let text = is_upsert.then_some(Key { kind: ColumnType::String, registry: None });
+        let key = decoded.or_else(|| sample.key()).or(text);
+        let (topic, key, options) = (name.as_str(), key.as_ref(), &self.options);
+        let table = |layout| Table { topic, key, is_upsert, layout, options }.statements();
+        let ddl = Some(Vec::from_iter(layouts.iter().map(table)).join("\n"));
+        let format = layouts.first().map(|layout| layout.values.format());
         Ok(Described { topic: name, format, ddl, problem: None })
     }
 
@@ -142,18 +180,20 @@ impl Describer<'_> {
         }
     }
 
-    fn registered(
+    fn with_flinks_format(
         &mut self,
         version: &Version,
         sample: &Sample,
-    ) -> Result<(Values, Vec<Column>), Failure> {
-        let refused = |why: &dyn fmt::Display| Failure::BadSchema(format!("{why}; {COPY}"));
+    ) -> Result<Layout, Failure> {
         let schema = self.registry.parse(version)?;
         let columns = schema.columns().map_err(|error| refused(&error))?;
         let is_record = columns.iter().any(|column| !column.name.is_empty());
         let values = match schema.format() {
             Format::Protobuf => {
-                return Err(refused(&"Flink has no format for Protobuf with a schema id"));
+                return Err(Failure::BadSchema(format!(
+                    "Flink has no format for Protobuf with a schema id; use --registry-format, or \
+                     {COPY}"
+                )));
             }
             Format::Json if is_record && sample.id.is_none() && sample.unframed > 0 => {
                 Values::Json { skips_errors: sample.has_other_than_objects() }
@@ -175,7 +215,7 @@ impl Describer<'_> {
                 Values::Avro { options, reader }
             }
         };
-        Ok((values, columns))
+        Ok(Layout { source: format!("From {version}."), values, columns, record_type: None })
     }
 }
 

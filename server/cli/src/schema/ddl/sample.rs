@@ -1,11 +1,14 @@
 //! What the newest records of a topic say about its keys and values.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use corelog_core::record::Record;
 use corelog_schema::column::{Column, ColumnType};
-use corelog_schema::framing::{self, SchemaId, VALUE_HEADER};
+use corelog_schema::framing::{self, KEY_HEADER, SchemaId, VALUE_HEADER};
 use corelog_schema::json::Json;
 
-use super::table::Values;
+use super::Layout;
+use super::table::{Key, Values};
 use crate::client::{Cluster, Topic};
 use crate::consume::{self, Print};
 use crate::failure::Failure;
@@ -18,6 +21,11 @@ const KEPT_BYTES: usize = 16 << 20;
 pub(super) struct Sample {
     /// The schema of the last value that names one.
     pub(super) id: Option<SchemaId>,
+    /// The schemas of the values, each with what would be the message indexes in Protobuf.
+    pub(super) starts: BTreeMap<SchemaId, BTreeSet<Vec<u8>>>,
+    /// The same for the last key that names a schema.
+    pub(super) framed_key: Option<(SchemaId, Vec<u8>)>,
+    pub(super) has_unframed_key: bool,
     pub(super) has_header: bool,
     /// The values that name no schema.
     pub(super) unframed: usize,
@@ -33,6 +41,13 @@ fn is_binary(bytes: &[u8]) -> bool {
     bytes.contains(&0) || str::from_utf8(bytes).is_err()
 }
 
+/// A count as a zigzag varint, and that many varints.
+fn indexes(payload: &[u8]) -> Vec<u8> {
+    let count = payload.first().map_or(0, |zigzag| usize::from(zigzag / 2));
+    let varints = payload.split_inclusive(|byte| *byte < 0x80).take(1 + count);
+    varints.flat_map(|varint| varint.iter().take(5)).copied().collect()
+}
+
 fn raw(is_binary: bool) -> ColumnType {
     if is_binary { ColumnType::Bytes } else { ColumnType::String }
 }
@@ -44,25 +59,32 @@ impl Sample {
         Ok(sample)
     }
 
-    /// The type of the keys, if a record has one.
-    pub(super) fn key(&self) -> Option<ColumnType> {
-        self.has_key.then(|| raw(self.has_binary_key))
+    /// The undecoded keys, if a record has one.
+    pub(super) fn key(&self) -> Option<Key> {
+        self.has_key.then(|| Key { kind: raw(self.has_binary_key), registry: None })
     }
 
     pub(super) fn has_other_than_objects(&self) -> bool {
         self.object_count < self.unframed
     }
 
-    /// For values without a schema: where the columns come from, the format, and the columns.
-    pub(super) fn inferred(&self) -> (String, Values, Vec<Column>) {
+    /// For values without a schema.
+    pub(super) fn inferred(&self) -> Layout {
         let columns = corelog_schema::sample::columns(&self.objects);
         if self.object_count * 2 < self.unframed || self.id.is_some() || columns.is_empty() {
             let kind = raw(self.has_binary_value || self.id.is_some());
             let column = Column { name: "value".to_owned(), kind, nullable: true };
-            return ("The values are no JSON objects.".to_owned(), Values::Raw, vec![column]);
+            let source = "The values are no JSON objects.".to_owned();
+            return Layout {
+                source,
+                values: Values::Raw,
+                columns: vec![column],
+                record_type: None,
+            };
         }
         let source = format!("From a sample of {}.", counted(self.objects.len(), "record"));
-        (source, Values::Json { skips_errors: self.has_other_than_objects() }, columns)
+        let values = Values::Json { skips_errors: self.has_other_than_objects() };
+        Layout { source, values, columns, record_type: None }
     }
 
     fn add(&mut self, value: &[u8]) {
@@ -81,10 +103,18 @@ impl Print for Sample {
     fn record(&mut self, _: i32, record: &Record<'_>) -> Result<bool, Failure> {
         self.has_key |= record.key.is_some();
         self.has_binary_key |= record.key.is_some_and(is_binary);
+        let is_prefixed = consume::schema_header(record, KEY_HEADER).is_none();
+        match record.key.and_then(framing::split).filter(|_| is_prefixed) {
+            Some((id, payload)) => self.framed_key = Some((id, indexes(payload))),
+            None => self.has_unframed_key |= record.key.is_some(),
+        }
         let Some(value) = record.value else { return Ok(true) };
         let header = consume::schema_header(record, VALUE_HEADER);
         match framing::split(header.unwrap_or(value)) {
-            Some((id, _)) => self.id = Some(id),
+            Some((id, payload)) => {
+                self.id = Some(id);
+                self.starts.entry(id).or_default().insert(indexes(payload));
+            }
             None => self.add(value),
         }
         self.has_header |= header.is_some();

@@ -3,12 +3,15 @@
 use corelog_client::escape::needs_escape;
 use corelog_schema::column::{Column, ColumnType};
 
+use super::Layout;
 use super::avro::unsupported;
 use super::connector::Options;
 use crate::escape::Escaped;
 
 /// How long a window waits for records with earlier timestamps.
 const LATENESS: &str = "INTERVAL '5' SECOND";
+
+const REGISTRY_FORMAT: &str = "corelog-registry";
 
 /// How Flink reads the values.
 #[derive(Debug)]
@@ -22,7 +25,18 @@ pub(super) enum Values {
         options: Options,
         reader: Option<String>,
     },
+    /// Corelog's format. `has_raw` adds the table that `PrefixedJson` has under its view.
+    Registry {
+        options: Options,
+        has_raw: bool,
+    },
     Raw,
+}
+
+pub(super) struct Key {
+    pub(super) kind: ColumnType,
+    /// The options of Corelog's format, if that decodes the keys.
+    pub(super) registry: Option<Options>,
 }
 
 impl Values {
@@ -30,6 +44,7 @@ impl Values {
         match self {
             Values::Json { .. } => "json",
             Values::Avro { .. } => "avro-confluent",
+            Values::Registry { .. } => REGISTRY_FORMAT,
             Values::PrefixedJson | Values::Raw => "raw",
         }
     }
@@ -44,9 +59,10 @@ impl Values {
             // One character for each byte, so that the prefix has five.
             Values::PrefixedJson => pairs.push(("value.raw.charset", "ISO-8859-1")),
             Values::Avro { options, reader } => {
-                pairs.extend(options.pairs.iter().map(|(name, it)| (name.as_str(), it.as_str())));
+                pairs.extend(options.iter());
                 pairs.extend(reader.as_deref().map(|it| ("value.avro-confluent.schema", it)));
             }
+            Values::Registry { options, .. } => pairs.extend(options.iter()),
             Values::Raw => {}
         }
         pairs
@@ -55,11 +71,9 @@ impl Values {
 
 pub(super) struct Table<'a> {
     pub(super) topic: &'a str,
-    /// A sentence on where the columns come from.
-    pub(super) source: String,
-    pub(super) key: Option<ColumnType>,
-    pub(super) values: Values,
-    pub(super) columns: Vec<Column>,
+    pub(super) key: Option<&'a Key>,
+    pub(super) is_upsert: bool,
+    pub(super) layout: &'a Layout,
     pub(super) options: &'a Options,
 }
 
@@ -90,6 +104,11 @@ fn in_utc(text: &str, timestamp: &str) -> String {
     )
 }
 
+/// Why a table cannot have this column.
+pub(super) fn left_out(column: &Column) -> Option<&str> {
+    has_bad_name(column).then_some("a name that SQL cannot quote").or(unsupported(column))
+}
+
 fn has_bad_name(column: &Column) -> bool {
     column.name.is_empty() || column.name.contains(needs_escape) || has_bad_field(column)
 }
@@ -104,55 +123,75 @@ fn has_bad_field(column: &Column) -> bool {
 
 impl Table<'_> {
     pub(super) fn statements(&self) -> String {
-        let mut notes = vec![self.source.clone()];
+        let mut notes = vec![self.layout.source.clone()];
         let mut columns = Vec::new();
-        for column in &self.columns {
-            let bad_name = has_bad_name(column).then_some("a name that SQL cannot quote");
-            match bad_name.or(unsupported(column)) {
-                Some(_) if column.name.is_empty() && self.columns.len() == 1 => {}
+        for column in &self.layout.columns {
+            match left_out(column) {
+                Some(_) if column.name.is_empty() && self.layout.columns.len() == 1 => {}
                 Some(why) => notes.push(format!("`{}` is left out: {why}.", column.name)),
                 None => columns.push(column),
             }
         }
-        if matches!(self.values, Values::Json { skips_errors: true }) {
+        if matches!(self.layout.values, Values::Json { skips_errors: true }) {
             notes.push("Some values are no JSON objects, so parse errors are skipped.".to_owned());
         }
-        if !self.options.omitted.is_empty() {
-            notes.push(format!("--with-secrets adds {}.", self.options.omitted.join(", ")));
+        let mut omitted = self.options.omitted.clone();
+        omitted
+            .extend(self.key.iter().flat_map(|it| &it.registry).flat_map(|it| it.omitted.clone()));
+        if let Values::Registry { options, .. } = &self.layout.values {
+            omitted.extend_from_slice(&options.omitted);
+        }
+        if !omitted.is_empty() {
+            notes.push(format!("--with-secrets adds {}.", omitted.join(", ")));
         }
         let notes = String::from_iter(notes.iter().map(|note| format!("-- {}\n", Escaped(note))));
-        if !matches!(self.values, Values::PrefixedJson) {
-            let define = |it: &&Column| format!("{} {}", identifier(&it.name), self.type_of(it));
-            return notes + &self.table(self.topic, columns.iter().map(define).collect());
-        }
         // No topic has a `$` in its name.
-        let (name, raw) = (format!("{}$raw", self.topic), self.free("raw"));
-        let table = self.table(&name, vec![format!("{} STRING", identifier(&raw))]);
-        format!("{notes}{table}\n{}", self.view(&name, &identifier(&raw), &columns))
+        let (raw_name, raw) = (format!("{}$raw", self.topic), identifier(&self.free("raw")));
+        let raw_table = self.table(&raw_name, vec![format!("{raw} STRING")], &Values::PrefixedJson);
+        if matches!(self.layout.values, Values::PrefixedJson) {
+            return format!("{notes}{raw_table}\n{}", self.view(&raw_name, &raw, &columns));
+        }
+        let name = match &self.layout.record_type {
+            Some(name) => format!("{}${}", self.topic, Escaped(name)),
+            None => self.topic.to_owned(),
+        };
+        let define = |it: &&Column| format!("{} {}", identifier(&it.name), self.type_of(it));
+        let table = self.table(&name, columns.iter().map(define).collect(), &self.layout.values);
+        match self.layout.values {
+            Values::Registry { has_raw: true, .. } => format!("{notes}{table}\n{raw_table}"),
+            _ => notes + &table,
+        }
     }
 
     /// `name`, with underscores after it while a field has that name.
     fn free(&self, name: &str) -> String {
         let mut name = name.to_owned();
-        while self.columns.iter().any(|column| column.name == name) {
+        while self.layout.columns.iter().any(|column| column.name == name) {
             name.push('_');
         }
         name
     }
 
-    fn table(&self, name: &str, mut lines: Vec<String>) -> String {
+    fn table(&self, name: &str, mut lines: Vec<String>, values: &Values) -> String {
         let (key, time) = (self.free("record_key"), identifier(&self.free("event_time")));
-        let mut options = vec![("connector", "kafka"), ("topic", self.topic)];
-        options.extend(self.options.pairs.iter().map(|(name, it)| (name.as_str(), it.as_str())));
-        if let Some(kind) = &self.key {
+        let connector = if self.is_upsert { "upsert-kafka" } else { "kafka" };
+        let mut options = vec![("connector", connector), ("topic", self.topic)];
+        options.extend(self.options.iter());
+        if let Some(Key { kind, registry }) = self.key {
             let column = Column { name: String::new(), kind: kind.clone(), nullable: true };
             lines.push(format!("{} {}", identifier(&key), self.type_of(&column)));
-            options.extend([("key.format", "raw"), ("key.fields", &key)]);
+            options.push(("key.format", if registry.is_some() { REGISTRY_FORMAT } else { "raw" }));
+            options.extend(registry.iter().flat_map(Options::iter));
+            options.push(("key.fields", key.as_str()));
             options.push(("value.fields-include", "EXCEPT_KEY"));
         }
-        options.extend(self.values.options());
+        options.extend(values.options());
         lines.push(format!("{time} TIMESTAMP_LTZ(3) METADATA FROM 'timestamp' VIRTUAL"));
         lines.push(format!("WATERMARK FOR {time} AS {time} - {LATENESS}"));
+        if self.is_upsert {
+            lines.push(format!("PRIMARY KEY ({}) NOT ENFORCED", identifier(&key)));
+            options.retain(|(name, _)| !matches!(*name, "key.fields" | "scan.startup.mode"));
+        }
         let options =
             options.iter().map(|(name, it)| format!("{} = {}", literal(name), literal(it)));
         format!(
@@ -169,7 +208,7 @@ impl Table<'_> {
         if fields.is_empty() {
             fields.push(format!("{} AS `value`", identifier(&self.free("json"))));
         }
-        fields.extend(self.key.as_ref().map(|_| identifier(&self.free("record_key"))));
+        fields.extend(self.key.map(|_| identifier(&self.free("record_key"))));
         fields.push(identifier(&self.free("event_time")));
         // A value whose schema is named in a header has no prefix.
         let payload = format!(r"REGEXP_REPLACE({raw}, '(?s)^(\x00.{{4}}|\x01.{{16}})', '')");
@@ -211,9 +250,9 @@ impl Table<'_> {
 
     /// Only a table with a reader schema has NOT NULL: a record may be older than a field.
     fn type_of(&self, column: &Column) -> String {
-        let is_avro = matches!(self.values, Values::Avro { .. });
-        let has_reader = matches!(self.values, Values::Avro { reader: Some(_), .. });
-        let is_view = matches!(self.values, Values::PrefixedJson);
+        let is_avro = matches!(self.layout.values, Values::Avro { .. });
+        let has_reader = matches!(self.layout.values, Values::Avro { reader: Some(_), .. });
+        let is_view = matches!(self.layout.values, Values::PrefixedJson);
         let name = match &column.kind {
             ColumnType::Boolean => "BOOLEAN".to_owned(),
             ColumnType::Int => "INT".to_owned(),
@@ -256,8 +295,9 @@ mod tests {
     fn statements(record: &str, values: Values) -> String {
         let columns = corelog_schema::sample::columns(&[Json::parse(record).expect(record)]);
         let (source, options) = ("S.".to_owned(), &Options::default());
-        Table { topic: "t.1", source, key: Some(ColumnType::String), values, columns, options }
-            .statements()
+        let layout = &Layout { source, values, columns, record_type: None };
+        let key = Key { kind: ColumnType::String, registry: None };
+        Table { topic: "t.1", key: Some(&key), is_upsert: false, layout, options }.statements()
     }
 
     #[test]

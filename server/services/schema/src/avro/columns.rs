@@ -1,7 +1,9 @@
-//! A schema's fields as the columns that Flink's Avro formats can read.
+//! A schema's fields as the columns of a table.
 //!
-//! Flink takes every `long` in a time or a timestamp for milliseconds, so the finer logical types
-//! are plain numbers here.
+//! Flink's Avro formats take every `long` in a timestamp for milliseconds, and read no union of
+//! several types. Only the full columns have those.
+
+use std::collections::HashMap;
 
 use super::logical::Logical;
 use super::model::{Id, Kind, Model};
@@ -15,8 +17,8 @@ const COLUMNS: usize = 100_000;
 /// The largest precision of SQL's DECIMAL.
 const PRECISION: u32 = 38;
 
-pub(super) fn columns(model: &Model) -> Result<Vec<Column>, SchemaError> {
-    let root = Table { model, around: Vec::new(), count: 0 }.column("", model.root)?;
+pub(super) fn columns(model: &Model, is_full: bool) -> Result<Vec<Column>, SchemaError> {
+    let root = Table { model, is_full, around: Vec::new(), count: 0 }.column("", model.root)?;
     Ok(match root.kind {
         ColumnType::Row(columns) => columns,
         _ => vec![root],
@@ -25,6 +27,7 @@ pub(super) fn columns(model: &Model) -> Result<Vec<Column>, SchemaError> {
 
 struct Table<'a> {
     model: &'a Model,
+    is_full: bool,
     /// The types that contain the current one.
     around: Vec<Id>,
     count: usize,
@@ -57,6 +60,21 @@ impl Table<'_> {
         Ok(Column { name: name.to_owned(), kind, nullable })
     }
 
+    /// A field for each branch. A named type has its short name, unless another has that too.
+    fn branches(&mut self, branches: &[Id]) -> Result<Vec<Column>, SchemaError> {
+        let model = self.model;
+        let short = |id: Id| {
+            model.kind(id).named().map_or(model.kind(id).keyword(), |named| named.name.simple())
+        };
+        let mut uses = HashMap::new();
+        branches.iter().for_each(|id| *uses.entry(short(*id)).or_insert(0) += 1);
+        let column = |id: &Id| {
+            let name = if uses[short(*id)] == 1 { short(*id) } else { model.kind(*id).label() };
+            Ok(Column { nullable: true, ..self.column(name, *id)? })
+        };
+        branches.iter().filter(|id| !matches!(model.kind(**id), Kind::Null)).map(column).collect()
+    }
+
     fn kind(&mut self, id: Id) -> Result<ColumnType, SchemaError> {
         let defined = &self.model.types[id];
         Ok(match (&defined.kind, defined.logical) {
@@ -65,8 +83,8 @@ impl Table<'_> {
             }
             (_, Some(Logical::Date)) => ColumnType::Date,
             (_, Some(Logical::Time { digits: 3 })) => ColumnType::Time { precision: 3 },
-            (_, Some(Logical::Timestamp { digits: 3, is_utc })) => {
-                ColumnType::Timestamp { precision: 3, is_utc }
+            (_, Some(Logical::Timestamp { digits, is_utc })) if digits == 3 || self.is_full => {
+                ColumnType::Timestamp { precision: digits as u8, is_utc }
             }
             (Kind::Boolean, _) => ColumnType::Boolean,
             (Kind::Int, _) => ColumnType::Int,
@@ -85,6 +103,7 @@ impl Table<'_> {
                 ColumnType::Row(columns.collect::<Result<_, _>>()?)
             }
             (Kind::Null, _) => ColumnType::Unsupported("always null".to_owned()),
+            (Kind::Union(branches), _) if self.is_full => ColumnType::Row(self.branches(branches)?),
             (Kind::Union(_), _) => ColumnType::Unsupported("a union of several types".to_owned()),
         })
     }

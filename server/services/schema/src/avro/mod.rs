@@ -101,6 +101,10 @@ impl Schema for Model {
     }
 
     fn columns(&self) -> Result<Vec<Column>, SchemaError> {
-        columns::columns(self)
+        columns::columns(self, false)
+    }
+
+    fn full_columns(&self, _: Option<&str>) -> Result<Vec<Column>, SchemaError> {
+        columns::columns(self, true)
     }
 }

@@ -126,6 +126,23 @@ pub(super) fn of(graph: &Graph) -> Result<Vec<Column>, SchemaError> {
     })
 }
 
+/// Timestamps keep all their digits, and a recursive part is JSON text.
+pub(super) fn full(graph: &Graph) -> Result<Vec<Column>, SchemaError> {
+    let mut columns = of(graph)?;
+    columns.iter_mut().for_each(widen);
+    Ok(columns)
+}
+
+fn widen(column: &mut Column) {
+    match &mut column.kind {
+        ColumnType::Timestamp { precision, .. } => *precision = 9,
+        ColumnType::Unsupported(_) => column.kind = ColumnType::String,
+        ColumnType::Array(inner) | ColumnType::Map(_, inner) => widen(inner),
+        ColumnType::Row(fields) => fields.iter_mut().for_each(widen),
+        _ => {}
+    }
+}
+
 impl Mapper<'_> {
     fn shape(&mut self, id: Id) -> Result<Shape, SchemaError> {
         let id = self.graph.target(id);

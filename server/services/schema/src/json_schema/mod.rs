@@ -117,4 +117,8 @@ impl Schema for JsonSchema {
     fn columns(&self) -> Result<Vec<Column>, SchemaError> {
         columns::of(&self.graph)
     }
+
+    fn full_columns(&self, _: Option<&str>) -> Result<Vec<Column>, SchemaError> {
+        columns::full(&self.graph)
+    }
 }

@@ -67,10 +67,11 @@ impl Table<'_> {
             "google.protobuf.Timestamp" => ColumnType::Timestamp { precision: 9, is_utc: true },
             "google.type.Date" => ColumnType::Date,
             "google.type.TimeOfDay" => ColumnType::Time { precision: 3 },
-            "confluent.type.Decimal" => ColumnType::Decimal {
-                precision: self.parameter(field, "precision").unwrap_or(DECIMAL.0),
-                scale: self.parameter(field, "scale").unwrap_or(DECIMAL.1),
-            },
+            "confluent.type.Decimal" => {
+                let scale = self.parameter(field, "scale").unwrap_or(DECIMAL.1).min(DECIMAL.0);
+                let precision = self.parameter(field, "precision").unwrap_or(DECIMAL.0);
+                ColumnType::Decimal { precision: precision.clamp(scale.max(1), DECIMAL.0), scale }
+            }
             "google.protobuf.Struct" | "google.protobuf.Value" | "google.protobuf.ListValue" => {
                 unsupported("a free-form JSON value")
             }
@@ -110,16 +111,15 @@ fn is_wrapper(message: &MessageDescriptor) -> bool {
     message.name().ends_with("Value") && message.fields().len() == 1
 }
 
-/// Flink has no unsigned types, and gives those the signed type of their width.
+/// Flink has no unsigned types, so those get the next wider type.
 fn scalar_type(kind: &Kind) -> ColumnType {
     match kind {
         Kind::Bool => ColumnType::Boolean,
-        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 | Kind::Uint32 | Kind::Fixed32 => {
-            ColumnType::Int
-        }
-        Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 | Kind::Uint64 | Kind::Fixed64 => {
+        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => ColumnType::Int,
+        Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 | Kind::Uint32 | Kind::Fixed32 => {
             ColumnType::BigInt
         }
+        Kind::Uint64 | Kind::Fixed64 => ColumnType::Decimal { precision: 20, scale: 0 },
         Kind::Float => ColumnType::Float,
         Kind::Double => ColumnType::Double,
         Kind::String | Kind::Enum(_) => ColumnType::String,

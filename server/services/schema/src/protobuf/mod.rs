@@ -244,6 +244,10 @@ impl Schema for Protobuf {
     }
 
     fn columns(&self) -> Result<Vec<Column>, SchemaError> {
-        columns::columns(self.messages.first()?, &self.source())
+        self.full_columns(None)
+    }
+
+    fn full_columns(&self, message: Option<&str>) -> Result<Vec<Column>, SchemaError> {
+        columns::columns(self.messages.write(message, &mut Vec::new())?, &self.source())
     }
 }

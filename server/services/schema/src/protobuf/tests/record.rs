@@ -127,7 +127,7 @@ fn columns_have_flinks_types() {
     use ColumnType::*;
     let column = |name: &str, kind, nullable| Column { name: name.to_owned(), kind, nullable };
     let element = |kind| Box::new(column("", kind, false));
-    let line = Row(vec![column("count", Int, false), column("sku", Bytes, false)]);
+    let line = Row(vec![column("count", BigInt, false), column("sku", Bytes, false)]);
     let any = Row(vec![column("type_url", String, false), column("value", Bytes, false)]);
     let expected = [
         column("order_id", BigInt, false),

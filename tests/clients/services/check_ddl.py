@@ -1,0 +1,54 @@
+"""The tables of `schema ddl --registry-format`. `sql` runs such tables on Flink."""
+
+import json
+
+from nodes import PASSWORDS
+from report import expect
+
+FIELDS = [{"name": "at", "type": {"type": "long", "logicalType": "timestamp-micros"}},
+          {"name": "u", "type": ["int", "string"]}]
+OBJECT = {"properties": {"tags": {"type": "array", "items": {"type": "integer"}}}}
+SCHEMAS = {
+    "ddl-avro-value": ("AVRO", json.dumps({"type": "record", "name": "R", "fields": FIELDS})),
+    "ddl-avro-key": ("AVRO", '"long"'),
+    "ddl-json-value": ("JSON", json.dumps(OBJECT)),
+    "ddl-proto-value": ("PROTOBUF", "message A { optional uint32 a = 1; } "
+                                    "message B { optional uint64 b = 1; }"),
+    **{f"ddl-{name}": ("AVRO", json.dumps({"type": "record", "name": name, "fields": FIELDS[:1]}))
+       for name in "XY"},
+}
+RECORDS = [("ddl-proto --value-message A", '{"a":1}'), ("ddl-proto --value-message B", '{"b":1}'),
+           ("ddl-named --value-schema ddl-X", '{"at":1}'),
+           ("ddl-named --value-schema ddl-Y", '{"at":1}'),
+           ("ddl-header --value-schema ddl-X --schema-header", '{"at":1}')]
+CASES = [
+    ("ddl-avro", 0, "`at` BIGINT", "`u` is left out", "basic-auth.user-info.\n"),
+    ("ddl-avro --full-types", 0, "`at` TIMESTAMP_LTZ(6)", "`u` ROW<`int` INT, `string` STRING>",
+     "`record_key` BIGINT"),
+    ("ddl-json", 0, "`tags` STRING", "TABLE `ddl-json` ", "TABLE `ddl-json$raw`"),
+    ("ddl-json --full-types", 0, "`tags` ARRAY<BIGINT>"),
+    ("ddl-json --upsert ddl-json", 0, "'upsert-kafka'", "PRIMARY KEY (`record_key`)"),
+    ("ddl-json --upsert typo", 2, "none of the topics"),
+    ("ddl-json --value-message A", 2, "needs Protobuf"),
+    ("ddl-proto", 0, "`ddl-proto$A` (\n  `a` BIGINT", "`ddl-proto$B` (\n  `b` DECIMAL(20, 0)"),
+    ("ddl-proto --value-message B", 0, "`ddl-proto` (\n  `b`", "skip-other-types"),
+    ("ddl-proto --value-message C", 1, "choose A, B"),
+    ("ddl-named", 0, "`ddl-named$X`", "`ddl-named$Y`", "skip-other-types"),
+    ("ddl-header", 1, "in a header"),
+]
+
+
+def check_registry_format(site):
+    node, registry = site.secured, ("--registry", site.secured.registry.url)
+    for topic in {case[0].split()[0] for case in CASES}:
+        node.cli("topic", "create", topic)
+    for subject, (kind, text) in SCHEMAS.items():
+        body = {"schemaType": kind, "schema": text}
+        node.registry.post(f"/subjects/{subject}/versions", body).ok()
+    for words, value in RECORDS:
+        node.cli("produce", *words.split(), "--encode", "value", *registry, input=value)
+    for words, code, *parts in CASES:
+        done = node.attempt("schema", "ddl", "--registry-format", *words.split(), *registry)
+        output = done.stdout + done.stderr
+        expect((done.returncode, [it for it in parts if it not in output]), (code, []), output)
+        assert PASSWORDS["admin"] not in output, words
