@@ -7,6 +7,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
+import sql
 import vendor
 
 # Files of this release are exempt.
@@ -113,6 +114,11 @@ def vet(files: list[str]) -> str:
     return findings
 
 
+def javac(files: list[str]) -> str:
+    flags = ["-Xlint:all,-options,-classfile,-path", "-Werror", "-d", "target/lint/classes"]
+    return failure(run(*sql.JAVAC, *flags, "-cp", sql.format_class_path(), *files))
+
+
 def shellcheck(files: list[str]) -> str:
     return failure(run("shellcheck", "--external-sources", "--source-path=SCRIPTDIR", *files))
 
@@ -140,6 +146,7 @@ LINTERS: dict[str, tuple[str, Callable[[list[str]], str]]] = {
     "ruff": (".py", ruff),
     "mypy": (".py", mypy),
     "vet": (".go", vet),
+    "javac": (".java", javac),
     "shellcheck": (".sh", shellcheck),
     "eslint": (".js", eslint),
     "tsc": (".js", tsc),
@@ -162,7 +169,7 @@ def main(names: list[str]) -> int:
         files = [path for path, found in languages.items() if found == suffix]
         if name in ("clippy", "streams"):
             files = [path for path in files if path.startswith(STREAMS) == (name == "streams")]
-        if name == "mypy":
+        if name in ("mypy", "javac"):
             files = [path for path in files if "tests" not in Path(path).parts]
         if name in ("tsc", "vendor"):
             folder = vendor.VENDOR if name == "vendor" else vendor.VENDOR.parent

@@ -1,30 +1,31 @@
 """Opens Flink's SQL shell with the topics as tables (docs/sql.md).
 
-Other arguments go to `corelog schema ddl`: topics (default: all), --bounded, --bootstrap,
---registry and the security flags.
+Other arguments go to `corelog schema ddl`: topics (default: all), --bounded, --full-types,
+--upsert, --bootstrap, --registry and the security flags.
 """
 
 import argparse
-import fcntl
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
 import tempfile
-import tomllib
-from collections.abc import Callable
+import zipfile
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
-HOME = ROOT / "target/sql"
-# The versions that the ecosystem tests run.
-PINS = tomllib.loads((ROOT / "scripts/lib/packages.toml").read_text())
-FLINK: str = PINS["pypi"]["flink"]
-AVRO = f"org.apache.flink:flink-sql-avro-confluent-registry:{FLINK.split('==')[1]}"
+from installer import LIB, MAVEN, PINS, Installer, InstallError, cache, find_corelog, program
+
+HOME = cache("sql")
+INSTALLER = Installer(HOME)
+CONNECTOR, GATEWAY = PINS["maven"]["flink-kafka"]
+AVRO = f"org.apache.flink:flink-sql-avro-confluent-registry:{GATEWAY.split(':')[2]}"
+SOURCES = sorted((LIB / "flink").glob("*.java"))
+# Debian's JRE has the compiler as a module, though not as a command.
+JAVAC = ("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "--module",
+         "jdk.compiler/com.sun.tools.javac.Main", "-proc:none", "-source", "17", "-target", "17")
 HOST = "127.0.0.1"
 # Each job runs in the shell's process.
 LOCAL = {
@@ -33,6 +34,7 @@ LOCAL = {
     "taskmanager.host": HOST, "taskmanager.bind-host": HOST}
 OPENED = ("java.lang", "java.net", "java.io", "java.nio", "java.text", "java.time", "java.util",
           "java.util.concurrent", "java.util.concurrent.atomic", "sun.nio.ch")
+# After a failed local job, Flink may say only that its cluster is gone. So the format speaks too.
 LOGGING = """rootLogger.level = WARN
 rootLogger.appenderRef.file.ref = file
 appender.file.name = file
@@ -41,6 +43,13 @@ appender.file.append = false
 appender.file.fileName = {}
 appender.file.layout.type = PatternLayout
 appender.file.layout.pattern = %d %p %c - %m%n
+logger.format.name = corelog.flink
+logger.format.appenderRef.console.ref = console
+appender.console.name = console
+appender.console.type = Console
+appender.console.target = SYSTEM_ERR
+appender.console.layout.type = PatternLayout
+appender.console.layout.pattern = sql: %m%n
 """
 ERROR = re.compile(rb"\x1b\[31;1m\[ERROR\]|^\[ERROR\]|^Failed to initialize from sql script")
 COLOUR = re.compile(rb"\x1b\[[0-9;]*m")
@@ -73,7 +82,7 @@ def existing(text: str) -> Path:
 
 
 def options() -> tuple[argparse.Namespace, list[str]]:
-    parser = argparse.ArgumentParser(prog="scripts/sql", description=__doc__, allow_abbrev=False)
+    parser = argparse.ArgumentParser(prog=program("sql"), description=__doc__, allow_abbrev=False)
     parser.add_argument("-f", "--file", type=existing, help="run these statements, and exit")
     parser.add_argument("--flink", metavar="HOST:PORT", type=address,
                         help="submit jobs to this cluster's REST address (default: run them here)")
@@ -85,75 +94,66 @@ def options() -> tuple[argparse.Namespace, list[str]]:
     return parser.parse_known_args()
 
 
-def install(name: str, pin: str, command: Callable[[Path], list[str]]) -> Path | None:
-    """Runs `command(directory)`, unless the directory was installed from the same pin."""
-    directory, stamp = HOME / name, HOME / f"{name}.stamp"
-    with (HOME / "lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not stamp.exists() or stamp.read_text() != pin:
-            say(f"installing {pin} in {directory}")
-            stamp.unlink(missing_ok=True)
-            shutil.rmtree(directory, ignore_errors=True)
-            with (HOME / "install.log").open("w") as log:
-                done = subprocess.run(command(directory), cwd=HOME, stdin=subprocess.DEVNULL,
-                                      stdout=log, stderr=log, check=False)
-            if done.returncode:
-                return None
-            stamp.write_text(pin)
-    return directory
+def maven(pin: str) -> Path:
+    """A jar without its dependencies."""
+    directory = INSTALLER.install(pin.split(":")[1], pin, lambda directory: [
+        *MAVEN, "dependency:copy", f"-Dartifact={pin}", f"-DoutputDirectory={directory}"])
+    return next(directory.glob("*.jar"))
 
 
-def maven(pin: str) -> Path | None:
-    directory = install(pin.split(":")[1], pin, lambda directory: [
-        "mvn", "--quiet", "--batch-mode", "dependency:copy", f"-Dartifact={pin}",
-        f"-DoutputDirectory={directory}"])
-    return next(directory.glob("*.jar")) if directory else None
+def install_flink() -> list[Path]:
+    """The class path of the shell."""
+    home = INSTALLER.pypi("flink") / "pyflink"
+    return [home / "lib/*", home / "opt/*", maven(GATEWAY)]
 
 
-def required(installed: Path | None) -> Path:
-    if not installed:
-        sys.exit(f"sql: the installation failed; {HOME / 'install.log'} says why")
-    return installed
+def format_libraries() -> list[Path]:
+    return sorted(INSTALLER.maven("flink-format-libraries", ["slf4j-api"]).glob("*.jar"))
 
 
-def install_flink() -> tuple[list[Path], Path]:
-    """The class path of the shell, and the Kafka connector."""
-    home = required(install("flink", FLINK, lambda directory: [
-        "pip3", "install", "--quiet", "--target", str(directory), FLINK])) / "pyflink"
-    connector, gateway = (required(maven(pin)) for pin in PINS["maven"]["flink-kafka"])
-    return [home / "lib/*", home / "opt/*", gateway], connector
+def format_class_path() -> str:
+    """What the format needs outside Flink's shell."""
+    jars = [*format_libraries(), maven(CONNECTOR), INSTALLER.maven("flink-api") / "*"]
+    return ":".join(str(it) for jar in jars for it in sorted(jar.parent.glob(jar.name)))
 
 
-def find_corelog() -> str:
-    built = [ROOT / "target" / profile / "corelog" for profile in ("release", "debug")]
-    newest = max(filter(Path.exists, built), key=lambda path: path.stat().st_mtime, default=None)
-    found = newest or shutil.which("corelog")
-    if not found:
-        sys.exit("sql: there is no corelog binary; run scripts/start --dev, or pass --corelog")
-    return str(found)
+def install_format() -> Path:
+    """The jar of the format `corelog-registry`."""
+    class_path = format_class_path()
+    pin = class_path + "".join(source.read_text() for source in SOURCES)
+    classes = INSTALLER.install("flink-format", pin, lambda directory: [
+        *JAVAC, "-cp", class_path, "-d", directory, *SOURCES])
+    jar, partial = classes / "corelog-registry.jar", classes / f"{os.getpid()}.partial"
+    if not jar.exists():
+        with zipfile.ZipFile(partial, "w") as archive:
+            archive.writestr("META-INF/services/org.apache.flink.table.factories.Factory",
+                             "corelog.flink.RegistryFormat\n")
+            for path in classes.rglob("*.class"):
+                archive.write(path, path.relative_to(classes))
+        partial.rename(jar)
+    return jar
+
+
+def jars_for(text: str, given: list[Path]) -> list[Path]:
+    """The connector, and the formats that these statements name."""
+    jars = [maven(CONNECTOR), *given]
+    if "corelog-registry" in text:
+        jars += [install_format(), *format_libraries()]
+    if "avro-confluent" in text and not any("avro-confluent" in jar.name for jar in given):
+        try:
+            jars.append(maven(AVRO))
+        except InstallError as error:
+            say(f"{error}. Pass that jar with --jar, or use the format corelog-registry")
+    return jars
 
 
 def describe(corelog: str, arguments: list[str]) -> list[dict[str, Any]]:
     """The topics' tables. The command warns of each topic that has none."""
-    command = [corelog, "schema", "ddl", "--with-secrets", "--output", "json", *arguments]
-    done = subprocess.run(command, stdout=subprocess.PIPE, check=False)
+    command = [corelog, "schema", "ddl", "--registry-format", "--with-secrets", "--output", "json"]
+    done = subprocess.run([*command, *arguments], stdout=subprocess.PIPE, check=False)
     if done.returncode:
         sys.exit(done.returncode)
     return [table for table in json.loads(done.stdout) if table["ddl"]]
-
-
-def add_avro(tables: list[dict[str, Any]], jars: list[Path]) -> list[dict[str, Any]]:
-    """Adds Flink's registry format to `jars` if a table needs it. Returns the usable tables."""
-    avro = [table for table in tables if table["format"] == "avro-confluent"]
-    if not avro or any("avro-confluent" in jar.name for jar in jars):
-        return tables
-    if jar := maven(AVRO):
-        jars.append(jar)
-        return tables
-    say(f"no table for the Avro topics {', '.join(table['topic'] for table in avro)}: Maven could "
-        f"not install {AVRO} ({HOME / 'install.log'} says why). Pass that jar with --jar, or copy "
-        "a topic as JSON: corelog consume TOPIC --decode value | corelog produce COPY")
-    return [table for table in tables if table not in avro]
 
 
 def statements(path: Path) -> str:
@@ -215,11 +215,16 @@ def main() -> int:
     for stop in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(stop, lambda number, _: sys.exit(128 + number))
     job = statements(chosen.file) if chosen.file else None
-    tables = describe(chosen.corelog or find_corelog(), others)
-    HOME.mkdir(parents=True, exist_ok=True)
-    class_path, connector = install_flink()
-    jars = [connector, *chosen.jar]
-    tables = add_avro(tables, jars)
+    corelog = chosen.corelog or find_corelog()
+    if not corelog:
+        sys.exit("sql: there is no corelog binary; run scripts/start --dev, or pass --corelog")
+    tables = describe(corelog, others)
+    definitions = "".join(f"{table['ddl']}\n" for table in tables)
+    try:
+        class_path = install_flink()
+        jars = jars_for(definitions + ("corelog-registry" if job is None else job), chosen.jar)
+    except InstallError as error:
+        sys.exit(f"sql: {error}")
     say(f"tables: {', '.join(table['topic'] for table in tables) or 'none'}")
     # Only this user can read the directory. The tables may have passwords.
     with tempfile.TemporaryDirectory(prefix="corelog-sql-") as directory:
@@ -239,7 +244,7 @@ def main() -> int:
             "--history", str(HOME / "history" if job is None else scratch / "history"),
             *(word for jar in jars for word in ("--jar", str(jar)))]
         if tables:
-            command += ["--init", file("tables.sql", "".join(f"{it['ddl']}\n" for it in tables))]
+            command += ["--init", file("tables.sql", definitions)]
         if job is not None:
             command += ["--file", file("job.sql", job)]
         return run(command, scratch, is_shell=job is None)

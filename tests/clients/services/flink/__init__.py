@@ -1,0 +1,1 @@
+"""The tests of ../sql for the format in scripts/lib/flink."""

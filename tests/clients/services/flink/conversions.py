@@ -1,0 +1,214 @@
+"""The format in a plain JVM, between Confluent's serializers and a real registry."""
+
+import contextlib
+import functools
+import itertools
+import os
+import pathlib
+import re
+import uuid
+
+import sql as script
+from broker import free_port
+from clients import CACHE
+from confluent_kafka.schema_registry import SchemaRegistryClient
+from peer import Peer
+from report import expect
+from tools import checked
+
+from .cases import PRICE, READS, ROUND_TRIPS, WRITES, Refused
+from .confluent import IMPORTS, Avro, Json, Protobuf, decimal_message, json_object, record
+
+
+def options_in(ddl):
+    return dict(re.findall(r"'value\.corelog-registry\.(.*?)' = '(.*)'", ddl))
+
+
+def judge(result, expected, found=lambda result: result["shown"]):
+    if isinstance(expected, Refused):
+        assert expected in result.get("refusal", ""), f"not refused with {expected!r}: {result}"
+    else:
+        assert "refusal" not in result, result
+        expect(found(result), expected, "the value")
+
+
+class Conversions(contextlib.ExitStack):
+    def __init__(self, site):
+        super().__init__()
+        self.site, self.numbers = site, itertools.count()
+
+    def tests(self):
+        for body, rows in ((self.round_trip, ROUND_TRIPS), (self.read, READS),
+                           (self.write, WRITES)):
+            for number, row in enumerate(rows, 1):
+                yield f"{body.__name__}/{number}-{row[0].TYPE}", functools.partial(body, *row)
+        for body in (self.framing, self.single_columns, self.message_indexes, self.syntaxes,
+                     self.registered_by_the_serializer, self.references, self.rules, self.tls):
+            yield body.__name__, body
+
+    @functools.cached_property
+    def node(self):
+        node = self.site.node("sql-conversions")
+        node.cli("topic", "create", "empty")
+        return node
+
+    @functools.cached_property
+    def client(self):
+        return SchemaRegistryClient({"url": self.node.registry.url})
+
+    @functools.cached_property
+    def java(self):
+        classes, source = self.site.directory, pathlib.Path(__file__).with_name("Convert.java")
+        path = f"{script.install_format()}:{script.format_class_path()}:{classes}"
+        checked([*script.JAVAC, "-cp", path, "-d", classes, source], 600)
+        command = ["java", "-Dfile.encoding=UTF-8", "-cp", path, "corelog.flink.Convert"]
+        peer = Peer("the format", command, CACHE / "sql.log", os.environ)
+        self.callback(peer.stop)
+        return peer
+
+    def subject(self, kind, *schema):
+        return kind(self.client, f"t{next(self.numbers)}-value", *schema)
+
+    def field(self, kind, field):
+        if kind is Protobuf:
+            return self.subject(kind, f'syntax = "proto3"; {IMPORTS} message M {{ {field} }}')
+        return self.subject(kind, record("M", v=field) if kind is Avro else json_object(v=field))
+
+    def options(self, subject):
+        return {"url": self.node.registry.url, "subject": subject.subject}
+
+    def ddl(self, subject, *flags):
+        return self.node.cli("schema", "ddl", "empty", "--registry", self.node.registry.url,
+                             "--value-schema", subject.subject, "--registry-format",
+                             "--full-types", *flags)
+
+    def convert(self, column, data, source, sink=None):
+        return self.java.call("convert", type=f"ROW<v {column}>", record=data.hex(), source=source,
+                              sink=sink)
+
+    def copy(self, subject, data, column, shown, *flags):
+        """Reads a record with the table of `schema ddl`, and writes the same record."""
+        ddl = self.ddl(subject, *flags)
+        expect(re.search(r"^  `v(?:alue)?` (.*),", ddl, re.MULTILINE)[1], column, "the column")
+        result = self.convert(column, data, options_in(ddl), options_in(ddl))
+        judge(result, shown)
+        same = subject.read if isinstance(subject, Json) else bytes.hex
+        expect(same(bytes.fromhex(result["record"])), same(data), "the copy")
+
+    def round_trip(self, kind, field, value, column, shown):
+        subject = self.field(kind, field)
+        self.copy(subject, subject.write({"v": value}), column, shown)
+
+    def read(self, kind, written, value, field, column, shown):
+        data = self.field(kind, written).write({"v": value})
+        judge(self.convert(column, data, self.options(self.field(kind, field))), shown)
+
+    def write(self, kind, column, value, field, expected):
+        source, sink = self.field(Json, {}), self.field(kind, field)
+        result = self.convert(column, source.write({"v": value}), self.options(source),
+                              self.options(sink))
+        assert "shown" in result, result
+        judge(result, expected, lambda it: sink.read(bytes.fromhex(it["record"]))["v"])
+
+    def framing(self):
+        subject, other = self.field(Avro, "int"), self.subject(Avro, record("Other", v="int"))
+        data, foreign = subject.write({"v": 1}), other.write({"v": 1})
+        guid = uuid.UUID(self.client.get_latest_version(subject.subject).guid)
+        url = self.node.registry.url
+        for given, options, expected in (
+                (b"\1" + guid.bytes + data[5:], {}, "1"),
+                (data, {"url": f"http://127.0.0.1:{free_port()}, {url}/"}, "1"),
+                (data, {"subject": "absent"}, Refused("404")),
+                (data, {"ssl.truststore.type": "PEM"}, Refused("https://")),
+                (b"", {}, Refused("does not start with a schema id")),
+                (data[:-1], {}, Refused("shorter")),
+                (data + b"\0", {}, Refused("longer")),
+                (data + b"\0", {"skip-errors": True}, "no row"),
+                (b"\0\1\1\1\1", {}, Refused("40403")),
+                (self.field(Json, {}).write({"v": 1}), {}, Refused("is JSON, not AVRO")),
+                (foreign, {}, Refused("the type Other")),
+                (foreign, {"skip-other-types": True}, "no row")):
+            judge(self.convert("INT", given, self.options(subject) | options), expected)
+
+    def single_columns(self):
+        for kind, schema, value, column, shown in (
+                (Avro, {"type": "string"}, "a", "STRING", "a"),
+                (Avro, {"type": "bytes"}, b"\2\xff", "BYTES", "02ff"),
+                (Json, {"type": "integer"}, 5, "BIGINT", "5")):
+            subject = self.subject(kind, schema)
+            self.copy(subject, subject.write(value), column, shown)
+
+    def message_indexes(self):
+        subject = self.subject(Protobuf, """syntax = "proto3"; package p;
+            message A { int32 v = 1; }
+            message B { int32 v = 1; message C { int32 v = 1; } message D { int32 v = 1; } }""")
+        for name in ("p.A", "p.B", "p.B.C", "p.B.D"):
+            data = subject.write({"v": 1}, name)
+            self.copy(subject, data, "INT", "1", "--value-message", name[-1])
+        for given, why in ((data, "the type p.B.D"), (data[:5] + b"\2\4", "no message at")):
+            judge(self.convert("INT", given, self.options(subject)), Refused(why))
+
+    def syntaxes(self):
+        subject = self.subject(Protobuf, 'syntax = "proto2"; message M { optional string v = 1; }')
+        data = subject.write({"v": "a"})[:-1] + b"\xff"
+        judge(self.convert("STRING", data, self.options(subject)), Refused("UTF-8"))
+        for syntax, field, value, column, shown in (
+                ('syntax = "proto2"', "optional group V = 1 { required int32 n = 2; }", {"n": 1},
+                 "ROW<`n` INT>", "{n=1}"),
+                ('edition = "2023"', "int32 v = 1;", None, "INT", "null"),
+                ('edition = "2023"', "int32 v = 1 [features.field_presence = IMPLICIT];", None,
+                 "INT", "0")):
+            subject = self.subject(Protobuf, f"{syntax}; message M {{ {field} }}")
+            self.copy(subject, subject.write({"v": value}), column, shown)
+
+    def registered_by_the_serializer(self):
+        subject = self.field(Protobuf, f"map<int32, bool> m = 1; message N {{ {PRICE} }}")
+        subject.context.topic, subject.subject, subject.config = "own", "own-value", {}
+        data = subject.write({"v": decimal_message(1250, 2)}, "M.N")
+        self.copy(subject, data, "DECIMAL(9, 2)", "12.50", "--value-message", "N")
+
+    def references(self):
+        draft = {"$schema": "https://json-schema.org/draft/2020-12/schema"}
+        short = {"$defs": {"s": {"type": "string", "maxLength": 1}}}
+        for name, root in (("dir/s.json", {}), ("urn:example:s", draft)):
+            schema = root | json_object(v={"$ref": f"{name}#/$defs/s"})
+            subject = self.subject(Json, schema, {name: root | short})
+            self.copy(subject, subject.write({"v": "5"}), "STRING", "5")
+            options = self.options(subject)
+            judge(self.convert("STRING", b'{"v":"55"}', options, options), Refused("at most 1"))
+
+    def rules(self):
+        rule = {"name": "r", "kind": "TRANSFORM", "mode": "WRITEREAD", "type": "ENCRYPT"}
+        body = {"schemaType": "JSON", "schema": "{}", "ruleSet": {"domainRules": [rule]}}
+        self.node.registry.post("/subjects/ruled/versions", body).ok()
+        options = {"url": self.node.registry.url, "subject": "ruled"}
+        judge(self.convert("STRING", b'{"v":"a"}', options, options), Refused("has rules"))
+
+    def tls(self):
+        pki = self.site.pki
+        trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": pki.ca}
+        node = self.site.node("sql-mutual", trust | {
+            "schema.registry.security.protocol": "SSL", "ssl.enabled.protocols": "TLSv1.3",
+            "ssl.keystore.type": "PEM", "ssl.keystore.location": pki.server,
+            "listener.name.registry.ssl.client.auth": "required"})
+        url = node.registry.url.replace("http:", "https:")
+        client = SchemaRegistryClient({"url": url, "ssl.ca.location": pki.ca,
+                                       "ssl.certificate.location": pki.client})
+        data = Avro(client, "t-value", record("M", v="int")).write({"v": 1})
+        node.cli("topic", "create", "t")
+        file = self.site.directory / "mutual.properties"
+        file.write_text(f"schema.registry.ssl.ca.location={pki.ca}\n"
+                        "schema.registry.ssl.keystore.type=PKCS12\n"
+                        f"schema.registry.ssl.keystore.location={pki.keystore}\n"
+                        f"schema.registry.ssl.keystore.password={pki.password}\n")
+        ddl = ("schema", "ddl", "t", "--registry-format", "--registry", url,
+               "--command-config", file)
+        assert pki.password not in node.cli(*ddl)
+        options = options_in(node.cli(*ddl, "--with-secrets"))
+        for changes, expected in (
+                ({}, "1"),
+                ({"ssl.truststore.location": f"{pki.directory}/foreign-ca.crt"}, Refused("TLS")),
+                ({"ssl.enabled.protocols": "TLSv1.2"}, Refused("TLS")),
+                ({"ssl.typo": ""}, Refused("no option 'ssl.typo'"))):
+            judge(self.convert("INT", data, options | changes), expected)
+        node.kill()
