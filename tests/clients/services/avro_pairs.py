@@ -56,6 +56,16 @@ def objects(value):
             yield from objects(inner)
 
 
+def valid_bytes(node, data):
+    """Random bytes as a value of their logical type."""
+    if node.get("logicalType") == "big-decimal":
+        return bytes([2 * len(data) + 2, 1, *data, 4])
+    if node.get("logicalType") == "decimal":
+        unscaled = int.from_bytes(data) % 10 ** node["precision"]
+        return unscaled.to_bytes(len(data) or 1)
+    return data
+
+
 class Generator(random.Random):
     """Makes one case."""
 
@@ -162,7 +172,8 @@ class Generator(random.Random):
                 keys = self.sample(TEXTS, self.randint(0, 1 if size > 0 else 0))
                 return {key: self.value(node["values"], size - 1, wraps) for key in keys}
             case "bytes" | "fixed":
-                return self.randbytes(node.get("size", self.randint(0, 3))).decode("latin-1")
+                data = self.randbytes(node.get("size", self.randint(0, 3)))
+                return (valid_bytes(node, data) if wraps else data).decode("latin-1")
             case "int" | "long":
                 limit = 2 ** self.choice((3, 31) if node["type"] == "int" else (3, 40, 63))
                 return self.choice((-limit, limit - 1, self.randrange(-limit, limit)))

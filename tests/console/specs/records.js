@@ -250,6 +250,20 @@ test.long("schemas encode and decode, and a denied schema leaves the bytes", asy
   await see(bobs, "You may not read these records");
 });
 
+test.long("an edited Protobuf record keeps its message", async () => {
+  const topic = await newTopic();
+  const input = 'syntax = "proto3"; message Opened {int32 id = 1;} message Closed {int32 id = 1;}';
+  await cli(["schema", "register", "--format=protobuf", `${topic}-value`, "-"], { input });
+  await cli(["produce", "--value-message=Closed", topic], { input: '{"id": 1}' });
+  const page = await open(`/records?topic=${topic}&record=0:0`);
+  await see(region(page, "Value"), "message Closed");
+  const edit = await openAction(page, "Send again", { "Edit the record": true });
+  await fill(edit, { Value: '{"id": 7}' });
+  await submit(edit);
+  const [, { value }] = await stored(topic);
+  assert.equal(Buffer.from(value.base64, "base64").toString("hex", 5), "02020807");
+});
+
 test.long("values of 10 MB are truncated, downloaded and sent again whole", async () => {
   const topic = await newTopic(1, "--config=max.message.bytes=20000000");
   const binary = Buffer.alloc(10_000_000, BINARY);

@@ -1,13 +1,14 @@
 //! Turns keys and values into JSON, with the schemas that they name in a registry.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
 use corelog_core::record::Record;
+use corelog_schema::Schema;
 use corelog_schema::framing::{self, KEY_HEADER, SchemaId, VALUE_HEADER};
-use corelog_schema::{JsonStyle, Schema};
 use serde::Serialize;
 
 use crate::failure::Failure;
@@ -28,7 +29,7 @@ pub(super) struct DecodeArguments {
     #[arg(long, value_name = "PARTS", value_enum, value_delimiter = ',', help_heading = HEADING)]
     decode: Vec<Part>,
     /// Print what cannot be decoded as it is stored, also if the registry fails or denies a schema.
-    /// JSON then names the schema, or the reason
+    /// JSON then has the reason
     #[arg(long, requires = "decode", help_heading = HEADING)]
     lenient: bool,
     /// The registry's context in which the ids count
@@ -52,6 +53,33 @@ pub(super) struct SchemaName {
     subject: Option<String>,
     version: Option<i32>,
     format: &'static str,
+    /// Without `--lenient`: `produce` may also write the JSON itself.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    optional: bool,
+}
+
+/// A decoded key or value.
+#[derive(Debug)]
+pub(super) struct Value {
+    json: String,
+    /// The JSON without the names of Avro's branches, if it has any.
+    bare: Option<String>,
+    schema: Arc<SchemaName>,
+    message: Option<String>,
+}
+
+impl Value {
+    /// What `produce` needs to encode the JSON as it was stored.
+    pub(super) fn origin(&self) -> impl Serialize {
+        #[derive(Serialize)]
+        struct Origin<'a> {
+            #[serde(flatten)]
+            schema: &'a SchemaName,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            message: Option<&'a str>,
+        }
+        Origin { schema: &self.schema, message: self.message.as_deref() }
+    }
 }
 
 /// What the registry has made of a key or a value.
@@ -60,17 +88,25 @@ pub(super) enum Decoded {
     /// Null, not wanted, or with `--lenient` without a schema id.
     #[default]
     Raw,
-    /// The schema is named only with `--lenient`.
-    Json(String, Option<Arc<SchemaName>>),
+    Json(Value),
     /// With the reason.
     Failed(String),
 }
 
 impl Decoded {
+    /// The JSON without the names of Avro's branches, if it has any.
+    pub(super) fn bare(&self) -> Option<&[u8]> {
+        if let Decoded::Json(value) = self {
+            value.bare.as_deref().map(str::as_bytes)
+        } else {
+            None
+        }
+    }
+
     /// The JSON, or else the `stored` bytes.
     pub(super) fn or<'a>(&'a self, stored: Option<&'a [u8]>) -> Option<&'a [u8]> {
         match self {
-            Decoded::Json(json, _) => Some(json.as_bytes()),
+            Decoded::Json(value) => Some(value.json.as_bytes()),
             Decoded::Raw | Decoded::Failed(_) => stored,
         }
     }
@@ -143,14 +179,12 @@ impl Decoder {
             Some(framed) => framed,
         };
         let decoded = self.schema(part, id)?.and_then(|(schema, name)| {
-            let decoded = match header {
-                Some(_) => schema.decode(&[rest, bytes].concat(), JsonStyle::Plain),
-                None => schema.decode(rest, JsonStyle::Plain),
-            };
-            Ok((decoded.map_err(|error| error.to_string())?, name))
+            let payload = header.map_or(Cow::Borrowed(rest), |_| [rest, bytes].concat().into());
+            let (json, bare) = schema.decode_plain(&payload).map_err(|error| error.to_string())?;
+            Ok(Value { json, bare, schema: name, message: schema.message_name(&payload) })
         });
         Ok(match decoded {
-            Ok((json, name)) => Decoded::Json(json, self.is_lenient.then_some(name)),
+            Ok(value) => Decoded::Json(value),
             Err(why) => Decoded::Failed(format!("the {part} cannot be decoded: {why}")),
         })
     }
@@ -199,6 +233,7 @@ impl Decoder {
             subject: Some(version.subject).filter(|_| version.version > 0),
             version: Some(version.version).filter(|number| *number > 0),
             format: schema.format().name(),
+            optional: !self.is_lenient,
         };
         Ok((schema, Arc::new(name)))
     }

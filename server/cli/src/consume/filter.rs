@@ -27,9 +27,9 @@ const OPERATORS: [&str; 8] = ["!=", "!~", "<=", ">=", "=", "~", "<", ">"];
 /// In the console, a longer object or array is tested as it is written, not in compact form.
 const COMPACTED_BYTES: usize = 256 << 10;
 
-/// A compiled regular expression in the console, and the cache of its lazy DFA.
+/// The compiled regular expressions of a search in the console, and what each is sure to get.
+const SEARCH_REGEX_BYTES: usize = 10 << 20;
 const REGEX_BYTES: usize = 1 << 20;
-const DFA_BYTES: usize = 256 << 10;
 
 /// A condition that records must meet.
 #[derive(Clone, Debug)]
@@ -53,6 +53,8 @@ enum Test {
     Exists,
     Equals(String),
     Matches(Regex),
+    /// A pattern that exceeds `REGEX_BYTES`, until `compiled` gives it a share of the rest.
+    Large(String),
     Compares(fn(Ordering) -> bool, f64),
 }
 
@@ -83,8 +85,17 @@ impl FromStr for Filter {
 impl Filter {
     /// Whether the record meets it. Of several headers with one name, one has to.
     pub(super) fn accepts(&self, record: &Record<'_>) -> bool {
+        self.holds(record) != self.negated
+    }
+
+    /// The same for a record with two spellings, of which one has to pass the test.
+    pub(super) fn accepts_either(&self, one: &Record<'_>, other: &Record<'_>) -> bool {
+        (self.holds(one) || self.holds(other)) != self.negated
+    }
+
+    fn holds(&self, record: &Record<'_>) -> bool {
         let test = &self.test;
-        let holds = match &self.field {
+        match &self.field {
             Field::Key(steps) => test.holds_at(record.key, steps),
             Field::Value(steps) => test.holds_at(record.value, steps),
             Field::Header(wanted) => {
@@ -92,8 +103,7 @@ impl Filter {
                 named.filter_map(|(_, value)| value).any(|value| test.holds(value))
             }
             Field::Timestamp => test.holds(record.timestamp.0.to_string().as_bytes()),
-        };
-        holds != self.negated
+        }
     }
 }
 
@@ -111,22 +121,38 @@ impl Field {
     }
 }
 
-fn compile(pattern: &str, is_in_console: bool) -> Result<Regex, String> {
-    let mut builder = RegexBuilder::new(pattern);
-    if is_in_console {
-        builder.size_limit(REGEX_BYTES).dfa_size_limit(DFA_BYTES);
+/// The cache of the lazy DFA takes a quarter more.
+fn compile_within(pattern: &str, bytes: usize) -> Result<Regex, regex::Error> {
+    RegexBuilder::new(pattern).size_limit(bytes).dfa_size_limit(bytes / 4).build()
+}
+
+fn compile(pattern: &str, is_in_console: bool) -> Result<Test, String> {
+    let built =
+        if is_in_console { compile_within(pattern, REGEX_BYTES) } else { Regex::new(pattern) };
+    match built {
+        Err(regex::Error::CompiledTooBig(_)) if is_in_console => Ok(Test::Large(pattern.into())),
+        other => other.map(Test::Matches).map_err(|error| error.to_string()),
     }
-    builder.build().map_err(|error| match error {
-        regex::Error::CompiledTooBig(limit) if is_in_console => {
+}
+
+/// The filters of a search, ready for use. Large expressions share what the others leave.
+pub(super) fn compiled(filters: &[Filter]) -> Result<Vec<Filter>, String> {
+    let small = filters.iter().filter(|it| matches!(it.test, Test::Matches(_))).count();
+    let large = filters.iter().filter(|it| matches!(it.test, Test::Large(_))).count();
+    let mut filters = filters.to_vec();
+    for Filter { test, .. } in &mut filters {
+        let Test::Large(pattern) = test else { continue };
+        let share = SEARCH_REGEX_BYTES.saturating_sub(small * REGEX_BYTES) / large;
+        *test = compile_within(pattern, share).map(Test::Matches).map_err(|_| {
             let why = format!(
-                "the regular expression compiles to more than the console's limit of {limit} \
+                "a regular expression compiles to more than the console's limit of {share} \
                  bytes; begin it with `(?-u)` for ASCII classes, or use a terminal"
             );
             log_refusal(&why);
             why
-        }
-        other => other.to_string(),
-    })
+        })?;
+    }
+    Ok(filters)
 }
 
 impl Test {
@@ -136,7 +162,7 @@ impl Test {
                 return Err("write `=` or `~` alone; `~^=` finds text that begins so".to_owned());
             }
             "=" | "!=" => return Ok(Test::Equals(operand.to_owned())),
-            "~" | "!~" => return compile(operand, is_terminal_forbidden()).map(Test::Matches),
+            "~" | "!~" => return compile(operand, is_terminal_forbidden()),
             "<" => Ordering::is_lt,
             "<=" => Ordering::is_le,
             ">" => Ordering::is_gt,
@@ -167,6 +193,7 @@ impl Test {
             Test::Exists => true,
             Test::Equals(text) => bytes == text.as_bytes(),
             Test::Matches(regex) => regex.is_match(bytes),
+            Test::Large(_) => unreachable!("a search compiles its filters"),
             Test::Compares(order, operand) => {
                 let number = str::from_utf8(bytes).ok().and_then(|text| text.parse::<f64>().ok());
                 number.and_then(|number| number.partial_cmp(operand)).is_some_and(order)
@@ -231,14 +258,18 @@ mod tests {
     }
 
     #[test]
-    fn the_console_compiles_only_small_expressions() {
-        for (pattern, is_in_console, compiles) in [
-            (r"\w{50}", false, true),
-            (r"\w{50}", true, false),
-            (r"(?-u)\w{50}", true, true),
-            (r"\w+@\w+", true, true),
+    fn the_expressions_of_a_search_in_the_console_share_a_limit() {
+        for (pattern, count, is_in_console, compiles) in [
+            (r"\w{32}", 3, true, true),
+            (r"\w{128}", 1, true, true),
+            (r"\w{32}", 10, true, false),
+            (r"\w{32}", 10, false, true),
+            (r"(?-u)\w{50}", 10, true, true),
+            (r"\w+@\w+", 10, true, true),
         ] {
-            assert_eq!(compile(pattern, is_in_console).is_ok(), compiles, "{pattern}");
+            let test = compile(pattern, is_in_console).expect(pattern);
+            let filter = Filter { field: Field::Timestamp, test, negated: false };
+            assert_eq!(compiled(&vec![filter; count]).is_ok(), compiles, "{count} of {pattern}");
         }
     }
 

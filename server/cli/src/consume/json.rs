@@ -90,9 +90,9 @@ impl Serialize for Line<'_> {
             [(key, "key_schema", "key_error"), (value, "value_schema", "value_error")]
         {
             match part {
-                Decoded::Json(_, Some(name)) => map.serialize_entry(schema, &**name)?,
+                Decoded::Json(value) => map.serialize_entry(schema, &value.origin())?,
                 Decoded::Failed(why) => map.serialize_entry(error, why)?,
-                Decoded::Json(_, None) | Decoded::Raw => {}
+                Decoded::Raw => {}
             }
         }
         map.end()

@@ -186,7 +186,8 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     }
     cluster.set_isolation(arguments.isolation_level);
     let decoder = arguments.schemas.decoder(&topic.name, &arguments.client.bootstrap)?;
-    let renderer = Renderer::new(style, &arguments.filters, decoder);
+    let filters = filter::compiled(&arguments.filters).map_err(Failure::Usage)?;
+    let renderer = Renderer::new(style, &filters, decoder);
     let mut printer = Printer::new(output::stream(), renderer);
     if arguments.csv {
         printer.out.write_all(csv::HEAD.as_bytes())?;

@@ -114,7 +114,7 @@ impl Renderer {
         };
         match decoder.decode(stored)? {
             Err(why) => Ok(Outcome::Undecodable(why)),
-            Ok(decoded) if self.accepts(&shown(stored, &decoded)) => {
+            Ok(decoded) if self.accepts_decoded(stored, &decoded) => {
                 self.emit(out, partition, stored, &decoded)
             }
             Ok(_) => Ok(Outcome::Filtered),
@@ -123,6 +123,17 @@ impl Renderer {
 
     fn accepts(&self, record: &Record<'_>) -> bool {
         self.filters.iter().all(|filter| filter.accepts(record))
+    }
+
+    /// A path need not know which values of a union are printed with their branch.
+    fn accepts_decoded(&self, stored: &Record<'_>, decoded: &[Decoded; 2]) -> bool {
+        let (record, [key, value]) =
+            (shown(stored, decoded), decoded.each_ref().map(Decoded::bare));
+        if key.is_none() && value.is_none() {
+            return self.accepts(&record);
+        }
+        let bare = Record { key: key.or(record.key), value: value.or(record.value), ..record };
+        self.filters.iter().all(|filter| filter.accepts_either(&record, &bare))
     }
 
     fn emit(

@@ -72,7 +72,7 @@ pub(super) const ALLOWED: &[Row] = {
             &[
                 "key-separator format key header timestamp tombstone partition compression acks",
                 "raw max-line-bytes json",
-                "encode value-schema key-schema value-message key-message schema-header",
+                "encode value-schema key-schema value-message key-message schema-header avro-json",
             ],
         ),
         ("quota list", Reads, &[ENTITY]),

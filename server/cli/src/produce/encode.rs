@@ -1,22 +1,28 @@
 //! Encodes keys and values from JSON, with a registered schema whose id they then carry.
 
 use std::borrow::Cow;
-use std::sync::Arc;
+use std::cell::Cell;
+use std::rc::Rc;
 
 use clap::Args;
-use corelog_schema::{Format, Schema, framing};
+use corelog_schema::{Format, framing};
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::input::InputRecord;
+use super::json::{ONE_LINE, Origin};
+use super::versions::{Parsed, Versions, is_origin};
+use crate::escape::Escaped;
 use crate::failure::Failure;
-use crate::registry::{Name, Part, Registry, RegistryFlag, Version, guid_bytes};
+use crate::progress;
+use crate::registry::{Name, Part, Registry, RegistryFlag, guid_bytes};
 
 const HEADING: &str = "Schemas";
 
 #[derive(Debug, Args)]
 pub(super) struct EncodeArguments {
     /// Read the value, the key or key,value as JSON, and encode each with the latest schema of
-    /// TOPIC-value or TOPIC-key
+    /// TOPIC-value or TOPIC-key, or with the version of it that a line of --json names
     #[arg(long, value_name = "PARTS", value_enum, value_delimiter = ',', help_heading = HEADING)]
     encode: Vec<Part>,
     /// Encode the value with this schema
@@ -25,15 +31,19 @@ pub(super) struct EncodeArguments {
     /// Encode the key with this schema
     #[arg(long, value_name = "SUBJECT[@VERSION]", help_heading = HEADING)]
     key_schema: Option<Name>,
-    /// Encode the value as this Protobuf message [default: the schema's first]
+    /// Encode the value as this Protobuf message [default: the line's, else the schema's first]
     #[arg(long, value_name = "NAME", help_heading = HEADING)]
     value_message: Option<String>,
-    /// Encode the key as this Protobuf message [default: the schema's first]
+    /// Encode the key as this Protobuf message [default: the line's, else the schema's first]
     #[arg(long, value_name = "NAME", help_heading = HEADING)]
     key_message: Option<String>,
     /// Name the schema by its GUID in a header, instead of by its id before the payload
     #[arg(long, help_heading = HEADING)]
     schema_header: bool,
+    /// Take every string for an Avro decimal, duration or fixed UUID as its bytes, as Avro's JSON
+    /// encoding and the REST proxy do
+    #[arg(long, help_heading = HEADING)]
+    avro_json: bool,
     #[command(flatten)]
     registry: RegistryFlag,
 }
@@ -41,11 +51,14 @@ pub(super) struct EncodeArguments {
 /// Encodes one part of each record.
 pub(super) struct Encoder {
     part: Part,
-    version: Version,
-    schema: Arc<dyn Schema>,
+    /// The version that a flag names, or the latest.
+    chosen: Parsed,
+    /// For copied records, unless a flag names the schema.
+    versions: Option<Versions>,
     message: Option<String>,
-    /// Set if a header names the schema.
-    guid: Option<[u8; 16]>,
+    has_header: bool,
+    is_avro_json: bool,
+    has_warned: Cell<bool>,
 }
 
 impl EncodeArguments {
@@ -59,31 +72,33 @@ impl EncodeArguments {
             self.encode.contains(part) || name.is_some() || message.is_some()
         });
         if parts.is_empty() {
-            let why = "--schema-header needs --encode, --key-schema or --value-schema";
-            return if self.schema_header { Err(Failure::Usage(why.into())) } else { Ok(vec![]) };
+            let flags = [(self.schema_header, "--schema-header"), (self.avro_json, "--avro-json")];
+            if let Some((_, flag)) = flags.iter().find(|(is_given, _)| *is_given) {
+                let why = format!("{flag} needs --encode, --key-schema or --value-schema");
+                return Err(Failure::Usage(why));
+            }
         }
-        let (mut registry, mut encoders) =
-            (Registry::new(&self.registry, Some(bootstrap))?, vec![]);
+        let mut encoders = Vec::new();
         for (part, name, message) in parts {
+            let mut registry = Registry::new(&self.registry, Some(bootstrap))?;
+            let of_topic = format!("{topic}-{part}");
             let version = match name {
                 Some(Name { subject, version }) => registry.version(subject, *version)?,
-                None => registry.version(&format!("{topic}-{part}"), None)?,
+                None => registry.version(&of_topic, None)?,
             };
-            let (schema, message) = (registry.parse(&version)?, message.clone());
-            let guid = version.guid.as_deref().and_then(guid_bytes).filter(|_| self.schema_header);
-            let why = if message.is_some() && schema.format() != Format::Protobuf {
-                format!("is no Protobuf schema; leave out --{part}-message")
-            } else if self.schema_header && guid.is_none() {
-                "has no GUID in this registry; leave out --schema-header".to_owned()
-            } else if let Some(rule) = version.rule_set.as_ref().and_then(writers_rule) {
-                format!(
-                    "has the rule {rule}, and Corelog runs no rules; use Confluent's serializer"
-                )
-            } else {
-                encoders.push(Encoder { part, version, schema, message, guid });
-                continue;
+            let encoder = Encoder {
+                part,
+                chosen: Parsed { schema: registry.parse(&version)?, version },
+                versions: name.is_none().then(|| Versions::new(registry, of_topic)),
+                message: message.clone(),
+                has_header: self.schema_header,
+                is_avro_json: self.avro_json,
+                has_warned: Cell::new(false),
             };
-            return Err(Failure::BadSchema(format!("{version} {why}")));
+            if let Some(why) = encoder.obstacle(&encoder.chosen) {
+                return Err(Failure::BadSchema(format!("{} {why}", encoder.chosen.version)));
+            }
+            encoders.push(encoder);
         }
         Ok(encoders)
     }
@@ -97,22 +112,83 @@ fn writers_rule(rule_set: &Value) -> Option<&Value> {
 }
 
 impl Encoder {
+    /// Why no record can be written with a version.
+    fn obstacle(&self, Parsed { version, schema }: &Parsed) -> Option<String> {
+        if self.message.is_some() && schema.format() != Format::Protobuf {
+            return Some(format!("is no Protobuf schema; leave out --{}-message", self.part));
+        }
+        if self.has_header && version.guid.as_deref().and_then(guid_bytes).is_none() {
+            return Some("has no GUID in this registry; leave out --schema-header".to_owned());
+        }
+        let rule = version.rule_set.as_ref().and_then(writers_rule)?;
+        Some(format!("has the rule {rule}, and Corelog runs no rules; use Confluent's serializer"))
+    }
+
     /// A null stays null. The error is the rest of a sentence that begins with the line.
-    pub(super) fn encode(&self, record: &mut InputRecord<'_>) -> Result<(), String> {
-        let Encoder { part, version, .. } = self;
-        record.decoded.retain(|other| other != part);
+    pub(super) fn encode(&mut self, record: &mut InputRecord<'_>) -> Result<(), String> {
+        let part = self.part;
+        let origin = record.decoded.extract_if(.., |it| it.0 == part).next().map(|it| it.1);
         // Such a header of a copied record would override the new id.
         record.headers.retain(|(name, _)| name != part.header());
-        let bytes = if *part == Part::Key { &mut record.key } else { &mut record.value };
+        let Some(origin) = origin else { return self.write(&self.chosen, None, record) };
+        let message = origin.message.as_deref();
+        match self.earlier(&origin).map_err(|failure| format!("cannot be encoded: {failure}"))? {
+            Some(earlier) if self.write(&earlier, message, record).is_ok() => Ok(()),
+            // The JSON may have been edited to fit the latest version.
+            _ => self.write(&self.chosen, message, record),
+        }
+    }
+
+    /// The version before the latest that a copied record names.
+    fn earlier(&mut self, origin: &Origin) -> Result<Option<Rc<Parsed>>, Failure> {
+        let versions = self.versions.as_mut().filter(|_| !is_origin(&self.chosen.version, origin));
+        let Some(versions) = versions else { return Ok(None) };
+        Ok(versions.find(origin)?.filter(|parsed| self.obstacle(parsed).is_none()))
+    }
+
+    /// The message for a copied record. Another schema may have it in another package, or lack it.
+    fn namesake(&self, Parsed { version, schema }: &Parsed, name: &str) -> Option<String> {
+        let simple = name.rsplit('.').next().unwrap_or(name);
+        let found = schema.find_message(name).or_else(|_| schema.find_message(simple)).ok();
+        if found.is_none() && !self.has_warned.replace(true) {
+            progress::warn(format_args!(
+                "{} has no message `{}`, so its first message is written; \
+                 --{}-message chooses one",
+                Escaped(&version.to_string()),
+                Escaped(name),
+                self.part
+            ));
+        }
+        found
+    }
+
+    /// Leaves a refused record as it was. `copied` is the message that the line names.
+    fn write(
+        &self,
+        parsed: &Parsed,
+        copied: Option<&str>,
+        record: &mut InputRecord<'_>,
+    ) -> Result<(), String> {
+        let (part, Parsed { version, schema }) = (self.part, parsed);
+        let bytes = if part == Part::Key { &mut record.key } else { &mut record.value };
         let Some(bytes) = bytes else { return Ok(()) };
         let json = str::from_utf8(bytes).map_err(|_| format!("has a {part} that is not UTF-8"))?;
-        let mut out =
-            if self.guid.is_some() { Vec::new() } else { framing::prefix(version.id).into() };
-        self.schema
-            .encode(json, self.message.as_deref(), &mut out)
-            .map_err(|error| format!("has a {part} that does not match {version}: {error}"))?;
-        if let Some(guid) = &self.guid {
-            let is_protobuf = self.schema.format() == Format::Protobuf;
+        let is_protobuf = schema.format() == Format::Protobuf;
+        let copied = copied.filter(|_| is_protobuf);
+        let message = self.message.clone().or_else(|| self.namesake(parsed, copied?));
+        let guid = version.guid.as_deref().filter(|_| self.has_header).and_then(guid_bytes);
+        let mut out = if guid.is_some() { Vec::new() } else { framing::prefix(version.id).into() };
+        let encoded = match self.is_avro_json {
+            true => schema.encode(json, message.as_deref(), &mut out),
+            false => schema.encode_plain(json, message.as_deref(), &mut out),
+        };
+        encoded.map_err(|error| match serde_json::from_str::<IgnoredAny>(json) {
+            Err(syntax) if syntax.is_eof() && json.trim_start().starts_with(['{', '[']) => {
+                format!("has a {part} whose JSON ends early; {ONE_LINE}")
+            }
+            _ => format!("has a {part} that does not match {version}: {error}"),
+        })?;
+        if let Some(guid) = &guid {
             let indexes = out.drain(..if is_protobuf { indexes_len(&out) } else { 0 });
             let header = [1].into_iter().chain(*guid).chain(indexes).collect();
             record.headers.push((part.header().to_owned(), Some(Cow::Owned(header))));

@@ -26,7 +26,7 @@ pub(super) struct InputRecord<'a> {
     pub(super) value: Option<Cow<'a, [u8]>>,
     pub(super) headers: Vec<(String, Option<Cow<'a, [u8]>>)>,
     /// The parts that `consume --decode` has made JSON of, and that no encoder has had yet.
-    pub(super) decoded: Vec<Part>,
+    pub(super) decoded: Vec<(Part, json::Origin)>,
 }
 
 impl FromStr for InputFormat {
@@ -126,7 +126,9 @@ fn name(field: Field) -> &'static str {
 impl<'a> InputRecord<'a> {
     /// Decoded JSON would break the readers of a topic with schemas.
     pub(super) fn check_encoded(&self) -> Result<(), String> {
-        let Some(part) = self.decoded.first() else { return Ok(()) };
+        let Some((part, _)) = self.decoded.iter().find(|(_, origin)| !origin.optional) else {
+            return Ok(());
+        };
         Err(format!(
             "has a decoded {part}: add --encode {part}, or consume the record without --decode"
         ))
@@ -169,7 +171,7 @@ impl From<json::Record> for InputRecord<'_> {
         let owned = |bytes: Option<json::Blob>| bytes.map(|bytes| Cow::Owned(bytes.0));
         let headers = record.headers.into_iter().map(|header| (header.name.0, owned(header.value)));
         let schemas = [(Part::Key, record.key_schema), (Part::Value, record.value_schema)];
-        let decoded = schemas.into_iter().filter_map(|(part, schema)| schema.and(Some(part)));
+        let decoded = schemas.into_iter().filter_map(|(part, schema)| Some((part, schema?)));
         InputRecord {
             decoded: decoded.collect(),
             partition: record.partition,

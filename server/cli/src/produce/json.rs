@@ -8,6 +8,7 @@ use serde::de::{self, Deserializer, IgnoredAny, MapAccess, Visitor};
 use crate::format::Encoding;
 
 const TRUNCATED: &str = "it was truncated; consume it without --max-field-bytes";
+pub(super) const ONE_LINE: &str = "put each record on one line, as `jq -c .` does";
 const BLOB: &str = "null, a string, or an object with `base64`";
 
 /// The fields that begin with `_` only describe the record.
@@ -33,12 +34,23 @@ pub(super) struct Record {
     #[serde(default, rename = "value_bytes")]
     _value_bytes: IgnoredAny,
     /// Present if the key is decoded JSON, and not what was stored.
-    pub(super) key_schema: Option<IgnoredAny>,
-    pub(super) value_schema: Option<IgnoredAny>,
+    pub(super) key_schema: Option<Origin>,
+    pub(super) value_schema: Option<Origin>,
     #[serde(default, rename = "key_error")]
     _key_error: IgnoredAny,
     #[serde(default, rename = "value_error")]
     _value_error: IgnoredAny,
+}
+
+/// The schema that has decoded a key or a value.
+#[derive(Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub(super) struct Origin {
+    pub(super) id: Option<i32>,
+    pub(super) guid: Option<String>,
+    pub(super) message: Option<String>,
+    /// The JSON may also be written as it is.
+    pub(super) optional: bool,
 }
 
 #[derive(Deserialize)]
@@ -107,6 +119,9 @@ impl<'de> Visitor<'de> for BlobVisitor {
 /// The error is the rest of a sentence that begins with the line.
 pub(super) fn read(line: &[u8]) -> Result<Record, String> {
     let record: Record = serde_json::from_slice(line).map_err(|error| {
+        if error.is_eof() {
+            return format!("is not a record in JSON: the JSON ends early; {ONE_LINE}");
+        }
         // The parser sees each line as the first.
         format!("is not a record in JSON: {error}").replace(" at line 1 column ", " at column ")
     })?;

@@ -8,6 +8,7 @@ mod input;
 mod json;
 mod lines;
 mod summary;
+mod versions;
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::Read;
@@ -176,19 +177,19 @@ impl Producer<'_> {
     }
 
     /// A blank line is also skipped if it cannot be encoded.
-    fn skips(&self, line: &[u8]) -> bool {
+    fn skips(&mut self, line: &[u8]) -> bool {
         let is_blank = !self.encoders.is_empty() && line.trim_ascii().is_empty();
         self.format.skips(line) || (is_blank && self.read(line).is_err())
     }
 
-    fn read<'a>(&self, line: &'a [u8]) -> Result<InputRecord<'a>, String> {
+    fn read<'a>(&mut self, line: &'a [u8]) -> Result<InputRecord<'a>, String> {
         let mut record = self.format.read(line)?;
         let ProduceArguments { key, tombstone, .. } = self.arguments;
         if !self.encoders.is_empty() {
             record.key = record.key.or_else(|| Some(key.clone()?.into_bytes().into()));
             record.value.take_if(|value| *tombstone && value.is_empty());
         }
-        self.encoders.iter().try_for_each(|encoder| encoder.encode(&mut record))?;
+        self.encoders.iter_mut().try_for_each(|encoder| encoder.encode(&mut record))?;
         record.check_encoded()?;
         if self.arguments.partition.is_some() {
             record.partition = None;

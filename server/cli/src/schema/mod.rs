@@ -11,6 +11,7 @@ mod import;
 mod keywords;
 mod layout;
 mod list;
+mod meaning;
 mod plan;
 mod register;
 mod settings;

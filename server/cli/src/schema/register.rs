@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::arguments::{RegistryArguments, subject};
 use super::file::FileFlags;
+use super::meaning;
 use super::tree::{self, TreeFlags};
 use crate::cluster::print_verdict;
 use crate::escape::Escaped;
@@ -136,6 +137,7 @@ pub(super) fn run(arguments: &RegisterArguments) -> Result<(), Failure> {
     let root = name.as_ref().zip(candidate.file.as_deref());
     if let Some((name, file)) = root.filter(|_| !candidate.tree.has_include()) {
         let draft = candidate.flags.read(file, &name.subject, &mut registry)?;
+        meaning::warn(&mut registry, &draft, None);
         return print(candidate.registry.output, &add(&mut registry, &draft, query)?);
     }
     let mut report = candidate.tree.test(&mut registry, root, &candidate.flags, query)?;
@@ -180,6 +182,7 @@ pub(super) fn check(arguments: &CheckArguments) -> Result<ExitCode, Failure> {
     if let Some((name, file)) = root.filter(|_| !candidate.tree.has_include()) {
         let draft = candidate.flags.read(file, &name.subject, &mut registry)?;
         let verdict = test(&mut registry, &draft, name.version, query)?;
+        meaning::warn(&mut registry, &draft, name.version);
         return print_verdict(candidate.registry.output, &verdict, verdict.is_compatible);
     }
     let report = candidate.tree.test(&mut registry, root, &candidate.flags, query)?;

@@ -57,6 +57,8 @@ pub(crate) struct Layout {
     pub(crate) shape: Shape,
     pub(crate) key: View,
     pub(crate) value: View,
+    /// Whether Protobuf messages are named. `None` names all but the first of a schema.
+    pub(crate) names_messages: Option<bool>,
 }
 
 /// A record as one line of JSON.
@@ -169,6 +171,7 @@ impl<'a> Side<'a> {
 struct Shown {
     format: Embedded,
     schema: Option<SchemaId>,
+    message: Option<String>,
     json: Vec<u8>,
 }
 
@@ -210,9 +213,11 @@ impl Decoder {
 
     fn v2(&self, record: &Record) -> Result<Object> {
         let mut object = Object::new().with("topic", &*record.topic);
-        for (name, (view, side)) in ["key", "value"].into_iter().zip(self.sides(record)) {
+        let names = [("key", "key_message"), ("value", "value_message")];
+        for ((name, of_message), (view, side)) in names.into_iter().zip(self.sides(record)) {
             object = match side.map(|side| self.show(view, side)).transpose() {
-                Ok(shown) => object.with_json(name, shown.as_ref().map_or(b"null", |it| &it.json)),
+                Ok(None) => object.with(name, ()),
+                Ok(Some(it)) => object.with_json(name, &it.json).with_some(of_message, it.message),
                 Err(error) if error.code != error::UNDECODABLE => return Err(error),
                 Err(error) => {
                     let Record { topic, partition, offset, .. } = record;
@@ -253,6 +258,7 @@ impl Decoder {
             };
             let id = if let Some(SchemaId::Id(id)) = shown.schema { Some(id) } else { None };
             let data = Object::new().with("type", shown.format).with_some("schema_id", id);
+            let data = data.with_some("message", shown.message);
             let data = data.with_json("data", &shown.json).with_some("error", why);
             object = object.with_object(name, data);
         }
@@ -296,7 +302,12 @@ impl Decoder {
             _ => schema.decode(&[indexes, payload].concat(), JsonStyle::Standard),
         };
         let json = decoded.map_err(|why| undecodable(format!("breaks its schema: {}", brief(why))));
-        Ok(Shown { format, schema: Some(id), json: json?.into_bytes() })
+        let name = || schema.message_name(if indexes.is_empty() { payload } else { indexes });
+        let message = match self.layout.names_messages {
+            Some(is_wanted) => is_wanted.then(name).flatten(),
+            None => name().filter(|name| Some(name) != schema.record_name().as_ref()),
+        };
+        Ok(Shown { format, message, schema: Some(id), json: json?.into_bytes() })
     }
 }
 
@@ -309,7 +320,7 @@ fn binary(bytes: &[u8]) -> Shown {
     let mut json = String::from('"');
     STANDARD.encode_string(bytes, &mut json);
     json.push('"');
-    Shown { format: Embedded::Binary, schema: None, json: json.into_bytes() }
+    Shown { format: Embedded::Binary, schema: None, message: None, json: json.into_bytes() }
 }
 
 fn as_json(bytes: &[u8]) -> Result<Shown> {
@@ -317,12 +328,12 @@ fn as_json(bytes: &[u8]) -> Result<Shown> {
     let raw = parsed.map_err(|why| undecodable(format!("is not JSON: {why}")))?;
     let mut json = Vec::with_capacity(bytes.len());
     json::compact(raw.get().as_bytes(), &mut json);
-    Ok(Shown { format: Embedded::Json, schema: None, json })
+    Ok(Shown { format: Embedded::Json, schema: None, message: None, json })
 }
 
 fn as_string(bytes: &[u8]) -> Result<Shown> {
     let text = str::from_utf8(bytes).map_err(|why| undecodable(format!("is not text: {why}")))?;
     let mut json = Vec::with_capacity(bytes.len() + 2);
     json::write(&mut json, text);
-    Ok(Shown { format: Embedded::String, schema: None, json })
+    Ok(Shown { format: Embedded::String, schema: None, message: None, json })
 }

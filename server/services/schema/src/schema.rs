@@ -73,7 +73,8 @@ pub struct Incompatibility {
 pub enum JsonStyle {
     /// The format's own JSON encoding, as in Confluent's REST proxy. Avro names a union's branch.
     Standard,
-    /// For people and filters: an Avro union is its value, and Protobuf fields keep their names.
+    /// For people and filters: Protobuf fields keep their names, and an Avro union is its value
+    /// unless that value would be encoded as another branch.
     Plain,
 }
 
@@ -137,6 +138,12 @@ pub trait Schema: Any + fmt::Debug + Send + Sync {
     /// `writer` has another format.
     fn check_reads(&self, writer: &dyn Schema) -> Result<Vec<Incompatibility>, SchemaError>;
 
+    /// A sentence for each place where this schema reads the bytes of `old` as another value,
+    /// which no compatibility level forbids.
+    fn changed_meanings(&self, _old: &dyn Schema) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Appends the bytes that follow the schema id, for a record in either [`JsonStyle`].
     /// `message` names a Protobuf message other than the first.
     fn encode(
@@ -146,8 +153,30 @@ pub trait Schema: Any + fmt::Debug + Send + Sync {
         out: &mut Vec<u8>,
     ) -> Result<(), SchemaError>;
 
+    /// Like `encode`, for JSON that a person may have written. Text such as `"12.50"` is not
+    /// taken for the bytes of an Avro logical type.
+    fn encode_plain(
+        &self,
+        json: &str,
+        message: Option<&str>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), SchemaError> {
+        self.encode(json, message, out)
+    }
+
     /// The record in the bytes that follow the schema id, as one line of JSON.
     fn decode(&self, payload: &[u8], style: JsonStyle) -> Result<String, SchemaError>;
+
+    /// The record in the plain style. If that JSON names a union's branch, the second text is the
+    /// same without such names.
+    fn decode_plain(&self, payload: &[u8]) -> Result<(String, Option<String>), SchemaError> {
+        Ok((self.decode(payload, JsonStyle::Plain)?, None))
+    }
+
+    /// The full name of the Protobuf message that `encode` takes `name` for.
+    fn find_message(&self, _name: &str) -> Result<String, SchemaError> {
+        Err(SchemaError::Invalid("only a Protobuf schema has messages".to_owned()))
+    }
 
     /// The full name of the Protobuf message whose indexes begin `payload`.
     fn message_name(&self, _payload: &[u8]) -> Option<String> {

@@ -10,6 +10,7 @@ use super::report::{Entry, Report, State};
 use crate::failure::Failure;
 use crate::registry::{Reference, Registry, Version, encoded, found, within};
 use crate::schema::file::latest_reference;
+use crate::schema::meaning;
 use crate::schema::register::test;
 
 /// The number of a version that is still to be registered.
@@ -125,6 +126,12 @@ impl<'a> Trial<'a> {
         };
         if is_compatible {
             entry.state = if live.is_empty() { State::New } else { State::Changed };
+        }
+        if entry.state == State::Changed
+            && draft.schema_type == Format::Avro.name()
+            && let Ok(reader) = self.predictor.parse(self.registry, draft)
+        {
+            meaning::warn_of_parsed(self.registry, &*reader, &draft.subject, only);
         }
         Ok(())
     }

@@ -32,6 +32,8 @@ pub(crate) struct Demand {
     pub(crate) soon: Instant,
     /// When the response is sent without records.
     pub(crate) deadline: Instant,
+    /// Only on request, since Confluent's records have no field for a Protobuf message.
+    pub(crate) names_messages: bool,
 }
 
 /// The connections of an instance to the leaders of its partitions.
@@ -74,7 +76,8 @@ impl Reader {
                 () = changed => None,
             };
             if let Some(gathering) = gathering
-                && let Some(body) = self.deliver(context, instance, epoch, gathering).await?
+                && let Some(body) =
+                    self.deliver(context, instance, epoch, demand, gathering).await?
             {
                 return Ok(body);
             }
@@ -139,10 +142,12 @@ impl Reader {
         context: &Context,
         instance: &Instance,
         epoch: u64,
+        demand: Demand,
         mut gathering: Gathering,
     ) -> Result<Option<Body>> {
         let view = View::Exactly(instance.config.format);
-        let layout = Layout { shape: Shape::V2, key: view, value: view };
+        let names_messages = Some(demand.names_messages);
+        let layout = Layout { shape: Shape::V2, key: view, value: view, names_messages };
         let records = mem::take(&mut gathering.records);
         let count = records.len();
         let lines = Box::pin(decode::lines(context, layout, records)).await?;

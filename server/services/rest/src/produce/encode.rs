@@ -111,7 +111,7 @@ impl Encoder {
             }
             Encoder::Schema(chosen) => {
                 out.extend_from_slice(&framing::prefix(chosen.id));
-                let encoded = chosen.schema.encode(data, None, out);
+                let encoded = chosen.schema.encode(data, chosen.message.as_deref(), out);
                 encoded.map_err(|why| {
                     format!("does not match schema {}: {}", chosen.id, brief(why))
                 })?;

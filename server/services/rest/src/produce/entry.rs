@@ -48,6 +48,7 @@ struct Data {
     schema_id: Option<Loose<i32>>,
     schema_version: Option<Loose<i32>>,
     schema: Option<String>,
+    message: Option<String>,
     data: Option<Box<RawValue>>,
 }
 
@@ -83,12 +84,14 @@ impl Data {
             Some(_) if names_subject || source != Source::Version(None) => {
                 refuse("BINARY, JSON and STRING have no schema and no subject")
             }
+            Some(_) if self.message.is_some() => refuse("only PROTOBUF has a `message`"),
             Some(encoder) => Ok(Wish::Plain(encoder)),
             None => Ok(Wish::Schema(Choice {
                 side,
                 source,
                 subject: self.subject.clone(),
                 strategy: self.subject_name_strategy.unwrap_or(Strategy::Topic),
+                message: self.message.clone(),
             })),
         }
     }

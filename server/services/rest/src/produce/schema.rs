@@ -54,6 +54,8 @@ pub(crate) struct Choice {
     pub(crate) source: Source,
     pub(crate) subject: Option<String>,
     pub(crate) strategy: Strategy,
+    /// A Protobuf message other than the first.
+    pub(crate) message: Option<String>,
 }
 
 /// A schema as a version of a subject.
@@ -63,6 +65,7 @@ pub(crate) struct Chosen {
     pub(crate) id: i32,
     pub(crate) version: i32,
     pub(crate) schema: Arc<dyn Schema>,
+    pub(crate) message: Option<String>,
 }
 
 /// Asks the registry, and registers a schema that is given as text if it is new.
@@ -86,7 +89,15 @@ pub(crate) async fn resolve(context: &Context, topic: &str, choice: &Choice) -> 
         }
     };
     let found = found.map_err(|error| refusal(choice, error))?;
-    Ok(Chosen { subject, id: found.id, version: found.version, schema: found.schema })
+    let message = message(choice, &*found.schema)?;
+    Ok(Chosen { subject, id: found.id, version: found.version, schema: found.schema, message })
+}
+
+/// The full name of the message that the request names.
+fn message(choice: &Choice, schema: &dyn Schema) -> Result<Option<String>> {
+    let found = choice.message.as_deref().map(|name| schema.find_message(name)).transpose();
+    found
+        .map_err(|why| bad_request(format!("the {}'s message: {}", choice.side.name(), brief(why))))
 }
 
 async fn subject(context: &Context, topic: &str, choice: &Choice) -> Result<String> {
@@ -107,7 +118,7 @@ async fn subject(context: &Context, topic: &str, choice: &Choice) -> Result<Stri
         }
     };
     let unnamed = || bad_request("this subject_name_strategy needs a schema with a name or title");
-    let name = schema.record_name().ok_or_else(unnamed)?;
+    let name = message(choice, &*schema)?.or_else(|| schema.record_name()).ok_or_else(unnamed)?;
     Ok(if choice.strategy == Strategy::Record { name } else { format!("{topic}-{name}") })
 }
 

@@ -43,8 +43,15 @@ pub(crate) const ISOLATION_LEVELS: [(&str, bool); 2] =
     [("read_uncommitted", false), ("read_committed", true)];
 
 /// The parameters of a read, which the link to the next page keeps.
-const KEPT: [&str; 6] =
-    ["format", "key_format", "isolation_level", "max_records", "max_bytes", "timeout"];
+const KEPT: [&str; 7] = [
+    "format",
+    "key_format",
+    "isolation_level",
+    "max_records",
+    "max_bytes",
+    "timeout",
+    "message_names",
+];
 
 pub(crate) async fn records(call: Call) -> Reply {
     call.check_parameters(&[&["offset", "timestamp", "cursor", "follow"][..], &KEPT].concat())?;
@@ -52,11 +59,12 @@ pub(crate) async fn records(call: Call) -> Reply {
     let follows = call.flag("follow")?.unwrap_or(wants_events);
     let value = call.choice("format", &VIEWS)?.unwrap_or(View::Auto);
     let key = call.choice("key_format", &VIEWS)?.unwrap_or(value);
+    let names_messages = call.flag("message_names")?;
     let source = Source {
         context: call.context.clone(),
         topic: call.path("topic_name").to_owned(),
         partition: call.has("partition_id").then(|| call.id("partition_id")).transpose()?,
-        layout: Layout { shape: Shape::V3, key, value },
+        layout: Layout { shape: Shape::V3, key, value, names_messages },
         is_read_committed: call.choice("isolation_level", &ISOLATION_LEVELS)?.unwrap_or(false),
     };
     let start = start(&call, follows)?;

@@ -23,7 +23,7 @@ const SHAPES: &[(&str, &str)] = &[
     (
         "Records",
         "records:[RecordV2] key_schema?:text key_schema_id?:loose|null value_schema?:text \
-         value_schema_id?:loose|null",
+         value_schema_id?:loose|null key_message?:text value_message?:text",
     ),
     ("RecordV2", "key?:any value?:any partition?:loose|null"),
     ("Produced", "offsets:[OffsetV2] key_schema_id:int|null value_schema_id:int|null"),
@@ -47,7 +47,11 @@ const SHAPES: &[(&str, &str)] = &[
     ("Commit", "offsets?:[Offset]|null"),
     ("Committed", "offsets:[Offset]"),
     ("Seek", "offsets?:[Offset]|null timestamps?:[Moment]|null"),
-    ("Consumed", "topic:string key:any value:any partition:int offset:long"),
+    (
+        "Consumed",
+        "topic:string key:any value:any partition:int offset:long key_message?:string \
+         value_message?:string",
+    ),
     ("View", "=auto/schema/json/string/binary"),
     ("Type", "=BINARY/JSON/STRING/AVRO/JSONSCHEMA/PROTOBUF"),
     ("Page", "kind:=KafkaRecordList metadata:ListMetadata cursor:Cursor data:[Read]"),
@@ -56,13 +60,13 @@ const SHAPES: &[(&str, &str)] = &[
         "topic_name:string partition_id:int offset:long timestamp:text headers:[Header] \
          key:ReadData|null value:ReadData|null",
     ),
-    ("ReadData", "type:Type schema_id?:int data:any error?:string"),
+    ("ReadData", "type:Type schema_id?:int message?:string data:any error?:string"),
     ("Header", "name:string value?:base64|null"),
     (
         "Data",
         "type?:Type|null subject?:text schema_id?:loose|null schema_version?:loose|null \
          subject_name_strategy?:=TOPIC_NAME/RECORD_NAME/TOPIC_RECORD_NAME|null schema?:text \
-         data?:any",
+         message?:text data?:any",
     ),
     (
         "Record",

@@ -21,7 +21,7 @@ macro_rules! routes {
 
 const READ: &str = "offset?:Start timestamp?:time cursor?:Cursor follow?:bool format?:View \
                     key_format?:View isolation_level?:Isolation max_records?:count \
-                    max_bytes?:count timeout?:millis";
+                    max_bytes?:count timeout?:millis message_names?:bool";
 const OPERATIONS: &str = "include_authorized_operations?:bool includeAuthorizedOperations?:bool";
 
 pub(super) const ROUTES: &[Route] = routes! {
@@ -64,7 +64,7 @@ pub(super) const ROUTES: &[Route] = routes! {
         "Seek to the first offsets", body: "Partitions";
     "POST @/positions/end" => consumers::seek_to_end, "204", "Seek to the ends", body: "Partitions";
     "GET @/records" => consumers::records, "200:[Consumed]", "Consume records",
-        query: "timeout?:long max_bytes?:long";
+        query: "timeout?:long max_bytes?:long message_names?:bool";
 
     "GET /v3/clusters" => clusters::list, "200:*Cluster", "List the one cluster";
     "GET ~" => clusters::get, "200:Cluster", "Describe the cluster";

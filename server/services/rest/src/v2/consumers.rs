@@ -347,6 +347,7 @@ pub(crate) async fn records(call: Call) -> Reply {
         max_bytes: max_bytes?.and_then(|bytes| bytes.try_into().ok()).unwrap_or(usize::MAX),
         soon: now + timeout.min(config.wait),
         deadline: now + timeout,
+        names_messages: call.flag("message_names")?.unwrap_or(false),
     };
     Ok(respond(StatusCode::OK, media_type, consumer.read(&call.context, demand).await?))
 }

@@ -33,6 +33,8 @@ struct Request<'a> {
     key_schema_id: Option<Loose<i32>>,
     value_schema: Option<String>,
     value_schema_id: Option<Loose<i32>>,
+    key_message: Option<String>,
+    value_message: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -54,6 +56,7 @@ struct Parsed {
     records: Vec<Placed>,
     /// The id and the text of the keys' schema and of the values' schema.
     schemas: [(Option<i32>, Option<String>); 2],
+    messages: [Option<String>; 2],
 }
 
 pub(crate) async fn records(call: Call) -> Reply {
@@ -72,6 +75,9 @@ pub(crate) async fn records(call: Call) -> Reply {
     }
     let (bytes, is_small) = (body.len(), body.len() <= limits::INLINE);
     let mut parsed = if is_small { parse(body)? } else { compute(|| parse(body)).await?? };
+    if format != Embedded::Protobuf && parsed.messages.iter().any(Option::is_some) {
+        return Err(bad_request("key_message and value_message need the format protobuf"));
+    }
     // The encoded records, and their batches.
     let _share = reserve(2 * bytes + RECORD_OVERHEAD * parsed.records.len()).await?;
     let encoders = match format.language() {
@@ -119,7 +125,8 @@ fn parse(body: Bytes) -> Result<Parsed> {
         (number(request.key_schema_id), request.key_schema),
         (number(request.value_schema_id), request.value_schema),
     ];
-    Ok(Parsed { body, records, schemas })
+    let messages = [request.key_message, request.value_message];
+    Ok(Parsed { body, records, schemas, messages })
 }
 
 async fn encoders(
@@ -150,7 +157,8 @@ async fn encoders(
                 return Err(ApiError::new(missing, message));
             }
         };
-        choices[index] = Some(Choice { side, source, subject: None, strategy: Strategy::Topic });
+        let (strategy, message) = (Strategy::Topic, parsed.messages[index].take());
+        choices[index] = Some(Choice { side, source, subject: None, strategy, message });
     }
     let mut encoders = [None, None];
     for (encoder, choice) in encoders.iter_mut().zip(choices) {

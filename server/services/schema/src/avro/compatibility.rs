@@ -6,6 +6,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use super::branches::Branches;
 use super::model::{Enum, Field, Id, Kind, Model, Named, Record};
 use super::path::{Clipped, join};
 use crate::limits::{CHECK_STEPS, INCOMPATIBILITIES};
@@ -13,6 +14,9 @@ use crate::schema::{Incompatibility, SchemaError};
 
 /// Types inside one another that a check follows, also through their names.
 const CHECK_DEPTH: usize = 1000;
+
+/// In a union with more branches, only those with the writer's name are tried.
+const FEW_BRANCHES: usize = 64;
 
 const MISSING_BRANCH: &str = "MISSING_UNION_BRANCH";
 
@@ -36,7 +40,8 @@ enum Cause<'a> {
 }
 
 pub(super) fn check(reader: &Model, writer: &Model) -> Result<Vec<Incompatibility>, SchemaError> {
-    let mut check = Check { reader, writer, causes: HashMap::new(), steps: 0, depth: 0 };
+    let (causes, wide) = Default::default();
+    let mut check = Check { reader, writer, causes, wide, steps: 0, depth: 0 };
     let roots = (reader.root, writer.root);
     check.reads(roots)?;
     Ok(check.report(roots))
@@ -47,6 +52,7 @@ struct Check<'a> {
     writer: &'a Model,
     /// Empty for a compatible pair, and for a pair that is still being compared.
     causes: HashMap<Pair, Box<[Cause<'a>]>>,
+    wide: Branches<'a>,
     steps: usize,
     depth: usize,
 }
@@ -89,6 +95,11 @@ impl<'a> Check<'a> {
         match (reader, writer) {
             (_, Kind::Union(branches)) => {
                 branches.iter().try_for_each(|&id| self.part(None, (pair.0, id), causes))
+            }
+            (Kind::Union(branches), _) if branches.len() > FEW_BRANCHES => {
+                let (namesakes, steps) = self.wide.like(self.reader, pair.0, writer);
+                self.steps += steps;
+                self.branches(&namesakes, pair.1, causes)
             }
             (Kind::Union(branches), _) => self.branches(branches, pair.1, causes),
             (Kind::Array(one), Kind::Array(other)) | (Kind::Map(one), Kind::Map(other)) => {
@@ -139,7 +150,6 @@ impl<'a> Check<'a> {
         let (writer, mut meant) = (self.writer.kind(written), None);
         for &branch in branches {
             let (reader, pair) = (self.reader.kind(branch), (branch, written));
-            // Skipping other names keeps a union of hundreds of records within the limit.
             if !self.names_match(reader, writer)? && !self.causes.contains_key(&pair) {
                 self.step("")?;
             } else if self.reads(pair)? {
@@ -257,6 +267,11 @@ impl<'a> Check<'a> {
             Cause::Within(..) => unreachable!("the report follows this cause"),
         }
     }
+}
+
+/// Whether the types are of one kind, or the writer's is promoted to the reader's.
+pub(super) fn is_resolvable(reader: &Kind, writer: &Kind) -> bool {
+    scalar_cause(reader, writer).is_none()
 }
 
 fn scalar_cause(reader: &Kind, writer: &Kind) -> Option<Cause<'static>> {

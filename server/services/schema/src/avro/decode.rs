@@ -6,24 +6,44 @@
 
 use std::fmt::{self, Write};
 
+use super::encode::Trials;
 use super::model::{Id, Kind, Model, Record, Type};
 use super::number::push_float;
 use super::path::Fault;
 use crate::json::Quoted;
 use crate::limits::{DECODED_BYTES, DEPTH};
-use crate::schema::{JsonStyle, SchemaError};
+use crate::schema::SchemaError;
 
-pub(super) fn decode(model: &Model, rest: &[u8], style: JsonStyle) -> Result<String, SchemaError> {
+/// Which values of unions are wrapped in the name of their branch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Labels {
+    /// Avro's JSON encoding. Otherwise logical types are plain too.
+    All,
+    /// Those that would be encoded as another branch.
+    Needed,
+    None,
+}
+
+/// The JSON, and whether a value has needed its label.
+pub(super) fn decode(
+    model: &Model,
+    rest: &[u8],
+    labels: Labels,
+) -> Result<(String, bool), SchemaError> {
     let out = String::with_capacity((2 * rest.len() + 64).min(1 << 16));
-    let mut decoder = Decoder { model, is_plain: style == JsonStyle::Plain, rest, out, depth: 0 };
+    let (is_plain, trials) =
+        (labels != Labels::All, (labels == Labels::Needed).then(|| Trials::new(rest)));
+    let mut decoder = Decoder { model, is_plain, trials, has_label: false, rest, out, depth: 0 };
     decoder.value(model.root)?;
     decoder.make_room(0)?;
-    Ok(decoder.out)
+    Ok((decoder.out, decoder.has_label))
 }
 
 struct Decoder<'a> {
     model: &'a Model,
     is_plain: bool,
+    trials: Option<Trials>,
+    has_label: bool,
     rest: &'a [u8],
     out: String,
     depth: usize,
@@ -75,9 +95,9 @@ impl<'a> Decoder<'a> {
         Ok(())
     }
 
-    fn choice<T>(&mut self, all: &'a [T], id: Id) -> Result<&'a T, Fault> {
+    fn choice(&mut self, count: usize, id: Id) -> Result<usize, Fault> {
         let index = self.long()?;
-        usize::try_from(index).ok().and_then(|index| all.get(index)).ok_or_else(|| {
+        usize::try_from(index).ok().filter(|index| *index < count).ok_or_else(|| {
             Fault::invalid(format!("{} has no index {index}", self.model.describe(id)))
         })
     }
@@ -107,23 +127,37 @@ impl<'a> Decoder<'a> {
                 self.take(*size).and_then(|bytes| self.binary(defined, bytes))?
             }
             Kind::Enum(symbols) => {
-                let symbol = self.choice(&symbols.symbols, id)?;
+                let symbol = &symbols.symbols[self.choice(symbols.symbols.len(), id)?];
                 self.push(Quoted(symbol));
             }
             Kind::Array(items) => self.nested(['[', ']'], |inner| inner.blocks(*items, false))?,
             Kind::Map(values) => self.nested(['{', '}'], |inner| inner.blocks(*values, true))?,
             Kind::Record(record) => self.nested(['{', '}'], |inner| inner.fields(record))?,
-            Kind::Union(branches) => {
-                let branch = *self.choice(branches, id)?;
-                let kind = self.model.kind(branch);
-                if self.is_plain || matches!(kind, Kind::Null) {
-                    return self.value(branch);
-                }
-                self.nested(['{', '}'], |inner| {
-                    inner.push(format_args!("{}:", Quoted(kind.label())));
-                    inner.value(branch)
-                })?;
-            }
+            Kind::Union(branches) => self.union(id, branches)?,
+        }
+        Ok(())
+    }
+
+    fn union(&mut self, id: Id, branches: &[Id]) -> Result<(), Fault> {
+        let index = self.choice(branches.len(), id)?;
+        let (branch, start) = (branches[index], self.out.len());
+        let kind = self.model.kind(branch);
+        if matches!(kind, Kind::Null) {
+            return self.value(branch);
+        }
+        if !self.is_plain {
+            return self.nested(['{', '}'], |inner| {
+                inner.push(format_args!("{}:", Quoted(kind.label())));
+                inner.value(branch)
+            });
+        }
+        self.value(branch)?;
+        if let Some(trials) = &mut self.trials
+            && !trials.selects(self.model, id, index, &self.out[start..])
+        {
+            self.out.insert_str(start, &format!("{{{}:", Quoted(kind.label())));
+            self.out.push('}');
+            self.has_label = true;
         }
         Ok(())
     }

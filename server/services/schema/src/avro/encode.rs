@@ -4,12 +4,13 @@
 //! to the branch that takes it with the fewest conversions and defaults. Among equals a scalar
 //! goes to the first, and an object is refused as ambiguous.
 
+use super::byte_string;
 use super::model::{Field, Id, Kind, Model, Record, Type};
 use super::number::{is_integer, special_value, unscaled};
 use super::path::{Clipped, Fault};
 use crate::json::Json;
 use crate::limits::{DECODED_BYTES, DEPTH};
-use crate::schema::SchemaError;
+use crate::schema::{JsonStyle, SchemaError};
 
 /// The steps that any record may take, and those that each byte of its JSON adds. Defaults and
 /// the trial of branches could otherwise make a short record arbitrarily expensive.
@@ -23,11 +24,16 @@ const BYTES_PER_STEP: usize = 16;
 const STEPS_PER_FAILURE: usize = 8;
 
 /// Leaves `out` as it was if the record is refused.
-pub(super) fn encode(model: &Model, text: &str, out: &mut Vec<u8>) -> Result<(), SchemaError> {
+pub(super) fn encode(
+    model: &Model,
+    text: &str,
+    style: JsonStyle,
+    out: &mut Vec<u8>,
+) -> Result<(), SchemaError> {
     let json = Json::parse(text)?;
     let (start, allowed) = (out.len(), STEPS + STEPS_PER_BYTE * text.len());
     let mut encoder =
-        Encoder { model, out, start, allowed, steps: 0, guesses: 0, in_default: false };
+        Encoder { model, style, out, start, allowed, steps: 0, guesses: 0, in_default: false };
     let outcome = encoder.value(model.root, &json, 0);
     outcome.map_err(|fault| {
         out.truncate(start);
@@ -35,8 +41,70 @@ pub(super) fn encode(model: &Model, text: &str, out: &mut Vec<u8>) -> Result<(),
     })
 }
 
+/// Finds out for the decoder which branch a plain value would be encoded as.
+pub(super) struct Trials {
+    steps: usize,
+    allowed: usize,
+}
+
+impl Trials {
+    /// The tree of a longer value would take too much memory.
+    const BYTES: usize = 1 << 20;
+
+    pub(super) fn new(payload: &[u8]) -> Trials {
+        Trials { steps: 0, allowed: STEPS / 2 + STEPS_PER_BYTE * payload.len() }
+    }
+
+    /// Whether the JSON `text` is encoded as the branch `index`. False if that is too much work.
+    pub(super) fn selects(&mut self, model: &Model, union: Id, index: usize, text: &str) -> bool {
+        let Kind::Union(branches) = model.kind(union) else { unreachable!("a union") };
+        self.steps += branches.len() / 16;
+        if branches.len() >= 16 && self.steps > self.allowed {
+            return false;
+        }
+        if !is_contested(model, branches, index, text) {
+            return true;
+        }
+        self.steps += text.len() / BYTES_PER_STEP;
+        if self.steps > self.allowed || text.len() > Trials::BYTES {
+            return false;
+        }
+        let Ok(json) = Json::parse(text) else { return false };
+        let Trials { steps, allowed } = *self;
+        let (style, out) = (JsonStyle::Plain, &mut Vec::new());
+        let mut encoder =
+            Encoder { model, style, out, start: 0, allowed, steps, guesses: 0, in_default: false };
+        // A map with the one key "map" may reach its own branch, and yet lose a level.
+        let own = branches[index];
+        let seems_wrapped = matches!(json.as_object(), Some([(key, value)])
+            if key == model.kind(own).label() && encoder.value(own, value, 0).is_ok());
+        encoder.out.clear();
+        encoder.long(index as i64);
+        let length = encoder.out.len();
+        let is_encoded = !seems_wrapped && encoder.value(union, &json, 0).is_ok();
+        self.steps = encoder.steps;
+        is_encoded && out[length..].starts_with(&out[..length])
+    }
+}
+
+/// Whether another branch takes the JSON type of `text`, or `text` may seem to name a branch.
+fn is_contested(model: &Model, branches: &[Id], index: usize, text: &str) -> bool {
+    let like = match text.as_bytes()[0] {
+        b'{' => Json::Object(Vec::new()),
+        b'"' if special_value(text.trim_matches('"')).is_some() => Json::String("NaN".to_owned()),
+        b'"' => Json::String(String::new()),
+        b'-' | b'0'..=b'9' => Json::Number(String::new()),
+        _ => return false,
+    };
+    let key = text.strip_prefix("{\"").and_then(|rest| rest.split('"').next());
+    branches.iter().enumerate().any(|(other, &id)| {
+        key == Some(model.kind(id).label()) || (other != index && may_take(&model.types[id], &like))
+    })
+}
+
 struct Encoder<'a> {
     model: &'a Model,
+    style: JsonStyle,
     out: &'a mut Vec<u8>,
     start: usize,
     allowed: usize,
@@ -122,11 +190,11 @@ impl Encoder<'_> {
             (Kind::String, Json::String(text)) => return self.string(text),
             (Kind::Bytes, _) => {
                 self.spend(0, length)?;
-                self.binary(defined, json, None)
+                return self.binary(id, json, None);
             }
             (Kind::Fixed(_, size), Json::Number(_) | Json::String(_)) => {
                 self.spend(0, if defined.logical.is_some() { length.max(*size) } else { length })?;
-                self.binary(defined, json, Some(*size))
+                return self.binary(id, json, Some(*size));
             }
             (Kind::Enum(symbols), Json::String(symbol)) => {
                 symbols.positions.get(symbol).map(|&position| self.long(position as i64))
@@ -152,7 +220,7 @@ impl Encoder<'_> {
         let value = match json {
             Json::Number(digits) => digits.parse().ok().or_else(|| {
                 self.guesses += 2;
-                unscaled(digits, 0)?.try_into().ok()
+                unscaled(digits, 0, 19)?.parse().ok()
             })?,
             Json::String(text) => defined.logical?.read_integer(text)?,
             _ => return None,
@@ -177,19 +245,30 @@ impl Encoder<'_> {
         (narrow.is_finite() == wide.is_finite()).then(|| self.out.extend(narrow.to_le_bytes()))
     }
 
-    fn binary(&mut self, defined: &Type, json: &Json, size: Option<usize>) -> Option<()> {
-        let bytes = match defined.logical.and_then(|logical| logical.read_bytes(json, size)) {
+    fn binary(&mut self, id: Id, json: &Json, size: Option<usize>) -> Result<(), Fault> {
+        let logical = self.model.types[id].logical;
+        let bytes = match logical.and_then(|logical| logical.read_bytes(json, size)) {
             Some(bytes) => bytes,
-            None => json.as_str()?.chars().map(|c| u8::try_from(c).ok()).collect::<Option<_>>()?,
+            None => self.byte_string(id, json, size)?,
         };
-        match size {
-            Some(size) if size != bytes.len() => return None,
-            Some(_) => {}
-            None => self.long(bytes.len() as i64),
+        if size.is_none() {
+            self.long(bytes.len() as i64);
         }
         self.guesses += 1;
         self.out.extend(bytes);
-        Some(())
+        Ok(())
+    }
+
+    /// Each character is the byte with its number.
+    fn byte_string(&self, id: Id, json: &Json, size: Option<usize>) -> Result<Vec<u8>, Fault> {
+        let text = json.as_str().ok_or_else(|| self.mismatch(id, json))?;
+        let bytes: Option<Vec<u8>> = text.chars().map(|c| u8::try_from(c).ok()).collect();
+        let bytes = bytes.filter(|bytes| size.is_none_or(|size| size == bytes.len()));
+        let bytes = bytes.ok_or_else(|| self.mismatch(id, json))?;
+        let refusal = |logical| byte_string::refusal(logical, &bytes, self.style, self.in_default);
+        let Some(why) = self.model.types[id].logical.and_then(refusal) else { return Ok(bytes) };
+        let source = if self.in_default { "default" } else { "string" };
+        Err(Fault::invalid(format!("the {source} \"{}\" {why}", Clipped(text))))
     }
 
     /// The elements of an array, or the entries of a map.
@@ -291,6 +370,22 @@ impl Encoder<'_> {
         outcome.map_err(|fault| wrapped.filter(|_| !fault.is_limit()).unwrap_or(fault))
     }
 
+    /// Rules out most records of a wide union, for less than a trial costs.
+    fn lacks_field(&mut self, id: Id, json: &Json) -> Result<bool, Fault> {
+        let (Kind::Record(record), Json::Object(entries), false) =
+            (self.model.kind(id), json, self.in_default)
+        else {
+            return Ok(false);
+        };
+        let mut bytes = 0;
+        // The fields that all events share usually come first.
+        let lacks = entries.iter().rev().any(|(name, _)| {
+            bytes += 32 + name.len();
+            !record.positions.contains_key(name)
+        });
+        self.spend(bytes / 256, 0).map(|()| lacks)
+    }
+
     fn best_branch(
         &mut self,
         union: Id,
@@ -301,8 +396,12 @@ impl Encoder<'_> {
         let (model, start, before) = (self.model, self.out.len(), self.guesses);
         let mut best: Option<(usize, Id, Vec<u8>)> = None;
         let (mut rival, mut deepest) = (None, None::<Fault>);
+        // As for every reader, a default is no plain value if a branch takes it as it is.
+        let is_standard = |id: Id| takes_unconverted(model.kind(id), json);
+        let converts = !self.in_default || !branches.iter().copied().any(is_standard);
         for (index, &id) in branches.iter().enumerate() {
-            if !may_take(&model.types[id], json) {
+            let suits = if converts { may_take(&model.types[id], json) } else { is_standard(id) };
+            if !suits || self.lacks_field(id, json)? {
                 continue;
             }
             self.guesses = before;
@@ -341,15 +440,21 @@ impl Encoder<'_> {
 /// Whether a value of this JSON type can be a value of the type.
 fn may_take(defined: &Type, json: &Json) -> bool {
     match (&defined.kind, json) {
-        (Kind::Null, Json::Null)
-        | (Kind::Boolean, Json::Bool(_))
-        | (Kind::Int | Kind::Long | Kind::Float | Kind::Double, Json::Number(_))
-        | (Kind::String | Kind::Bytes | Kind::Fixed(..) | Kind::Enum(_), Json::String(_))
-        | (Kind::Array(_), Json::Array(_))
-        | (Kind::Map(_) | Kind::Record(_), Json::Object(_)) => true,
         (Kind::Float | Kind::Double, Json::String(text)) => special_value(text).is_some(),
         (Kind::Int | Kind::Long, Json::String(_))
         | (Kind::Bytes | Kind::Fixed(..), Json::Number(_)) => defined.logical.is_some(),
-        _ => false,
+        (kind, _) => takes_unconverted(kind, json),
     }
+}
+
+fn takes_unconverted(kind: &Kind, json: &Json) -> bool {
+    matches!(
+        (kind, json),
+        (Kind::Null, Json::Null)
+            | (Kind::Boolean, Json::Bool(_))
+            | (Kind::Int | Kind::Long | Kind::Float | Kind::Double, Json::Number(_))
+            | (Kind::String | Kind::Bytes | Kind::Fixed(..) | Kind::Enum(_), Json::String(_))
+            | (Kind::Array(_), Json::Array(_))
+            | (Kind::Map(_) | Kind::Record(_), Json::Object(_))
+    )
 }

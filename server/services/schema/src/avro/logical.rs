@@ -6,13 +6,10 @@
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::number::unscaled;
+use super::decimal;
 use crate::json::Json;
 
 const SECONDS_PER_DAY: i64 = 86_400;
-
-/// The largest scale at which a decimal is written as a number.
-const PLAIN_SCALE: u32 = 76;
 
 /// `digits` counts the decimal places of a second: 3, 6 or 9.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +53,7 @@ impl Logical {
         Some(match self {
             Logical::Decimal { precision, scale } => format!(
                 "a number of at most {} digits with {scale} of them after the point",
-                precision.min(38)
+                precision.min(decimal::DIGITS)
             ),
             Logical::Date => "a date like \"2024-01-31\"".to_owned(),
             Logical::Time { digits } => like("a time", "23:59:00", digits, ""),
@@ -101,19 +98,21 @@ impl Logical {
             _ => return None,
         };
         let nanos = OffsetDateTime::parse(&instant, &Rfc3339).ok()?.unix_timestamp_nanos();
-        i64::try_from(nanos / unit).ok().filter(|_| nanos % unit == 0)
+        // The parser rounds a leap second down, and drops the digits after the ninth.
+        let fraction =
+            instant.bytes().skip("1970-01-01T00:00:00.".len()).take_while(u8::is_ascii_digit);
+        let is_exact = !instant.contains(":60") && fraction.skip(9).all(|digit| digit == b'0');
+        i64::try_from(nanos / unit).ok().filter(|_| is_exact && nanos % unit == 0)
     }
 
     /// The plain JSON of `bytes` or of a fixed type.
     pub(super) fn show_bytes(self, bytes: &[u8]) -> Option<String> {
         match self {
-            Logical::Decimal { precision, scale } if scale <= PLAIN_SCALE => {
-                let value = from_twos_complement(bytes).filter(|&value| fits(value, precision))?;
-                let scale = scale as usize;
-                let digits = format!("{:01$}", value.unsigned_abs(), scale + 1);
-                let (whole, fraction) = digits.split_at(digits.len() - scale);
-                let sign = if value < 0 { "-" } else { "" };
-                Some(format!("{sign}{whole}{}{fraction}", if scale > 0 { "." } else { "" }))
+            // Beyond the precision only bytes can be encoded again, but "12.50" would mislead.
+            Logical::Decimal { precision, scale }
+                if is_text(bytes) || decimal::fits(bytes, precision) =>
+            {
+                decimal::show(bytes, scale)
             }
             Logical::Uuid => {
                 let hex = format!("{:032x}", u128::from_be_bytes(bytes.try_into().ok()?));
@@ -128,13 +127,7 @@ impl Logical {
     pub(super) fn read_bytes(self, json: &Json, size: Option<usize>) -> Option<Vec<u8>> {
         match (self, json) {
             (Logical::Decimal { precision, scale }, Json::Number(number)) => {
-                let value = unscaled(number, scale).filter(|&value| fits(value, precision))?;
-                let bytes = value.to_be_bytes();
-                let shortest = without_sign_extension(&bytes);
-                let padding = size.map_or(Some(0), |size| size.checked_sub(shortest.len()))?;
-                let mut padded = vec![if value < 0 { 0xff } else { 0 }; padding];
-                padded.extend_from_slice(shortest);
-                Some(padded)
+                decimal::read(number, precision, scale, size)
             }
             (Logical::Uuid, Json::String(text)) => {
                 let is_hex = text.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit());
@@ -147,6 +140,16 @@ impl Logical {
     }
 }
 
+/// Whether the characters could be a number or a word, such as `12,50`, `£5` or `n/a`.
+pub(super) fn is_text(bytes: &[u8]) -> bool {
+    let is_typed = |byte: &u8| byte.is_ascii_whitespace() || !char::from(*byte).is_control();
+    is_printable(bytes) || (bytes.iter().any(u8::is_ascii_digit) && bytes.iter().all(is_typed))
+}
+
+pub(super) fn is_printable(bytes: &[u8]) -> bool {
+    bytes.iter().all(|byte| matches!(byte, b' '..=b'~'))
+}
+
 fn decimal(json: &Json, size: Option<usize>) -> Option<Logical> {
     let int = |json: &Json| match json {
         Json::Number(digits) => u32::try_from(digits.parse::<i32>().ok()?).ok(),
@@ -157,22 +160,4 @@ fn decimal(json: &Json, size: Option<usize>) -> Option<Logical> {
     let most = size.map_or(f64::MAX, |size| std::f64::consts::LOG10_2 * (8.0 * size as f64 - 1.0));
     let is_valid = precision > 0 && f64::from(precision) <= most && scale <= precision;
     is_valid.then_some(Logical::Decimal { precision, scale })
-}
-
-fn fits(value: i128, precision: u32) -> bool {
-    value.unsigned_abs() < 10_u128.pow(precision.min(38))
-}
-
-fn without_sign_extension(mut bytes: &[u8]) -> &[u8] {
-    while let [0, 0..=0x7f, ..] | [0xff, 0x80..=0xff, ..] = bytes {
-        bytes = &bytes[1..];
-    }
-    bytes
-}
-
-fn from_twos_complement(bytes: &[u8]) -> Option<i128> {
-    let bytes = without_sign_extension(bytes);
-    let mut wide = [if *bytes.first()? < 0x80 { 0 } else { 0xff }; 16];
-    wide[16_usize.checked_sub(bytes.len())?..].copy_from_slice(bytes);
-    Some(i128::from_be_bytes(wide))
 }

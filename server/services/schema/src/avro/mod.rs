@@ -4,12 +4,16 @@
 //! schema, which refuses schemas that Java accepts; it has one allocation limit for the whole
 //! process, and builds a tree of values that no limit on the output bounds.
 
+mod branches;
+mod byte_string;
 mod columns;
 mod compatibility;
+mod decimal;
 mod decode;
 mod defaults;
 mod encode;
 mod logical;
+mod meaning;
 mod model;
 mod number;
 pub(crate) mod outline;
@@ -26,6 +30,7 @@ use crate::column::Column;
 use crate::json::Json;
 use crate::limits::DEPTH;
 use crate::schema::{Format, Incompatibility, JsonStyle, Reference, Schema, SchemaError};
+use decode::Labels;
 use model::{Kind, Model};
 use printer::Form;
 
@@ -92,12 +97,32 @@ impl Schema for Model {
         compatibility::check(self, writer.downcast_ref().expect("the writer's schema is Avro"))
     }
 
+    fn changed_meanings(&self, old: &dyn Schema) -> Vec<String> {
+        (old as &dyn Any).downcast_ref().map_or_else(Vec::new, |old| meaning::changes(self, old))
+    }
+
     fn encode(&self, json: &str, _: Option<&str>, out: &mut Vec<u8>) -> Result<(), SchemaError> {
-        encode::encode(self, json, out)
+        encode::encode(self, json, JsonStyle::Standard, out)
+    }
+
+    fn encode_plain(
+        &self,
+        json: &str,
+        _: Option<&str>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), SchemaError> {
+        encode::encode(self, json, JsonStyle::Plain, out)
     }
 
     fn decode(&self, payload: &[u8], style: JsonStyle) -> Result<String, SchemaError> {
-        decode::decode(self, payload, style)
+        let labels = if style == JsonStyle::Plain { Labels::Needed } else { Labels::All };
+        decode::decode(self, payload, labels).map(|(json, _)| json)
+    }
+
+    fn decode_plain(&self, payload: &[u8]) -> Result<(String, Option<String>), SchemaError> {
+        let (json, has_label) = decode::decode(self, payload, Labels::Needed)?;
+        let bare = has_label.then(|| decode::decode(self, payload, Labels::None)).transpose()?;
+        Ok((json, bare.map(|(bare, _)| bare)))
     }
 
     fn columns(&self) -> Result<Vec<Column>, SchemaError> {

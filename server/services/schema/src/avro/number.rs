@@ -73,16 +73,20 @@ pub(super) fn respelled(json: &Json) -> Json {
     }
 }
 
-/// A JSON number times ten to the power of `scale`, if that is a whole number of 128 bits.
-pub(super) fn unscaled(number: &str, scale: u32) -> Option<i128> {
+/// A JSON number times ten to the power of `scale`, if that is a whole number of at most
+/// `most` digits.
+pub(super) fn unscaled(number: &str, scale: u32, most: u32) -> Option<String> {
     let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
     let digits = format!("{whole}{fraction}");
     let significant = digits.trim_end_matches('0');
     if matches!(significant, "" | "-") {
-        return Some(0);
+        return Some("0".to_owned());
     }
     let zeros = (digits.len() - significant.len()) as i64 - fraction.len() as i64;
     let power = i64::from(exponent.parse::<i32>().ok()?) + i64::from(scale) + zeros;
-    significant.parse::<i128>().ok()?.checked_mul(10_i128.checked_pow(power.try_into().ok()?)?)
+    let (power, digits) =
+        (usize::try_from(power).ok()?, significant.trim_start_matches(['-', '0']));
+    let sign = if number.starts_with('-') { "-" } else { "" };
+    (digits.len() + power <= most as usize).then(|| format!("{sign}{digits}{}", "0".repeat(power)))
 }

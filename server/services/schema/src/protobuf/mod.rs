@@ -239,6 +239,10 @@ impl Schema for Protobuf {
         record::decode(message, payload, style)
     }
 
+    fn find_message(&self, name: &str) -> Result<String, SchemaError> {
+        Ok(self.messages.write(Some(name), &mut Vec::new())?.full_name().to_owned())
+    }
+
     fn message_name(&self, mut payload: &[u8]) -> Option<String> {
         self.messages.read(&mut payload).ok().map(|message| message.full_name().to_owned())
     }

@@ -4,7 +4,10 @@
 /** @typedef {string | {base64: string}} Whole */
 /** @typedef {Whole | {prefix: Whole, bytes: number} | null} Field */
 /** @typedef {{name: Field, value: Field}} Header */
-/** @typedef {{id: ?number, subject: ?string, version: ?number, format: string}} Schema */
+/**
+ * @typedef {{id: ?number, subject: ?string, version: ?number, format: string,
+ *   message?: string}} Schema
+ */
 /**
  * @typedef {object} KafkaRecord
  * @property {number} partition

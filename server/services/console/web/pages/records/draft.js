@@ -15,7 +15,6 @@ import { DETAIL_BYTES } from "./view.js";
  * @property {string} text
  * @property {string} subject
  * @property {string} message
- * @property {string} [protobufSubject] The subject of the original, if that is Protobuf.
  * @property {Whole | null} [kept]
  * @property {boolean} [isLarge] The kept bytes are too many to edit.
  */
@@ -59,8 +58,7 @@ function partOf(stored, shown, part) {
   if (schema && !isTruncated(shown[part])) {
     const subject = schema.subject === null ? "" : `${schema.subject}@${schema.version}`;
     const text = String(shown[part]);
-    const protobufSubject = schema.format.toUpperCase() === "PROTOBUF" ? subject : undefined;
-    return { encoding: "schema", text, subject, message: "", protobufSubject, kept };
+    return { encoding: "schema", text, subject, message: schema.message ?? "", kept };
   }
   if (typeof kept === "string") return { ...BLANK, text: kept, kept };
   return { ...BLANK, encoding: "base64", text: kept.base64, kept };
@@ -109,15 +107,6 @@ export function bytesOf({ encoding, text, kept }, part) {
 }
 
 /**
- * Without a name, an edited Protobuf record would be encoded as its schema's first message.
- * @param {PartDraft} draft
- */
-export function lacksMessage({ subject, protobufSubject, message, kept }) {
-  if (protobufSubject === undefined || kept !== undefined || message !== "") return false;
-  return subject.replace(/@\d+$/, "") === protobufSubject.replace(/@\d+$/, "");
-}
-
-/**
  * @param {Draft} draft
  * @param {Part[]} parts Those that a schema encodes.
  */
@@ -150,7 +139,6 @@ export function produceCommand(draft, { topic, partition, compression, timestamp
     const { encoding, kept } = draft[part];
     return encoding === "schema" && kept === undefined && record[part] !== null;
   });
-  if (encoded.some((part) => lacksMessage(draft[part]))) return { args: null };
   const flags = [
     ...flag("partition", partition),
     ...flag("compression", compression !== "none" && compression),

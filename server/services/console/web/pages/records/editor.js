@@ -12,7 +12,7 @@ import {
   TextArea,
   TextField,
 } from "../../ui/index.js";
-import { bytesOf, lacksMessage } from "./draft.js";
+import { bytesOf } from "./draft.js";
 
 /** @typedef {import("./draft.js").Draft} Draft */
 /** @typedef {import("./draft.js").PartDraft} PartDraft */
@@ -103,7 +103,7 @@ function PartFields(props) {
 
 /** @param {PartProps & {label: string}} props */
 function SchemaFields(props) {
-  const { topic, part, label, draft } = props;
+  const { topic, part, label } = props;
   /** @type {import("../../lib/api.js").Query<{subject: string}[]>} */
   const subjects = useCommand(["schema", "list"]);
   return html`
@@ -116,8 +116,7 @@ function SchemaFields(props) {
     />
     <${TextField}
       label="${label} message"
-      placeholder=${draft.protobufSubject === undefined ? "Protobuf only; the first" : undefined}
-      error=${lacksMessage(draft) && "Enter the name of the record's Protobuf message."}
+      placeholder="Protobuf only; the first"
       ...${field(props, "message")}
     />
   `;

@@ -62,11 +62,11 @@ export function Payload(props) {
 }
 
 /** @param {{schema: import("./bytes.js").Schema, isDecoded: boolean}} props */
-function Origin({ schema: { id, subject, version, format }, isDecoded }) {
+function Origin({ schema: { id, subject, version, format, message }, isDecoded }) {
   const url = subject !== null && paths.subject(subject, version ?? undefined);
   return html`<p class="hint">
     ${isDecoded ? "Decoded" : "The stored bytes, encoded"} by ${LANGUAGES[format] ?? format}
-    ${id !== null && ` schema ${id}`}
+    ${message && ` message ${message} of`} ${id !== null && ` schema ${id}`}
     ${url && html`: <${Name} text=${subject} href=${url} />, version ${version}`}
   </p>`;
 }

@@ -3,13 +3,16 @@
 //! Confluent reports only that the members differ. Here the faults of the likeliest pair of
 //! members follow, so that a refusal names the field.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 
 use super::faults::{Faults, Pair};
 use super::view::View;
 
 /// Members that are considered as the changed form of a member without a partner.
 const CANDIDATES: usize = 4;
+
+/// In a longer list, a member's likely partners are tried before the others.
+const FEW_MEMBERS: usize = 16;
 
 /// The pairs of which any one makes a combined schema compatible with a plain one.
 pub(super) fn alternatives(pair @ (writer, reader): Pair<'_>) -> Vec<(String, Pair<'_>)> {
@@ -48,9 +51,11 @@ pub(super) fn compare<'a>(faults: &mut Faults<'_, 'a>, pair @ (writer, reader): 
     let places = |row, column| if old.len() == few { (row, column) } else { (column, row) };
     let members =
         |(of_old, of_new): (usize, usize)| -> (View<'a>, View<'a>) { (old[of_old], new[of_new]) };
+    let twins =
+        if old.len() == few { twins(faults, &old, &new) } else { twins(faults, &new, &old) };
     let mut owners = vec![None; many];
     let mut fits = |row, column| faults.judge.is_compatible(members(places(row, column)));
-    let Some(row) = first_unmatched(few, &mut owners, &mut fits) else { return };
+    let Some(row) = first_unmatched(&twins, &mut owners, &mut fits) else { return };
     let free = (row..many).chain(0..row).filter(|column| owners[*column].is_none());
     let alike = free.filter(|column| {
         let (writer, reader) = members(places(row, *column));
@@ -64,16 +69,34 @@ pub(super) fn compare<'a>(faults: &mut Faults<'_, 'a>, pair @ (writer, reader): 
     }
 }
 
+/// For each row of a long list, a column that is written alike.
+fn twins<'a>(
+    faults: &mut Faults<'_, 'a>,
+    rows: &[View<'a>],
+    columns: &[View<'a>],
+) -> Vec<Option<usize>> {
+    if rows.len() <= FEW_MEMBERS {
+        return vec![None; rows.len()];
+    }
+    let mut alike: HashMap<u64, Vec<usize>> = HashMap::new();
+    for (column, view) in columns.iter().enumerate().rev() {
+        alike.entry(faults.judge.likeness(*view)).or_default().push(column);
+    }
+    rows.iter().map(|view| alike.get_mut(&faults.judge.likeness(*view))?.pop()).collect()
+}
+
 /// Gives each row a column that fits it, and returns the first row for which that is impossible.
-/// Lists mostly keep their order, so few pairs are tried.
+/// Lists mostly keep their members, or keep or reverse their order, so few pairs are tried.
 fn first_unmatched(
-    rows: usize,
+    twins: &[Option<usize>],
     owners: &mut [Option<usize>],
     fits: &mut dyn FnMut(usize, usize) -> bool,
 ) -> Option<usize> {
-    let mut next = 0;
-    for row in 0..rows {
-        let mut columns = (next..owners.len()).chain(0..next);
+    let mut next = 0_usize;
+    for (row, twin) in twins.iter().enumerate() {
+        let previous = next.checked_sub(2).filter(|_| twins.len() > FEW_MEMBERS);
+        let mut columns =
+            twin.iter().copied().chain(previous).chain(next..owners.len()).chain(0..next);
         match columns.find(|column| owners[*column].is_none() && fits(row, *column)) {
             Some(column) => (owners[column], next) = (Some(row), column + 1),
             None if augment(row, owners, fits) => {}

@@ -11,6 +11,9 @@ pub(super) type Pair<'a> = (View<'a>, View<'a>);
 pub(super) trait Judge<'a> {
     fn is_compatible(&mut self, pair: Pair<'a>) -> bool;
 
+    /// A hash that subschemas share if they are written alike.
+    fn likeness(&mut self, view: View<'a>) -> u64;
+
     /// Whether a pattern of this schema matches the name of a property.
     fn matches(&mut self, graph: &'a Graph, pattern: &'a str, name: &str) -> bool;
 }

@@ -8,6 +8,7 @@ mod array;
 mod combined;
 mod content;
 mod faults;
+mod likeness;
 mod object;
 mod values;
 mod view;
@@ -18,6 +19,7 @@ use jsonschema::error::ValidationErrorKind;
 use serde_json::json;
 
 use self::faults::{Fault, Faults, Judge, Pair};
+use self::likeness::Likeness;
 use self::view::{Part, View};
 use super::engine;
 use super::graph::{Graph, TRUE};
@@ -103,6 +105,7 @@ struct Check<'a> {
     open: Vec<usize>,
     queue: VecDeque<usize>,
     patterns: HashMap<&'a str, jsonschema::Validator>,
+    likeness: Likeness,
     steps: usize,
     /// With an error every answer is yes, which ends the rules' searches at once.
     error: Option<SchemaError>,
@@ -219,6 +222,10 @@ impl<'a> Judge<'a> for Check<'a> {
             None => self.settle(),
         }
         self.verdicts[place].is_compatible
+    }
+
+    fn likeness(&mut self, view: View<'a>) -> u64 {
+        self.likeness.of(view.graph, view.id)
     }
 
     fn matches(&mut self, graph: &'a Graph, pattern: &'a str, name: &str) -> bool {

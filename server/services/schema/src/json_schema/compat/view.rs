@@ -32,7 +32,7 @@ pub(super) enum Part {
 #[derive(Clone, Copy)]
 pub(super) struct View<'a> {
     pub(super) graph: &'a Graph,
-    id: Id,
+    pub(super) id: Id,
     pub(super) part: Part,
 }
 

@@ -78,12 +78,34 @@ fn wide_unions_are_compared_until_the_steps_run_out() {
         schema(&format!("{{'oneOf':[{}]}}", members.join(",")))
     };
     assert_eq!(faults(&*union(&mut (1..3000)), &*union(&mut (0..3001))), [""; 0]);
-    let enums = |from: usize| {
-        let each = |index: usize| format!("{{'enum':['{}',{index}]}}", "x".repeat(4000));
-        let members = Vec::from_iter((0..200_usize).map(|index| each(index.abs_diff(from))));
+    let enums = |stride: usize, more: &str| {
+        let each = |index: usize| format!("{{'enum':['{}',{index}{more}]}}", "x".repeat(1000));
+        let members = Vec::from_iter((0..800).map(|index| each(index * stride % 800)));
         schema(&format!("{{'oneOf':[{}]}}", members.join(",")))
     };
-    assert!(is_limit(enums(199).check_reads(&*enums(0))));
+    assert!(is_limit(enums(401, ",null").check_reads(&*enums(1, ""))));
+}
+
+#[test]
+fn the_members_of_a_wide_union_may_move() {
+    let events = |stride: usize, id: &str| {
+        let members = Vec::from_iter((0..500).map(|index| {
+            let kind = index * stride % 500;
+            let others = (0..12).map(|field| format!(",'f{field}':{{'type':'string'}}"));
+            let others = Vec::from_iter(others).concat();
+            format!("{{'properties':{{'kind':{{'const':{kind}}},'id':{{'type':'{id}'}}{others}}}}}")
+        }));
+        schema(&format!("{{'oneOf':[{}]}}", members.join(",")))
+    };
+    let old = events(1, "integer");
+    for (stride, id, reads) in [
+        (499, "integer", true),
+        (251, "integer", true),
+        (499, "number", true),
+        (499, "null", false),
+    ] {
+        assert_eq!(faults(&*old, &*events(stride, id)).is_empty(), reads, "{stride} {id}");
+    }
 }
 
 #[test]

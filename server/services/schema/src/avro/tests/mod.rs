@@ -1,6 +1,9 @@
 //! Avro through the crate's interface. `tests/clients/services/check_avro.py` compares generated
 //! schemas with Java's library.
 
+mod generated;
+mod values;
+
 use std::sync::Arc;
 
 use apache_avro::reader::datum::GenericDatumReader;
@@ -322,7 +325,6 @@ fn logical_types_are_plain_and_come_back() {
         ),
         ("'bytes'", decimal, "'\\u0000\\u0080'", "1.28"),
         ("'bytes'", decimal, "'û'", "-0.05"),
-        ("'bytes'", decimal, "''", "''"),
         (&fixed(10), decimal, "'ÿÿÿÿÿÿÿÿÿ\\u0000'", "-2.56"),
         (&fixed(16), "'uuid'", "'0000000000000001'", uuid),
     ] {

@@ -1,0 +1,135 @@
+//! A value is right or refused.
+
+use super::{assert_refused, encode, json, record, schema, with_field};
+use crate::JsonStyle::{Plain, Standard};
+use crate::{Schema, SchemaError};
+
+const MONEY: &str = "{'type':'bytes','logicalType':'decimal','precision':9,'scale':2}";
+const MILLIS: &str = "{'type':'long','logicalType':'timestamp-millis'}";
+
+fn plain(schema: &dyn Schema, text: &str) -> Result<Vec<u8>, SchemaError> {
+    let mut out = Vec::new();
+    schema.encode_plain(&json(text), None, &mut out).map(|()| out)
+}
+
+fn fixed(size: usize, logical: &str) -> String {
+    format!("{{'type':'fixed','name':'F','size':{size},'logicalType':{logical}}}")
+}
+
+#[test]
+fn text_is_not_taken_for_bytes() {
+    let default = |text: &str| with_field(&format!("'type':{MONEY},'default':'{text}'"));
+    let nanos = MILLIS.replace("millis", "nanos");
+    for (text, value, part, is_standard) in [
+        (MONEY, "'12.50'", "2112952865.76, which has more than 9 digits", false),
+        (MONEY, "''", "is no decimal", false),
+        (MONEY, "'5'", "the bytes of 0.53", true),
+        (MONEY, "'n/a'", "without quotes", true),
+        (MONEY, "'£5'", "without quotes", true),
+        (MONEY, "'5\\r'", "without quotes", true),
+        (&MONEY.replace('9', "64"), "'123456789012345678.90'", "without quotes", true),
+        (&format!("['null',{MONEY}]"), "{'bytes':'5'}", "0.53", true),
+        (&fixed(4, "'decimal','precision':9"), "'1250'", "without quotes", true),
+        (&fixed(12, "'duration'"), "'P1Y2M3DT4H5M'", "is text", true),
+        (&fixed(16, "'uuid'"), "'123e4567e89b12d3'", "is no UUID", true),
+        ("{'type':'bytes','logicalType':'big-decimal'}", "'12.50'", "no big-decimal", false),
+        (&default("0.00"), "{}", "field 'f': the default \"0.00\" would be", true),
+        (&default(""), "{}", "is no decimal", false),
+        (&nanos, "'2016-12-31T23:59:60Z'", "a timestamp like", false),
+        (&nanos, "'2024-01-31T00:00:00.0000000001Z'", "a timestamp like", false),
+    ] {
+        assert_refused(plain(&*schema(text), value), part);
+        assert_eq!(encode(&*schema(text), value).is_ok(), is_standard, "{value} for {text}");
+    }
+}
+
+#[test]
+fn bytes_and_defaults_keep_their_meaning() {
+    let (wide, nines) = (MONEY.replace('9', "76"), format!("-{}.99", "9".repeat(74)));
+    for (text, value, printed) in [
+        (MONEY, "'\\u0004â'", "12.50"),
+        (MONEY, "'û'", "-0.05"),
+        (MONEY, "5", "5.00"),
+        (MONEY, "';\\u009AÉÿ'", "9999999.99"),
+        (MONEY, "';\\u009AÊ\\u0000'", "';\\u009AÊ\\u0000'"),
+        (&wide, &nines[..], &nines[..]),
+        (&with_field(&format!("'type':{MONEY},'default':'2'")), "{}", "{'f':0.50}"),
+        (&with_field(&format!("'type':[{MONEY},'int'],'default':1")), "{}", "{'f':1}"),
+    ] {
+        let schema = schema(text);
+        assert_eq!(schema.decode(&plain(&*schema, value).expect(value), Plain), Ok(json(printed)));
+    }
+    assert_refused(encode(&*schema(MONEY), "';\\u009AÊ\\u0000'"), "more than 9 digits");
+    assert_eq!(schema(MONEY).decode(b"\x0a12.50", Plain), Ok("2112952865.76".to_owned()));
+    assert_eq!(schema(MONEY).decode(&[0], Plain), Ok(json("''")));
+}
+
+#[test]
+fn a_branch_is_named_only_where_its_value_would_choose_another() {
+    let id = "{'name':'id','type':'string'}";
+    let events = format!("[{},{},{}]", record("A", id), record("B", id), record("C", ""));
+    let map = "['int',{'type':'map','values':'int'}]";
+    for (text, standard, bare, label) in [
+        (&format!("['string',{MILLIS}]")[..], "{'long':0}", "'1970-01-01T00:00:00.000Z'", "long"),
+        (&format!("['string',{MILLIS}]"), "{'string':'a'}", "'a'", ""),
+        (&events, "{'B':{'id':'a'}}", "{'id':'a'}", "B"),
+        (&events, "{'C':{}}", "{}", ""),
+        ("['int','long']", "{'long':1}", "1", "long"),
+        ("['int','long']", "{'long':4294967296}", "4294967296", ""),
+        ("['string','double']", "{'double':'NaN'}", "'NaN'", "double"),
+        (map, "{'map':{'int':1}}", "{'int':1}", "map"),
+        (map, "{'map':{'a':1}}", "{'a':1}", ""),
+    ] {
+        let schema = schema(text);
+        let bytes = encode(&*schema, standard).expect(standard);
+        let expected = match label {
+            "" => (json(bare), None),
+            _ => (json(&format!("{{'{label}':{bare}}}")), Some(json(bare))),
+        };
+        assert_eq!(schema.decode_plain(&bytes).as_ref(), Ok(&expected));
+        assert_eq!(plain(&*schema, &expected.0), Ok(bytes));
+    }
+}
+
+#[test]
+fn a_union_of_thousands_is_checked_and_copied() {
+    for name in ["E#", "table#.Envelope"] {
+        let event = record(name, "{'name':'id','type':'int'},{'name':'f#','type':'int'}");
+        let events = |numbers: Vec<usize>| {
+            let all = Vec::from_iter(numbers.iter().map(|n| event.replace('#', &n.to_string())));
+            schema(&format!("{{'type':'array','items':[{}]}}", all.join(",")))
+        };
+        let (old, new) = (events((0..2000).collect()), events((0..2001).rev().collect()));
+        assert_eq!(new.check_reads(&*old), Ok(Vec::new()));
+        assert_eq!(old.check_reads(&*new).expect("a verdict")[0].kind, "MISSING_UNION_BRANCH");
+        let bytes =
+            plain(&*old, &format!("[{}]", ["{'id':1,'f1999':2}"; 20].join(","))).expect(name);
+        for style in [Plain, Standard] {
+            assert_eq!(plain(&*old, &old.decode(&bytes, style).expect(name)).as_ref(), Ok(&bytes));
+        }
+    }
+}
+
+#[test]
+fn a_changed_meaning_is_found() {
+    let (micros, date) =
+        (MILLIS.replace("millis", "micros"), "{'type':'int','logicalType':'date'}");
+    for (old, new, change) in [
+        (MONEY, &MONEY.replace('2', "4")[..], "a decimal of scale 2 to a decimal of scale 4"),
+        (MONEY, &MONEY.replace('9', "12"), ""),
+        ("'string'", MONEY, "string to a decimal of scale 2"),
+        (MILLIS, &format!("['double',{micros}]"), "timestamp-millis to timestamp-micros"),
+        (&format!("['R',{date}]"), &format!("['R',{MILLIS}]"), "date to timestamp-millis"),
+        (date, &format!("[{MILLIS},{date}]"), ""),
+        (MONEY, &format!("['null',{MONEY}]"), ""),
+        ("'long'", MILLIS, ""),
+    ] {
+        let list = |items: &str| format!("'type':{{'type':'array','items':{items}}}");
+        let new = schema(&record("R", &format!("{{'name':'g','aliases':['f'],{}}}", list(new))));
+        let expected = (!change.is_empty()).then(|| format!("field 'g[]' changes from {change}"));
+        assert_eq!(
+            new.changed_meanings(&*schema(&with_field(&list(old)))),
+            Vec::from_iter(expected)
+        );
+    }
+}
