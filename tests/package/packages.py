@@ -16,6 +16,7 @@ from pathlib import Path
 import sandbox
 import seccomp
 from common import Skipped, broker, consume, produce, run, run_tests
+from launchers import check_scripts
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 CONTAINER_CONFIG = (CHECKOUT / "packaging/container.toml").read_text()
@@ -90,6 +91,10 @@ def deb_installs_its_files_and_starts_nothing():
     assert str(CONFIG) in run("dpkg-query", "--show", "--showformat=${Conffiles}", "corelog")
     assert (DATA.owner(), DATA.stat().st_mode & 0o777) == ("corelog", 0o750)
     assert not data_files()
+
+
+def deb_has_the_scripts():
+    check_scripts("/usr")
 
 
 def configs_are_valid_also_with_their_examples():
@@ -240,6 +245,10 @@ def tarball_installs_its_files():
     check_files("/usr/local", "/usr/local/bin")
 
 
+def tarball_has_the_scripts():
+    check_scripts("/usr/local")
+
+
 def tarball_serves_from_a_directory_outside_var_lib():
     need_systemd()
     run("userdel", "corelog")
@@ -257,6 +266,7 @@ def tarball_serves_from_a_directory_outside_var_lib():
 
 TESTS = [
     deb_installs_its_files_and_starts_nothing,
+    deb_has_the_scripts,
     configs_are_valid_also_with_their_examples,
     unit_has_limits_for_128_shards,
     container_config_serves_under_the_seccomp_profile,
@@ -267,6 +277,7 @@ TESTS = [
     invalid_settings_fail_the_start_without_a_restart,
     remove_and_purge_keep_the_data,
     tarball_installs_its_files,
+    tarball_has_the_scripts,
     tarball_serves_from_a_directory_outside_var_lib,
 ]
 
