@@ -1,17 +1,16 @@
 //! Checks a schema against the versions that its subject's level names.
 
-use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use corelog_http_listener::LogGate;
 use corelog_schema::{Incompatibility, Schema};
 
-use super::draft::{Draft, Parsed};
+use super::draft::{Draft, Parsed, Passed};
 use crate::catalog::Catalog;
 use crate::config::{self, Config, Level};
 use crate::contract::Contract;
-use crate::definition::Guid;
 use crate::error::{self, Code, Result};
 use crate::limits::CHECKED_BYTES;
 use crate::state::{Entry, Version};
@@ -21,10 +20,6 @@ const QUOTED_CHARS: usize = 10_240;
 
 /// After this time a check lets other jobs run.
 const SLICE: Duration = Duration::from_millis(250);
-
-/// The pairs of a new and an old schema in which a request has found no fault at a level, each
-/// with its [`Verdict::unchecked`].
-pub(crate) type Passed = Mutex<HashMap<(Guid, Guid, Level), Option<String>>>;
 
 /// Messages in the form of Confluent's.
 #[derive(Debug, Default)]

@@ -1,19 +1,23 @@
 //! A schema as a request brings it, and parsed.
 
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
 
 use corelog_http_listener::ApiError;
 use corelog_schema::limits::SCHEMA_BYTES;
 use corelog_schema::skim::without_layout;
 use corelog_schema::{Format, Schema, SchemaError};
 
-use super::compatibility::Passed;
 use crate::catalog::{Catalog, Closure};
-use crate::config::Config;
+use crate::config::{Config, Level};
 use crate::contract::Contract;
-use crate::definition::{Definition, Reference};
+use crate::definition::{Definition, Guid, Reference};
 use crate::error::{self, Code, Result};
 use crate::subject;
+
+/// The pairs of a new and an old schema in which a request has found no fault at a level, each
+/// with the reason if the two could not be compared.
+pub(crate) type Passed = Mutex<HashMap<(Guid, Guid, Level), Option<String>>>;
 
 /// The body of a registration, a lookup or a compatibility check.
 #[derive(Clone, Debug, Default)]
