@@ -217,6 +217,8 @@ def check_generated_schemas_are_found_by_their_text(site):
     schemas = [("JSON", JsonSchema(seed).case()[0]) for seed in SEEDS]
     schemas += [("AVRO", Avro(seed).case()[0]) for seed in SEEDS]
     schemas += [("AVRO", it["old"]) for it in avro_pairs.generate(SEEDS) if not it["references"]]
+    aliased = {"type": "fixed", "name": "a.F", "size": 1, "aliases": ["B", ".Old"]}
+    schemas.append(("AVRO", json.dumps(aliased)))
     for index, (kind, text) in enumerate(schemas):
         for first in spellings:
             subject, body = f"found-{index}-{len(first)}", {"schemaType": kind, "schema": text}

@@ -121,6 +121,10 @@ fn candidates(catalog: &Catalog, subject: &str, parsed: &Parsed) -> Result<Vec<E
                 let stored = if parsed.is_normalized { Spelling::Normal } else { Spelling::Exact };
                 wanted.push((true, print(stored, &schema.normalized())));
             }
+            // Avro's stored text drops the dot of an alias such as `.Old`, and then sorts it anew.
+            if *format == Format::Avro && parsed.is_normalized {
+                wanted.push((true, print(Spelling::Exact, &schema.canonical())));
+            }
         }
         Err(_) => wanted.push((false, print(Spelling::Unparsed, &unparsed(*format, text)))),
     }
