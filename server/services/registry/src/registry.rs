@@ -292,9 +292,12 @@ impl Registry {
             let draft = Arc::clone(&draft);
             self.compute(move |catalog| lookup::look_up(catalog, &name, &draft, with_deleted)).await
         };
-        if let Some(entry) = search(opened.subject.clone()).await? {
-            return Ok(entry);
-        }
+        let missing = match search(opened.subject.clone()).await {
+            Ok(Some(entry)) => return Ok(entry),
+            Ok(None) => error::no_match(),
+            Err(error) if error.code == error::no_match().code => error,
+            Err(error) => return Err(error),
+        };
         for name in self.namesakes(caller, &opened.subject).await? {
             // In another context the references may not exist.
             match search(name).await {
@@ -303,7 +306,7 @@ impl Registry {
                 Ok(None) | Err(_) => {}
             }
         }
-        let missing = self.catalog.read().miss(&opened.subject, with_deleted, error::no_match());
+        let missing = self.catalog.read().miss(&opened.subject, with_deleted, missing);
         Err(opened.doubt(missing))
     }
 

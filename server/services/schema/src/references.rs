@@ -100,7 +100,14 @@ impl<T: AsRef<str>> Dependencies<T> {
             Format::Avro => [&self.first, &self.nearest],
             Format::Protobuf | Format::Json => [&self.nearest, &self.first],
         };
-        parse(preferred).or_else(|error| parse(other).map_err(|_| error))
+        // Protobuf also parses files that define a type twice.
+        let is_sound =
+            |schema: &Arc<dyn Schema>| format != Format::Protobuf || schema.validate_new().is_ok();
+        match parse(preferred) {
+            Ok(schema) if is_sound(&schema) => Ok(schema),
+            Ok(schema) => Ok(parse(other).ok().filter(is_sound).unwrap_or(schema)),
+            Err(error) => parse(other).map_err(|_| error),
+        }
     }
 }
 

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, LazyLock};
 
-use corelog_schema::Format;
 use corelog_schema::limits::SCHEMA_BYTES;
 use corelog_schema::skim::without_layout;
+use corelog_schema::{Format, Likeness};
 
 use super::draft::{self, Draft, Parsed};
 use crate::catalog::{Catalog, Closure};
@@ -46,12 +46,20 @@ pub(crate) fn look_up(
     let latest = catalog.read().version(subject, None, false);
     let inherited = latest.map(|latest| latest.version.definition.contract().unversioned());
     let merged = inherited.map(|inherited| draft.merged_contract(&config, &inherited));
-    if let Some(merged) = merged.filter(|merged| *merged != draft.contract)
+    if let Some(merged) = merged.clone().filter(|merged| *merged != draft.contract)
         && let Some(entry) = find(catalog, subject, &parsed.with_contract(merged), admits)?
     {
         return Ok(Some(entry));
     }
-    parsed.schema.map(|_| None)
+    let contracts = Vec::from_iter([&draft.contract].into_iter().chain(&merged));
+    match find_alike(catalog, subject, &parsed, &contracts, admits)? {
+        Some((Likeness::Unusable(why), Entry { version, .. })) => Code::NoSchema.refuse(format!(
+            "Schema not found. Version {} has the same definitions, but {why}.",
+            version.number
+        )),
+        Some((_, entry)) => Ok(Some(entry)),
+        None => parsed.schema.map(|_| None),
+    }
 }
 
 /// A version of any subject in the subject's context for each id that has this very schema.
@@ -86,12 +94,9 @@ pub(super) fn find(
             deleted.get_or_insert(entry);
         }
     }
-    let wanted = parsed.definition.contract().property(VERSION_PROPERTY);
     let candidates = candidates(catalog, subject, parsed)?.into_iter();
     for entry in candidates.filter(|entry| admits(&entry.version)) {
-        let number = entry.version.number;
-        let stated = entry.version.definition.contract().property(VERSION_PROPERTY);
-        if wanted.is_some_and(|wanted| wanted != stated.unwrap_or(&number.to_string())) {
+        if !has_number(&entry.version, parsed.definition.contract()) {
             continue;
         }
         if !entry.version.is_deleted {
@@ -116,7 +121,7 @@ fn candidates(catalog: &Catalog, subject: &str, parsed: &Parsed) -> Result<Vec<E
     match &parsed.schema {
         Ok(schema) => {
             wanted.push((false, print(Spelling::Any, &schema.identity())));
-            // Protobuf's identity covers that, and keeps the indexes of messages apart.
+            // Protobuf's fallbacks cover that, and keep the indexes of messages apart.
             if *format != Format::Protobuf {
                 let stored = if parsed.is_normalized { Spelling::Normal } else { Spelling::Exact };
                 wanted.push((true, print(stored, &schema.normalized())));
@@ -132,16 +137,64 @@ fn candidates(catalog: &Catalog, subject: &str, parsed: &Parsed) -> Result<Vec<E
     extend(catalog, subject, &mut table)?;
     let mut found = Vec::<(bool, Entry)>::new();
     for (is_loose, print) in wanted {
-        for (_, number, offset) in table.known.range((print, 0, 0)..=(print, i32::MAX, i64::MAX)) {
-            let entry = catalog.read().version(subject, Some(*number), true);
-            found.extend(entry.filter(|at| at.version.offset == *offset).map(|at| (is_loose, at)));
-        }
+        found.extend(with_fingerprint(catalog, subject, &table, print).map(|at| (is_loose, at)));
     }
     found.sort_by_key(|(is_loose, Entry { version, .. })| {
         let is_reordered = !references.is_empty() && version.definition.references != *references;
         (*is_loose, is_reordered, Reverse(version.number))
     });
     Ok(found.into_iter().map(|(_, entry)| entry).collect())
+}
+
+/// The closest admitted version with one of the contracts, for a schema that [`find`] has missed.
+pub(super) fn find_alike(
+    catalog: &Catalog,
+    subject: &str,
+    parsed: &Parsed,
+    contracts: &[&Contract],
+    admits: impl Fn(&Version) -> bool,
+) -> Result<Option<(Likeness, Entry)>> {
+    let table = catalog.read().subject(subject).and_then(|known| known.fingerprints.get().cloned());
+    let (Ok(schema), Some(table)) = (&parsed.schema, table) else { return Ok(None) };
+    let Definition { format, references, .. } = &*parsed.definition;
+    let mut found = Vec::new();
+    for (rank, (likeness, text)) in schema.fallbacks(parsed.is_normalized).enumerate() {
+        let mut table = table.lock().expect("a panic ends the process");
+        extend(catalog, subject, &mut table)?;
+        for contract in contracts {
+            let print =
+                fingerprint(Spelling::Any, *format, &text, references, &contract.unversioned());
+            let entries = with_fingerprint(catalog, subject, &table, print);
+            let fits =
+                |entry: &Entry| admits(&entry.version) && has_number(&entry.version, contract);
+            found.extend(entries.filter(fits).map(|entry| (likeness, rank, entry)));
+        }
+    }
+    let closest = found.into_iter().min_by_key(|(likeness, rank, Entry { version, .. })| {
+        let is_unusable = *likeness > Likeness::Usable;
+        (is_unusable, version.is_deleted, *likeness, *rank, Reverse(version.number))
+    });
+    Ok(closest.map(|(likeness, _, entry)| (likeness, entry)))
+}
+
+fn with_fingerprint(
+    catalog: &Catalog,
+    subject: &str,
+    table: &Fingerprints,
+    print: u64,
+) -> impl Iterator<Item = Entry> {
+    let known = table.known.range((print, 0, 0)..=(print, i32::MAX, i64::MAX));
+    known.filter_map(move |(_, number, offset)| {
+        let entry = catalog.read().version(subject, Some(*number), true);
+        entry.filter(|entry| entry.version.offset == *offset)
+    })
+}
+
+/// Whether a version has the number that a contract asks for, if it asks for one.
+fn has_number(version: &Version, wanted: &Contract) -> bool {
+    let stated = version.definition.contract().property(VERSION_PROPERTY);
+    let wanted = wanted.property(VERSION_PROPERTY);
+    wanted.is_none_or(|wanted| wanted == stated.unwrap_or(&version.number.to_string()))
 }
 
 /// Adds the versions that the table lacks. Fails with [`Code::Again`] after one slice of them.
@@ -211,6 +264,7 @@ fn fingerprints(catalog: &Catalog, entry: &Entry, bytes: &mut usize) -> Vec<u64>
     if *format != Format::Protobuf {
         prints.push(print(Spelling::Normal, &schema.normalized(), references));
     }
+    prints.extend(schema.aliases().iter().map(|alias| print(Spelling::Any, alias, references)));
     // The schema of a generated Avro class has the referenced types inline.
     if *format == Format::Avro
         && !references.is_empty()

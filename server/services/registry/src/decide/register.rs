@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use corelog_schema::Likeness;
 use corelog_schema::limits::{CLOSURE_BYTES, SCHEMA_BYTES};
 
 use super::draft::Draft;
@@ -40,13 +41,19 @@ pub(crate) fn existing(catalog: &Catalog, subject: &str, draft: &Draft) -> Resul
         };
         is_wanted && !version.is_deleted && draft.id.is_none_or(|wanted| wanted == version.id)
     };
-    let mut found = None;
+    let (mut found, mut contracts) = (None, Vec::new());
     if !is_configured || merged == draft.contract {
         found = lookup::find(catalog, subject, &parsed, admits)?;
+        contracts.push(&draft.contract);
     }
     // Version -1 with inherited metadata asks for a version that states its number.
     if found.is_none() && merged != draft.contract && (is_configured || draft.version != -1) {
-        found = lookup::find(catalog, subject, &parsed.with_contract(merged), admits)?;
+        found = lookup::find(catalog, subject, &parsed.with_contract(merged.clone()), admits)?;
+        contracts.push(&merged);
+    }
+    if found.is_none() {
+        let alike = lookup::find_alike(catalog, subject, &parsed, &contracts, admits)?;
+        found = alike.filter(|(likeness, _)| *likeness == Likeness::Same).map(|(_, entry)| entry);
     }
     Ok(found)
 }
