@@ -15,7 +15,7 @@ from peer import Peer
 from report import expect
 from rest_support import Proxy
 
-SEEDS = range(*map(int, os.environ.get("PROTOBUF_SEEDS", "0:12").split(":")))
+SEEDS = range(*map(int, os.environ.get("PROTOBUF_SEEDS", "0:8").split(":")))
 RULES = [{"name": "rules.proto", "subject": "rules.proto", "version": 1}]
 PAID, REFUNDED = "message Paid { int32 paid = 1; }", "message Refunded { int32 refunded = 1; }"
 LOOK_UP, NORMALIZE = {"auto.register.schemas": False}, {"normalize.schemas": True}

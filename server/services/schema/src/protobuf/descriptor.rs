@@ -13,12 +13,11 @@ use prost_reflect::{
 use super::builtin;
 use super::compiled_option::Options;
 use super::cost::Cost;
-use super::edition::Edition;
 use super::limits::invalid;
 use super::normal_option::Scope;
 use super::option::{self, Literal};
 use super::print::{Mode, print};
-use super::source::{self, Source, VISIBILITIES, child};
+use super::source::{self, Edition, Source, VISIBILITIES, child};
 use super::token::is_name;
 use crate::schema::SchemaError;
 

@@ -1,32 +1,9 @@
-//! Editions, and those of their features that decide how a record is encoded.
+//! The features of an edition that decide how a record is encoded.
 
 use super::limits::invalid;
 use super::option::{Assignment, Literal};
 use super::source::Source;
 use crate::schema::SchemaError;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Edition {
-    /// In a descriptor.
-    pub(super) number: i32,
-    /// In a text.
-    pub(super) name: &'static str,
-}
-
-impl Edition {
-    pub(super) const OF_2024: Edition = Edition { number: 1001, name: "2024" };
-    const ALL: [Edition; 2] = [Edition { number: 1000, name: "2023" }, Edition::OF_2024];
-
-    pub(super) fn named(name: &str) -> Result<Edition, String> {
-        let found = Edition::ALL.into_iter().find(|one| one.name == name);
-        found.ok_or_else(|| format!("the edition {name} is not supported: use 2023 or 2024"))
-    }
-
-    pub(super) fn numbered(number: i32) -> Result<Edition, String> {
-        let found = Edition::ALL.into_iter().find(|one| one.number == number);
-        found.map_or_else(|| Edition::named(&format!("with the number {number}")), Ok)
-    }
-}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Presence {

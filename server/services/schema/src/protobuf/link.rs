@@ -270,7 +270,7 @@ impl Checker {
     fn fields(&mut self, all: &mut [FieldDescriptorProto], scope: &str) -> Result<(), SchemaError> {
         for field in all {
             self.definition(scope, field.name())?;
-            // Each is a linear search of the enum. `check_defaults` covers those of the schema itself.
+            // Each is a linear search of the enum. `check_defaults` covers the schema's own.
             field.default_value.take_if(|_| field.type_name.is_some());
         }
         Ok(())

@@ -5,11 +5,13 @@ use super::link::{self, ROOT};
 use super::option::Assignment;
 use super::print::{Mode, print};
 use super::source::Source;
+use super::token::Tokens;
 use super::{Protobuf, descriptor, edition, parser};
-use crate::schema::Likeness;
+use crate::schema::{Likeness, Schema};
 
 /// Prefixes that keep a stored file's aliases apart from any identity.
 const SORTED: &str = "sorted:";
+const ROUNDED: &str = "rounded:";
 const BARE: &str = "bare:";
 
 const MISLEADING: &str = "the request has a map's entry before a nested message, which gives that \
@@ -30,6 +32,7 @@ enum Options {
 pub(super) fn aliases(schema: &Protobuf) -> Vec<String> {
     let (mut source, pool) = (schema.qualified(), schema.file.parent_pool());
     let mut all = vec![[SORTED, &print(&source, Mode::SortedIdentity, pool)].concat()];
+    all.extend(rounded(&schema.identity()).map(|text| [ROUNDED, &text].concat()));
     if strip(&mut source) {
         all.push([BARE, &print(&source, Mode::Identity, pool)].concat());
         all.push([SORTED, BARE, &print(&source, Mode::SortedIdentity, pool)].concat());
@@ -53,7 +56,7 @@ pub(super) fn fallbacks(
     };
     let kinds = [(false, Likeness::Same)].into_iter().chain(unshifted.map(|one| (true, one)));
     let cases = kinds.flat_map(move |kind| all.iter().map(move |options| (kind, *options)));
-    cases.flat_map(move |((hides_entries, likeness), options)| {
+    let exact = cases.flat_map(move |((hides_entries, likeness), options)| {
         let Some(mut source) = source(schema, options) else { return Vec::new() };
         if hides_entries {
             source.hide_entries();
@@ -73,7 +76,23 @@ pub(super) fn fallbacks(
             false => (likeness.max(Likeness::Usable), sorted),
         });
         found
-    })
+    });
+    exact.chain([(Likeness::Usable, [ROUNDED, &schema.identity()].concat())])
+}
+
+/// An identity with six decimals in each number, as Go's client prints a file, if that differs.
+fn rounded(identity: &str) -> Option<String> {
+    let (mut out, mut done) = (String::new(), 0);
+    for (_, place) in Tokens::new(identity) {
+        if let Ok(number) = identity[place.clone()].parse::<f64>()
+            && number.fract() > 0.0
+        {
+            out += &identity[done..place.start];
+            out += format!("{number:.6}").trim_end_matches('0').trim_end_matches('.');
+            done = place.end;
+        }
+    }
+    Some(out + &identity[done..]).filter(|text| text != identity)
 }
 
 /// `None` if a descriptor has no custom options that can be read.

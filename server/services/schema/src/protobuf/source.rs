@@ -4,7 +4,6 @@ use std::collections::HashMap;
 
 use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto, MessageOptions};
 
-use super::edition::Edition;
 use super::limits::{self, NAME_BYTES, NESTING};
 use super::option::{Assignment, Literal};
 use crate::schema::SchemaError;
@@ -99,6 +98,29 @@ pub(super) fn camel_case(name: &str) -> String {
         out.extend(letters);
     }
     out
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Edition {
+    /// In a descriptor.
+    pub(super) number: i32,
+    /// In a text.
+    pub(super) name: &'static str,
+}
+
+impl Edition {
+    pub(super) const OF_2024: Edition = Edition { number: 1001, name: "2024" };
+    const ALL: [Edition; 2] = [Edition { number: 1000, name: "2023" }, Edition::OF_2024];
+
+    pub(super) fn named(name: &str) -> Result<Edition, String> {
+        let found = Edition::ALL.into_iter().find(|one| one.name == name);
+        found.ok_or_else(|| format!("the edition {name} is not supported: use 2023 or 2024"))
+    }
+
+    pub(super) fn numbered(number: i32) -> Result<Edition, String> {
+        let found = Edition::ALL.into_iter().find(|one| one.number == number);
+        found.map_or_else(|| Edition::named(&format!("with the number {number}")), Ok)
+    }
 }
 
 /// A file that is not linked. The tables have the paths of elements as their keys.

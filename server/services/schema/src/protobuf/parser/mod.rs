@@ -17,10 +17,9 @@ use prost_reflect::prost_types::{
 
 use self::cursor::Cursor;
 use self::field::Fields;
-use super::edition::Edition;
 use super::limits::{self, LOCATIONS, NESTING};
 use super::option::Assignment;
-use super::source::{MAX_FIELD, Source, VISIBILITIES, child, tag};
+use super::source::{Edition, MAX_FIELD, Source, VISIBILITIES, child, tag};
 use super::token::Token;
 use crate::limits::SCHEMA_BYTES;
 use crate::schema::SchemaError;
