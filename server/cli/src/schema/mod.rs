@@ -17,6 +17,7 @@ mod register;
 mod settings;
 mod show;
 mod snapshot;
+mod submit;
 mod tree;
 
 use std::process::ExitCode;

@@ -2,20 +2,9 @@
 
 use std::collections::HashSet;
 
+pub use crate::schema::Outline;
 use crate::schema::{Format, SchemaError};
 use crate::{avro, protobuf};
-
-/// The names that link a schema to others. The schema may still be invalid.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Outline {
-    /// The full name of an Avro record, enum or fixed at the top level.
-    pub name: Option<String>,
-    /// The full names of all Avro types that the text defines.
-    pub defined: HashSet<String>,
-    /// Protobuf's imports, or the Avro types that the text does not define: each once, in the
-    /// order of the text.
-    pub imports: Vec<String>,
-}
 
 impl Outline {
     /// The outline of a JSON Schema is empty.

@@ -1,6 +1,7 @@
 //! What every schema format offers.
 
 use std::any::Any;
+use std::collections::HashSet;
 use std::fmt;
 
 use crate::column::Column;
@@ -42,6 +43,18 @@ pub struct Reference<'a> {
     pub name: &'a str,
     /// The referenced schema.
     pub text: &'a str,
+}
+
+/// The names that link a schema to others. The schema may still be invalid.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Outline {
+    /// The full name of an Avro record, enum or fixed at the top level.
+    pub name: Option<String>,
+    /// The full names of all Avro types that the text defines.
+    pub defined: HashSet<String>,
+    /// Protobuf's imports, or the Avro types that the text does not define: each once, in the
+    /// order of the text.
+    pub imports: Vec<String>,
 }
 
 /// Why a schema or a record is refused.

@@ -21,8 +21,8 @@ use corelog_schema::Format;
 use serde_json::{Value, json};
 
 use super::file::{FileFlags, bad_file};
-use super::register::add;
 use super::settings::effective;
+use super::submit::add;
 use crate::failure::Failure;
 use crate::output::counted;
 use crate::registry::{Name, Registry, context, encoded, within};

@@ -10,8 +10,8 @@ use serde_json::Value;
 use crate::failure::Failure;
 use crate::progress;
 use crate::registry::{Registry, Version};
-use crate::schema::register::test;
 use crate::schema::settings::effective;
+use crate::schema::submit::test;
 
 /// The versions that were read or assumed, by subject and number.
 #[derive(Default)]

@@ -11,7 +11,7 @@ use crate::failure::Failure;
 use crate::registry::{Reference, Registry, Version, encoded, found, within};
 use crate::schema::file::latest_reference;
 use crate::schema::meaning;
-use crate::schema::register::test;
+use crate::schema::submit::test;
 
 /// The number of a version that is still to be registered.
 pub(super) const PENDING: i32 = i32::MAX;

@@ -3,8 +3,7 @@
 use super::model::{Kind, Name};
 use super::parser::{NAME_BYTES, without_comments};
 use crate::json::Json;
-use crate::outline::Outline;
-use crate::schema::SchemaError;
+use crate::schema::{Outline, SchemaError};
 
 pub(crate) fn read(text: &str) -> Result<Outline, SchemaError> {
     let (json, mut names) = (Json::parse(&without_comments(text))?, Names::default());

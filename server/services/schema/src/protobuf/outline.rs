@@ -2,7 +2,7 @@
 
 use super::builtin;
 use super::token::{Token, Tokens, unquote};
-use crate::outline::Outline;
+use crate::schema::Outline;
 
 pub(crate) fn read(text: &str) -> Outline {
     let (mut imports, mut depth, mut path) = (Vec::new(), 0_usize, None);
