@@ -55,6 +55,9 @@ pub struct SecurityFlags {
     /// The client's private key, as PEM [default: in the file of --tls-cert]
     #[arg(long, value_name = "FILE", global = true, help_heading = HEADING)]
     tls_key: Option<PathBuf>,
+    /// The file is for a second server, which must not get the password of the environment.
+    #[arg(skip)]
+    is_second: bool,
 }
 
 /// The loaded settings of a command.
@@ -82,7 +85,11 @@ impl ClientSettings {
     /// The setting that cannot be used, and why.
     pub fn of_file(file: PathBuf) -> Result<ClientSettings, String> {
         // The message of `load` would name --command-config.
-        let flags = SecurityFlags { command_config: Some(file), ..SecurityFlags::default() };
+        let flags = SecurityFlags {
+            command_config: Some(file),
+            is_second: true,
+            ..SecurityFlags::default()
+        };
         flags.load("").map_err(|why| why.trim_start_matches("--command-config: ").to_owned())
     }
 
@@ -267,6 +274,7 @@ impl SecurityFlags {
         let is_users = properties.text("sasl.username").is_none_or(|name| name == user);
         let password = match properties.text("sasl.password") {
             Some(password) if is_users && source.file.is_none() => password.into(),
+            _ if self.is_second => return Err(self.in_file(&"sasl.username needs sasl.password")),
             _ => source.read()?,
         };
         let (user, password) = (quoted(&user), quoted(password.expose()));

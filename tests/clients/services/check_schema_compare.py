@@ -100,3 +100,19 @@ def check_a_default_level_and_two_logins(site):
     expect(logins, {None, "Bearer old"}, "the logins at the old registry")
     old.kill()
     new.kill()
+
+
+def check_the_password_of_the_environment_is_not_for_the_old_registry(site):
+    theirs, logins = site.directory / "compare-no-password", []
+    write_properties(theirs, {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
+                              "sasl.username": "old"})
+
+    def refuse(request, _):
+        logins.append(request.headers["Authorization"])
+        return 401, {"error_code": 401, "message": "Unauthorized"}
+
+    with serving(refuse) as url:
+        done = schema(site.plain, "compare", "--old", url, "--old-config", theirs, code=2,
+                      CORELOG_SASL_PASSWORD="new")
+    has(done.stderr, str(theirs), "sasl.password")
+    expect(logins, [], "the logins at the old registry")
