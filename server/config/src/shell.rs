@@ -9,7 +9,8 @@ pub fn word(text: &str) -> String {
     if !text.is_empty() && text.bytes().all(is_plain) {
         return text.to_owned();
     }
-    if !text.chars().any(is_unprintable) {
+    // A message puts the command in backticks, so one in a name would end the command early.
+    if !text.contains('`') && !text.chars().any(is_unprintable) {
         return format!("'{}'", text.replace('\'', r"'\''"));
     }
     // Logs and terminals would show such a character as an escape that no shell reads back.
@@ -49,6 +50,7 @@ mod tests {
         {
             let line = format!("printf '<%s>' {} end", word(text));
             assert!(line.chars().all(|c| c == ' ' || c.is_ascii_graphic()), "{line}");
+            assert!(!line.contains('`'), "{line}");
             let read = Command::new("bash").args(["-c", &line]).output().expect("bash runs");
             assert_eq!(String::from_utf8_lossy(&read.stdout), format!("<{text}><end>"));
         }

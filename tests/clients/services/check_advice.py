@@ -59,7 +59,7 @@ def check_names_survive_a_shell(site):
         return run([*node.command(*command.split()), "--", name], code=1).stderr
 
     paste(node, suggested(refusal("topic describe", topic)))
-    for group in ("g$(id)", "-g", "o'n\n;x"):
+    for group in ("g$(id)", "-g`", "o'n\n;x"):
         consumer = Consumer(node.kafka_config() | {"group.id": group, "group.protocol": "consumer"})
         consumer.subscribe([topic])
         eventually(lambda it=consumer: (it.poll(0.05), len(it.assignment()))[1] > 0, True, group)

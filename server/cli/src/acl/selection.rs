@@ -310,6 +310,7 @@ pub(super) mod tests {
             ("--topic t --operation read --suspect", "--verbatim adds"),
             ("--topic t,u --operation read", "a list"),
             ("--topic a:b --operation read", "cannot be part of a topic name"),
+            ("--topic urn:a --operation read", "for a registry's subject the ACL works"),
             ("--topic . --operation read", "cannot be named"),
             ("--topic t* --operation read", "--prefixed and a prefix"),
             ("--topic * --prefixed --operation read", "--prefixed and a prefix"),

@@ -66,7 +66,8 @@ fn of_resource(acl: &Acl) -> Option<String> {
             let is_subject = name.contains('/') || name.starts_with(":.");
             let is_topic = kind == ResourceType::Topic && !is_subject;
             let fault = topic_name::check(name).err().filter(|_| is_topic)?;
-            (!is_prefix || fault != NameFault::Dots).then(|| fault.to_string())
+            let exception = "for a registry's subject the ACL works, and --verbatim adds it";
+            (!is_prefix || fault != NameFault::Dots).then(|| format!("{fault} ({exception})"))
         }),
     }
 }
