@@ -85,6 +85,16 @@ def check_a_directory_is_checked_registered_and_evolved(site):
            "lib/money.proto=unchanged", "a part of the include path")
 
 
+def check_an_import_may_be_a_subject_of_the_same_command(site):
+    order = {"o.proto": proto("message O { Money total = 1; }", "money.proto")}
+    for version, files in enumerate((money("int32 cents = 1;"), RICHER), 1):
+        shop = write(site, "renamed", order | files)
+        schema(site.plain, "register", "--dir", shop, "--context", "renamed",
+               "--subject=t-value=o.proto", f"--subject=money.proto={shop}/lib/../lib/money.proto")
+        (reference,) = found(site.plain, "show", ":.renamed:t-value")["references"]
+        expect(reference["version"], version, "the import's version")
+
+
 def check_confluents_serializer_finds_the_files(site):
     node, shop = site.plain, write(site, "serializer", SHOP)
     listed = found(node, "register", "files-value", shop / "a-order.proto", "-I", shop)["schemas"]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use corelog_schema::Format;
 use corelog_schema::outline::is_built_in;
 
 use super::files::{Files, Source};
@@ -31,7 +32,8 @@ pub(super) struct Graph<'a> {
     files: Files,
     context: &'a str,
     stated: Vec<Reference>,
-    /// By subject.
+    /// By subject, like `seen`.
+    roots: BTreeMap<String, Source>,
     seen: BTreeMap<String, Source>,
     /// A chain of imports. Each node has the number of its imports that are done.
     open: Vec<(Node, usize)>,
@@ -39,11 +41,19 @@ pub(super) struct Graph<'a> {
 
 impl<'a> Graph<'a> {
     pub(super) fn new(files: Files, context: &'a str, stated: Vec<Reference>) -> Graph<'a> {
-        Graph { files, context, stated, seen: BTreeMap::new(), open: Vec::new() }
+        Graph {
+            files,
+            context,
+            stated,
+            roots: BTreeMap::new(),
+            seen: BTreeMap::new(),
+            open: Vec::new(),
+        }
     }
 
     /// `roots` has subjects with their files.
     pub(super) fn order(mut self, roots: Vec<(String, Source)>) -> Result<Vec<Node>, Failure> {
+        self.roots = roots.iter().cloned().collect();
         let mut ordered = Vec::new();
         for (subject, source) in roots {
             self.enter(subject, source)?;
@@ -75,7 +85,7 @@ impl<'a> Graph<'a> {
             Import::Stated(stated.clone())
         } else if is_built_in(format, &name) {
             return Ok(());
-        } else if let Some(source) = self.files.find(format, &name)? {
+        } else if let Some(source) = self.find(format, &name)? {
             let (name, subject) = (source.name.clone(), within(self.context, &source.name));
             let start = self.open.iter().position(|(node, _)| node.subject == subject);
             self.enter(subject, source)?;
@@ -94,6 +104,13 @@ impl<'a> Graph<'a> {
             imports.push(import);
         }
         Ok(())
+    }
+
+    /// The file in the include path, or else the file that becomes the subject `name`.
+    fn find(&mut self, format: Format, name: &str) -> Result<Option<Source>, Failure> {
+        let root = self.roots.get(&within(self.context, name)).cloned();
+        let root = root.map(|source| Source { name: name.to_owned(), ..source });
+        Ok(self.files.find(format, name)?.or(root))
     }
 
     fn enter(&mut self, subject: String, source: Source) -> Result<(), Failure> {

@@ -121,7 +121,10 @@ impl TreeFlags {
         for (subject, file) in &self.subjects {
             let find = |path: &Path| all.iter().find(|source| source.path == path);
             let why = || format!("is no .proto or .avsc file below {}", directory.display());
-            let source = find(&directory.join(file)).or_else(|| find(file));
+            let source = find(&directory.join(file)).or_else(|| find(file)).or_else(|| {
+                let real = file.canonicalize().ok()?;
+                all.iter().find(|source| source.path.canonicalize().is_ok_and(|it| it == real))
+            });
             let source = source.ok_or_else(|| bad_file(file, why()))?;
             roots.push((within(context, subject), source.clone()));
         }
