@@ -28,12 +28,12 @@ const PARSED_FACTOR: usize = 32;
 pub(crate) struct Catalog {
     state: RwLock<State>,
     cache: Mutex<Cache>,
+    heap_bytes: usize,
 }
 
 impl Catalog {
     pub(crate) fn new(defaults: Defaults, room: Room) -> Catalog {
-        let cache = Cache { limit: CACHED_BYTES.min(room.readable / 6), ..Cache::default() };
-        let catalog = Catalog { state: RwLock::default(), cache: Mutex::new(cache) };
+        let catalog = Catalog { heap_bytes: room.heap, ..Catalog::default() };
         catalog.write().defaults = defaults;
         catalog
     }
@@ -72,7 +72,8 @@ impl Catalog {
         };
         let schema = known.map_or_else(|| closure.parse(), Ok)?;
         let bytes = closure.bytes() * PARSED_FACTOR + schema.implied_bytes();
-        let evicted = lock().insert(key, Arc::clone(&schema), bytes);
+        let free = self.heap_bytes.saturating_sub(self.read().ledger.total());
+        let evicted = lock().insert(key, Arc::clone(&schema), bytes, CACHED_BYTES.min(free / 12));
         drop(evicted);
         Ok(schema)
     }
@@ -93,16 +94,21 @@ type Generation = HashMap<Guid, Arc<dyn Schema>>;
 struct Cache {
     young: Generation,
     young_bytes: usize,
-    /// Bytes of a generation, unless it has a single schema.
-    limit: usize,
     old: Generation,
 }
 
 impl Cache {
-    /// Returns the evicted schemas, to be freed without the lock.
-    fn insert(&mut self, key: Guid, schema: Arc<dyn Schema>, bytes: usize) -> Generation {
+    /// Returns the evicted schemas, to be freed without the lock. A generation has at most `limit`
+    /// bytes, unless it has a single schema.
+    fn insert(
+        &mut self,
+        key: Guid,
+        schema: Arc<dyn Schema>,
+        bytes: usize,
+        limit: usize,
+    ) -> Generation {
         let mut evicted = Generation::new();
-        if self.young.len() >= CACHED_SCHEMAS || self.young_bytes + bytes > self.limit {
+        if self.young.len() >= CACHED_SCHEMAS || self.young_bytes + bytes > limit {
             evicted = std::mem::replace(&mut self.old, std::mem::take(&mut self.young));
             self.young_bytes = 0;
         }

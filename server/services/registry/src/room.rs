@@ -14,6 +14,9 @@ const REMEDY: &str = "delete unused versions permanently, or raise services.memo
 /// Without logins all clients are this user, who has no share to keep to.
 const ANONYMOUS: &str = "User:ANONYMOUS";
 
+/// The least memory beside the records: for the process itself, a fetch, and one record's parsing.
+const SPARE_BYTES: u64 = 64 << 20;
+
 /// Bytes of memory for the records of `_schemas`.
 #[derive(Clone, Copy, Debug)]
 pub struct Room {
@@ -21,15 +24,19 @@ pub struct Room {
     writable: usize,
     /// Beyond this, nothing is read. Another registry or a larger node may have written more.
     pub(crate) readable: usize,
+    /// The limit of the whole process.
+    pub(crate) heap: usize,
 }
 
 impl Room {
     /// The room for `services.memory.bytes`, in a process whose heap may reach `heap_bytes`.
     #[must_use]
     pub fn new(setting: u64, heap_bytes: u64) -> Room {
-        let bytes = [(setting / 2).min(heap_bytes / 8 * 3), heap_bytes / 2];
-        let [writable, readable] = bytes.map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
-        Room { writable, readable }
+        let spare = SPARE_BYTES.clamp(heap_bytes / 8, heap_bytes / 2);
+        let bytes = [(setting / 2).min(heap_bytes / 8 * 3), heap_bytes - spare, heap_bytes];
+        let [writable, readable, heap] =
+            bytes.map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
+        Room { writable, readable, heap }
     }
 
     /// Of the room that the others leave, a subject gets half and a user three quarters. Deletes,

@@ -279,8 +279,13 @@ impl Follower {
                 return Ok(whole);
             }
         }
-        let pass = Pass::Survey(free.max(readable / 2));
-        let survey = load(&self.client, end, pass).await.map_err(failed)?;
+        let pass = Pass::Survey(free.max((self.room.heap - readable) / 4));
+        let mut survey = load(&self.client, end, pass).await.map_err(failed)?;
+        if !survey.is_complete() && survey.total() <= readable {
+            drop(survey);
+            self.unload(position);
+            survey = load(&self.client, end, Pass::Survey(readable)).await.map_err(failed)?;
+        }
         let (total, live) = (survey.total(), survey.state.ledger.offsets());
         if !survey.is_complete() || total > readable {
             let finding = self.room.oversized(total.max(readable));
@@ -288,13 +293,18 @@ impl Follower {
         }
         drop(survey);
         if total > free {
-            self.rounds.send_modify(|round| round.is_loaded = false);
-            let mut empty = State::default();
-            empty.keep_ids_of(&self.catalog.read());
-            self.replace(empty);
-            *position = None;
+            self.unload(position);
         }
         load(&self.client, end, Pass::Live(&live)).await.map_err(failed)
+    }
+
+    /// Frees the old state. Requests then wait as for the first load.
+    fn unload(&self, position: &mut Option<Position>) {
+        self.rounds.send_modify(|round| round.is_loaded = false);
+        let mut empty = State::default();
+        empty.keep_ids_of(&self.catalog.read());
+        self.replace(empty);
+        *position = None;
     }
 
     fn adopt(&self, Loaded { mut state, position, skipped, .. }: Loaded) -> Position {

@@ -58,3 +58,10 @@ fn deletes_pass_in_a_full_registry_and_free_all() {
     }
     assert_eq!(node.catalog.read().ledger.total(), 0);
 }
+
+#[test]
+fn stored_records_may_take_most_of_the_heap() {
+    for (heap, readable) in [(128_u64, 64_usize), (192, 128), (672, 588), (4096, 3584)] {
+        assert_eq!(Room::new(256 << 20, heap << 20).readable >> 20, readable, "{heap} MiB");
+    }
+}
