@@ -29,6 +29,43 @@ pub(super) fn compile(
     })
 }
 
+/// About the memory of a schema's compiled patterns.
+pub(super) fn compiled_bytes<'a>(patterns: impl Iterator<Item = &'a str>) -> usize {
+    let each = patterns.map(|pattern| (8 << 10) + automaton_bytes(pattern).min(PATTERN_BYTES));
+    each.sum::<usize>().min(PATTERN_BYTES)
+}
+
+/// A count in braces copies what it repeats, and a Unicode property takes hundreds of states.
+fn automaton_bytes(pattern: &str) -> usize {
+    // Where each open group began, and where the last thing began that a count may repeat.
+    let (mut groups, mut start) = (Vec::<usize>::new(), 0_usize);
+    let (mut bytes, mut in_class, mut rest) = (0_usize, false, pattern.chars());
+    while let Some(character) = rest.next() {
+        let mut more: usize = match character {
+            '\\' if matches!(rest.clone().next(), Some('p' | 'P')) => {
+                _ = rest.find(|one| *one == '}');
+                64 << 10
+            }
+            '\\' => rest.next().map_or(0, |_| 1024),
+            '[' | '.' => 1024,
+            _ => 64,
+        };
+        match character {
+            _ if in_class => in_class = character != ']',
+            '(' => groups.push(bytes),
+            ')' => start = groups.pop().unwrap_or(0),
+            '{' => {
+                let counts: String = rest.by_ref().take_while(|one| *one != '}').collect();
+                let most = counts.split(',').filter_map(|it| it.trim().parse::<usize>().ok()).max();
+                more = (bytes - start).saturating_mul(most.unwrap_or(0));
+            }
+            _ => (start, in_class) = (bytes, character == '['),
+        }
+        bytes = bytes.saturating_add(more);
+    }
+    bytes
+}
+
 /// Refuses what is a regular expression in no dialect. Confluent's registry takes Java's dialect,
 /// so a pattern that [`compile`] would refuse must still register.
 pub(super) fn check_syntax(pattern: &str) -> Result<(), String> {

@@ -67,6 +67,10 @@ impl Schema for JsonSchema {
         Format::Json
     }
 
+    fn implied_bytes(&self) -> usize {
+        engine::compiled_bytes(self.graph.nodes.iter().flat_map(graph::Node::patterns))
+    }
+
     fn canonical(&self) -> String {
         self.canonical.clone()
     }

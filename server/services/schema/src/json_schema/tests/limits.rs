@@ -22,6 +22,19 @@ fn nested(levels: usize, core: &str) -> String {
 }
 
 #[test]
+fn patterns_count_by_what_they_repeat() {
+    for (pattern, mebibytes) in [
+        ("^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$", 0_usize),
+        (r"^[\\p{L} ]{1,100}$", 6),
+        ("(.{100}){50}", 5),
+        ("((a{9999999}){9999999}){9999999}", 64),
+    ] {
+        let parsed = schema(&format!("{{'pattern':'{pattern}'}}"));
+        assert_eq!(parsed.implied_bytes() >> 20, mebibytes, "{pattern}");
+    }
+}
+
+#[test]
 fn long_chains_take_no_stack() {
     for (each, validates) in [("NEXT", true), ("{'items':NEXT}", true), ("{'anyOf':[NEXT]}", false)]
     {
