@@ -72,7 +72,7 @@ impl Definition {
                 name.clone_into(&mut best);
             }
         });
-        let text = if is_known { best.into() } else { UNKNOWN_NAME.into() };
+        let text = if is_known && !best.is_empty() { best.into() } else { UNKNOWN_NAME.into() };
         Definition { text, references: Box::default(), contract: None, foreign: None, ..*self }
     }
 

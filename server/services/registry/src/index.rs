@@ -41,8 +41,8 @@ impl Index {
         }
     }
 
-    /// Whether the schema is in the subject that `prefix` and its record name make. If only a
-    /// parser could tell the name, `may_fit` judges the schema's subjects.
+    /// Whether the schema is in the subject that `prefix` and its record name make. If the text
+    /// states no name, `may_fit` judges the schema's subjects.
     pub fn contains_by_name(
         &self,
         prefix: &str,
@@ -50,7 +50,6 @@ impl Index {
         may_fit: impl Fn(&str) -> bool,
     ) -> bool {
         self.uses(id).any(|entry| match &*entry.version.definition.text {
-            "" => false,
             UNKNOWN_NAME => may_fit(&entry.subject),
             name => self.contains(&subject::join(DEFAULT_CONTEXT, &[prefix, name].concat()), id),
         })

@@ -87,7 +87,7 @@ impl Draft {
             latest.and_then(|latest| fault(&parse(catalog, &catalog.closure(&latest).ok()?)));
         let may_inherit = match parsed.schema {
             Ok(_) => config.validate_new_schemas.is_none(),
-            Err(_) => parsed.is_well_formed(),
+            Err(_) => config.validate_new_schemas != Some(true) && parsed.is_well_formed(),
         };
         match inherited {
             Some(inherited) if may_inherit && is_same_fault(&own, &inherited) => Ok(parsed),

@@ -115,9 +115,9 @@ fn a_schema_is_found_by_its_text_normalized_or_not() {
             node.register("s", &first).expect(text);
             assert_eq!(look_up(&node, "s", &second, false), Some(1), "{second:?}");
             // Without normalizing, Protobuf's fields in another order are a new version.
-            if format != Format::Protobuf || second.normalize || !first.normalize {
-                assert_eq!(node.register("s", &second), Ok((1, 1)), "{second:?}");
-            }
+            let is_new = format == Format::Protobuf && first.normalize && !second.normalize;
+            let expected = if is_new { (2, 2) } else { (1, 1) };
+            assert_eq!(node.register("s", &second), Ok(expected), "{second:?}");
         }
     }
 }

@@ -32,6 +32,9 @@ fn a_version_that_does_not_parse_is_found_evolved_and_imported() {
         }
         let verdict = compatibility::test(&node.catalog, "s", &repaired, None).expect("a verdict");
         assert!(verdict.unchecked.is_some_and(|why| why.contains("Version 1 was not compared")));
+        node.configure("s", r#"{"validateNewSchemas":true}"#).expect("a config");
+        assert_eq!(node.register("s", &next), Err(42201), "{old:?}");
+        node.configure("s", r#"{"validateNewSchemas":null}"#).expect("a config");
         let outcomes = [&other, &next, &repaired].map(|it| node.register("s", it));
         assert_eq!(outcomes, [Err(42201), Ok((2, 2)), Ok((3, 3))], "{old:?}");
         set_mode(&mut node, "copy", Mode::Import, false).expect("a mode");
@@ -97,7 +100,8 @@ fn the_index_compares_record_names() {
         (&file, "dir/a.proto", "", false),
         (&draft(Format::Protobuf, "import public 'a.proto';"), "p.A", "", true),
         (&draft(Format::Json, r#"{"title":"api-key"}"#), "api-key", "", true),
-        (&draft(Format::Json, "{}"), "A", "", false),
+        (&draft(Format::Json, r#"{"title":"B"}"#), "A", "", false),
+        (&draft(Format::Json, "{}"), "A", "", true),
     ] {
         let (mut index, record) = (Index::new(), stored(subject, 1, 1, schema));
         index.apply(0, Some(&record.key), record.value.as_deref());
