@@ -94,8 +94,9 @@ def check_a_default_level_and_two_logins(site):
         expect(list(listed), [("level", None, None)], "one difference for all subjects")
         name, level = re.search(r"set (\S+)=(\w+)", listed["level", None, None]["remedy"]).groups()
         new.kill()
-        new.configure({name: level})
+        new.configure({name: level, "schema.validate.fields": "true"})
         new.start()
+        assert new.registry.get("/config").ok()["validateFields"]
         assert found(new, "compare", "--old", url, *flags)["is_same"]
     expect(logins, {None, "Bearer old"}, "the logins at the old registry")
     old.kill()

@@ -50,6 +50,9 @@ def check_settings_and_old_clients(site):
     expect(web.get("/schemas/ids/2").ok(), text, "a schema")
     expect(web.post("/subjects/t-value", one).ok(), version | text, "a lookup")
     expect(web.get("/config").ok(), {"compatibilityLevel": "FULL_TRANSITIVE"}, "the config")
+    config = {"compatibilityLevel": "FULL_TRANSITIVE", "validateFields": True,
+              "validateNewSchemas": False}
+    expect(web.get("/config/t-value?defaultToGlobal=true").ok(), config, "the config that applies")
     reserved = record("a:int", metadata={"properties": {"confluent:reserved": "a"}})
     rows = [
         ("POST /subjects/reserved/versions", reserved, 409),

@@ -142,6 +142,15 @@ impl Config {
         Config { compatibility_level, unknown: Map::new(), ..self.clone() }
     }
 
+    /// Adds the node's checks, where they differ from what a client assumes.
+    pub(crate) fn with_checks_of(mut self, defaults: Defaults) -> Config {
+        let Defaults { validates_fields, validates_new_schemas, .. } = defaults;
+        self.validate_fields = self.validate_fields.or(validates_fields.then_some(true));
+        self.validate_new_schemas =
+            self.validate_new_schemas.or((!validates_new_schemas).then_some(false));
+        self
+    }
+
     /// Only the alias.
     pub(crate) fn hollow(self) -> Config {
         Config { alias: self.alias, ..Config::default() }

@@ -18,13 +18,16 @@ const MODE: &str = "mode";
 
 type Settings = BTreeMap<String, Value>;
 
-/// The config and the mode of a scope. Registries differ in which defaults they spell out.
-fn read(side: &mut Side, scope: &str) -> Result<Settings, Failure> {
+/// The config and the mode of a scope. Registries differ in which defaults they spell out. The old
+/// one may not show the checks in its properties, so those of the config `assumed` stand in.
+fn read(side: &mut Side, scope: &str, assumed: &Value) -> Result<Settings, Failure> {
     let config = ask(&mut side.registry, |it| effective(it, "config", scope))?;
     let mode = ask(&mut side.registry, |it| found(effective(it, MODE, scope)))?;
+    let fields = assumed["validateFields"].as_bool().unwrap_or(false);
+    let schemas = assumed["validateNewSchemas"].as_bool().unwrap_or(true);
     let defaults = json!({
-        LEVEL: "BACKWARD", MODE: "READWRITE", "normalize": false, "validateFields": false,
-        "validateNewSchemas": true, "alias": null, "compatibilityGroup": null,
+        LEVEL: "BACKWARD", MODE: "READWRITE", "normalize": false, "validateFields": fields,
+        "validateNewSchemas": schemas, "alias": null, "compatibilityGroup": null,
         "defaultMetadata": null, "overrideMetadata": null, "defaultRuleSet": null,
         "overrideRuleSet": null,
     });
@@ -49,10 +52,11 @@ pub(super) fn compare(old: &mut Side, new: &mut Side) -> Result<Vec<Difference>,
     // Older registries lack this scope, and its settings show in the others.
     scopes.remove(GLOBAL);
     let (mut differences, mut outer) = (Vec::new(), BTreeMap::<&str, [Settings; 2]>::new());
+    let assumed = ask(&mut new.registry, |it| effective(it, "config", ""))?;
     // A context is a prefix of its subjects, and so comes before them.
     for (index, scope) in scopes.iter().enumerate() {
         progress::set(format_args!("comparing settings {} of {}", index + 1, scopes.len()));
-        let (there, here) = (read(old, scope)?, read(new, scope)?);
+        let (there, here) = (read(old, scope, &assumed)?, read(new, scope, &assumed)?);
         for (name, value) in there.iter().filter(|(name, value)| here[*name] != **value) {
             let is_reported = !has_own(old, scope, name)
                 && !has_own(new, scope, name)

@@ -51,10 +51,14 @@ pub(super) async fn config(call: &Call) -> Reply {
     let (scope, behind) = readable(call).await?;
     let state = call.registry.catalog.read();
     if call.flag("defaultToGlobal")? {
-        return json(state.effective_config(&scope));
+        return json(state.effective_config(&scope).with_checks_of(state.defaults));
     }
     let missing = || doubt(unset(Code::NoConfig, "compatibility level", &scope), behind.as_ref());
-    json(settings::own_config(&state, &scope).ok_or_else(missing)?)
+    let own = settings::own_config(&state, &scope).ok_or_else(missing)?;
+    match scope.is_empty() && !call.registry.settings.has_legacy_responses {
+        true => json(own.with_checks_of(state.defaults)),
+        false => json(own),
+    }
 }
 
 pub(super) async fn set_config(call: &Call) -> Reply {
