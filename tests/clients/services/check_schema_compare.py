@@ -70,6 +70,10 @@ def check_each_difference_is_named(site):
     for key in settings:
         paste(new, re.search("`(corelog .*)`", listed[key]["remedy"])[1])
     expect(set(differences(new, url, "--also", "a $(b)")), rest, "after the remedies")
+    for node in (old, new):
+        for name, target in (("gaps", "proto"), ("contract", "nothing")):
+            node.registry.put(f"/config/{name}", {"alias": target}).ok()
+    expect(set(differences(new, url)), rest, "with versions behind aliases")
     old.kill()
     new.kill()
 

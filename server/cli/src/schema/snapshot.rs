@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 
 use crate::failure::Failure;
 use crate::progress;
-use crate::registry::{Registry, Version, context, found, setting_path};
+use crate::registry::{Registry, Version, context, encoded, found, setting_path};
 
 /// The version of the export's format.
 pub(super) const FORMAT: u32 = 1;
@@ -40,23 +40,22 @@ impl Snapshot {
     /// one of `scopes`.
     pub(super) fn read(
         registry: &mut Registry,
+        scopes: BTreeSet<String>,
+    ) -> Result<Snapshot, Failure> {
+        Snapshot::read_with(registry, scopes, own_versions)
+    }
+
+    /// As [`Snapshot::read`], with the function that reads a subject's versions.
+    pub(super) fn read_with(
+        registry: &mut Registry,
         mut scopes: BTreeSet<String>,
+        versions: impl Fn(&mut Registry, &str) -> Result<Vec<Version>, Failure>,
     ) -> Result<Snapshot, Failure> {
         let mut snapshot = Snapshot { corelog_schema_export: FORMAT, ..Snapshot::default() };
         let subjects: BTreeSet<String> = registry.list("/subjects?deleted=true")?;
         for (index, subject) in subjects.iter().enumerate() {
             progress::set(format_args!("reading subject {} of {}", index + 1, subjects.len()));
-            let versions = found(registry.versions(subject, true))?.ok_or_else(|| {
-                Failure::Declined(format!("`{subject}` was deleted meanwhile; try again"))
-            })?;
-            if let Some(other) = versions.iter().find(|version| version.subject != *subject) {
-                return Err(Failure::Declined(format!(
-                    "the schemas of `{subject}` cannot be read while it is an alias of `{}`; \
-                     remove the alias from its config",
-                    other.subject
-                )));
-            }
-            snapshot.versions.extend(versions);
+            snapshot.versions.extend(versions(registry, subject)?);
             scopes.extend([subject.clone(), context(subject).to_owned()]);
         }
         let contexts: Vec<String> = found(registry.get("/contexts"))?.unwrap_or_default();
@@ -103,6 +102,55 @@ impl Snapshot {
     pub(super) fn scopes(&self) -> BTreeSet<String> {
         let subjects = self.versions.iter().map(|version| &version.subject);
         subjects.chain(self.configs.keys()).chain(self.modes.keys()).cloned().collect()
+    }
+}
+
+/// Refuses an alias, through which an import would change another subject.
+fn own_versions(registry: &mut Registry, subject: &str) -> Result<Vec<Version>, Failure> {
+    let versions = found(registry.versions(subject, true))?.ok_or_else(|| {
+        Failure::Declined(format!("`{subject}` was deleted meanwhile; try again"))
+    })?;
+    if let Some(other) = versions.iter().find(|version| version.subject != subject) {
+        return Err(Failure::Declined(format!(
+            "the schemas of `{subject}` cannot be read while it is an alias of `{}`; \
+             remove the alias from its config",
+            other.subject
+        )));
+    }
+    Ok(versions)
+}
+
+/// Also reads the versions that an alias hides, which consumers still get by their ids.
+pub(super) fn all_versions(
+    registry: &mut Registry,
+    subject: &str,
+) -> Result<Vec<Version>, Failure> {
+    let shown = found(registry.versions(subject, true))?;
+    if let Some(own) = shown.filter(|all| all.iter().all(|one| one.subject == subject)) {
+        return Ok(own);
+    }
+    let (live, mut all) = (listed(registry, subject, false)?, listed(registry, subject, true)?);
+    for one in &mut all {
+        one.deleted = !live.iter().any(|other| other.version == one.version);
+    }
+    Ok(all)
+}
+
+/// A subject's versions in `GET /schemas`, which follows no alias.
+fn listed(
+    registry: &mut Registry,
+    subject: &str,
+    with_deleted: bool,
+) -> Result<Vec<Version>, Failure> {
+    let path = format!("/schemas?subjectPrefix={}&deleted={with_deleted}", encoded(subject));
+    let mut all = BTreeMap::<(String, i32), Version>::new();
+    loop {
+        let offset = all.len();
+        let page: Vec<Version> = registry.get(&format!("{path}&offset={offset}&limit=100"))?;
+        all.extend(page.into_iter().map(|one| ((one.subject.clone(), one.version), one)));
+        if all.len() == offset {
+            return Ok(all.into_values().filter(|one| one.subject == subject).collect());
+        }
     }
 }
 

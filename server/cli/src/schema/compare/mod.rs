@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use clap::Args;
 
 use super::arguments::{RegistryArguments, subject};
-use super::snapshot::Snapshot;
+use super::snapshot::{Snapshot, all_versions};
 use crate::cluster::print_verdict;
 use crate::failure::Failure;
 use crate::registry::{Registry, found};
@@ -44,7 +44,7 @@ struct Side {
 
 impl Side {
     fn read(mut registry: Registry, scopes: BTreeSet<String>) -> Result<Side, Failure> {
-        let snapshot = ask(&mut registry, |it| Snapshot::read(it, scopes))?;
+        let snapshot = ask(&mut registry, |it| Snapshot::read_with(it, scopes, all_versions))?;
         let names: Option<Vec<String>> = ask(&mut registry, |it| found(it.get("/contexts")))?;
         let names = names.into_iter().flatten().filter(|name| name != ".");
         Ok(Side { registry, snapshot, contexts: names.map(|name| format!(":{name}:")).collect() })
