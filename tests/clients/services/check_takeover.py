@@ -1,6 +1,7 @@
 """The registry on a topic that others have filled: their schemas, their clients, and too much."""
 
 import json
+import os
 import re
 
 from check_registry import create_topic, record, reference, register, walk
@@ -130,7 +131,9 @@ def check_one_user_cannot_fill_the_registry(site):
 
 def check_an_oversized_topic(site):
     node = site.node("takeover-oversized", SMALL)
-    web, names = node.registry, [f"s{number}" for number in range(1, 17)]
+    # The process's memory limit grows with its two to four threads for schemas.
+    last = 2 + 7 * min(max(len(os.sched_getaffinity(0)), 2), 4)
+    web, names = node.registry, [f"s{number}" for number in range(1, last + 1)]
     create_topic(node, "--config", "cleanup.policy=compact")
     # Each counts as 45 MB, which is more than it takes.
     large = record(notes=[[]] * 50_000)
@@ -138,7 +141,7 @@ def check_an_oversized_topic(site):
     walk(web, [("GET /subjects", ["s1"])])
     store(node, [(name, large | {"id": int(name[1:])}) for name in names[1:]])
     node.await_log("set services.memory.bytes=")
-    walk(web, [("GET /schemas/ids/1", {"id": 1}), ("GET /schemas/ids/16", 50301)])
+    walk(web, [("GET /schemas/ids/1", {"id": 1}), (f"GET /schemas/ids/{last}", 50301)])
     restart(node, SMALL)
     refusal = web.get("/subjects").error(50302)
     (setting,) = re.findall(r"services.memory.bytes=(\w+)", refusal)
@@ -147,10 +150,10 @@ def check_an_oversized_topic(site):
     expect(node.console.get("/").status, 200, "the console")
     expect(node.metric("corelog_services_restarts_total"), 0, "restarts")
     restart(node, {"services.memory.bytes": setting})
-    expect(register(web, "new", record("a:int"))["id"], 17, "the next id")
+    expect(register(web, "new", record("a:int"))["id"], last + 1, "the next id")
     # Before compaction the deleted records are still in the log.
     store(node, [(name, None) for name in names[:-1]])
     restart(node, SMALL)
-    walk(web, [("GET /subjects", ["new", "s16"]), ("GET /schemas/ids/16", record())])
-    expect(register(web, "newer", record("b:int"))["id"], 18, "the next id")
+    walk(web, [("GET /subjects", ["new", names[-1]]), (f"GET /schemas/ids/{last}", record())])
+    expect(register(web, "newer", record("b:int"))["id"], last + 2, "the next id")
     node.kill()

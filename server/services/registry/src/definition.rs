@@ -61,7 +61,7 @@ impl Definition {
     }
 
     /// Only the GUID, and in place of the text the record name: the one that `subject` ends with,
-    /// or else the first. The name is empty if there is none.
+    /// or else the first, or else [`UNKNOWN_NAME`].
     pub(crate) fn hollow(&self, subject: &str) -> Definition {
         let mut best = String::new();
         let is_known = record_names(self.format, &self.text, &mut |name| {
