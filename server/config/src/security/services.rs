@@ -102,7 +102,13 @@ fn inherit_trust(endpoint: &mut EndpointSettings, model: &EndpointSettings, own:
     let has_key = keys.iter().any(|name| endpoint.properties.text(name).is_some());
     let stores = ["ssl.truststore.location", "ssl.truststore.certificates"];
     let has_trust = stores.iter().any(|name| own.contains(name));
+    // Versions and suites must fit each other.
+    let handshake = ["ssl.protocol", "ssl.enabled.protocols", "ssl.cipher.suites"];
+    let has_handshake = handshake.iter().any(|name| own.contains(name));
     inherit(endpoint, model, own, |name| match name {
+        // The model's rules would give another authority's clients the names of the model's users.
+        "ssl.principal.mapping.rules" => !has_trust,
+        _ if handshake.contains(&name) => !has_handshake,
         _ if name.starts_with("ssl.key") => !has_key,
         _ if name.starts_with("ssl.truststore.") || name.starts_with("ssl.crl.") => !has_trust,
         _ => is_of_tls(name) && name != CLIENT_AUTH,

@@ -131,6 +131,9 @@ SSL|SSL|TRUST=/wide U.TRUST=/u U.ssl.crl.location=/c|SSL TRUST=/u ssl.crl.locati
 SSL|SSL|U.TRUST=/u U.ssl.crl.location=/c S.TRUST=/s|SSL TRUST=/s ssl.crl.location=
 SSL|SSL|U.ssl.principal.mapping.rules=RULE:a/b/|SSL ssl.principal.mapping.rules=RULE:a/b/
 SSL|SSL|U.ssl.enabled.protocols=TLSv1.3|SSL ssl.enabled.protocols=TLSv1.3
+SSL|SSL|U.ssl.principal.mapping.rules=RULE:a/b/ S.TRUST=/s|SSL ssl.principal.mapping.rules=
+SSL|SSL|U.ssl.cipher.suites=SUITE S.ssl.enabled.protocols=TLSv1.3|SSL ssl.cipher.suites=
+SSL|SSL|U.ssl.enabled.protocols=TLSv1.3 S.ssl.cipher.suites=SUITE|SSL ssl.enabled.protocols=
 SSL|SSL|KEY=/k U.KEY=/u|SSL KEY=/k
 SSL|SSL|U.KEY=/u|SSL KEY=/u
 SSL|auto|U.AUTH=required U.TRUST=/u S.KEY=/s|SSL AUTH=required TRUST=/u KEY=/s
@@ -151,6 +154,7 @@ fn only_its_own_setting_makes_a_service_more_open_than_the_listeners() {
             ("S.", own.as_str()),
             ("AUTH=", "ssl.client.auth="),
             ("TRUST=", "ssl.truststore.location="),
+            ("SUITE", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"),
             ("KEY=", "ssl.keystore.location="),
             ("MECHS=", "sasl.enabled.mechanisms="),
             ("AUDIENCE=", "sasl.oauthbearer.expected.audience="),
