@@ -1,14 +1,18 @@
 """How the services start and stop, and which logins they start with."""
 
+import contextlib
 import json
 import os
 import signal
+import socket
 import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
 
-from check_fairness import JSON, SCHEMA, begin
+from check_fairness import JSON, RECORD, SCHEMA, begin
 from nodes import PASSWORDS, SERVICES, sasl_settings
 from report import eventually, expect
-from rest_support import Proxy, media
+from rest_support import Proxy, b64, media
 from secured import CLUSTER_ID
 from tools import TOOL_S, checked
 from web import Web
@@ -37,7 +41,9 @@ def check_a_node_without_its_quorum_answers_503(site):
     for connection in connections:
         with connection.getresponse() as response:
             expect((response.status, response.will_close), (503, True), "before the quorum")
-            assert "quorum" in json.load(response)["message"]
+            assert "waiting for its quorum" in json.load(response)["message"]
+    urls = f"{first.registry.url},{site.plain.registry.url}"
+    site.plain.cli("schema", "list", "--registry", urls)
     child = first.child()
     second.start()
     eventually(lambda: first.registry.get("/subjects").status, 200, "with the quorum")
@@ -76,6 +82,46 @@ def check_sigterm_finishes_requests_commits_and_leaves_groups(site):
         group = proxy.web.get(f"{proxy.v3}/consumer-groups/{topic}").ok()
         expect(group["state"], "EMPTY", "the group")
         expect(proxy.consumer(topic).committed(topic), [100], "the committed offset")
+    node.kill()
+
+
+def produce_steadily(sock):
+    line = json.dumps(RECORD).encode()
+    with contextlib.suppress(OSError):
+        while True:
+            sock.sendall(line)
+            time.sleep(0.02)
+
+
+def check_a_stop_loses_nothing_of_clients_that_outlast_it(site):
+    node = site.node("outlasted")
+    proxy = Proxy(node)
+    unread, streamed = proxy.topic(), proxy.topic()
+    for _ in range(6):
+        proxy.produce(unread, [{"value": b64("x" * 800_000)}], "binary").ok()
+    consumer = proxy.consumer(unread, "binary", consumer_request_timeout_ms=30_000)
+    consumer.assign(unread)
+    records = f"{proxy.v3}/topics/{streamed}/records"
+    with (
+        ThreadPoolExecutor() as pool,
+        begin(node.rest, "GET", f"{consumer.path}/records", JSON, 0) as stalled,
+        begin(node.rest, "POST", records, JSON, 1 << 30) as stream,
+    ):
+        stalled.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        large = stalled.getresponse()
+        assert large.length > 4 << 20, f"{large.length} bytes fit into the socket's buffer"
+        pool.submit(produce_steadily, stream.sock)
+        responses = stream.getresponse()
+        node.broker.process.terminate()
+        *produced, last = map(json.loads, responses.read().splitlines())
+        assert "stopping" in last["message"], last
+        with socket.socket() as late:
+            assert late.connect_ex(("127.0.0.1", node.ports["rest"])), "a connection is queued"
+        expect(node.broker.process.wait(TOOL_S), 0, "the exit code")
+    node.start()
+    offsets = proxy.web.get(f"/topics/{streamed}/partitions/0/offsets").ok()
+    expect(offsets["end_offset"], len(produced), "each stored record has had its response")
+    assert not any(proxy.consumer(unread).committed(unread)), "unread records are committed"
     node.kill()
 
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use corelog_client::ClientSettings;
@@ -19,6 +19,8 @@ use crate::rest::{self, Endpoint, Service};
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(90);
 /// The pauses before the repeats of a request to a busy registry.
 const PAUSES_MS: [u64; 6] = [100, 400, 1000, 2000, 4000, 8000];
+/// In the 503 of a node that is starting. Such a node gets the time of a response.
+const STARTING: &str = "waiting for its quorum";
 
 /// The advice of the shared layers, and what applies to the old registry of a comparison.
 const OLD_FLAGS: [(&str, &str); 3] = [
@@ -96,13 +98,20 @@ impl Transport {
         path: &str,
         body: &Bytes,
     ) -> Result<(StatusCode, Bytes), Failure> {
-        let mut pauses = PAUSES_MS.into_iter();
+        let (mut pauses, began) = (PAUSES_MS.into_iter(), Instant::now());
         loop {
             let sent = self.http.send(method, path, body);
             let (status, response) = sent.map_err(|why| self.failure(why))?;
-            match pauses.next().filter(|_| matches!(status.as_u16(), 429 | 502..=504)) {
+            let is_starting = status == StatusCode::SERVICE_UNAVAILABLE
+                && began.elapsed() < RESPONSE_TIMEOUT
+                && String::from_utf8_lossy(&response).contains(STARTING);
+            let pause = if is_starting { Some(PAUSES_MS[0]) } else { pauses.next() };
+            match pause.filter(|_| matches!(status.as_u16(), 429 | 502..=504)) {
                 Some(pause) => sleep(Duration::from_millis(pause)),
                 None => return Ok((status, response)),
+            }
+            if status.is_server_error() {
+                self.http.fail_over();
             }
         }
     }

@@ -17,6 +17,7 @@ use corelog_http_listener::Stage;
 use corelog_kafka::audit_service_change;
 use corelog_metrics::monitor::Monitor;
 use corelog_metrics::services::{IS_RUNNING, RESTARTS};
+use rustix::net::{Shutdown, shutdown};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::TcpStream;
@@ -35,6 +36,9 @@ const SILENCE: Duration = Duration::from_secs(30);
 
 /// A child that has not ended so long after its SIGTERM is killed.
 const STOP_TIME: Duration = Duration::from_secs(8);
+
+/// So long after its SIGTERM the child accepts no more connections.
+const LAST_ACCEPT: Duration = Duration::from_millis(100);
 
 /// The time between two looks at the log levels and the stores.
 const LIVE_POLL: Duration = Duration::from_millis(250);
@@ -179,7 +183,12 @@ impl Supervisor {
     async fn terminate(&self, child: &Child) -> io::Error {
         self.stopping().await;
         _ = kill_process(Pid::from_child(child), Signal::TERM);
-        sleep(STOP_TIME).await;
+        sleep(LAST_ACCEPT).await;
+        // A refused client tries another node, whereas a queued one would wait for a reset.
+        for port in &self.source.ports {
+            _ = shutdown(&port.socket, Shutdown::Read);
+        }
+        sleep(STOP_TIME.saturating_sub(LAST_ACCEPT)).await;
         tracing::warn!("the process of the services has not stopped in time, and is killed");
         io::ErrorKind::Interrupted.into()
     }

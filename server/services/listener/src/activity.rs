@@ -27,6 +27,8 @@ const QUIET_TIME: Duration = Duration::from_secs(15 * 60);
 /// How long a connection is safe from eviction, without and with a request in progress.
 const GRACE: Duration = Duration::from_millis(300);
 const BUSY_GRACE: Duration = Duration::from_secs(1);
+/// After this time without a request, a connection goes before any user's request in progress.
+const UNUSED: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Phase {
@@ -73,18 +75,19 @@ impl State {
 /// progress only if all have one. `None` while that connection is within its grace.
 ///
 /// A tenant with more than half of the connections loses one of its own. Its grace counts from the
-/// connection's start, so steady traffic keeps nobody out.
+/// connection's start, so steady traffic keeps nobody out. A gateway may be such a tenant, so no
+/// request is cut while another connection is unused.
 pub(crate) fn victim(states: &[State], now: Instant) -> Option<usize> {
     let mut counts = HashMap::<&Tenant, usize>::new();
     states.iter().for_each(|one| *counts.entry(&one.tenant).or_default() += 1);
     let greedy = counts.into_iter().find(|(_, count)| 2 * count > states.len());
     let is_busy = |one: &State| one.phase == Phase::Busy && one.stalled.is_none();
     let grace = |one: &State| if is_busy(one) { BUSY_GRACE } else { GRACE };
-    let candidates = states
-        .iter()
-        .enumerate()
-        .filter(|(_, one)| greedy.is_none_or(|(tenant, _)| one.tenant == *tenant));
-    let (index, one) = candidates.min_by_key(|(_, one)| (is_busy(one), one.since))?;
+    let is_spared = |one: &State| greedy.is_some_and(|(tenant, _)| one.tenant != *tenant);
+    let is_unused = |one: &State| one.phase != Phase::Busy && now - one.since >= UNUSED;
+    let candidates = states.iter().enumerate().filter(|(_, one)| !is_spared(one) || is_unused(one));
+    let (index, one) =
+        candidates.min_by_key(|(_, one)| (is_busy(one), is_spared(one), one.since))?;
     let start = if greedy.is_some() { one.opened } else { one.since };
     (now - start >= grace(one)).then_some(index)
 }
@@ -256,12 +259,15 @@ mod tests {
     #[test]
     fn a_user_with_most_connections_loses_its_own() {
         let now = Instant::now() + QUIET_TIME;
-        for (count, age, expected) in
-            [(1, BUSY_GRACE, Some(0)), (2, BUSY_GRACE, Some(1)), (2, GRACE, None)]
-        {
+        for (idle_ms, count, age, expected) in [
+            (900, 1, BUSY_GRACE, Some(0)),
+            (900, 2, BUSY_GRACE, Some(1)),
+            (900, 2, GRACE, None),
+            (9000, 2, BUSY_GRACE, Some(0)),
+        ] {
             let busy = State { opened: now - age, ..state((Busy, 5, false), now) };
-            let states = [vec![state((Idle, 9000, false), now)], vec![busy; count]].concat();
-            assert_eq!(victim(&states, now), expected, "{count} {age:?}");
+            let states = [vec![state((Idle, idle_ms, false), now)], vec![busy; count]].concat();
+            assert_eq!(victim(&states, now), expected, "{idle_ms} {count} {age:?}");
         }
     }
 }

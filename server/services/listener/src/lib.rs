@@ -38,7 +38,9 @@ pub use error::ApiError;
 pub use fair::{FairPermit, FairSemaphore};
 pub use listener::Listener;
 pub use log_gate::LogGate;
-pub use memory::{Charged, FREE_BYTES, Reservation, charged_body, read_body, reserve, set_budget};
+pub use memory::{
+    Charged, FREE_BYTES, Reservation, charged_body, charged_bytes, read_body, reserve, set_budget,
+};
 pub use origin::OriginPolicy;
 pub use rights::{Right, Rights};
 pub use stage::Stage;

@@ -184,7 +184,15 @@ pub async fn read_body(body: Body, limit: usize) -> Result<Charged, ApiError> {
 ///
 /// # Errors
 /// 503 if the budget is used up: the bytes exist already, so waiting would not bound them.
-pub fn charged_body(mut bytes: Vec<u8>) -> Result<Body, ApiError> {
+pub fn charged_body(bytes: Vec<u8>) -> Result<Body, ApiError> {
+    charged_bytes(bytes).map(Body::from)
+}
+
+/// The bytes of such a body.
+///
+/// # Errors
+/// As [`charged_body`].
+pub fn charged_bytes(mut bytes: Vec<u8>) -> Result<Bytes, ApiError> {
     if bytes.capacity() <= FREE_BYTES {
         return Ok(bytes.into());
     }
@@ -193,7 +201,7 @@ pub fn charged_body(mut bytes: Vec<u8>) -> Result<Body, ApiError> {
     let held = budget.permits_for(bytes.len())?;
     let permit = (held > 0).then(|| budget.permits.try_acquire(held).ok_or_else(exhausted));
     let reservation = Reservation { permits: Vec::from_iter(permit.transpose()?), held };
-    Ok(Charged { bytes, reservation }.into_bytes().into())
+    Ok(Charged { bytes, reservation }.into_bytes())
 }
 
 fn late() -> ApiError {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use corelog_client::nonblocking::member::{Event, Member, Subscription};
 use corelog_client::nonblocking::{Caller, Client, EARLIEST, LATEST};
 use corelog_http_listener::{ApiError, LogGate};
@@ -64,6 +65,20 @@ pub(crate) struct Instance {
     membership: Mutex<Membership>,
     /// Held during a commit, so that an older one cannot overtake a newer one.
     committing: Mutex<()>,
+    /// Each `Sending` has a clone.
+    responses: Arc<()>,
+}
+
+/// Records on their way to the client.
+struct Sending {
+    records: Bytes,
+    _count: Arc<()>,
+}
+
+impl AsRef<[u8]> for Sending {
+    fn as_ref(&self) -> &[u8] {
+        &self.records
+    }
 }
 
 impl Instance {
@@ -76,7 +91,18 @@ impl Instance {
             client,
             membership: Mutex::default(),
             committing: Mutex::default(),
+            responses: Arc::new(()),
         }
+    }
+
+    /// The same bytes. The instance is sending until the connection drops them.
+    pub(super) fn track(&self, records: Bytes) -> Bytes {
+        Bytes::from_owner(Sending { records, _count: Arc::clone(&self.responses) })
+    }
+
+    /// Whether the positions are ahead of what the client can have received.
+    pub(super) fn is_sending(&self) -> bool {
+        Arc::strong_count(&self.responses) > 1
     }
 
     pub(super) fn update<T>(&self, change: impl FnOnce(&mut Positions) -> T) -> T {

@@ -25,6 +25,9 @@ use crate::limits;
 /// The time between two automatic commits, as Kafka's `auto.commit.interval.ms`.
 const UPKEEP: Duration = Duration::from_secs(5);
 
+/// The time between two looks at a response that holds up an automatic commit.
+const SENDING_POLL: Duration = Duration::from_millis(10);
+
 /// How long an unused instance keeps the batches that it has fetched ahead.
 const UNREAD: Duration = Duration::from_secs(10);
 
@@ -127,9 +130,12 @@ impl Consumers {
         Ok(())
     }
 
-    /// The same for every instance.
+    /// The same for every instance. One whose response the stop cuts commits nothing.
     pub(crate) async fn delete_all(&self) {
         let all = Vec::from_iter(self.table().drain().map(|(_, (consumer, _))| consumer));
+        for cut in all.iter().filter(|one| one.instance.is_sending()) {
+            cut.instance.update(|positions| positions.lose(None));
+        }
         let releases = Vec::from_iter(all.iter().map(|one| one.instance.release(true)));
         join_all(releases).await;
     }
@@ -164,6 +170,9 @@ impl Consumers {
                 {
                     *reader = None;
                 }
+            }
+            while instance.is_sending() {
+                sleep(SENDING_POLL).await;
             }
             instance.auto_commit().await;
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use corelog_client::nonblocking::{Caller, Fetcher};
-use corelog_http_listener::{ApiError, charged_body};
+use corelog_http_listener::{ApiError, charged_bytes};
 use tokio::time::{Instant, sleep_until};
 
 use super::instance::Instance;
@@ -171,7 +171,7 @@ impl Reader {
         drop(gathering);
         let array = decode::array(&lines);
         drop(lines);
-        let body = charged_body(array)?;
+        let body = Body::from(instance.track(charged_bytes(array)?));
         let is_current = instance.update(|positions| positions.deliver(epoch, next));
         Ok((is_current && count > 0).then_some(body))
     }

@@ -42,8 +42,10 @@ const GROUP: usize = 2000;
 /// The memory of a record beside its bytes, from the parser to the response.
 const RECORD_OVERHEAD: usize = 1024;
 
-/// While the node stops, a stream ends after this pause between two records.
+/// While the node stops, a stream ends after this pause between two records, or else after a time
+/// that leaves room for the last responses.
 const LAST_PAUSE: Duration = Duration::from_millis(250);
+const LAST_TIME: Duration = Duration::from_secs(2);
 
 /// Records with the end of each, or the error that ends a stream.
 type Piece = Result<(Bytes, Vec<usize>)>;
@@ -66,7 +68,11 @@ pub(crate) async fn stream(call: Call) -> Reply {
         let call = &call;
         let (sender, receiver) = mpsc::unbounded_channel();
         let reading = async move {
-            if let Err(error) = split(call, first, chunks, &sender).await {
+            let ended = tokio::select! {
+                ended = split(call, first, chunks, &sender) => ended,
+                error = stopped(LAST_TIME) => Err(error),
+            };
+            if let Err(error) = ended {
                 let _ = sender.send(Err(error));
             }
             drop(sender);
@@ -109,17 +115,18 @@ async fn next(
         false => (limits::IDLE, "a stream had no record"),
     };
     let late = |_| limits::exceeded(408, format!("{what} for {} s", limit.as_secs()));
-    let stopped = async {
-        Stage::Stopping.reached().await;
-        sleep(LAST_PAUSE).await;
-        ApiError::new(error::UNAVAILABLE, "the node is stopping; send further records to another")
-    };
     let chunk = tokio::select! {
         biased;
         chunk = timeout_at(since + limit, chunks.next()) => chunk.map_err(late)?,
-        error = stopped, if !is_inside => return Err(error),
+        error = stopped(LAST_PAUSE), if !is_inside => return Err(error),
     };
     chunk.transpose().map_err(|why| bad_request(format!("the body cannot be read: {why}")))
+}
+
+async fn stopped(delay: Duration) -> ApiError {
+    Stage::Stopping.reached().await;
+    sleep(delay).await;
+    ApiError::new(error::UNAVAILABLE, "the node is stopping; send further records to another")
 }
 
 async fn split(
