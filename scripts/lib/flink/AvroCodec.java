@@ -32,8 +32,11 @@ final class AvroCodec implements Codec {
   private final GenericData model = new GenericData().setFastReaderEnabled(false);
   private final Registry registry;
   private final Schema own;
+  private final boolean hasOthers;
 
-  AvroCodec(Registry registry, Registry.Version version) throws IOException {
+  /** `hasOthers` says that the topic has other types of records too. */
+  AvroCodec(Registry registry, Registry.Version version, boolean hasOthers) throws IOException {
+    this.hasOthers = hasOthers;
     this.registry = registry;
     own = parse(version);
   }
@@ -65,9 +68,17 @@ final class AvroCodec implements Codec {
         throw new Refusal("it is longer than its schema");
       }
       Schema branch = branchOf(datum, writer);
-      boolean isOther = datum instanceof GenericRecord && match(branch, writer, own) == null;
+      boolean isOther = datum instanceof GenericRecord && !isOwn(branch, writer);
       return isOther ? new OtherType(branch.getFullName()) : read(datum, writer, own, type);
     };
+  }
+
+  /** Avro ignores namespaces. Among several types, `order.Created` is not `user.Created`. */
+  private boolean isOwn(Schema record, Schema written) {
+    Schema found = match(record, written, own);
+    String name = record.getFullName();
+    return found != null
+        && (!hasOthers || found.getFullName().equals(name) || found.getAliases().contains(name));
   }
 
   private Schema branchOf(Object datum, Schema schema) {

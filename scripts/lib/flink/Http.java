@@ -44,7 +44,7 @@ final class Http {
         : token != null ? "Bearer " + token : null;
   }
 
-  /** Throws FileNotFoundException for the status 404. */
+  /** Throws FileNotFoundException for the registry's own 404, but not for that of a proxy. */
   byte[] get(String path) throws IOException {
     String why = "";
     for (int pause : PAUSES_MS) {
@@ -64,7 +64,8 @@ final class Http {
         }
         why = "the registry answers " + url + path + " with " + response.status + " "
             + new String(response.body, StandardCharsets.UTF_8).replaceAll("\\p{Cc}", " ");
-        if (response.status < 500 && response.status != 429) {
+        boolean hasNoRoute = response.status == 404 && !why.contains("\"error_code\"");
+        if (response.status < 500 && response.status != 429 && !hasNoRoute) {
           throw response.status == 404 ? new FileNotFoundException(why) : new IOException(why);
         }
       }

@@ -16,6 +16,7 @@ import com.networknt.schema.SpecificationVersion;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.math.BigDecimal;
+import java.math.BigInteger;
 import java.math.MathContext;
 import java.time.LocalDate;
 import java.time.LocalDateTime;
@@ -44,6 +45,7 @@ final class JsonCodec implements Codec {
       "https?://json-schema.org/draft(-0[467]|/2019-09|/2020-12)/schema#?";
 
   private final Map<String, JsonNode> references = new HashMap<>();
+  private final Registry registry;
   private final JsonNode root;
   private final JsonShape own;
   private final boolean quotesMixed;
@@ -57,6 +59,7 @@ final class JsonCodec implements Codec {
         references.putIfAbsent(document.get("$id").asText(), document);
       }
     }
+    this.registry = registry;
     root = parse(version);
     own = new JsonShape(root, this::document);
     this.quotesMixed = quotesMixed;
@@ -80,37 +83,47 @@ final class JsonCodec implements Codec {
   }
 
   @Override
-  public Reader reader(Registry.Version writer) {
+  public Reader reader(Registry.Version writer) throws IOException {
+    JsonShape written = new JsonCodec(registry, writer, quotesMixed).own;
     return (payload, type) -> read(
         MAPPER.readValue(payload.array(), payload.position(), payload.remaining(), JsonNode.class),
-        own, type);
+        written, own, type);
   }
 
-  private Object read(JsonNode node, JsonShape shape, LogicalType type) {
+  private Object read(JsonNode node, JsonShape written, JsonShape shape, LogicalType type) {
     if (node == null || node.isNull()) {
       return null;
     }
     if (type.is(LogicalTypeFamily.CHARACTER_STRING)) {
+      if (quotesMixed && !node.isTextual() && shape.isOnlyString()) {
+        throw Refusal.misfit(node, "a field of strings; without 'quote-mixed' it is read as text");
+      }
       boolean isBare = node.isTextual() && (!quotesMixed || shape.isOnlyString());
       return Rows.scalar(isBare ? node.textValue() : node.toString(), type);
     }
     if (node.isArray()) {
-      return Rows.array(type, node, (one, inner) -> read(one, shape.elements(), inner));
+      return Rows.array(type, node,
+          (one, inner) -> read(one, written.elements(), shape.elements(), inner));
     }
     if (node.isObject() && type instanceof MapType) {
       return Rows.map(type, node.properties(), (one, inner) -> Rows.scalar(one.getKey(), inner),
-          (one, inner) -> read(one.getValue(), shape.elements(), inner));
+          (one, inner) -> read(one.getValue(), written.elements(), shape.elements(), inner));
     }
     if (node.isObject()) {
-      return Rows.row(type, (name, inner) -> read(node.get(name), shape.property(name), inner));
+      return Rows.row(type, (name, inner) ->
+          read(node.get(name), written.property(name), shape.property(name), inner));
     }
     Object value = node.isNumber() ? node.decimalValue()
         : node.isBoolean() ? node.booleanValue() : node.textValue();
-    return Rows.scalar(Refusal.exactly(value, type, () -> parsed(value, type)), type);
+    return Rows.scalar(Refusal.exactly(value, type, () -> parsed(value, written, type)), type);
   }
 
-  private static Object parsed(Object value, LogicalType type) {
+  private static Object parsed(Object value, JsonShape written, LogicalType type) {
     return switch (type.getTypeRoot()) {
+      // By default, Connect's converter writes the unscaled number in base64.
+      case DECIMAL -> value instanceof String text
+          ? new BigDecimal(new BigInteger(Base64.getDecoder().decode(text)), written.decimalScale())
+          : value;
       case FLOAT -> nearest((BigDecimal) value, ((BigDecimal) value).floatValue());
       case DOUBLE -> nearest((BigDecimal) value, ((BigDecimal) value).doubleValue());
       case BINARY, VARBINARY -> Base64.getDecoder().decode((String) value);

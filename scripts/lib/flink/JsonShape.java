@@ -4,6 +4,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.MissingNode;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.IdentityHashMap;
@@ -20,22 +21,26 @@ final class JsonShape {
   private final Function<String, JsonNode> documents;
   /** Each subschema that may apply, with its document. */
   private final Map<JsonNode, JsonNode> schemas = new IdentityHashMap<>();
+  /** The subschemas that limit a value's type. */
+  private final Set<JsonNode> typed = Collections.newSetFromMap(new IdentityHashMap<>());
   private final Set<String> types = new HashSet<>();
   private final Set<String> required = new HashSet<>();
   private final Map<String, JsonShape> properties = new HashMap<>();
   private JsonShape elements;
+  private boolean isTyped;
   private boolean allowsNull;
   private boolean hasDefault;
 
   /** `documents` gives the document at a URI, or null. */
   JsonShape(JsonNode root, Function<String, JsonNode> documents) {
     this.documents = documents;
-    add(root, root);
+    isTyped = add(root, root);
   }
 
-  private void add(JsonNode schema, JsonNode document) {
+  /** Returns whether the schema limits a value's type. */
+  private boolean add(JsonNode schema, JsonNode document) {
     if (!schema.isObject() || schemas.put(schema, document) != null) {
-      return;
+      return typed.contains(schema) || schema.isBoolean() && !schema.booleanValue();
     }
     each(schema.path("type"), type -> types.add(type.asText().replace("integer", "number")));
     schema.path("enum").forEach(value -> types.add(typeOf(value)));
@@ -45,15 +50,21 @@ final class JsonShape {
     allowsNull |= types.remove("null");
     hasDefault |= schema.hasNonNull("default");
     schema.path("required").forEach(name -> required.add(name.asText()));
+    boolean limits = schema.has("type") || schema.has("enum") || schema.has("const");
     for (String keyword : List.of("allOf", "anyOf", "oneOf")) {
-      schema.path(keyword).forEach(part -> add(part, document));
+      int count = 0;
+      for (JsonNode part : schema.path(keyword)) {
+        count += add(part, document) ? 1 : 0;
+      }
+      limits |= count > 0 && (keyword.equals("allOf") || count == schema.get(keyword).size());
     }
     if (schema.path("$ref").isTextual()) {
-      follow(schema.get("$ref").asText(), document);
+      limits |= follow(schema.get("$ref").asText(), document);
     }
+    return limits && typed.add(schema);
   }
 
-  private void follow(String reference, JsonNode from) {
+  private boolean follow(String reference, JsonNode from) {
     String[] parts = (reference + "#").split("#", -1);
     JsonNode document = parts[0].isEmpty() ? from : documents.apply(parts[0]);
     if (document == null) {
@@ -61,11 +72,10 @@ final class JsonShape {
     }
     String fragment = URLDecoder.decode(parts[1].replace("+", "%2B"), StandardCharsets.UTF_8);
     if (fragment.isEmpty() || fragment.startsWith("/")) {
-      add(document.at(fragment), document);
-    } else {
-      add(marked(document, "$anchor", fragment), document);
-      add(marked(document, "$id", "#" + fragment), document);
+      return add(document.at(fragment), document);
     }
+    return add(marked(document, "$anchor", fragment), document)
+        || add(marked(document, "$id", "#" + fragment), document);
   }
 
   private static JsonNode marked(JsonNode document, String keyword, String name) {
@@ -88,7 +98,8 @@ final class JsonShape {
 
   private JsonShape child(BiConsumer<JsonNode, Consumer<JsonNode>> parts) {
     var child = new JsonShape(MissingNode.getInstance(), documents);
-    schemas.forEach((schema, document) -> parts.accept(schema, part -> child.add(part, document)));
+    schemas.forEach((schema, document) ->
+        parts.accept(schema, part -> child.isTyped |= child.add(part, document)));
     return child;
   }
 
@@ -112,11 +123,20 @@ final class JsonShape {
   }
 
   boolean allows(JsonNode value) {
-    return types.isEmpty() || types.contains(typeOf(value));
+    return !isTyped || types.isEmpty() || types.contains(typeOf(value));
   }
 
   boolean isOnlyString() {
-    return types.size() == 1 && types.contains("string");
+    return isTyped && types.size() == 1 && types.contains("string");
+  }
+
+  /** The scale of Kafka Connect's decimal. Throws if a string may be anything else here. */
+  int decimalScale() {
+    var scales = schemas.keySet().stream()
+        .filter(one -> one.path("connect.type").asText().equals("bytes"))
+        .map(one -> one.path("connect.parameters").path("scale").asText()).distinct().toList();
+    Exact.require(scales.size() == 1 && !types.contains("string"));
+    return Integer.parseInt(scales.get(0));
   }
 
   /** Whether a property must be written as null, since leaving it out would mean something else. */

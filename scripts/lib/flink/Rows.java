@@ -1,5 +1,6 @@
 package corelog.flink;
 
+import java.lang.reflect.Array;
 import java.time.Instant;
 import java.time.LocalDate;
 import java.time.LocalTime;
@@ -23,6 +24,7 @@ import org.apache.flink.table.types.logical.LogicalType;
 import org.apache.flink.table.types.logical.MapType;
 import org.apache.flink.table.types.logical.RowType;
 import org.apache.flink.table.types.logical.utils.LogicalTypeChecks;
+import org.apache.flink.table.types.logical.utils.LogicalTypeUtils;
 
 /**
  * Flink's data to and from plain values: Java's numbers, strings, byte arrays and times, and lists
@@ -59,7 +61,9 @@ final class Rows {
     LogicalType inner = array.getElementType();
     var elements = new ArrayList<>();
     all.forEach(one -> elements.add(present(element.apply(one, inner), inner)));
-    return new GenericArrayData(elements.toArray());
+    // Flink hands this very array to a function that takes, say, an Integer[].
+    Class<?> kind = LogicalTypeUtils.toInternalConversionClass(inner);
+    return new GenericArrayData(elements.toArray((Object[]) Array.newInstance(kind, 0)));
   }
 
   static <T> MapData map(LogicalType type, Iterable<T> entries,

@@ -78,7 +78,7 @@ final class Serde implements DeserializationSchema<RowData>, SerializationSchema
       throw new IOException("'message' is for Protobuf, and the schema is " + own.type());
     }
     codec = switch (own.type()) {
-      case "AVRO" -> new AvroCodec(registry, own);
+      case "AVRO" -> new AvroCodec(registry, own, options.get(RegistryFormat.SKIP_OTHER_TYPES));
       case "PROTOBUF" -> new ProtobufCodec(registry, own, message);
       case "JSON" -> new JsonCodec(registry, own, options.get(RegistryFormat.QUOTE_MIXED));
       default -> throw new IOException("unknown schema type " + own.type());

@@ -36,6 +36,7 @@ STATE = "enum E { A = 0; B = 1; } E v = 1;"
 CHOICE = "message C { oneof c { int32 a = 1; int32 b = 2; } } C v = 1;"
 JSON_PRICE = {"type": "number",
               "connect.parameters": {"scale": "2", "connect.decimal.precision": "9"}}
+STRING = {"type": "string"}
 INTEGERS = {"type": "array", "items": {"type": "integer"}}
 MIXED = {"type": ["string", "integer"]}
 EVENTS = [record("a.X", n="int"), record("b.X", n="int"), record("b.Y", n="int")]
@@ -46,6 +47,8 @@ ROUND_TRIPS = [
     (Avro, "long", -2**63, "BIGINT", "-9223372036854775808"),
     (Avro, "float", float("inf"), "FLOAT", "Infinity"),
     (Avro, "double", -0.0, "DOUBLE", "-0.0"),
+    (Avro, {"type": "array", "items": "double"}, [0.1], "ARRAY<DOUBLE>", "[0.1]"),
+    (Avro, {"type": "array", "items": logical("date", "int")}, [1], "ARRAY<DATE>", "[1970-01-02]"),
     (Avro, "string", "Zoë 🦀", "STRING", "Zoë 🦀"),
     (Avro, "bytes", b"\0\xff", "BYTES", "00ff"),
     (Avro, {"type": "fixed", "name": "F", "size": 2}, b"\0\xff", "BYTES", "00ff"),
@@ -99,6 +102,9 @@ ROUND_TRIPS = [
     (Json, {"type": ["null", "integer"], "default": 1}, None, "BIGINT", "null"),
     (Json, MIXED, 5, "STRING", "5"),
     (Json, MIXED, "5", "STRING", '"5"'),
+    (Json, {"anyOf": [STRING, {"required": ["a"]}]}, {"a": 1}, "STRING", '{"a":1}'),
+    (Json, {"anyOf": [STRING, True]}, 5, "STRING", "5"),
+    (Json, STRING | {"anyOf": [{"maxLength": 1}, {"minLength": 3}]}, "5", "STRING", "5"),
     (Json, {}, {"a": [None]}, "STRING", '{"a":[null]}'),
     (Json, {"$ref": "#"}, {"v": {}}, "STRING", '{"v":{}}'),
 ]
@@ -119,6 +125,9 @@ READS = [
     (Avro, record("N", old="int", gone="int"), {"old": 1, "gone": 2},
      record("N", a=("long", {"aliases": ["old"]}), b=(money(2), {"default": "\u0001"})),
      "ROW<a BIGINT, b DECIMAL(9, 2)>", "{a=1, b=0.01}"),
+    (Avro, record("N"), {}, record("N", a=(["null", "long"], {"default": None}),
+                                   b=("long", {"default": 2**53 + 1}), c=("float", {"default": 1})),
+     "ROW<a BIGINT, b BIGINT, c FLOAT>", "{a=null, b=9007199254740993, c=1.0}"),
     (Avro, EVENTS[0], {"n": 1}, EVENTS[0], "ROW<typo INT>", Refused("a.X has no field typo")),
     (Avro, EVENTS, ("b.X", {"n": 1}), EVENTS[::2], "ROW<X ROW<n INT>>", Refused("has no b.X")),
     (Protobuf, "int64 v = 1;", 2**32 + 1, "int32 v = 1;", "INT", MISFIT),

@@ -2,21 +2,24 @@
 
 import contextlib
 import functools
+import http.server
 import itertools
 import os
 import pathlib
 import re
+import threading
+import types
 import uuid
 
 import sql as script
 from broker import free_port
 from clients import CACHE
-from confluent_kafka.schema_registry import SchemaRegistryClient
+from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from peer import Peer
 from report import expect
 from tools import checked
 
-from .cases import PRICE, READS, ROUND_TRIPS, WRITES, Refused
+from .cases import JSON_PRICE, PRICE, READS, ROUND_TRIPS, STRING, WRITES, Refused
 from .confluent import IMPORTS, Avro, Json, Protobuf, decimal_message, json_object, record
 
 
@@ -43,7 +46,9 @@ class Conversions(contextlib.ExitStack):
             for number, row in enumerate(rows, 1):
                 yield f"{body.__name__}/{number}-{row[0].TYPE}", functools.partial(body, *row)
         for body in (self.framing, self.single_columns, self.message_indexes, self.syntaxes,
-                     self.registered_by_the_serializer, self.references, self.rules, self.tls):
+                     self.registered_by_the_serializer, self.references, self.rules, self.tls,
+                     self.namesakes, self.other_values_among_strings, self.a_proxy_without_a_route,
+                     self.decimals_of_connect, self.protobuf_of_connect):
             yield body.__name__, body
 
     @functools.cached_property
@@ -129,6 +134,54 @@ class Conversions(contextlib.ExitStack):
                 (foreign, {}, Refused("the type Other")),
                 (foreign, {"skip-other-types": True}, "no row")):
             judge(self.convert("INT", given, self.options(subject) | options), expected)
+
+    def namesakes(self):
+        own, other = (self.subject(Avro, record(f"{it}.Created", v="int")) for it in "ab")
+        for writer, skips, shown in (own, True, "1"), (other, True, "no row"), (other, False, "1"):
+            options = self.options(own) | {"skip-other-types": skips}
+            judge(self.convert("INT", writer.write({"v": 1}), options), shown)
+
+    def other_values_among_strings(self):
+        subject = self.field(Json, {"type": "object", "patternProperties": {"^s": STRING}})
+        for value, expected in ({"s": "5"}, "{s=5}"), ({"n": 5}, Refused("quote-mixed")):
+            options = self.options(subject) | {"quote-mixed": True}
+            data = subject.write({"v": value})
+            judge(self.convert("MAP<STRING, STRING>", data, options), expected)
+
+    def a_proxy_without_a_route(self):
+        class Proxy(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                self.wfile.write(b"HTTP/1.0 404 Not Found\r\n\r\nno route")
+
+        subject = self.field(Avro, "int")
+        with http.server.HTTPServer(("127.0.0.1", 0), Proxy) as proxy:
+            threading.Thread(target=proxy.serve_forever, daemon=True).start()
+            urls = {"url": f"http://127.0.0.1:{proxy.server_port},{self.node.registry.url}"}
+            result = self.convert("INT", subject.write({"v": 1}), self.options(subject) | urls)
+            proxy.shutdown()
+        judge(result, "1")
+
+    def decimals_of_connect(self):
+        """By default, Connect's converter writes the unscaled number in base64."""
+        price = JSON_PRICE | {"connect.type": "bytes"}
+        coarse = price | {"connect.parameters": {"scale": "1"}}
+        table = self.options(self.field(Json, price))
+        for field, text, expected in ((price, b"BOI=", "12.50"), (price, b"/w==", "-0.01"),
+                                      ({"oneOf": [{"type": "null"}, coarse]}, b"BOI=", "125.00"),
+                                      (price, b"12.50", Refused("does not fit")),
+                                      ("string", b"1250", Refused("does not fit"))):
+            data = self.field(Json, field).write({})[:5] + b'{"v":"%s"}' % text
+            judge(self.convert("DECIMAL(9, 2)", data, table), expected)
+
+    def protobuf_of_connect(self):
+        """Names that protoc refuses."""
+        text = """syntax = "proto3"; package my-db.shop;
+            message M { V v = 1; message V { int32 id = 1; int32 _id = 2; } }"""
+        subject = types.SimpleNamespace(subject="dialect-value")
+        number = self.client.register_schema(subject.subject, Schema(text, "PROTOBUF"))
+        data = number.to_bytes(5) + bytes.fromhex("00 0a04 0801 1002")
+        self.copy(subject, data, "ROW<`id` INT, `_id` INT>", "{id=1, _id=2}",
+                  "--value-message", "my-db.shop.M")
 
     def single_columns(self):
         for kind, schema, value, column, shown in (
