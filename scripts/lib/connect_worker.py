@@ -65,11 +65,16 @@ def options() -> argparse.Namespace:
     return parser.parse_intermixed_args()
 
 
+def schemes(settings: Settings) -> set[str]:
+    return set(re.findall(r"(\w+)\\?://", settings.get("listeners", "").lower()))
+
+
 def configuration(chosen: argparse.Namespace) -> Settings:
     given = of_client(chosen.command_config) if chosen.command_config else {}
     given |= read(chosen.config) if chosen.config else {}
+    scheme = "https" if "https" in schemes(given) else "http"
     flags = {"bootstrap.servers": chosen.bootstrap,
-             "listeners": chosen.listen and f"http://{chosen.listen}"}
+             "listeners": chosen.listen and f"{scheme}://{chosen.listen}"}
     given |= {name: escaped(value) for name, value in flags.items() if value}
     given |= {name: escaped(value) for name, value in chosen.settings}
     return defaults(given.get("group.id", "connect").strip()) | given
@@ -87,6 +92,11 @@ def addresses(settings: Settings, name: str) -> list[tuple[str, int]]:
 
 
 def check_listeners(settings: Settings) -> None:
+    needs_certificate = settings.get("listeners.https.ssl.client.auth", "").strip() == "required"
+    if needs_certificate and schemes(settings) == {"http"}:
+        raise UsageError("listeners.https.ssl.client.auth needs listeners=https://HOST:PORT")
+    has_login = (settings.get("rest.extension.classes")
+                 or (needs_certificate and "http" not in schemes(settings)))
     for host, port in addresses(settings, "listeners"):
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
         try:
@@ -94,8 +104,6 @@ def check_listeners(settings: Settings) -> None:
                 is_local = ipaddress.ip_address(server.getsockname()[0]).is_loopback
         except OSError as error:
             sys.exit(f"connect: cannot listen on {host}:{port}: {error}; use --listen")
-        has_login = (settings.get("rest.extension.classes")
-                     or settings.get("listeners.https.ssl.client.auth") == "required")
         if not is_local and not has_login:
             say(f"warning: whoever reaches {host}:{port} can run connectors and read their secrets")
 

@@ -82,6 +82,14 @@ pub struct TokenConfig {
 /// # Errors
 /// The number and the fault of the first malformed line, without its text.
 pub fn client_properties(text: &str) -> Result<Properties, String> {
+    property_pairs(text).map(Properties::from_iter)
+}
+
+/// The names and values of a properties file. Unlike in [`Properties`], no value is trimmed.
+///
+/// # Errors
+/// As for [`client_properties`].
+pub fn property_pairs(text: &str) -> Result<Vec<(String, String)>, String> {
     let (entries, problems) =
         properties::parse(&"line".into(), text.trim_start_matches('\u{feff}'));
     match problems.first() {

@@ -15,6 +15,8 @@ def check_mistakes_are_named_before_a_download(site):
     kcat, broken = site.directory / "kcat.conf", site.directory / "broken.properties"
     kcat.write_text("sasl.password=pepper\n")
     broken.write_text("a=b\\\n c\npepper\n")
+    mutual, tls = "-Dlisteners.https.ssl.client.auth=required", site.directory / "tls.properties"
+    tls.write_text("listeners=HTTPS\\://127.0.0.1:8443\n")
     unused = [f"--{flag}=127.0.0.1:{free_port()}" for flag in ("listen", "bootstrap")]
     with socket.create_server(("127.0.0.1", 0)) as taken:
         for arguments, code, words in (
@@ -24,6 +26,8 @@ def check_mistakes_are_named_before_a_download(site):
             (["--config", site.directory / "none"], 1, "No such file"),
             (["--listen=8083"], 2, "write HOST:PORT"),
             ([f"--listen=127.0.0.1:{taken.getsockname()[1]}"], 1, "use --listen"),
+            ([mutual], 2, "needs listeners=https://"),
+            ([mutual, "--config", tls], 1, "no broker answers"),
             (["jdbc"], 1, "no broker answers"),
         ):
             said = run([SCRIPTS / "connect", *unused, *arguments], code).stderr

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use corelog_config::security::client_properties;
+use corelog_config::security::property_pairs;
 use serde_json::Value;
 
 use super::Config;
@@ -82,8 +82,15 @@ fn parse_properties(text: &str) -> Result<Config, String> {
         }
         is_continued = (line.len() - line.trim_end_matches('\\').len()) % 2 == 1;
     }
-    let all = client_properties(text).map_err(|why| format!("the config's {why}"))?;
-    Ok(all.names().map(|key| (key.to_owned(), all.get(key).map(str::to_owned))).collect())
+    let text = Vec::from_iter(text.lines().map(without_end_blanks)).join("\n");
+    let pairs = property_pairs(&text).map_err(|why| format!("the config's {why}"))?;
+    Ok(pairs.into_iter().map(|(key, value)| (key, Some(value))).collect())
+}
+
+/// Blanks at a line's end are a slip, unless they are escaped.
+fn without_end_blanks(line: &str) -> &str {
+    let trimmed = line.trim_end_matches([' ', '\t']);
+    if trimmed.ends_with('\\') { line } else { trimmed }
 }
 
 fn parse_json(text: &str, name: &str) -> Result<Config, String> {
@@ -149,6 +156,15 @@ mod tests {
                 serde_json::to_string(&parse(text, "n").expect(text)).expect("JSON"),
                 expected
             );
+        }
+    }
+
+    #[test]
+    fn properties_keep_escaped_white_space() {
+        for (text, value) in
+            [(r"a=\t", "\t"), (r"a=}\r\n ", "}\r\n"), (r"a=\ ,\ ", " , "), ("a = b \r\n", "b")]
+        {
+            assert_eq!(parse(text, "n").expect(text)["a"].as_deref(), Some(value), "{text}");
         }
     }
 
