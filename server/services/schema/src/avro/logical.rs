@@ -143,7 +143,11 @@ impl Logical {
 /// Whether the characters could be a number or a word, such as `12,50`, `£5` or `n/a`.
 pub(super) fn is_text(bytes: &[u8]) -> bool {
     let is_typed = |byte: &u8| byte.is_ascii_whitespace() || !char::from(*byte).is_control();
-    is_printable(bytes) || (bytes.iter().any(u8::is_ascii_digit) && bytes.iter().all(is_typed))
+    let count = |test: fn(&u8) -> bool| bytes.iter().copied().filter(test).count();
+    let has_word = count(u8::is_ascii_digit) > 0 || count(u8::is_ascii_alphabetic) > 1;
+    // Earlier releases print a decimal of 16 bytes or more as bytes, half of them beyond ASCII.
+    let is_noise = bytes.len() >= 16 && 6 * count(|byte| *byte > 0xa0) > bytes.len();
+    is_printable(bytes) || (has_word && !is_noise && bytes.iter().all(is_typed))
 }
 
 pub(super) fn is_printable(bytes: &[u8]) -> bool {

@@ -25,6 +25,9 @@ fn text_is_not_taken_for_bytes() {
         (MONEY, "''", "is no decimal", false),
         (MONEY, "'5'", "the bytes of 0.53", true),
         (MONEY, "'n/a'", "without quotes", true),
+        (MONEY, "'n/a\\r'", "without quotes", false),
+        (MONEY, "'néant'", "without quotes", false),
+        (MONEY, "'£1,250.00 før afgift'", "without quotes", false),
         (MONEY, "'£5'", "without quotes", true),
         (MONEY, "'5\\r'", "without quotes", true),
         (&MONEY.replace('9', "64"), "'123456789012345678.90'", "without quotes", true),
@@ -53,6 +56,7 @@ fn bytes_and_defaults_keep_their_meaning() {
         (MONEY, "';\\u009AÉÿ'", "9999999.99"),
         (MONEY, "';\\u009AÊ\\u0000'", "';\\u009AÊ\\u0000'"),
         (&wide, &nines[..], &nines[..]),
+        (&wide, "'1Àé¿xÿÐ7ñ§ÆkµÞ¡zä'", "169302614430115113695839399941916842708.20"),
         (&with_field(&format!("'type':{MONEY},'default':'2'")), "{}", "{'f':0.50}"),
         (&with_field(&format!("'type':[{MONEY},'int'],'default':1")), "{}", "{'f':1}"),
     ] {
