@@ -23,6 +23,7 @@ from value_cases import Avro, JsonSchema
 SEEDS = range(*map(int, os.environ.get("VALUE_SEEDS", "0:10").split(":")))
 MONEY = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
 MILLIS = {"type": "long", "logicalType": "timestamp-millis"}
+KEEP = ("--json", "--keep-version")
 PAYMENT = record({"name": "amount", "type": MONEY})
 EVENTS = """syntax = "proto3"; package shop;
 message Opened { string id = 1; }
@@ -61,7 +62,7 @@ class Topic:
 
     def expect_copy(self):
         before = self.stored()
-        expect(self.produce(self.consume("-o", "json"), "--json"), "", "warnings")
+        expect(self.produce(self.consume("-o", "json"), *KEEP), "", "warnings")
         expect(self.stored(), before * 2, "the records and their copies")
 
 
@@ -102,16 +103,17 @@ def check_a_copy_keeps_the_branch_and_filters_need_not_name_it(site):
     topic.expect_copy()
 
 
-def check_a_copy_takes_the_latest_version_if_it_must(site):
+def check_a_copy_takes_the_latest_version_by_default_or_if_it_must(site):
     topic, other = Topic(site, record(ID)), Topic(site, record(ID, NOTE))
     topic.produce('{"id":1}')
     line, prefix = topic.consume("-o", "json"), topic.register(record(ID, NOTE))["id"].to_bytes(5)
-    topic.produce(line, "--json", f"--value-schema={topic.subject}")
+    topic.produce(line, "--json")
+    topic.produce(line, *KEEP, f"--value-schema={topic.subject}")
     for edit in ({"value": '{"id":1,"note":null}'}, {"value_schema": None}):
-        topic.produce(json.dumps(json.loads(line) | edit), "--json")
-    other.produce(line, "--json")
+        topic.produce(json.dumps(json.loads(line) | edit), *KEEP)
+    other.produce(line, *KEEP)
     other.node.cli("produce", other.name, "--json", input=line)
-    expected = [prefix + b"\2\0"] * 4 + [b'{"id":1}']
+    expected = [prefix + b"\2\0"] * 5 + [b'{"id":1}']
     expect(topic.stored()[1:] + other.stored(), expected, "the copies")
 
 
@@ -126,7 +128,7 @@ def check_a_copy_keeps_the_message(site):
     first = json.loads(lines.splitlines()[0])
     names = first["key_schema"]["message"], first["value_schema"]["message"]
     expect(names, ("shop.Closed.Why", "shop.Closed"), "the messages")
-    topic.produce(lines, "--json", "--encode=key")
+    topic.produce(lines, *KEEP, "--encode=key")
     expect((topic.stored("key"), topic.stored()), (keys * 2, values * 2), "the copies")
 
     other = Topic(site, EVENTS.replace("shop", "moved"), "protobuf")
@@ -186,7 +188,7 @@ def generated_values(site, cases, kind):
         origin = {"id": topic.register(schema, kind)["id"]}
         lines += [json.dumps({"value": text, "value_schema": origin}) for text, _ in values]
         pairs += values
-    topic.produce("\n".join(lines), "--json")
+    topic.produce("\n".join(lines), *KEEP)
     stored, shown = topic.stored(), [one["value"] for one in topic.page("format=schema")]
     subprocess.run([INSTALLER, CACHE, "services-python"], check=True)
     reader = [PYTHON, ADAPTERS / "read_values.py", topic.node.registry.url, kind, topic.name]

@@ -73,6 +73,7 @@ pub(super) const ALLOWED: &[Row] = {
                 "key-separator format key header timestamp tombstone partition compression acks",
                 "raw max-line-bytes json",
                 "encode value-schema key-schema value-message key-message schema-header avro-json",
+                "keep-version",
             ],
         ),
         ("quota list", Reads, &[ENTITY]),

@@ -22,9 +22,12 @@ const HEADING: &str = "Schemas";
 #[derive(Debug, Args)]
 pub(super) struct EncodeArguments {
     /// Read the value, the key or key,value as JSON, and encode each with the latest schema of
-    /// TOPIC-value or TOPIC-key, or with the version of it that a line of --json names
+    /// TOPIC-value or TOPIC-key
     #[arg(long, value_name = "PARTS", value_enum, value_delimiter = ',', help_heading = HEADING)]
     encode: Vec<Part>,
+    /// With --encode, prefer the version of the topic's subject that a line of --json names
+    #[arg(long, requires = "encode", help_heading = HEADING)]
+    keep_version: bool,
     /// Encode the value with this schema
     #[arg(long, value_name = "SUBJECT[@VERSION]", help_heading = HEADING)]
     value_schema: Option<Name>,
@@ -53,7 +56,7 @@ pub(super) struct Encoder {
     part: Part,
     /// The version that a flag names, or the latest.
     chosen: Parsed,
-    /// For copied records, unless a flag names the schema.
+    /// With `--keep-version`, unless a flag names the schema.
     versions: Option<Versions>,
     message: Option<String>,
     has_header: bool,
@@ -89,7 +92,8 @@ impl EncodeArguments {
             let encoder = Encoder {
                 part,
                 chosen: Parsed { schema: registry.parse(&version)?, version },
-                versions: name.is_none().then(|| Versions::new(registry, of_topic)),
+                versions: (self.keep_version && name.is_none())
+                    .then(|| Versions::new(registry, of_topic)),
                 message: message.clone(),
                 has_header: self.schema_header,
                 is_avro_json: self.avro_json,
