@@ -110,7 +110,7 @@ pub(super) fn relocate(
 ) -> Result<Outcome, Failure> {
     let mut plan = settled_plan(cluster, &mut survey, goal)?;
     plan.check_space(&survey)?;
-    plan.warnings(&survey, goal).iter().for_each(|why| progress::warn(why));
+    plan.warnings(&survey, goal).iter().for_each(progress::warn);
     let before = plan.before.clone();
     if arguments.dry_run {
         let moves = [plan::in_progress(&survey), plan.moves].concat();
