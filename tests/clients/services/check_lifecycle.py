@@ -43,7 +43,7 @@ def check_a_node_without_its_quorum_answers_503(site):
             expect((response.status, response.will_close), (503, True), "before the quorum")
             assert "waiting for its quorum" in json.load(response)["message"]
     urls = f"{first.registry.url},{site.plain.registry.url}"
-    site.plain.cli("schema", "list", "--registry", urls)
+    checked([site.corelog, "schema", "list", "--registry", urls])
     child = first.child()
     second.start()
     eventually(lambda: first.registry.get("/subjects").status, 200, "with the quorum")
