@@ -137,7 +137,7 @@ def install_format() -> Path:
 def jars_for(text: str, given: list[Path]) -> list[Path]:
     """The connector, and the formats that these statements name."""
     jars = [maven(CONNECTOR), *given]
-    if "corelog-registry" in text:
+    if "corelog-registry" in text or "corelog.flink." in text:
         jars += [install_format(), *format_libraries()]
     if "avro-confluent" in text and not any("avro-confluent" in jar.name for jar in given):
         try:

@@ -1,13 +1,16 @@
 """The tables of `schema ddl --registry-format`. `sql` runs such tables on Flink."""
 
 import json
+import os
 
 from nodes import PASSWORDS
 from report import expect
+from tools import checked
 
 FIELDS = [{"name": "at", "type": {"type": "long", "logicalType": "timestamp-micros"}},
           {"name": "u", "type": ["int", "string"]}]
-OBJECT = {"properties": {"tags": {"type": "array", "items": {"type": "integer"}}}}
+OBJECT = {"properties": {"tags": {"type": "array", "items": {"type": "integer"}},
+                         "b": {"type": "string", "contentEncoding": "base64"}}}
 SCHEMAS = {
     "ddl-avro-value": ("AVRO", json.dumps({"type": "record", "name": "R", "fields": FIELDS})),
     "ddl-avro-key": ("AVRO", '"long"'),
@@ -25,7 +28,8 @@ CASES = [
     ("ddl-avro", 0, "`at` BIGINT", "`u` is left out", "basic-auth.user-info.\n"),
     ("ddl-avro --full-types", 0, "`at` TIMESTAMP_LTZ(6)", "`u` ROW<`int` INT, `string` STRING>",
      "`record_key` BIGINT"),
-    ("ddl-json", 0, "`tags` STRING", "TABLE `ddl-json` ", "TABLE `ddl-json$raw`"),
+    ("ddl-json", 0, "`tags` STRING", "VIEW `ddl-json` ", "TABLE `ddl-json$raw`",
+     "TABLE `ddl-json$write`", "`b` STRING"),
     ("ddl-json --full-types", 0, "`tags` ARRAY<BIGINT>"),
     ("ddl-json --upsert ddl-json", 0, "'upsert-kafka'", "PRIMARY KEY (`record_key`)"),
     ("ddl-json --upsert typo", 2, "none of the topics"),
@@ -52,3 +56,8 @@ def check_registry_format(site):
         output = done.stdout + done.stderr
         expect((done.returncode, [it for it in parts if it not in output]), (code, []), output)
         assert PASSWORDS["admin"] not in output, words
+    urls = f"{node.registry.url},{node.registry.url}/second"
+    others = [node.registry.url.replace(*it) for it in (("http", "https"), ("//", "//other:pw@"))]
+    ddl = checked(node.command("schema", "ddl", "ddl-avro", "--registry-format"),
+                  env=os.environ | {"CORELOG_SCHEMA_REGISTRY_URL": ",".join([urls, *others])})
+    assert f"url' = '{urls}'" in ddl, ddl

@@ -136,6 +136,14 @@ impl Registry {
         }
     }
 
+    /// The nodes that may get [`Self::login`], separated by commas.
+    pub(super) fn urls(&self) -> String {
+        match &self.route {
+            Route::Http(transport) => transport.urls(),
+            Route::Local(_) => self.url(),
+        }
+    }
+
     /// The `Authorization` header that the registry has accepted, if it has asked for one.
     pub(super) fn login(&self) -> Option<Secret> {
         match &self.route {

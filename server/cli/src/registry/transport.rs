@@ -87,6 +87,10 @@ impl Transport {
         self.http.endpoint()
     }
 
+    pub(super) fn urls(&self) -> String {
+        Vec::from_iter(self.http.interchangeable().into_iter().map(ToString::to_string)).join(",")
+    }
+
     pub(super) fn login(&self) -> Option<Secret> {
         self.http.login()
     }

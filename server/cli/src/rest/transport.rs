@@ -78,6 +78,21 @@ impl<S: Service> Transport<S> {
         self.connection.as_ref()?.login.as_ref()?.to_str().ok().map(Secret::from)
     }
 
+    /// The node in use, and the others that have its scheme and would get its login.
+    pub(crate) fn interchangeable(&self) -> Vec<&Endpoint> {
+        let (first, login) = (self.endpoint(), self.login());
+        let shares_login = |other: &Endpoint| {
+            let Some(login) = &login else { return true };
+            let was_private = self.connection.as_ref().is_some_and(|it| it.is_private);
+            let is_private = other.is_https || was_private && other.host == first.host;
+            let own = self.service.authorization(other, is_private);
+            own.is_ok_and(|own| own.expose() == login.expose())
+        };
+        let others = self.endpoints[1..].iter();
+        let others = others.filter(|it| it.is_https == first.is_https && shares_login(it));
+        std::iter::once(first).chain(others).collect()
+    }
+
     /// Sends the next request to the next node.
     pub(crate) fn fail_over(&mut self) {
         self.connection = None;

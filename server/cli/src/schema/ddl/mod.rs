@@ -91,8 +91,8 @@ struct Layout {
     source: String,
     values: Values,
     columns: Vec<Column>,
-    /// The table's record or message, if the topic has several.
-    record_type: Option<String>,
+    /// What follows `TOPIC$` in the table's name, if the topic has several tables.
+    suffix: Option<String>,
 }
 
 fn refused(why: &dyn fmt::Display) -> Failure {
@@ -154,7 +154,9 @@ impl Describer<'_> {
         let text = is_upsert.then_some(Key { kind: ColumnType::String, registry: None });
         let key = decoded.or_else(|| sample.key()).or(text);
         let (topic, key, options) = (name.as_str(), key.as_ref(), &self.options);
-        let table = |layout| Table { topic, key, is_upsert, layout, options }.statements();
+        let logs_misfits = self.arguments.registry_format;
+        let table =
+            |layout| Table { topic, key, is_upsert, logs_misfits, layout, options }.statements();
         let ddl = Some(Vec::from_iter(layouts.iter().map(table)).join("\n"));
         let format = layouts.first().map(|layout| layout.values.format());
         Ok(Described { topic: name, format, ddl, problem: None })
@@ -215,7 +217,7 @@ impl Describer<'_> {
                 Values::Avro { options, reader }
             }
         };
-        Ok(Layout { source: format!("From {version}."), values, columns, record_type: None })
+        Ok(Layout { source: format!("From {version}."), values, columns, suffix: None })
     }
 }
 

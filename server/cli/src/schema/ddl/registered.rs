@@ -11,10 +11,11 @@ use super::sample::Sample;
 use super::table::{Key, Values, left_out};
 use super::{Describer, Layout, avro, refused};
 use crate::failure::Failure;
+use crate::progress;
 use crate::registry::{Version, found};
 
 impl Describer<'_> {
-    /// One table, or one for each type of record that the sample has.
+    /// A table for each type of record that the sample has, or a view and a table to write to.
     pub(super) fn layouts(
         &mut self,
         topic: &str,
@@ -33,16 +34,28 @@ impl Describer<'_> {
             if version.schema_type != Format::Protobuf.name() {
                 return Err(Failure::Usage(format!("--value-message needs Protobuf in {version}")));
             }
-            return Ok(vec![self.layout(&subject, version, Some(message), true, sample)?]);
+            return Ok(vec![self.layout(&subject, version, Some(message), true)?]);
+        }
+        if is_json && sample.id.is_none() && sample.unframed > 0 {
+            return Ok(vec![self.with_flinks_format(version, sample)?]);
+        }
+        if is_json && !arguments.full_types {
+            // Jobs rely on the view's casts, and on reading without the registry.
+            let mut layouts = vec![self.with_flinks_format(version, sample)?];
+            match self.layout(&subject, version, None, false) {
+                Ok(layout) => layouts.push(Layout { suffix: Some("write".to_owned()), ..layout }),
+                Err(why) => progress::warn(format_args!("`{topic}` is read-only: {why}")),
+            }
+            return Ok(layouts);
         }
         let types = self.types(&subject, version, sample)?;
         if types.is_empty() {
-            return Ok(vec![self.layout(&subject, version, None, false, sample)?]);
+            return Ok(vec![self.layout(&subject, version, None, false)?]);
         }
         let is_mixed = types.len() > 1;
         let layout = |(name, version): (&String, &Version)| {
-            let layout = self.layout(&subject, version, Some(name), is_mixed, sample)?;
-            Ok(Layout { record_type: is_mixed.then(|| name.clone()), ..layout })
+            let layout = self.layout(&subject, version, Some(name), is_mixed)?;
+            Ok(Layout { suffix: is_mixed.then(|| name.clone()), ..layout })
         };
         types.iter().map(layout).collect()
     }
@@ -80,18 +93,12 @@ impl Describer<'_> {
         version: &Version,
         record_type: Option<&str>,
         skips_others: bool,
-        sample: &Sample,
     ) -> Result<Layout, Failure> {
         let schema = self.registry.parse(version)?;
         let format = schema.format();
         let basic = schema.columns().unwrap_or_default();
         let is_usable = |columns: &[Column]| columns.iter().any(|it| left_out(it).is_none());
         let is_full = self.arguments.full_types || format == Format::Protobuf;
-        let is_irregular = !is_usable(&basic) || sample.has_other_than_objects();
-        let is_plain = sample.id.is_none() && sample.unframed > 0;
-        if format == Format::Json && (is_plain || is_irregular && !is_full) {
-            return self.with_flinks_format(version, sample);
-        }
         let mut columns = basic;
         if is_full || !is_usable(&columns) {
             columns = schema.full_columns(record_type).map_err(|error| refused(&error))?;
@@ -114,8 +121,8 @@ impl Describer<'_> {
         if skips_others {
             options.add("value.corelog-registry.skip-other-types", "true");
         }
-        let values = Values::Registry { options, has_raw: format == Format::Json && !is_full };
-        Ok(Layout { source: format!("From {version}."), values, columns, record_type: None })
+        let values = Values::Registry { options };
+        Ok(Layout { source: format!("From {version}."), values, columns, suffix: None })
     }
 
     /// The keys as one column of their schema's type. `None` unless all have a schema.
@@ -157,7 +164,7 @@ impl Describer<'_> {
         message: Option<&str>,
     ) -> Result<Options, Failure> {
         let prefix = format!("{part}.corelog-registry.");
-        let (url, login) = (self.registry.url(), self.registry.login());
+        let (url, login) = (self.registry.urls(), self.registry.login());
         let (properties, secrets) =
             (ClientSettings::current().properties(), self.arguments.with_secrets);
         let options = connector::corelog_registry(&prefix, &url, login, properties, secrets);
@@ -182,6 +189,8 @@ fn simplify(column: &mut Column, format: Format, has_reader: bool) {
     let is_json = format == Format::Json;
     match &mut column.kind {
         ColumnType::Array(_) | ColumnType::Map(..) if is_json => column.kind = ColumnType::String,
+        // The view decodes no base64, so a copy of its column must not be encoded again.
+        ColumnType::Bytes if is_json => column.kind = ColumnType::String,
         ColumnType::Time { .. } if has_reader => column.kind = ColumnType::Int,
         ColumnType::Timestamp { precision, is_utc } => {
             // JSON may have nine digits, and the format cuts none.

@@ -75,16 +75,11 @@ impl Sample {
             let kind = raw(self.has_binary_value || self.id.is_some());
             let column = Column { name: "value".to_owned(), kind, nullable: true };
             let source = "The values are no JSON objects.".to_owned();
-            return Layout {
-                source,
-                values: Values::Raw,
-                columns: vec![column],
-                record_type: None,
-            };
+            return Layout { source, values: Values::Raw, columns: vec![column], suffix: None };
         }
         let source = format!("From a sample of {}.", counted(self.objects.len(), "record"));
         let values = Values::Json { skips_errors: self.has_other_than_objects() };
-        Layout { source, values, columns, record_type: None }
+        Layout { source, values, columns, suffix: None }
     }
 
     fn add(&mut self, value: &[u8]) {

@@ -13,6 +13,9 @@ const LATENESS: &str = "INTERVAL '5' SECOND";
 
 const REGISTRY_FORMAT: &str = "corelog-registry";
 
+/// A function in the jar of that format.
+const LOG_MISFIT: &str = "corelog_log_misfit";
+
 /// How Flink reads the values.
 #[derive(Debug)]
 pub(super) enum Values {
@@ -25,10 +28,9 @@ pub(super) enum Values {
         options: Options,
         reader: Option<String>,
     },
-    /// Corelog's format. `has_raw` adds the table that `PrefixedJson` has under its view.
+    /// Corelog's format.
     Registry {
         options: Options,
-        has_raw: bool,
     },
     Raw,
 }
@@ -62,7 +64,7 @@ impl Values {
                 pairs.extend(options.iter());
                 pairs.extend(reader.as_deref().map(|it| ("value.avro-confluent.schema", it)));
             }
-            Values::Registry { options, .. } => pairs.extend(options.iter()),
+            Values::Registry { options } => pairs.extend(options.iter()),
             Values::Raw => {}
         }
         pairs
@@ -73,6 +75,8 @@ pub(super) struct Table<'a> {
     pub(super) topic: &'a str,
     pub(super) key: Option<&'a Key>,
     pub(super) is_upsert: bool,
+    /// Whether a view may call `LOG_MISFIT`.
+    pub(super) logs_misfits: bool,
     pub(super) layout: &'a Layout,
     pub(super) options: &'a Options,
 }
@@ -138,29 +142,33 @@ impl Table<'_> {
         let mut omitted = self.options.omitted.clone();
         omitted
             .extend(self.key.iter().flat_map(|it| &it.registry).flat_map(|it| it.omitted.clone()));
-        if let Values::Registry { options, .. } = &self.layout.values {
+        if let Values::Registry { options } = &self.layout.values {
             omitted.extend_from_slice(&options.omitted);
         }
         if !omitted.is_empty() {
             notes.push(format!("--with-secrets adds {}.", omitted.join(", ")));
         }
         let notes = String::from_iter(notes.iter().map(|note| format!("-- {}\n", Escaped(note))));
-        // No topic has a `$` in its name.
-        let (raw_name, raw) = (format!("{}$raw", self.topic), identifier(&self.free("raw")));
-        let raw_table = self.table(&raw_name, vec![format!("{raw} STRING")], &Values::PrefixedJson);
         if matches!(self.layout.values, Values::PrefixedJson) {
-            return format!("{notes}{raw_table}\n{}", self.view(&raw_name, &raw, &columns));
+            // No topic has a `$` in its name.
+            let (raw_name, raw) = (format!("{}$raw", self.topic), identifier(&self.free("raw")));
+            let raw_table = self.table(&raw_name, vec![format!("{raw} STRING")]);
+            let mut all = vec![raw_table];
+            if self.logs_misfits {
+                all.push(format!(
+                    "CREATE TEMPORARY SYSTEM FUNCTION IF NOT EXISTS {LOG_MISFIT} AS \
+                     'corelog.flink.LogMisfit';"
+                ));
+            }
+            all.push(self.view(&raw_name, &raw, &columns));
+            return notes + &all.join("\n");
         }
-        let name = match &self.layout.record_type {
+        let name = match &self.layout.suffix {
             Some(name) => format!("{}${}", self.topic, Escaped(name)),
             None => self.topic.to_owned(),
         };
         let define = |it: &&Column| format!("{} {}", identifier(&it.name), self.type_of(it));
-        let table = self.table(&name, columns.iter().map(define).collect(), &self.layout.values);
-        match self.layout.values {
-            Values::Registry { has_raw: true, .. } => format!("{notes}{table}\n{raw_table}"),
-            _ => notes + &table,
-        }
+        notes + &self.table(&name, columns.iter().map(define).collect())
     }
 
     /// `name`, with underscores after it while a field has that name.
@@ -172,7 +180,7 @@ impl Table<'_> {
         name
     }
 
-    fn table(&self, name: &str, mut lines: Vec<String>, values: &Values) -> String {
+    fn table(&self, name: &str, mut lines: Vec<String>) -> String {
         let (key, time) = (self.free("record_key"), identifier(&self.free("event_time")));
         let connector = if self.is_upsert { "upsert-kafka" } else { "kafka" };
         let mut options = vec![("connector", connector), ("topic", self.topic)];
@@ -185,7 +193,7 @@ impl Table<'_> {
             options.push(("key.fields", key.as_str()));
             options.push(("value.fields-include", "EXCEPT_KEY"));
         }
-        options.extend(values.options());
+        options.extend(self.layout.values.options());
         lines.push(format!("{time} TIMESTAMP_LTZ(3) METADATA FROM 'timestamp' VIRTUAL"));
         lines.push(format!("WATERMARK FOR {time} AS {time} - {LATENESS}"));
         if self.is_upsert {
@@ -203,7 +211,7 @@ impl Table<'_> {
     }
 
     fn view(&self, table: &str, raw: &str, columns: &[&Column]) -> String {
-        let field = |it: &&Column| format!("{} AS {}", self.field(it, "$"), identifier(&it.name));
+        let field = |it: &&Column| format!("{} AS {}", self.field(it, &[]), identifier(&it.name));
         let mut fields = Vec::from_iter(columns.iter().map(field));
         if fields.is_empty() {
             fields.push(format!("{} AS `value`", identifier(&self.free("json"))));
@@ -223,29 +231,31 @@ impl Table<'_> {
         )
     }
 
-    /// The expression for a field of the object at `path`. Arrays and maps stay JSON text.
-    fn field(&self, column: &Column, path: &str) -> String {
-        let name = column.name.replace('\\', "\\\\").replace('\'', "\\'");
-        let path = format!("{path}['{name}']");
-        let call = |function| {
-            format!(
-                "{function}({}, {})",
-                identifier(&self.free("json")),
-                literal(&format!("lax {path}"))
-            )
-        };
+    /// The expression for a field of the object at `parents`. Arrays and maps stay JSON text.
+    fn field(&self, column: &Column, parents: &[&str]) -> String {
+        let mut names = parents.to_vec();
+        names.push(column.name.as_str());
+        let step = |name: &&str| format!("['{}']", name.replace('\\', "\\\\").replace('\'', "\\'"));
+        let path = literal(&format!("lax ${}", String::from_iter(names.iter().map(step))));
+        let json = identifier(&self.free("json"));
+        let call = |function| format!("{function}({json}, {path})");
         let (scalar, nested) = (call("JSON_VALUE"), call("JSON_QUERY"));
-        match &column.kind {
+        let value = match &column.kind {
             ColumnType::Row(fields) => {
-                let fields = Vec::from_iter(fields.iter().map(|it| self.field(it, &path)));
-                format!("CAST(ROW({}) AS {})", fields.join(", "), self.type_of(column))
+                let fields = Vec::from_iter(fields.iter().map(|it| self.field(it, &names)));
+                return format!("CAST(ROW({}) AS {})", fields.join(", "), self.type_of(column));
             }
             ColumnType::Array(_) | ColumnType::Map(..) => nested,
             // A field of any type is a string too.
             ColumnType::String => format!("COALESCE({scalar}, {nested})"),
             ColumnType::Timestamp { .. } => in_utc(&scalar, &self.type_of(column)),
             _ => format!("TRY_CAST({scalar} AS {})", self.type_of(column)),
+        };
+        if !self.logs_misfits {
+            return value;
         }
+        let names = Vec::from_iter(names.into_iter().map(literal)).join(", ");
+        format!("{LOG_MISFIT}({value}, {json}, {}, {names})", literal(self.topic))
     }
 
     /// Only a table with a reader schema has NOT NULL: a record may be older than a field.
@@ -295,9 +305,17 @@ mod tests {
     fn statements(record: &str, values: Values) -> String {
         let columns = corelog_schema::sample::columns(&[Json::parse(record).expect(record)]);
         let (source, options) = ("S.".to_owned(), &Options::default());
-        let layout = &Layout { source, values, columns, record_type: None };
+        let layout = &Layout { source, values, columns, suffix: None };
         let key = Key { kind: ColumnType::String, registry: None };
-        Table { topic: "t.1", key: Some(&key), is_upsert: false, layout, options }.statements()
+        Table {
+            topic: "t.1",
+            key: Some(&key),
+            is_upsert: false,
+            logs_misfits: false,
+            layout,
+            options,
+        }
+        .statements()
     }
 
     #[test]
