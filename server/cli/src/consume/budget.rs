@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
-use std::thread;
+use std::thread::{self, ThreadId};
 use std::time::{Duration, Instant};
 
 use corelog_client::fetch::unread;
@@ -35,6 +35,8 @@ const POLL: Duration = Duration::from_millis(20);
 static LARGE_BATCH: Mutex<()> = Mutex::new(());
 /// The command that has `LARGE_BATCH`.
 static HOLDER: Mutex<Option<Holder>> = Mutex::new(None);
+/// The commands that wait for `LARGE_BATCH`, in order. Its holder would otherwise take it again.
+static WAITING: Mutex<Vec<ThreadId>> = Mutex::new(Vec::new());
 static READERS: AtomicUsize = AtomicUsize::new(0);
 
 /// Counts a command among those that share the memory, until the command ends.
@@ -163,13 +165,27 @@ fn logged(why: String) -> String {
     why
 }
 
+fn waiting() -> MutexGuard<'static, Vec<ThreadId>> {
+    WAITING.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 fn await_turn() -> Result<Turn, String> {
+    let own = thread::current().id();
+    waiting().push(own);
+    let turn = poll_turn(own);
+    waiting().retain(|other| *other != own);
+    turn
+}
+
+fn poll_turn(own: ThreadId) -> Result<Turn, String> {
     let began = Instant::now();
     while began.elapsed() < PATIENCE && check_cancelled().is_ok() {
-        match LARGE_BATCH.try_lock() {
-            Ok(turn) => return Ok(Turn::new(turn)),
-            Err(TryLockError::Poisoned(turn)) => return Ok(Turn::new(turn.into_inner())),
-            Err(TryLockError::WouldBlock) => evict(&mut holder(), Instant::now()),
+        if waiting().first() == Some(&own) {
+            match LARGE_BATCH.try_lock() {
+                Ok(turn) => return Ok(Turn::new(turn)),
+                Err(TryLockError::Poisoned(turn)) => return Ok(Turn::new(turn.into_inner())),
+                Err(TryLockError::WouldBlock) => evict(&mut holder(), Instant::now()),
+            }
         }
         thread::sleep(POLL);
     }
@@ -182,6 +198,9 @@ mod tests {
     use corelog_core::record::{BatchBuilder, Codec, NewRecord};
 
     use super::*;
+
+    /// For the tests that take the turn.
+    static ALONE: Mutex<()> = Mutex::new(());
 
     struct Browser(Mutex<Option<&'static str>>);
 
@@ -214,7 +233,26 @@ mod tests {
     }
 
     #[test]
+    fn a_waiting_command_goes_before_the_holders_next_batch() {
+        let _alone = ALONE.lock().expect("no panic");
+        let (first, turns) = (await_turn().expect("a turn"), AtomicUsize::new(0));
+        let take = || {
+            let _turn = await_turn().expect("a turn");
+            turns.fetch_add(1, Ordering::Relaxed)
+        };
+        thread::scope(|scope| {
+            scope.spawn(take);
+            while waiting().is_empty() {
+                thread::sleep(POLL);
+            }
+            drop(first);
+            assert_eq!(take(), 1);
+        });
+    }
+
+    #[test]
     fn a_large_batch_takes_the_turn_and_a_huge_one_is_refused() {
+        let _alone = ALONE.lock().expect("no panic");
         for (len, has_turn) in [(500, Some(false)), (5000, Some(true)), (50_000, None)] {
             let mut builder = BatchBuilder::new(Codec::Zstd);
             builder.append(NewRecord { value: Some(&vec![0; len]), ..Default::default() });
