@@ -4,13 +4,14 @@ use super::index::Shift;
 use super::link::{self, ROOT};
 use super::option::Assignment;
 use super::print::{Mode, print};
-use super::source::Source;
+use super::source::{Source, full_name};
 use super::token::Tokens;
 use super::{Protobuf, descriptor, edition, parser};
 use crate::schema::{Likeness, Schema};
 
 /// Prefixes that keep a stored file's aliases apart from any identity.
 const SORTED: &str = "sorted:";
+const NORMAL: &str = "normal:";
 const ROUNDED: &str = "rounded:";
 const BARE: &str = "bare:";
 
@@ -31,11 +32,19 @@ enum Options {
 
 pub(super) fn aliases(schema: &Protobuf) -> Vec<String> {
     let (mut source, pool) = (schema.qualified(), schema.file.parent_pool());
-    let mut all = vec![[SORTED, &print(&source, Mode::SortedIdentity, pool)].concat()];
+    let defaults = moved_defaults(&source);
+    let is_normal = source.file.syntax() != "proto3" && schema.text == schema.normalized();
+    let sorted = |source: &Source, prefix: &str| {
+        let text = print(source, Mode::SortedIdentity, pool);
+        let mut texts = vec![[SORTED, prefix, &text, &defaults].concat()];
+        texts.extend(is_normal.then(|| [NORMAL, prefix, &text].concat()));
+        texts
+    };
+    let mut all = sorted(&source, "");
     all.extend(rounded(&schema.identity()).map(|text| [ROUNDED, &text].concat()));
     if strip(&mut source) {
         all.push([BARE, &print(&source, Mode::Identity, pool)].concat());
-        all.push([SORTED, BARE, &print(&source, Mode::SortedIdentity, pool)].concat());
+        all.extend(sorted(&source, BARE));
     }
     all
 }
@@ -71,13 +80,45 @@ pub(super) fn fallbacks(
         if hides_entries || options != Options::Stored {
             found.push((likeness, text(Mode::Identity)));
         }
-        found.push(match is_normalized {
-            true => (likeness, [SORTED, &sorted].concat()),
-            false => (likeness.max(Likeness::Usable), sorted),
-        });
+        let defaults = moved_defaults(&source);
+        if is_normalized {
+            if !defaults.is_empty() {
+                found.push((likeness, [SORTED, &sorted, &defaults].concat()));
+            }
+            found.push((likeness, [SORTED, &sorted].concat()));
+        } else {
+            // With other defaults, only the text that normalizing has made of this file counts.
+            let kind = if defaults.is_empty() { "" } else { NORMAL };
+            found.push((likeness.max(Likeness::Usable), [kind, &sorted].concat()));
+        }
         found
     });
     exact.chain([(Likeness::Usable, [ROUNDED, &schema.identity()].concat())])
+}
+
+/// The default, which is the first value, of each enum that gets another default by sorting.
+fn moved_defaults(source: &Source) -> String {
+    let file = &source.file;
+    if file.syntax() == "proto3" {
+        return String::new();
+    }
+    let is_zero_first = source.edition.is_some();
+    let rank = |number: i32| (is_zero_first && number != 0, number);
+    let mut scopes = vec![(String::new(), &file.enum_type, &file.message_type)];
+    let mut moved = Vec::new();
+    while let Some((scope, enums, messages)) = scopes.pop() {
+        for one in enums {
+            let first = one.value.first().map_or(0, |value| value.number());
+            if one.value.iter().any(|value| rank(value.number()) < rank(first)) {
+                moved.push(format!("{}={first};", full_name(&scope, one.name())));
+            }
+        }
+        for one in messages {
+            scopes.push((full_name(&scope, one.name()), &one.enum_type, &one.nested_type));
+        }
+    }
+    moved.sort_unstable();
+    moved.concat()
 }
 
 /// An identity with six decimals in each number, as Go's client prints a file, if that differs.
