@@ -3,12 +3,15 @@
 import json
 import os
 import re
+import signal
 
 from check_registry import create_topic, record, reference, register, walk
 from confluent_kafka import Producer
 from report import eventually, expect
 
 SMALL = {"services.memory.bytes": "256MiB"}
+# The process's memory limit grows with its two to four threads for schemas.
+THREADS = min(max(len(os.sched_getaffinity(0)), 2), 4)
 # About 260 KB in memory.
 TAGS = {"tags": {f"f{number}": ["x"] for number in range(500)}}
 
@@ -131,8 +134,7 @@ def check_one_user_cannot_fill_the_registry(site):
 
 def check_an_oversized_topic(site):
     node = site.node("takeover-oversized", SMALL)
-    # The process's memory limit grows with its two to four threads for schemas.
-    last = 2 + 7 * min(max(len(os.sched_getaffinity(0)), 2), 4)
+    last = 2 + 7 * THREADS
     web, names = node.registry, [f"s{number}" for number in range(1, last + 1)]
     create_topic(node, "--config", "cleanup.policy=compact")
     # Each counts as 45 MB, which is more than it takes.
@@ -156,4 +158,30 @@ def check_an_oversized_topic(site):
     restart(node, SMALL)
     walk(web, [("GET /subjects", ["new", names[-1]]), (f"GET /schemas/ids/{last}", record())])
     expect(register(web, "newer", record("b:int"))["id"], last + 2, "the next id")
+    node.kill()
+
+
+def check_a_full_node_surveys_many_keys(site):
+    """Beside a full state the survey has room for too few keys, so the node frees the state."""
+    node = site.node("takeover-survey", SMALL)
+    create_topic(node, "--config", "cleanup.policy=compact")
+    producer = Producer(node.kafka_config())
+    for number in range(12_000 * THREADS):
+        key = {"keytype": "MODE", "subject": f"m{number}", "magic": 0}
+        producer.produce("_schemas", '{"mode":"READONLY"}', json.dumps(key))
+    expect(producer.flush(60), 0, "unsent records")
+    del producer
+    store(node, [("first", record(id=1))])
+    eventually(lambda: node.registry.get("/subjects").json, ["first"], "the subjects")
+    large = [(f"s{id}", record(notes=[[]] * 50_000, id=id)) for id in range(2, 4 + 7 * THREADS)]
+    # A survey before the tombstones would rightly find the topic oversized.
+    os.kill(child := node.child(), signal.SIGSTOP)
+    try:
+        store(node, large + [(name, None) for name, _ in large] + [("last", record(id=1))])
+    finally:
+        os.kill(child, signal.SIGCONT)
+    eventually(lambda: node.registry.get("/subjects").json, ["first", "last"], "the subjects")
+    walk(node.registry, [("GET /mode/m0", {"mode": "READONLY"})])
+    expect(register(node.registry, "new", record("a:int"))["id"], len(large) + 2, "the next id")
+    expect(node.metric("corelog_services_restarts_total"), 0, "restarts")
     node.kill()

@@ -12,6 +12,9 @@ use crate::limits::SUBJECT_BYTES;
 /// The record name of a schema whose own text does not tell its name.
 pub(crate) const UNKNOWN_NAME: &str = "\0";
 
+/// Bytes of a schema's other record names that the broker's index keeps.
+const OTHER_NAMES_BYTES: usize = 4096;
+
 /// The MD5 of a definition, as Confluent computes it.
 pub(crate) type Guid = [u8; 16];
 
@@ -29,6 +32,8 @@ pub(crate) struct Reference {
 pub(crate) struct Definition {
     pub(crate) format: Format,
     pub(crate) text: Box<str>,
+    /// The least bytes that the whole text takes in a record, with its escapes.
+    pub(crate) text_bytes: usize,
     pub(crate) references: Box<[Reference]>,
     contract: Option<Box<Contract>>,
     pub(crate) guid: Guid,
@@ -50,9 +55,11 @@ impl Definition {
             md5.update(reference.version.to_be_bytes());
         }
         contract.digest(&mut md5);
+        let escapes = text.bytes().filter(|byte| matches!(*byte, b'"' | b'\\' | 0..=31)).count();
         Definition {
             format,
             text: text.into(),
+            text_bytes: text.len() + escapes,
             references: references.into(),
             contract: (contract != *Contract::NONE).then(|| Box::new(contract)),
             guid: md5.finalize().into(),
@@ -61,18 +68,38 @@ impl Definition {
     }
 
     /// Only the GUID, and in place of the text the record name: the one that `subject` ends with,
-    /// or else the first, or else [`UNKNOWN_NAME`].
+    /// or else the first, or else [`UNKNOWN_NAME`]. Other messages follow, each after a space.
     pub(crate) fn hollow(&self, subject: &str) -> Definition {
-        let mut best = String::new();
+        let (mut best, mut others) = (String::new(), String::new());
         let is_known = record_names(self.format, &self.text, &mut |name| {
             let is_end = subject
                 .strip_suffix(name)
                 .is_some_and(|rest| rest.is_empty() || rest.ends_with('-'));
+            let mut other = name.to_owned();
             if is_end || (best.is_empty() && name.len() <= SUBJECT_BYTES) {
-                name.clone_into(&mut best);
+                std::mem::swap(&mut best, &mut other);
+            }
+            if !other.is_empty() && others.len() + other.len() < OTHER_NAMES_BYTES {
+                others.extend([" ", other.as_str()]);
             }
         });
-        let text = if is_known && !best.is_empty() { best.into() } else { UNKNOWN_NAME.into() };
+        let is_named = is_known && !best.is_empty();
+        self.reduced_to(if is_named { best + others.as_str() } else { UNKNOWN_NAME.to_owned() })
+    }
+
+    /// The record names of a [hollow](Self::hollow) definition. A JSON title may have spaces.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.text.splitn(if self.format == Format::Protobuf { usize::MAX } else { 1 }, ' ')
+    }
+
+    /// Only what tells whether two versions would share their definition.
+    pub(crate) fn digested(&self) -> Definition {
+        let foreign = serde_json::to_vec(&self.foreign).expect("JSON serializes");
+        self.reduced_to(print_guid(Md5::digest(foreign).into()))
+    }
+
+    fn reduced_to(&self, text: String) -> Definition {
+        let text = text.into_boxed_str();
         Definition { text, references: Box::default(), contract: None, foreign: None, ..*self }
     }
 

@@ -49,10 +49,16 @@ impl Index {
         id: SchemaId,
         may_fit: impl Fn(&str) -> bool,
     ) -> bool {
-        self.uses(id).any(|entry| match &*entry.version.definition.text {
-            UNKNOWN_NAME => may_fit(&entry.subject),
-            name => self.contains(&subject::join(DEFAULT_CONTEXT, &[prefix, name].concat()), id),
-        })
+        let has = |name: &str| {
+            self.contains(&subject::join(DEFAULT_CONTEXT, &[prefix, name].concat()), id)
+        };
+        let is_found = self.uses(id).any(|entry| match entry.version.definition.names().next() {
+            None | Some(UNKNOWN_NAME) => may_fit(&entry.subject),
+            Some(name) => has(name),
+        });
+        // An alias may have the name of any other message.
+        is_found
+            || self.uses(id).take(1).any(|entry| entry.version.definition.names().skip(1).any(has))
     }
 
     /// The subject of each version with this schema in the default context.

@@ -43,6 +43,9 @@ impl State {
             return Ok(());
         }
         match Record::parse(key.clone(), value) {
+            Ok(Record::Schema { subject: name, id, .. }) if self.is_superseded => {
+                self.reserve(subject::context(&name), id);
+            }
             Ok(record) => {
                 let bytes = (!self.is_index).then(|| kept_bytes(&record, spelling, value));
                 self.set(offset, timestamp, record);
@@ -64,8 +67,10 @@ impl State {
     fn set(&mut self, offset: i64, timestamp: i64, record: Record) {
         match record {
             Record::Schema { subject, version: number, id, is_deleted, mut definition } => {
-                if self.is_hollow {
+                if self.is_index {
                     definition = Arc::new(definition.hollow(&subject));
+                } else if self.is_hollow {
+                    definition = Arc::new(definition.digested());
                 }
                 let version = Version { number, id, is_deleted, timestamp, offset, definition };
                 self.insert(&subject, version);
@@ -130,7 +135,7 @@ impl State {
         let twin = self.uses(subject::context(name), version.id).next();
         if let Some(twin) = twin.filter(|twin| twin.version.definition == version.definition) {
             version.definition = twin.version.definition;
-            self.ledger.shared += version.definition.text.len();
+            self.ledger.shared += version.definition.text_bytes;
         }
         let known = self.subjects.get_key_value(name).map(|(name, _)| Arc::clone(name));
         let place = (known.unwrap_or_else(|| name.into()), version.number);
@@ -174,7 +179,7 @@ impl State {
         self.ledger.release(&Key::Schema(name.to_owned(), number));
         let is_twin = |other: Entry| Arc::ptr_eq(&other.version.definition, &version.definition);
         if self.uses(subject::context(name), version.id).any(is_twin) {
-            self.ledger.shared -= version.definition.text.len();
+            self.ledger.shared -= version.definition.text_bytes;
         }
     }
 }
@@ -184,7 +189,7 @@ fn kept_bytes(record: &Record, key: &[u8], value: &[u8]) -> Option<usize> {
     match record {
         // All but the text is held a second time, as the other registry has written it.
         Record::Schema { definition, .. } if definition.foreign.is_some() => {
-            Some(2 * record_bytes(key, value) - definition.text.len())
+            Some(2 * record_bytes(key, value) - definition.text_bytes)
         }
         Record::Schema { .. } | Record::Config(..) | Record::Mode(..) => {
             Some(record_bytes(key, value))

@@ -21,10 +21,12 @@ type Place = (Arc<str>, i32);
 pub(crate) struct State {
     pub(crate) defaults: Defaults,
     pub(crate) ledger: Ledger,
-    /// The broker's index keeps no ledger and no spellings.
+    /// The broker's index keeps no ledger and no spellings, but record names.
     is_index: bool,
-    /// Whether further definitions keep only their GUID and record name, and configs their alias.
+    /// Whether further definitions keep only their GUID and size, and configs their alias.
     pub(crate) is_hollow: bool,
+    /// Whether further versions only reserve their id, since later records replace or delete them.
+    pub(crate) is_superseded: bool,
     subjects: BTreeMap<Arc<str>, Subject>,
     contexts: BTreeMap<String, Context>,
     /// Dropped records may have had the ids up to this one.

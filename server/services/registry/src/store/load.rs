@@ -59,6 +59,7 @@ pub(super) async fn load(client: &Client, end: Position, pass: Pass<'_>) -> Resu
                     Pass::Live(live) => (offset < end.offset && !live.contains(&offset), false),
                 };
                 (state.is_hollow, is_cut) = (is_hollow, is_full);
+                state.is_superseded = is_hollow && matches!(pass, Pass::Live(_));
                 if !is_full {
                     apply(&mut state, record);
                 }
@@ -71,7 +72,7 @@ pub(super) async fn load(client: &Client, end: Position, pass: Pass<'_>) -> Resu
             }
         }
     }
-    state.is_hollow = false;
+    (state.is_hollow, state.is_superseded) = (false, false);
     let offsets = (position.offset - start, end.offset - position.offset);
     Ok(Loaded { state, position, skipped, offsets })
 }

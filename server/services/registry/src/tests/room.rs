@@ -1,7 +1,8 @@
 //! The ledger, and the shares of users and subjects.
 
-use super::{Node, avro, stored};
+use super::{Log, Node, avro, observe, stored};
 use crate::decide::delete;
+use crate::record::Raw;
 use crate::room::Room;
 use crate::state::State;
 
@@ -64,4 +65,25 @@ fn stored_records_may_take_most_of_the_heap() {
     for (heap, readable) in [(128_u64, 64_usize), (192, 128), (672, 588), (4096, 3584)] {
         assert_eq!(Room::new(256 << 20, heap << 20).readable >> 20, readable, "{heap} MiB");
     }
+}
+
+#[test]
+fn each_pass_of_a_load_counts_a_shared_text_once() {
+    let (mut log, schema) = (Log::default(), avro(&"a:int ".repeat(2000)));
+    let deleted = [("a", 1), ("b", 2)].map(|(subject, id)| stored(subject, 1, id, &schema));
+    let tombstones = deleted.each_ref().map(|raw| Raw { key: raw.key.clone(), value: None });
+    log.append(deleted);
+    log.append((0..10).map(|number| stored(&format!("s{number}"), 1, 1, &schema)));
+    log.append(tombstones);
+    let (whole, mut survey, mut live) = (log.state(), State::default(), State::default());
+    survey.is_hollow = true;
+    log.replay(&mut survey, 0);
+    for (offset, Raw { key, value }) in &log.records {
+        live.is_superseded = !survey.ledger.offsets().contains(offset);
+        live.apply(*offset, 0, "", Some(key), value.as_deref()).expect("a record");
+    }
+    let total = whole.ledger.total();
+    assert_eq!(total / schema.text.len(), 1);
+    assert_eq!([survey.ledger.total(), live.ledger.total()], [total; 2]);
+    assert_eq!(observe(&live), observe(&whole));
 }

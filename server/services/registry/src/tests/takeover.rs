@@ -101,6 +101,7 @@ fn the_index_compares_record_names() {
         (&draft(Format::Protobuf, "import public 'a.proto';"), "p.A", "", true),
         (&draft(Format::Json, r#"{"title":"api-key"}"#), "api-key", "", true),
         (&draft(Format::Json, r#"{"title":"B"}"#), "A", "", false),
+        (&draft(Format::Json, r#"{"title":"A B"}"#), "B", "", false),
         (&draft(Format::Json, "{}"), "A", "", true),
     ] {
         let (mut index, record) = (Index::new(), stored(subject, 1, 1, schema));
@@ -108,4 +109,49 @@ fn the_index_compares_record_names() {
         let found = index.contains_by_name(prefix, SchemaId::Id(1), |_| true);
         assert_eq!(found, is_accepted, "{subject} after '{prefix}'");
     }
+}
+
+#[test]
+fn an_alias_may_have_the_name_of_any_message() {
+    let file = draft(Format::Protobuf, "package p; message A { message B {} } message C {}");
+    for subject in ["a.proto", "p.C"] {
+        for (alias, is_accepted) in
+            [("t-p.A", true), ("t-p.A.B", true), ("t-p.C", true), ("t-p.B", false)]
+        {
+            let (mut node, mut index) = (Node::default(), Index::new());
+            node.append([stored(subject, 1, 1, &file)]);
+            node.configure(alias, &format!(r#"{{"alias":"{subject}"}}"#)).expect("an alias");
+            for (offset, record) in &node.log.records {
+                index.apply(*offset, Some(&record.key), record.value.as_deref());
+            }
+            let found = index.contains_by_name("t-", SchemaId::Id(1), |_| true);
+            assert_eq!(found, is_accepted, "{alias} for {subject}");
+        }
+    }
+}
+
+#[test]
+fn a_lookup_keeps_the_default_of_an_enum() {
+    let file = |order: &str| {
+        let values =
+            Vec::from_iter(order.chars().map(|number| format!("V{number} = {number};"))).concat();
+        draft(Format::Protobuf, &format!("message M {{ enum E {{ {values} }} optional E e = 1; }}"))
+    };
+    for (old, new, normalize, version) in [
+        ("123", "132", false, Some(1)),
+        ("123", "213", false, None),
+        ("213", "123", true, None),
+        ("213", "312", true, None),
+        ("213", "231", true, Some(1)),
+        // Registering this request stores the sorted text.
+        ("123", "213", true, Some(1)),
+    ] {
+        let mut node = Node::default();
+        node.append([stored("s", 1, 1, &file(old))]);
+        let request = Draft { normalize, ..file(new) };
+        assert_eq!(look_up(&node, "s", &request, false), version, "{old} by {new}");
+    }
+    let mut node = Node::default();
+    assert_eq!(node.register("s", &Draft { normalize: true, ..file("213") }), Ok((1, 1)));
+    assert_eq!(look_up(&node, "s", &file("213"), false), Some(1));
 }
