@@ -249,6 +249,11 @@ impl Table<'_> {
             // A field of any type is a string too.
             ColumnType::String => format!("COALESCE({scalar}, {nested})"),
             ColumnType::Timestamp { .. } => in_utc(&scalar, &self.type_of(column)),
+            // Flink's cast to DECIMAL ignores a last character that is no digit: `x` would be 0.
+            ColumnType::Decimal { .. } if self.logs_misfits => format!(
+                "CASE WHEN REGEXP({scalar}, '[0-9][.]? *$') THEN TRY_CAST({scalar} AS {}) END",
+                self.type_of(column)
+            ),
             _ => format!("TRY_CAST({scalar} AS {})", self.type_of(column)),
         };
         if !self.logs_misfits {
