@@ -169,7 +169,10 @@ def main(names: list[str]) -> int:
         files = [path for path, found in languages.items() if found == suffix]
         if name in ("clippy", "streams"):
             files = [path for path in files if path.startswith(STREAMS) == (name == "streams")]
-        if name in ("mypy", "javac"):
+        if name == "javac":
+            # Other Java tests have class paths of their own.
+            files = [path for path in files if "flink" in Path(path).parts]
+        if name == "mypy":
             files = [path for path in files if "tests" not in Path(path).parts]
         if name in ("tsc", "vendor"):
             folder = vendor.VENDOR if name == "vendor" else vendor.VENDOR.parent
