@@ -1,7 +1,7 @@
 //! The request that verifies stored batches, its reply, and the report of damage.
 
 use crate::id::{Offset, PartitionIndex, TopicPartition};
-use crate::io::event::Failure;
+use crate::io::failure::Failure;
 use crate::log::{BatchCheck, Cause, Damage};
 use crate::metadata::Image;
 
