@@ -134,6 +134,11 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &["glommio", "io-uring"],
     ),
     (
+        "server/mirror",
+        &["corelog-client", "corelog-config", "corelog-core", "corelog-security", "corelog-wire"],
+        &["glommio", "io-uring"],
+    ),
+    (
         "server/daemon",
         &[
             "corelog-client",
@@ -146,6 +151,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-http-listener",
             "corelog-kafka",
             "corelog-metrics",
+            "corelog-mirror",
             "corelog-quorum",
             "corelog-registry",
             "corelog-rest",
@@ -167,6 +173,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-host",
             "corelog-measure",
             "corelog-metrics",
+            "corelog-mirror",
             "corelog-schema",
             "corelog-security",
             "corelog-wire",

@@ -3,6 +3,7 @@
 pub mod acl;
 pub mod balance;
 pub mod metadata;
+pub mod mirror;
 pub mod placement;
 
 use corelog_base::{big_endian, file, id, record, sorted};

@@ -27,6 +27,7 @@ pub mod value;
 
 pub mod core_layout;
 pub mod machine;
+pub mod mirror;
 pub mod notice;
 pub mod origin;
 pub mod settings;

@@ -41,6 +41,7 @@ mod leadership;
 mod limits;
 mod live_config;
 mod logger_configs;
+mod mirrored;
 mod offsets;
 mod payer;
 mod peer_versions;

@@ -80,6 +80,7 @@ const OURS: &[&str] = &[
     "replica_memory_bytes",
     "purged_offset",
     "include_findings",
+    "mirrors",
     "reserved_bytes",
     "core",
     "oldest_offset",

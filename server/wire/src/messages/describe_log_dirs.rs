@@ -1,5 +1,7 @@
 //! DescribeLogDirs: how large logs are, and where.
 
+use bytes::Bytes;
+
 use crate::error_code::ErrorCode;
 use crate::messages::activity::{ActivityQuery, BrokerActivity};
 use crate::messages::queues::{QueueQuery, QueueReport};
@@ -17,6 +19,7 @@ messages! {
         10_003 => verify: Option<VerifyRange> [2..],
         10_004 => activity: Option<ActivityQuery> [2..],
         10_005 => queues: Option<QueueQuery> [2..],
+        10_006 => mirrors: Option<Bytes> [2..],
     }
 
     /// Corelog's own: offsets of a replica that the broker is to read from the device.
@@ -57,6 +60,7 @@ messages! {
         10_003 => verified: Option<VerifiedRange> [2..],
         10_004 => activity: Option<BrokerActivity> [2..],
         10_005 => queues: Option<QueueReport> [2..],
+        10_006 => mirrors: Option<Bytes> [2..],
     }
 
     /// A directory, and the logs in it.
