@@ -412,7 +412,11 @@ const MACHINES: &[(&str, &str)] = &[
     ("engine/core/src/storage/cleaning.rs", "Cleaning"),
     ("engine/core/src/storage/move_in.rs", "Arrivals"),
     ("engine/core/src/storage/move_out.rs", "Departures"),
+    ("engine/core/src/storage/transfers.rs", "Transfers"),
+    ("engine/core/src/storage/coalescing.rs", "Coalescer"),
+    ("engine/core/src/storage/suspects.rs", "Suspects"),
     ("engine/core/src/log/mod.rs", "Log"),
+    ("engine/core/src/log/damage.rs", "DamagedRanges"),
 ];
 
 /// Calls on a connected socket, which only the driver's transport makes.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use corelog_core::id::{Offset, TopicId};
 use corelog_core::io::cluster::ClusterSettings;
-use corelog_core::log::purge;
+use corelog_core::log::Log;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::settings::ControllerSettings;
 
@@ -107,7 +107,7 @@ fn an_absent_replica_gets_all_tombstones_across_restarts_of_the_others() {
     let purged = |cluster: &Cluster| {
         let partition = *cluster.audit.ledgers.keys().next().expect("the topic exists");
         let hosts = cluster.brokers.iter().flat_map(|broker| &broker.node.hosts);
-        hosts.filter_map(|host| host.shard.log(partition)).map(purge::offset).max()
+        hosts.filter_map(|host| host.shard.log(partition)).map(Log::purged_offset).max()
     };
     let cluster = &mut loaded(2, COMPACTED);
     cluster.broker(BROKERS[2]).freeze = Freeze::Process;

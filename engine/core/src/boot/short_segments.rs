@@ -27,14 +27,14 @@ pub(super) fn mark_short_segments(
         if let Some(end) = one.end.filter(|end| len.unwrap_or(0) < end.bytes) {
             let cause = if len.is_some() { Cause::Truncated } else { Cause::Missing };
             let (from, until) = (one.base, end.next_offset);
-            one.damage = vec![Damage { segment, at: 0, end: end.bytes, from, until, cause }];
+            one.damage = Damage { segment, at: 0, end: end.bytes, from, until, cause }.into();
         }
     }
 }
 
 /// Whether a segment was marked for a missing file.
 pub(super) fn lacks_file(log: &LogImage) -> bool {
-    let mut damage = log.segments.iter().flat_map(|segment| &segment.damage);
+    let mut damage = log.segments.iter().flat_map(|segment| segment.damage.iter());
     damage.any(|one| matches!(one.cause, Cause::Missing))
 }
 

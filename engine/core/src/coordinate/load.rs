@@ -19,7 +19,7 @@ use crate::partition::Partitions;
 use crate::record::compress::MAX_DECOMPRESSED;
 use crate::record::{BatchHeader, Marker, Records, batch};
 use crate::rewrite::is_substitute;
-use crate::storage::{LogSlot, suspect};
+use crate::storage::LogSlot;
 
 /// Bytes that are read at a time, and taken in by one step: some thousands of records. (Kafka's
 /// `offsets.load.buffer.size` is 5 MiB, on a thread of its own.)
@@ -238,7 +238,7 @@ impl<C: Coordinator> Coordinators<C> {
             Outcome::Read(_) => "its file is too short".to_owned(),
             Outcome::Done | Outcome::Failed(_) => "its file cannot be read".to_owned(),
         };
-        suspect(partitions.storage_mut(), slot, check.sound().offset);
+        partitions.storage_mut().suspect(slot, check.sound().offset);
         self.not_loaded(slot, &why, cx);
     }
 

@@ -13,7 +13,6 @@ use crate::io::message::{Call, Message};
 use crate::io::request::{FetchPart, Fetched, Reader};
 use crate::log::{BatchCheck, Isolation, Piece, ReadError};
 use crate::partition::Partitions;
-use crate::storage::suspect;
 
 /// Bytes of one read, and of one while the shard's caches are full.
 const READ_BYTES: u32 = 512 << 10;
@@ -187,7 +186,7 @@ impl Delivery {
             && let Some(slot) = self.queues.get(&id).and_then(|queue| queue.slot)
         {
             // Once the scrubber has located the damage, reads end before it or fail with its error.
-            suspect(partitions.storage_mut(), slot, check.sound().offset);
+            partitions.storage_mut().suspect(slot, check.sound().offset);
         }
         self.end_read(id, read, sound.map(|bytes| (Some(bytes), fetched)).ok_or(None), cx);
         self.mark_ready(id);

@@ -13,7 +13,6 @@ use crate::lanes::follower::{LeaderLog, Step};
 use crate::lanes::lane::{Activity, LaneKey, Reading};
 use crate::lanes::session::is_session_error;
 use crate::lanes::{Lanes, PIECE};
-use crate::log::purge;
 use crate::partition::Partitions;
 use crate::storage::Share;
 use crate::storage::reserve::Claim;
@@ -188,7 +187,7 @@ impl Lanes {
         }
         if let Some(purged) = purged.filter(|_| step == Step::Append) {
             let slot = partitions.slot(partition).expect("the follower has a log");
-            purge::continue_from(partitions.storage_mut().any_log_mut(slot), purged);
+            partitions.storage_mut().any_log_mut(slot).inherit_purged(purged);
         }
         if !matches!(step, Step::Truncate(_)) {
             self.follow_leader(partition, partitions, cx);

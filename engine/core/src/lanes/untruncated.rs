@@ -4,7 +4,7 @@ use crate::id::Offset;
 use crate::io::cluster::has_corelog_controllers;
 use crate::io::context::Context;
 use crate::lanes::is_redundant;
-use crate::log::{Damage, Log};
+use crate::log::Log;
 
 /// The way out of a failed truncation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,9 +22,9 @@ impl Remedy {
     /// committed records as well, so it is rebuilt only once no election depends on it.
     pub(super) fn of(log: &Log, leader_start: Offset, cx: &Context<'_>) -> Remedy {
         let start = log.watermarks().log_start();
-        let (is_deleted, otherwise) = match Damage::of(log).next() {
+        let (is_deleted, otherwise) = match log.damage().next() {
             Some(first) => (first.from.max(start) < leader_start, Remedy::Repair),
-            None => (Damage::with_deleted(log).next().is_some(), Remedy::Retry),
+            None => (log.damage_with_deleted().next().is_some(), Remedy::Retry),
         };
         let (image, own) = (cx.placement.image(), cx.placement.broker());
         let Some(mut state) = image.partition(log.partition()).filter(|_| is_deleted) else {

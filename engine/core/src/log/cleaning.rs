@@ -3,7 +3,7 @@
 
 use crate::file::{SegmentGeneration, SegmentId};
 use crate::id::{AgingTime, Offset, Timestamp};
-use crate::log::{Damage, FileLease, Index, Log, Segment};
+use crate::log::{DamagedRanges, FileLease, Index, Log, Segment};
 use crate::position::{Position, SegmentEnd};
 
 /// What a log knows of its cleaning.
@@ -94,7 +94,7 @@ impl Log {
         let is_urgent =
             lacks_disk && dirt.share > Dirt::URGENT_SHARE && config.min_dirty < 1_000_000;
         let is_due = is_overdue || is_urgent || dirt.share > config.min_dirty;
-        let is_sound = || Damage::of(self).next().is_none();
+        let is_sound = || self.damage().next().is_none();
         (dirt.share > 0 && is_due && is_sound()).then_some(dirt)
     }
 
@@ -229,7 +229,7 @@ pub(super) fn swap(log: &mut Log, sources: &[Source], cleaned: CleanedSegment) -
         appended: old.iter().map(|segment| segment.appended).max()?,
         index: Index::in_file(cleaned.bytes).spaced(cleaned.spacing),
         lease: FileLease::default(),
-        damage: Vec::new(),
+        damage: DamagedRanges::default(),
     };
     log.segments.splice(at..at + sources.len(), [segment]);
     log.layout = log.layout.next();

@@ -345,7 +345,7 @@ impl Log {
             last.end = Some(SegmentEnd { next_offset: offset, bytes: at });
             last.max_timestamp = ending.newest;
             last.index = Index::in_file(at);
-            last.damage.retain(|damage| damage.end <= at);
+            last.damage.end_at(at);
         }
         let mut epochs = self.epochs.clone();
         epochs.end_at(offset);

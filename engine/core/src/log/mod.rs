@@ -83,7 +83,7 @@ pub use cleaning::{CleanedSegment, Dirt, Source};
 pub use config::{Compaction, LogConfig, ProducerMemory, Retention};
 pub use copied::{CopiedBatch, CopyBatch};
 pub use cut::{CutSearch, CutStep, Life, Remains};
-pub use damage::Damage;
+pub use damage::{Damage, DamagedRanges};
 pub use deleted_file::DeletedFile;
 pub use describe::{LogDescription, OldestSegment};
 pub use epochs::{EpochEnd, Epochs};

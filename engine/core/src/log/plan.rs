@@ -9,7 +9,7 @@ use crate::file::SegmentId;
 use crate::id::{LeaderEpoch, Offset, ProducerId, Timestamp};
 use crate::log::offset_check::{lacks_index, verifiable_end};
 use crate::log::{
-    Damage, EpochEnd, Expected, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment,
+    EpochEnd, Expected, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment,
 };
 use crate::position::{Boundary, Layout, Position};
 use crate::record::BatchHeader;
@@ -99,7 +99,7 @@ impl Log {
         let segment = self.segment_of(want.offset);
         let damage = segment.damage.iter().rfind(|damage| damage.from <= want.offset);
         if damage.is_some_and(|damage| want.offset < damage.until) {
-            return Err(Damage::error(self));
+            return Err(self.damage_error());
         }
         let Ok(point) = segment.index.find(|points| points.by_offset(want.offset)) else {
             return Ok(Plan::NeedIndex(self.segment_id(segment.base)));
@@ -160,7 +160,7 @@ impl Log {
     /// padding or nothing.
     #[must_use]
     pub fn window(&self, position: Position, len: u32) -> Window {
-        let sound = Damage::stop(self, position).map_or(u64::MAX, |stop| stop.at - position.at);
+        let sound = self.next_damage(position).map_or(u64::MAX, |stop| stop.at - position.at);
         let len = sound.min(u64::from(len)) as u32;
         let flushed = self.watermarks.flushed();
         let stored = match flushed.segment == position.segment {
@@ -215,7 +215,7 @@ impl Log {
         if end <= start {
             return Plan::Ready(Found::default());
         }
-        match Damage::stop(self, start) {
+        match self.next_damage(start) {
             // The look fails with the right error.
             Some(stop) if stop == start => return self.look(start),
             stop => end = stop.unwrap_or(end),
@@ -309,7 +309,7 @@ impl Log {
         let mut pieces = Vec::new();
         if from < memory {
             let segment = self.segment_id(from.segment);
-            let readable = Damage::stop(self, from).unwrap_or(self.readable_end(from)).max(to);
+            let readable = self.next_damage(from).unwrap_or(self.readable_end(from)).max(to);
             let flushed =
                 self.tail.verified_start().map_or(readable, |start| start.min(readable)).at;
             let len = memory.at - from.at;

@@ -5,19 +5,22 @@
 use crate::id::Offset;
 use crate::log::Log;
 
-/// The purged offset. It is above the log end offset while a follower copies a purged log.
-#[must_use]
-pub fn offset(log: &Log) -> Offset {
-    log.cleaning.purged
-}
+impl Log {
+    /// The purged offset. It is above the log end offset while a follower copies a purged log.
+    #[must_use]
+    pub fn purged_offset(&self) -> Offset {
+        self.cleaning.purged
+    }
 
-/// A compaction has replaced segments without the tombstones or markers below `until`.
-pub fn raise(log: &mut Log, until: Offset) {
-    log.cleaning.purged = log.cleaning.purged.max(until);
-}
+    /// Segments were replaced by ones without the tombstones or markers below `until`.
+    pub(crate) fn raise_purged(&mut self, until: Offset) {
+        self.cleaning.purged = self.cleaning.purged.max(until);
+    }
 
-/// The next batches come from a log with the purged offset `source`, or with 0 from producers.
-pub fn continue_from(log: &mut Log, source: Offset) {
-    let (start, end) = (log.watermarks.log_start(), log.watermarks.end().offset);
-    log.cleaning.purged = if start == end { source } else { offset(log).min(source.max(end)) };
+    /// The next batches come from a log with the purged offset `source`, or with 0 from producers.
+    pub(crate) fn inherit_purged(&mut self, source: Offset) {
+        let (start, end) = (self.watermarks.log_start(), self.watermarks.end().offset);
+        let purged = &mut self.cleaning.purged;
+        *purged = if start == end { source } else { source.max(end).min(*purged) };
+    }
 }

@@ -61,7 +61,7 @@ impl Replacement {
             log.cleaning.cleaned = Offset::ZERO;
         }
         if let Some(history) = self.history {
-            log.cleaning.purged = log.cleaning.purged.max(history.purged.min(until));
+            log.raise_purged(history.purged.min(until));
             log.epochs = merge_epochs(&log.epochs, &history.epochs);
             log.epochs.trim_before(log.watermarks.log_start());
             let mut aborted = Aborted::default();

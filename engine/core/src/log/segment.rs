@@ -5,7 +5,7 @@ use corelog_mem::SlabSlice;
 use crate::file::{SegmentGeneration, SegmentId};
 use crate::id::{AgingTime, Now, Offset, Timestamp, TopicPartition};
 use crate::log::config::LogConfig;
-use crate::log::damage::Damage;
+use crate::log::damage::DamagedRanges;
 use crate::log::index::Index;
 use crate::log::read::FileLease;
 use crate::manifest::record::Record;
@@ -46,7 +46,7 @@ pub struct Segment {
     /// What keeps its file.
     pub lease: FileLease,
     /// Its damaged ranges, in order. They are not stored: a read or the scrub finds them again.
-    pub damage: Vec<Damage>,
+    pub damage: DamagedRanges,
 }
 
 impl Segment {
@@ -62,7 +62,7 @@ impl Segment {
             appended: Timestamp::NONE,
             index: Index::default(),
             lease: FileLease::default(),
-            damage: Vec::new(),
+            damage: DamagedRanges::default(),
         }
     }
 

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 use crate::id::Offset;
-use crate::log::{BatchCheck, Cause, Damage, Expected, Log, Window};
+use crate::log::{BatchCheck, Cause, Expected, Log, Window};
 use crate::position::Point;
 use crate::record::batch::HEADER_LEN;
 
@@ -39,7 +39,7 @@ impl WindowCheck {
         let from = window.position;
         let index = &log.segment(from.segment).expect("the window is current").index;
         let point = index.first_from(from.at + u64::from(window.len));
-        let end = Damage::stop(log, from).unwrap_or(log.end_of_segment(from)).at;
+        let end = log.next_damage(from).unwrap_or(log.end_of_segment(from)).at;
         let end = point.map_or(end, |point| point.at.min(end)).max(from.at);
         let bytes = bytes.slice(..bytes.len().min((end - from.at) as usize));
         let mut expected = Expected::of(log, from, end);

@@ -14,7 +14,6 @@ use crate::partition::write_throttle::CachedAck;
 use crate::partition::{Ack, PartitionNews, Partitions, Waiter};
 use crate::record::Marker;
 use crate::replica::Replica;
-use crate::storage::coalescing::end_delay;
 use crate::storage::{Admission, Appending, LogSlot, Source, headroom};
 
 /// When an append is acknowledged.
@@ -205,7 +204,7 @@ impl Partitions {
             }
         }
         if level != Level::Memory {
-            end_delay(&mut self.storage, slot, cx.now);
+            self.storage.end_delay(slot, cx.now);
         }
         if is_cached && !is_replicated {
             // The high watermark of a sole replica that caches is its log end.

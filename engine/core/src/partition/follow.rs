@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::id::{LeaderEpoch, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::Adopted;
-use crate::log::{Epochs, Log, LogConfig, purge};
+use crate::log::{Epochs, Log, LogConfig};
 use crate::partition::Partitions;
 
 /// The facts of a log that the follower rules need.
@@ -51,7 +51,7 @@ impl Partitions {
             end,
             is_durable: is_quiet && end == watermarks.end().offset,
             epochs: log.epochs(),
-            purged: purge::offset(log),
+            purged: log.purged_offset(),
             has_open_transaction: log.producers().oldest_open().is_some(),
         })
     }

@@ -1,7 +1,6 @@
 //! What the partitions of a shard hold for others: counted, and checked.
 
 use crate::partition::Partitions;
-use crate::storage::coalescing::is_delayed;
 
 impl Partitions {
     /// Ends the process unless who waits does so in order, and for room that is charged. For tests:
@@ -16,7 +15,7 @@ impl Partitions {
                 let ascend = acks.iter().is_sorted_by_key(|ack| ack.end);
                 assert!(ascend, "acknowledgements of {slot:?} are out of order: {acks:?}");
             }
-            if is_delayed(&self.storage, *slot)
+            if self.storage.is_delayed(*slot)
                 && let Ok(log) = self.storage.log(*slot)
             {
                 let acks = partition.acks.iter().chain(&partition.replicated_acks);

@@ -7,11 +7,11 @@ use bytes::Bytes;
 use crate::io::context::Context;
 use crate::io::effect::ReadFile;
 use crate::io::event::Outcome;
-use crate::log::{Damage, Expected, Log, ReadError, Window, WindowCheck};
+use crate::log::{Expected, Log, ReadError, Window, WindowCheck};
 use crate::partition::read::Reader;
 use crate::partition::{Partitions, Search};
 use crate::position::Point;
-use crate::storage::{LogSlot, Storage, suspect};
+use crate::storage::{LogSlot, Storage};
 
 /// A window that is being read.
 #[derive(Debug)]
@@ -52,16 +52,16 @@ impl Look {
         if log.layout() != self.window.layout || !log.has_segment(position.segment) {
             return Err(ReadError::Offline);
         }
-        if Damage::stop(log, position) == Some(position) {
+        if log.next_damage(position) == Some(position) {
             let is_repair = matches!(self.purpose, Purpose::Read(reader) if reader.is_repair());
-            return self.fail(if is_repair { ReadError::Damaged } else { Damage::error(log) });
+            return self.fail(if is_repair { ReadError::Damaged } else { log.damage_error() });
         }
         let bytes = match storage.bytes_of(self.slot, outcome) {
             Ok(bytes) => bytes,
             Err(_) if self.read().stored == 0 => Bytes::new(),
             Err(_) => {
                 let from = Expected::of(log, position, position.at).offsets.start;
-                suspect(storage, self.slot, from);
+                storage.suspect(self.slot, from);
                 return Err(ReadError::Offline);
             }
         };
@@ -74,7 +74,7 @@ impl Look {
             return Ok(None);
         }
         let (bytes, suspected) = check.finish();
-        suspected.into_iter().for_each(|from| suspect(storage, self.slot, from));
+        suspected.into_iter().for_each(|from| storage.suspect(self.slot, from));
         match suspected.is_some() && bytes.is_empty() {
             true => self.fail(ReadError::Offline),
             false => Ok(Some(bytes)),

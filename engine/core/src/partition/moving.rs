@@ -44,8 +44,8 @@ impl Partitions {
     pub(crate) fn why_missing(&self, partition: TopicPartition) -> ReadError {
         let placement = &self.placement;
         // Then its log is on its way from another shard.
-        let is_awaited =
-            placement.default_owner(partition) != self.shard || self.storage.is_lent(partition);
+        let is_awaited = placement.default_owner(partition) != self.shard
+            || self.storage.transfers().is_lent(partition);
         let is_moved = is_awaited
             || placement.owner(partition) != self.shard
             || self.storage.is_arriving(partition);

@@ -11,7 +11,7 @@ use crate::io::context::Context;
 use crate::io::message::{Answer, CallPart, Message, OwnerCall};
 use crate::io::request::{self, FetchPart, Fetched, is_urgent};
 use crate::limits::WAKES;
-use crate::log::{EpochEnd, Found, Isolation, Log, Oversize, Plan, ReadError, Want, Window, purge};
+use crate::log::{EpochEnd, Found, Isolation, Log, Oversize, Plan, ReadError, Want, Window};
 use crate::partition::replica_read::Admitted;
 use crate::partition::{Interrupted, Partitions, Purpose};
 use crate::storage::{LogSlot, Storage};
@@ -390,7 +390,7 @@ fn fetched(
     Ok(Fetched {
         high_watermark: log.high_watermark_offset(),
         last_stable: log.last_stable().offset,
-        purged: purge::offset(log),
+        purged: log.purged_offset(),
         log_start: log.watermarks().log_start(),
         diverging,
         pieces,

@@ -15,13 +15,12 @@ use crate::io::peer::{CommittedIsr, IsrChange, PeerError};
 use crate::io::request::AppendError;
 use crate::io::setup::ShardSetup;
 use crate::io::throttle::Throttle;
-use crate::log::{Log, ReadError, purge};
+use crate::log::{Log, ReadError};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::partition::{PartitionNews, Partitions};
 use crate::placement::Placement;
 use crate::replica::{IsrReport, Leader, Presence, Replica, Role, View};
 use crate::storage::LogSlot;
-use crate::storage::coalescing::end_delay;
 
 /// Partitions whose roles, timers or ISR changes one step handles: less than a millisecond.
 pub(super) const PIECE: usize = if cfg!(test) { 3 } else { 256 };
@@ -253,7 +252,7 @@ impl Partitions {
 
     fn take_role(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         // With a new role or config, the high watermark may wait for the disk.
-        end_delay(&mut self.storage, slot, cx.now);
+        self.storage.end_delay(slot, cx.now);
         let (Some(held), Ok(log)) = (self.all.get(&slot), self.storage.log(slot)) else { return };
         let (partition, before) = (log.partition(), held.replica.role());
         if partition == TopicPartition::METADATA {
@@ -324,7 +323,7 @@ impl Partitions {
         if is_clustered && before != role {
             log.start_epoch(epoch);
             log.take_over();
-            purge::continue_from(log, Offset::ZERO);
+            log.inherit_purged(Offset::ZERO);
         }
         let state = self.placement.image().partition(partition);
         let Some(state) = state.filter(|state| is_clustered && state.replicas.len() > 1) else {

@@ -7,7 +7,7 @@ use crate::id::{Instant, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::OwnerCall;
 use crate::io::notice::repair::{Obstacle, RepairNotice};
-use crate::log::{Damage, Log, Replacement};
+use crate::log::{Log, Replacement};
 use crate::repair::attempt::Attempt;
 use crate::repair::peers::{Peer, Peers};
 use crate::rewrite::{LogCopy, Patch, Recipe};
@@ -81,8 +81,8 @@ impl Case {
     }
 
     fn plan_round(&mut self, log: &Log, peers: &[Peer]) -> Round {
-        let later = Damage::of(log).find(|damage| Some(damage.segment.base) > self.last);
-        let segment = later.or_else(|| Damage::of(log).next()).expect("it is damaged").segment;
+        let later = log.damage().find(|damage| Some(damage.segment.base) > self.last);
+        let segment = later.or_else(|| log.damage().next()).expect("it is damaged").segment;
         self.last = Some(segment.base);
         let may_skip = self.skip.segments.contains(&segment);
         let patch = (!peers.is_empty() || !may_skip).then_some(Method::Patch);
@@ -100,7 +100,7 @@ impl Case {
         cx: &Context<'_>,
     ) -> Result<Option<Attempt>, Obstacle> {
         let log = view.0.log(slot).expect("a damaged log is online");
-        let is_damaged = |round: &Round| Damage::of(log).any(|one| one.segment == round.segment);
+        let is_damaged = |round: &Round| log.damage().any(|one| one.segment == round.segment);
         let round = self.round.take().filter(is_damaged);
         let round = round.unwrap_or_else(|| self.plan_round(log, &peers));
         let round = self.round.insert(round);
@@ -127,7 +127,7 @@ impl Case {
             let sources = log.sources(Offset::ZERO, until);
             (Recipe::Copy(LogCopy::new(&sources, log.watermarks().log_start())), sources)
         } else {
-            let (sources, holes) = (log.sources(base, until), log.segment_of(base).damage.clone());
+            let (sources, holes) = (log.sources(base, until), log.segment_of(base).damage.to_vec());
             (Recipe::Patch(Patch::new(log, sources[0], holes, may_skip)), sources)
         };
         let peers = Peers::new(peers, may_skip.then(|| log.high_watermark_offset()));

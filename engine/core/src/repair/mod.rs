@@ -25,7 +25,7 @@ use crate::lanes::is_redundant;
 use crate::log::{Damage, Log, ReadError};
 use crate::metadata::record::BrokerId;
 use crate::partition::{Partitions, lost_replicas};
-use crate::storage::{LogSlot, RepairView, suspect};
+use crate::storage::{LogSlot, RepairView};
 use attempt::{Attempt, Progress};
 use case::{Case, Skip};
 use peers::Peer;
@@ -95,7 +95,7 @@ impl Repairs {
             Err(error) => return answer(call, vec![Err(error)], cx),
         };
         let case = self.cases.entry(slot).or_insert_with(|| Case::new(partition));
-        case.skip.segments.extend(Damage::of(log).map(|damage| damage.segment));
+        case.skip.segments.extend(log.damage().map(|damage| damage.segment));
         case.skip.calls.push(call);
         self.calls.insert(call, slot);
         if self.running.as_ref().is_none_or(|(attempt, ..)| attempt.slot() != slot) {
@@ -172,7 +172,7 @@ impl Repairs {
         if log.is_ok_and(Log::has_replaced) {
             return Some(STORAGE_POLL_MS);
         }
-        let is_damaged = log.is_ok_and(|log| Damage::of(log).next().is_some());
+        let is_damaged = log.is_ok_and(|log| log.damage().next().is_some());
         if self.report(slot, log, cx) || (log.is_ok() && !is_damaged) {
             // A follower whose truncation has failed, or a coordinator, tries again.
             partitions.announce_role(slot);
@@ -221,7 +221,7 @@ impl Repairs {
         let is_repaired = notice.is_some();
         cx.fx.notices.extend(notice.map(|notice| Notice::Repair(case.partition, notice)));
         let is_pending = |damage: Damage| case.skip.segments.contains(&damage.segment);
-        if !log.is_ok_and(|log| Damage::of(log).any(is_pending)) {
+        if !log.is_ok_and(|log| log.damage().any(is_pending)) {
             let Skip { calls, dropped, .. } = std::mem::take(&mut case.skip);
             for call in calls {
                 self.calls.remove(&call);
@@ -260,7 +260,7 @@ impl Repairs {
         cx: &mut Context<'_>,
     ) {
         if let Obstacle::MoreDamage(offset) = obstacle {
-            suspect(view.0, slot, offset);
+            view.0.suspect(slot, offset);
         }
         let case = self.case(slot);
         let was_blocked = case.blocked.is_some();
@@ -286,7 +286,7 @@ fn needs_rebuild(log: &Log, obstacle: &Obstacle, cx: &Context<'_>) -> bool {
     let is_uncommitted = match obstacle {
         Obstacle::Undecided if state.leader != own => high < log.watermarks().end().offset,
         Obstacle::Undecided | Obstacle::NoCopy(_) | Obstacle::Compacted(_) => {
-            Damage::of(log).any(|damage| damage.until > high)
+            log.damage().any(|damage| damage.until > high)
         }
         _ => false,
     };

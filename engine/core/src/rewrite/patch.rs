@@ -13,7 +13,7 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use crate::id::Offset;
-use crate::log::{Cause, Damage, Epochs, Expected, Log, OffsetCheck, Source, purge};
+use crate::log::{Cause, Damage, Epochs, Expected, Log, OffsetCheck, Source};
 use crate::position::{Point, Position};
 use crate::record::BatchHeader;
 use crate::record::batch::{HEADER_LEN, total_len};
@@ -88,7 +88,7 @@ impl Patch {
             first_live: index.find(|points| points.by_offset(log_start)).ok().flatten(),
             is_compacted: log.config().compaction.compacts,
             may_skip,
-            purged: purge::offset(log),
+            purged: log.purged_offset(),
             markers: Markers::new(log, source, may_skip),
             points: Expected::rest(log, Position::start_of(source.segment.base)).points,
             offsets: OffsetCheck::default(),

@@ -15,7 +15,7 @@ use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::verify::{DamageNotice, Verify};
 use crate::log::{Damage, Log};
 use crate::partition::Partitions;
-use crate::storage::{LogSlot, Storage, next_suspect};
+use crate::storage::{LogSlot, Storage};
 use task::Task;
 
 /// Requests that run at once. One scan of the shard's own runs beside them.
@@ -43,7 +43,7 @@ impl Scrubber {
         storage: &'a Storage,
     ) -> impl Iterator<Item = (LogSlot, &'a Log)> {
         let logs = self.damaged.keys().filter_map(|slot| Some((*slot, storage.log(*slot).ok()?)));
-        logs.filter(|(_, log)| Damage::of(log).next().is_some())
+        logs.filter(|(_, log)| log.damage().next().is_some())
     }
 
     pub(crate) fn on_call(
@@ -124,13 +124,13 @@ impl Scrubber {
             return None;
         }
         let scan = |(slot, from)| Task::new(slot, None, (from, Offset(i64::MAX)), u64::MAX);
-        next_suspect(storage).map(scan).or_else(|| self.rechecks.pop_front())
+        storage.next_suspect().map(scan).or_else(|| self.rechecks.pop_front())
     }
 
     fn queue_rechecks(&mut self, storage: &Storage, now: Instant) {
         let is_behind = !self.rechecks.is_empty();
         self.damaged.retain(|slot, (due, pause_ms)| {
-            let ranges = || storage.log(*slot).into_iter().flat_map(Damage::of);
+            let ranges = || storage.log(*slot).into_iter().flat_map(Log::damage);
             if *due <= now && !is_behind {
                 *pause_ms = RECHECK_MS.1.min(2 * *pause_ms);
                 *due = now.plus_ms(*pause_ms);
@@ -146,8 +146,7 @@ impl Scrubber {
     /// Adds a finding for each damaged range.
     pub(crate) fn report(&self, storage: &Storage, findings: &mut Findings, cx: &Context<'_>) {
         let all = Vec::from_iter(self.damaged(storage).flat_map(|(_, log)| {
-            Damage::of(log)
-                .map(|damage| DamageNotice { damage, is_replicated: log.is_replicated() })
+            log.damage().map(|damage| DamageNotice { damage, is_replicated: log.is_replicated() })
         }));
         findings.add_all(all.iter().map(|notice| {
             let partition = notice.damage.segment.partition;

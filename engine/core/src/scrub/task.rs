@@ -150,14 +150,15 @@ impl Task {
             match found {
                 Scanned::Batch(position, header) => {
                     if !self.lacks_checksums {
-                        Damage::clear_batch(log, position, &header);
+                        let bytes = position.at..position.at + header.total_len() as u64;
+                        log.damage_mut(position.segment).clear_batch(bytes, header.next_offset());
                     }
                     if wanted.contains(&header.base_offset) {
                         verified.digest = verified.digest.wrapping_add(hash(&header));
                     }
                 }
                 Scanned::Damage(damage) => {
-                    ranges.push((damage, damage.record(log)));
+                    ranges.push((damage, log.damage_mut(damage.segment.base).record(damage)));
                     if damage.until > wanted.start && damage.from < wanted.end {
                         verified.damage.push(damage);
                     }

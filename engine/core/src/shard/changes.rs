@@ -61,7 +61,7 @@ impl Shard {
         let had_log = self.partitions.slot(partition).is_some();
         match change {
             // The shard that has the log keeps it, or reports its removal.
-            Change::Created(..) if self.partitions.storage().is_lent(partition) => {}
+            Change::Created(..) if self.partitions.storage().transfers().is_lent(partition) => {}
             Change::Created(partition, config) => {
                 let new = Adopted::created(partition, self.start, config);
                 let topic = cx.placement.image().topic_by_id(partition.topic);

@@ -102,7 +102,7 @@ impl Shard {
     #[must_use]
     pub fn is_handing_over(&self) -> bool {
         let is_idle = self.handovers.is_idle() && self.takeovers.is_idle();
-        !is_idle || self.partitions.storage().has_transfers()
+        !is_idle || !self.partitions.storage().transfers().is_idle()
     }
 
     /// Bytes of the cleaner's key buffer that this shard has borrowed.

@@ -67,7 +67,7 @@ impl Shard {
     /// Other shards may route by published pins before this one has applied them.
     pub(super) fn note_published(&mut self, image: &Image) {
         if std::mem::replace(&mut self.takeovers.published, image.pins().clone()) != *image.pins() {
-            self.partitions.storage_mut().note_repin();
+            self.partitions.storage_mut().transfers_mut().note_repin();
         }
     }
 
@@ -190,7 +190,7 @@ impl Shard {
     pub(super) fn note_removal(&mut self, partition: TopicPartition, cx: &Context<'_>) {
         let directory = cx.placement.directory_of(self.id);
         let is_borrowed = cx.placement.default_owner_in(directory, partition) != self.id;
-        let sender = self.partitions.storage_mut().take_unconfirmed(partition);
+        let sender = self.partitions.storage_mut().transfers_mut().take_unconfirmed(partition);
         if is_borrowed || sender.is_some() {
             let check_at = cx.now.instant.plus_ms(REMOVAL_MS);
             self.takeovers.removals.push_back(Removal { check_at, partition, sender, is_borrowed });

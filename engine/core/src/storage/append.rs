@@ -13,6 +13,7 @@ use crate::limits::Limit;
 use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend, ReadError};
 use crate::producer::{Verdict, Verification};
 use crate::record::batch::crc_matches;
+use crate::storage::coalescing::Candidate;
 use crate::storage::reserve::Claim;
 use crate::storage::{LogSlot, Operation, Queued, Rescue, Share, Storage, StorageNews};
 
@@ -333,7 +334,7 @@ impl Storage {
             }
         }
         report_eviction(log, append, cx);
-        let place = (slot, &*log, stored.queued);
+        let place = Candidate::of(slot, log, stored.queued);
         stored.queued = self.coalescer.on_append(place, append.batch.len() as u64, cx.now.instant);
         log.set_growth(growth);
         let before = log.tail_memory();
@@ -385,7 +386,7 @@ impl Storage {
         };
         if !is_restored && is_isolated {
             // Appends continue in a new segment.
-            self.suspects.insert((slot, stored.log.missing_tail().0.segment));
+            self.suspects.add(slot, stored.log.missing_tail().0.segment);
             if stored.is_open() {
                 self.close_segment(slot, cx.now);
             }

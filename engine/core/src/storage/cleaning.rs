@@ -24,7 +24,7 @@ use crate::io::context::Context;
 use crate::io::effect::{Durability, FileAction, Notice, ReadFile, ReadIndex, WriteSegment};
 use crate::io::event::{Failure, Health, Outcome};
 use crate::io::job::{Job, RunJob};
-use crate::log::{Dirt, Log, Source, purge, whole_index};
+use crate::log::{Dirt, Log, Source, whole_index};
 use crate::position::{Layout, Position};
 use crate::storage::backlog::Effort;
 use crate::storage::cleaning_step::{CleanerView, Progress, Stage, Step, Stopped};
@@ -426,7 +426,7 @@ impl Cleaning {
         let cleaned = merge.cleaned();
         let freed = stored.log.replace(&merge.sources, cleaned).ok_or(Stopped::Changed)?;
         self.left = std::mem::take(&mut merge.file.transactions);
-        purge::raise(&mut stored.log, self.left.purged);
+        stored.log.raise_purged(self.left.purged);
         stored.log.forget_aborted(&self.left.markers_gone);
         self.layout = stored.log.layout();
         view.memory.freed(freed);

@@ -21,7 +21,7 @@ use crate::log::{Finish, Log, SegmentWrite};
 use crate::storage::pace::Pace;
 use crate::storage::release::Releasing;
 use crate::storage::room::awaits_file;
-use crate::storage::{LogSlot, Operation, Storage, StorageNews, coalescing};
+use crate::storage::{LogSlot, Operation, Storage, StorageNews};
 
 /// State of the flusher.
 #[derive(Debug)]
@@ -184,7 +184,7 @@ impl Storage {
     /// Closes a turn: builds the commits, and starts what has become due.
     pub(crate) fn end_of_turn(&mut self, cx: &mut Context<'_>) {
         self.wants_turn = false;
-        coalescing::queue_due(self, cx.now);
+        self.end_due_delays(cx.now);
         self.build_commits(cx);
         self.flush(cx);
         self.with_departures(|departures, view| departures.move_on(view, cx));
@@ -208,7 +208,7 @@ impl Storage {
         let times = [
             self.wants_turn.then(Instant::default),
             self.commits.seal_at(),
-            coalescing::deadline(self),
+            self.delay_deadline(),
             self.flusher.housekeeping_at(),
             self.deleted_files.next_deadline(),
             self.expiry.next_deadline(),

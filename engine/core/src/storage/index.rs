@@ -11,9 +11,7 @@ use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice, ReadFile, ReadIndex};
 use crate::io::event::{Failure, Outcome};
 use crate::io::message::{CallPart, OwnerCall};
-use crate::log::{
-    Damage, Decoded, Lack, Log, Points, ReadError, Scan, Scanned, Window, may_have_gaps,
-};
+use crate::log::{Decoded, Lack, Log, Points, ReadError, Scan, Scanned, Window, may_have_gaps};
 use crate::position::Position;
 use crate::storage::{LogSlot, Operation, Storage, StorageNews};
 
@@ -283,10 +281,8 @@ impl Storage {
         let log = &self.logs[&slot].log;
         if let Some(from) = rebuild.damaged {
             // The scan loads this index too, and must not ask for another scan.
-            if Damage::in_segment(log, segment.base).is_empty()
-                && from >= log.watermarks().log_start()
-            {
-                self.suspects.insert((slot, from));
+            if log.damage_in(segment.base).is_empty() && from >= log.watermarks().log_start() {
+                self.suspects.add(slot, from);
             }
         } else if let Some(pages) = log.all_pages(segment.base) {
             let id = self.begin(Operation::Nothing, cx);

@@ -77,7 +77,7 @@ impl Storage {
             pending: &mut self.pending,
             disk: &self.disk,
             deleted_files: &self.deleted_files,
-            lent: &self.transfers.lent,
+            transfers: &self.transfers,
         };
         step(&mut self.arrivals, &mut view)
     }
@@ -116,7 +116,7 @@ impl Storage {
 
     /// Whether a log refuses appends because it goes to another directory or shard.
     pub(crate) fn is_leaving(&self, slot: LogSlot) -> bool {
-        self.departures.is_leaving(slot) || self.transfers.frozen.contains(&slot)
+        self.departures.is_leaving(slot) || self.transfers.is_frozen(slot)
     }
 
     /// See [`Departures::set_move_rate`].

@@ -14,7 +14,7 @@
 //! - `backlog`, `pauses`: the cleaner's pace
 //! - `lender`, `loans`, `rate_share`: the key buffer and the rates, which all shards share
 //! - `move_out`, `move_in`: logs that go to another directory, and come from one
-//! - `handover`: logs that pass between the shards of this directory
+//! - `handover`: logs that pass between the shards of this directory; `transfers`: their states
 //! - `machines`, `cleaning_step`: the parts of the storage that the cleaner and the moves borrow
 //! - `memory`, `disk`: how much room there is; `reserve`: who may use the last of the disk
 //! - `operation`: effects in flight; `overwrites`: those that wait for disk space
@@ -26,7 +26,7 @@ mod backlog;
 mod cleaner;
 mod cleaning;
 mod cleaning_step;
-pub(crate) mod coalescing;
+mod coalescing;
 mod commit;
 mod cut;
 mod deletion;
@@ -67,6 +67,7 @@ mod route;
 mod steady_time;
 mod suspects;
 pub(crate) mod tombstones;
+mod transfers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -80,7 +81,7 @@ use crate::io::message::{CallPart, METADATA_SHARD};
 use crate::io::setup::{ShardLimits, ShardSetup};
 use crate::io::traffic::LogTraffic;
 use crate::journal::commit::Seq;
-use crate::log::{CopiedBatch, Damage, Log, LogConfig, ReadError};
+use crate::log::{CopiedBatch, Log, LogConfig, ReadError};
 use crate::map::Map;
 use crate::position::LogVersion;
 use cleaner::Cleaner;
@@ -90,7 +91,6 @@ use cut::Cutting;
 use deletion::DeletedFiles;
 use disk::DiskRoom;
 use flusher::Flusher;
-use handover::Transfers;
 use index::Indexes;
 use lender::Lender;
 use memory::Memory;
@@ -101,6 +101,7 @@ use overwrites::RefusedOverwrites;
 use removal::Departed;
 use retention::Expiry;
 use suspects::Suspects;
+use transfers::Transfers;
 
 pub(crate) use append::{Admission, Appending, Source};
 pub(crate) use commit::headroom::headroom;
@@ -108,7 +109,6 @@ pub(crate) use index::awaits_index;
 pub(crate) use machines::add_findings;
 pub(crate) use memory::{CACHING_STEPS, Share, caching_step};
 pub(crate) use repair::RepairView;
-pub(crate) use suspects::{next_suspect, suspect};
 
 /// A log's number within its shard. Numbers of deleted ones are not used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -262,7 +262,7 @@ impl Storage {
             preparing: BTreeSet::new(),
             unrescued: BTreeSet::new(),
             indexes: Indexes::default(),
-            suspects: Suspects::new(),
+            suspects: Suspects::default(),
             deleted_files: DeletedFiles::default(),
             expiry: Expiry::new(
                 setup.limits.retention_check_ms,
@@ -283,7 +283,9 @@ impl Storage {
     /// Keeps one more log.
     fn insert(&mut self, adopted: Adopted) -> LogSlot {
         let Adopted { partition, log, config, epoch, health, entry } = adopted;
-        self.supersede_sent(partition);
+        if let Some(sent) = self.transfers.supersede(partition) {
+            self.take_log(sent);
+        }
         let slot = LogSlot(self.next_slot);
         self.next_slot += 1;
         log.segments.iter().for_each(|segment| self.expiry.time.was(segment.appended));
@@ -294,7 +296,7 @@ impl Storage {
         if health == Health::Online && log.next_sync().is_some() {
             self.flusher.wants_sync(slot);
         }
-        self.suspects.extend(Damage::of(&log).map(|damage| (slot, damage.from)));
+        log.damage().for_each(|damage| self.suspects.add(slot, damage.from));
         let stored = Stored {
             log,
             health,

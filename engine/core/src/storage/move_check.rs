@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::file::SegmentId;
 use crate::io::event::Outcome;
-use crate::log::{BatchCheck, Damage, Expected, Log, may_have_gaps};
+use crate::log::{BatchCheck, Expected, Log, may_have_gaps};
 use crate::position::Position;
 
 /// The check of the file that is being copied. Files are copied one after the other.
@@ -38,7 +38,7 @@ impl MoveCheck {
 
     /// Whether these bytes of a file may be copied. Recorded damage moves with its record.
     pub(super) fn passes(&mut self, log: &Log, file: SegmentId, at: u64, bytes: &[u8]) -> bool {
-        if !log.has_bytes(file, 0) || !Damage::in_segment(log, file.base).is_empty() {
+        if !log.has_bytes(file, 0) || !log.damage_in(file.base).is_empty() {
             return true;
         }
         let start = Position::start_of(file.base);

@@ -2,7 +2,7 @@
 //! manifest names a copy from its first byte on, as an empty log, so that a start knows it for one
 //! that it may remove.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use corelog_mem::SlabSlice;
@@ -19,6 +19,7 @@ use crate::log::{LogConfig, Pages};
 use crate::storage::cut::Cutting;
 use crate::storage::deletion::DeletedFiles;
 use crate::storage::disk::DiskRoom;
+use crate::storage::transfers::Transfers;
 use crate::storage::{LogSlot, Operation, Pending, Stored};
 
 /// The parts of the storage that arrivals borrow for one step.
@@ -27,8 +28,8 @@ pub(super) struct ArrivalView<'a> {
     pub(super) pending: &'a mut Pending,
     pub(super) disk: &'a DiskRoom,
     pub(super) deleted_files: &'a DeletedFiles,
-    /// The partitions of which another shard of the directory has a log, or its files.
-    pub(super) lent: &'a BTreeSet<TopicPartition>,
+    /// Knows the partitions of which another shard of the directory has a log, or its files.
+    pub(super) transfers: &'a Transfers,
     pub(super) is_offline: bool,
     pub(super) is_stopping: bool,
     /// The partition that is being copied to another directory.
@@ -45,7 +46,7 @@ impl ArrivalView<'_> {
     fn has_files_of(&self, partition: TopicPartition) -> bool {
         self.departing == Some(partition)
             || self.deleted_files.has_log(partition)
-            || self.lent.contains(&partition)
+            || self.transfers.is_lent(partition)
     }
 }
 

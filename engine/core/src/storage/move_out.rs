@@ -343,7 +343,7 @@ impl Departures {
             (Difference::Bytes(file, at, len), _) => {
                 let end = at + u64::from(len);
                 if view.log(current.slot).is_some_and(|log| log.has_bytes(file, end)) {
-                    view.suspects.insert((current.slot, file.base));
+                    view.suspects.add(current.slot, file.base);
                     return self.fail_move(
                         current,
                         format!("byte {at} of {file} cannot be read, or damage follows"),

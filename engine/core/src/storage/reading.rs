@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::cleaner::{Taken, Uncleanable};
 use crate::file::SegmentId;
 use crate::io::event::Outcome;
-use crate::log::{BatchCheck, Damage, Expected, Log, Source};
+use crate::log::{BatchCheck, Expected, Log, Source};
 use crate::position::Position;
 use crate::storage::LogSlot;
 use crate::storage::cleaning_step::{CleanerView, Stopped};
@@ -72,8 +72,7 @@ impl Reading {
     /// Starts after any damage below the log start offset, which no repair removes.
     fn begin_segment(&mut self, log: &Log, index_file: &[u8]) -> Result<(), Stopped> {
         let (Source { segment, end }, log_start) = (self.sources[0], log.watermarks().log_start());
-        let deleted =
-            Damage::in_segment(log, segment.base).iter().rfind(|one| one.until <= log_start);
+        let deleted = log.damage_in(segment.base).iter().rfind(|one| one.until <= log_start);
         self.at = deleted.map_or(0, |damage| damage.end);
         if !log.has_segment(segment.base) || (deleted.is_some() && self.at == end.bytes) {
             return Err(Stopped::Changed);
@@ -127,7 +126,9 @@ impl Reading {
 
     /// Has the present segment scanned for damage.
     pub(super) fn suspect(&self, slot: LogSlot, view: &mut CleanerView<'_>) {
-        view.suspects.extend(self.sources.front().map(|source| (slot, source.segment.base)));
+        if let Some(source) = self.sources.front() {
+            view.suspects.add(slot, source.segment.base);
+        }
     }
 
     /// No more batches are wanted. Reading continues only to compare their offset checksum.

@@ -13,6 +13,7 @@ use crate::file::RescueFile;
 use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Failure, FileName, Outcome};
+use crate::io::handover::HandoverStep;
 use crate::journal::commit::Seq;
 use crate::limits::{BARRIER_INDEX_BYTES, BARRIER_LOGS, ManifestLimits};
 use crate::log::{Log, ManifestUpdate, SyncPoint};
@@ -202,7 +203,8 @@ impl Storage {
     fn record_names(&mut self, cx: &mut Context<'_>) {
         let unnamed = self.commits.is_unnamed() || !self.flusher.releasing.unnamed.is_empty();
         let has_high_watermarks = !self.flusher.high_watermarks.is_empty() && !self.lacks_disk();
-        let has_departures = self.departed.has_unrecorded() || self.has_tombstones();
+        let has_tombstones = self.transfers.has_tombstones() && !self.flusher.is_stopping();
+        let has_departures = self.departed.has_unrecorded() || has_tombstones;
         if unnamed || has_high_watermarks || has_departures || self.has_starts() {
             self.tell_manifest(Vec::new(), cx);
         }
@@ -413,7 +415,10 @@ impl Storage {
         for (slot, sync) in logs {
             let Some(partition) = self.logs.get_mut(slot) else { continue };
             partition.is_received = false;
-            self.transfers.on_recorded(partition.log.partition(), cx);
+            let recorded = partition.log.partition();
+            if let Some((sender, receipt)) = self.transfers.take_unconfirmed(recorded) {
+                cx.send_handover(sender, recorded, HandoverStep::Recorded(receipt));
+            }
             for segment in partition.log.set_recorded(*sync) {
                 self.index_loaded(*slot, segment);
             }

@@ -196,7 +196,7 @@ impl Storage {
         self.memory.index_unloaded(self.indexes.forget(slot));
         self.cleaner.forget(slot);
         self.departures.forget(slot);
-        self.transfers.frozen.remove(&slot);
+        self.transfers.unfreeze(slot);
         Some(partition.log)
     }
 }

@@ -6,20 +6,40 @@ use crate::id::Offset;
 use crate::storage::{LogSlot, Storage};
 
 /// Offsets from which the rest of a segment is to be scanned.
-pub(super) type Suspects = BTreeSet<(LogSlot, Offset)>;
-
-/// Asks for a scan from an offset to the end of its segment.
-pub(crate) fn suspect(storage: &mut Storage, slot: LogSlot, from: Offset) {
-    storage.suspects.insert((slot, from));
+#[derive(Debug, Default)]
+pub(super) struct Suspects {
+    places: BTreeSet<(LogSlot, Offset)>,
 }
 
-/// Takes the next suspected place, and drops the later ones that its scan covers.
-pub(crate) fn next_suspect(storage: &mut Storage) -> Option<(LogSlot, Offset)> {
-    let (slot, from) = storage.suspects.pop_first()?;
-    let end = storage.log(slot).ok().and_then(|log| log.segment_of(from).end);
-    let end = (slot, end.map_or(Offset(i64::MAX), |end| end.next_offset));
-    while storage.suspects.first().is_some_and(|next| *next < end) {
-        storage.suspects.pop_first();
+impl Suspects {
+    pub(super) fn add(&mut self, slot: LogSlot, from: Offset) {
+        self.places.insert((slot, from));
     }
-    Some((slot, from))
+
+    fn take_first(&mut self) -> Option<(LogSlot, Offset)> {
+        self.places.pop_first()
+    }
+
+    /// Drops the places that a scan from the first one covers. An active segment has no `end`.
+    fn drop_covered(&mut self, slot: LogSlot, end: Option<Offset>) {
+        let end = (slot, end.unwrap_or(Offset(i64::MAX)));
+        while self.places.first().is_some_and(|next| *next < end) {
+            self.places.pop_first();
+        }
+    }
+}
+
+impl Storage {
+    /// Asks for a scan from an offset to the end of its segment.
+    pub(crate) fn suspect(&mut self, slot: LogSlot, from: Offset) {
+        self.suspects.add(slot, from);
+    }
+
+    /// Takes the next suspected place, and drops the later ones that its scan covers.
+    pub(crate) fn next_suspect(&mut self) -> Option<(LogSlot, Offset)> {
+        let (slot, from) = self.suspects.take_first()?;
+        let end = self.log(slot).ok().and_then(|log| log.segment_of(from).end);
+        self.suspects.drop_covered(slot, end.map(|end| end.next_offset));
+        Some((slot, from))
+    }
 }

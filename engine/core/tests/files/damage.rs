@@ -9,7 +9,7 @@ use corelog_core::id::{LeaderEpoch, Offset, Timestamp};
 use corelog_core::io::effect::Notice;
 use corelog_core::io::request::{DeletedRange, Lookup, Reply, Request, Target};
 use corelog_core::io::verify::{Verified, Verify};
-use corelog_core::log::{Cause, Damage, PAGE_BYTES, Page, ReadError};
+use corelog_core::log::{Cause, PAGE_BYTES, Page, ReadError};
 use corelog_core::record::batch::stamp;
 use corelog_core::record::{BatchBuilder, Codec, NewRecord, split};
 
@@ -60,7 +60,7 @@ fn verify(broker: &mut Broker, offsets: Range<i64>, max_bytes: u64) -> Verified 
 
 fn recorded(broker: &Broker) -> Vec<(Range<i64>, Cause)> {
     let log = broker.shards[0].log(partition(0)).expect("online");
-    Damage::of(log).map(|one| (one.from.0..one.until.0, one.cause)).collect()
+    log.damage().map(|one| (one.from.0..one.until.0, one.cause)).collect()
 }
 
 /// The offsets of the second segment that fail. All others must return their original bytes.

@@ -12,7 +12,6 @@ use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::io::peer::{PeerError, PeerFailure, PeerRequest};
 use crate::io::request::{Delete, DeletedRange, Deletion, Reply, Request};
 use crate::io::verify::Verify;
-use crate::log::purge;
 use crate::metadata::Record;
 use crate::metadata::record::{BrokerId, ConfigResource};
 use crate::placement::offline_id;
@@ -245,7 +244,7 @@ fn a_skip_merges_differently_compacted_logs_unless_that_revives_deleted_keys() {
     for (own, theirs, is_merged) in [(0, 0, true), (7, 7, true), (7, 0, false)] {
         let mut pair = Pair::damaged(&[0, 2, 4, 7], zeroed(&[2, 4]), "compact");
         let slot = pair.world.shard.partitions.slot(pair.own[0]).expect("a replica");
-        purge::raise(pair.world.shard.partitions.storage_mut().any_log_mut(slot), Offset(own));
+        pair.world.shard.partitions.storage_mut().any_log_mut(slot).raise_purged(Offset(own));
         let leader = pair.theirs(0);
         leader.batches = [0, 3, 4, 6, 7].map(batch_at).into();
         (leader.damaged, leader.purged) = (vec![0], Offset(theirs));
