@@ -18,7 +18,7 @@ pub(crate) fn circles(sources: &[Source], folder: &str) -> Vec<String> {
     let names = Names::of(&modules);
     let mut siblings: BTreeMap<Path, BTreeMap<String, BTreeSet<String>>> = BTreeMap::new();
     for (user, uses) in &modules {
-        for used in uses.iter().filter_map(|used| names.module(user, &used.path)) {
+        for used in uses.iter().flat_map(|used| names.modules_on(user, &used.path)) {
             let shared = user.iter().zip(&used).take_while(|(a, b)| a == b).count();
             if let (Some(from), Some(to)) = (user.get(shared), used.get(shared)) {
                 let folder = siblings.entry(user[..shared].to_vec()).or_default();
@@ -93,16 +93,16 @@ impl Names<'_> {
         Some([base, rest].concat())
     }
 
-    /// The module that has what a path names.
-    fn module(&self, user: &[String], path: &[String]) -> Option<Path> {
-        let mut path = self.absolute(user, path)?;
-        while let Some(origin) = self.exports.get(&path).filter(|origin| **origin != path) {
-            path = origin.clone();
-        }
-        while !self.modules.contains_key(&path) {
-            path.pop()?;
-        }
-        Some(path)
+    /// The module that has what a path names, and those that re-export it on the way.
+    fn modules_on(&self, user: &[String], path: &[String]) -> Vec<Path> {
+        let origin = |path: &Path| self.exports.get(path).filter(|origin| *origin != path).cloned();
+        let module = |mut path: Path| {
+            while !self.modules.contains_key(&path) {
+                path.pop()?;
+            }
+            Some(path)
+        };
+        std::iter::successors(self.absolute(user, path), origin).filter_map(module).collect()
     }
 }
 
@@ -179,6 +179,8 @@ fn a_circle_is_found() {
         // By way of what the folder's own file has from there.
         ("use crate::B;", "use crate::a::A;", 2),
         ("", "use crate::B;", 0),
+        // By way of a sibling's re-export.
+        ("use crate::b::B;\npub use crate::c::C;", "use crate::a::C;", 2),
     ];
     for (a, b, expected) in rows {
         let lib = source("x/lib.rs", "mod a;\nmod b;\n\npub use b::B;\n");
