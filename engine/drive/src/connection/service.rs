@@ -54,6 +54,9 @@ pub trait Service: 'static {
     /// The core has something to tell the operator.
     fn notice(&self, notice: &Notice);
 
+    /// The shard has a new image of the metadata.
+    fn published(&self) {}
+
     /// A task of no connection, which runs from the shard's start until its end at most. It must
     /// submit nothing once a [stop is requested](crate::Stop::is_requested).
     fn background(&self) -> Pin<Box<dyn Future<Output = ()>>> {

@@ -82,6 +82,7 @@ impl<S: Service> EffectHandler<S> {
         // A reply may refer to the metadata that is published with it.
         if let Some(image) = effects.published.take() {
             self.state.publish(&image);
+            self.service.published();
         }
         effects.replies.drain(..).for_each(|(ticket, reply)| self.state.reply(ticket, reply));
         effects.notices.drain(..).for_each(|notice| self.service.notice(&notice));
