@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::fmt;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, IoSlice};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use corelog_wire::frame::{self, PREFIX};
 use corelog_wire::header::{correlation_id, decode_response, encode_request};
 use corelog_wire::messages as m;
 use corelog_wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
+use corelog_wire::writer::Piece;
 use futures_util::FutureExt;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream, lookup_host};
@@ -132,6 +133,32 @@ impl Connection {
         Ok(response)
     }
 
+    /// A call in `version` whose response is read only after `admit`, which gets its size. The
+    /// timeout is for each read, so that a large response can pass a slow link.
+    pub async fn call_admitted<R: Request, F: Future>(
+        &mut self,
+        request: &R,
+        version: i16,
+        admit: impl FnOnce(usize) -> F,
+    ) -> Result<(R::Response, F::Output), ClientError> {
+        let frame = self.encode(request, version)?;
+        self.begin(R::API).await?;
+        let limit = self.options.timeout;
+        let head = within(limit, self.send(&frame)).await;
+        let (mut received, size) = head.map_err(|error| self.failed(R::API, error))?;
+        let admitted = admit(size).await;
+        received.reserve(size.saturating_sub(received.len()));
+        while received.len() < size {
+            let more = received.len() + 1;
+            let read = within(limit, self.fill(&mut received, more)).await;
+            read.map_err(|error| self.failed(R::API, error.into()))?;
+        }
+        let frame = self.correlate(R::API, only_response(received, size))?;
+        let response = self.decode::<R>(frame, version)?;
+        self.throttled_until = throttle_time(&response).map(after);
+        Ok((response, admitted))
+    }
+
     /// Whether the server lists this API key, which may be a private one.
     #[must_use]
     pub fn serves(&self, key: i16) -> bool {
@@ -177,10 +204,13 @@ impl Connection {
         self.decode::<ApiVersionsRequest>(frame, version)
     }
 
-    fn encode<R: Request>(&self, request: &R, version: i16) -> Result<Bytes, ClientError> {
+    fn encode<R: Request>(&self, request: &R, version: i16) -> Result<Vec<Bytes>, ClientError> {
+        let bytes = |piece| match piece {
+            Piece::Bytes(bytes) => bytes,
+            Piece::Hole { .. } => unreachable!("only responses have holes"),
+        };
         match encode_request(version, self.correlation_id, Some(self.options.client_id), request) {
-            // Only responses have holes.
-            Ok(frame) => Ok(frame.into_bytes().unwrap_or_default()),
+            Ok(frame) => Ok(frame.into_pieces().map(bytes).collect()),
             Err(error) => Err(self.failed(R::API, StreamError::Encode(error))),
         }
     }
@@ -196,8 +226,14 @@ impl Connection {
         Ok(response)
     }
 
+    async fn exchange(&mut self, api: ApiKey, frame: Vec<Bytes>) -> Result<Bytes, ClientError> {
+        self.begin(api).await?;
+        let result = within(self.options.timeout, self.round_trip(&frame)).await;
+        self.correlate(api, result)
+    }
+
     /// Leaves the connection broken until the response is decoded.
-    async fn exchange(&mut self, api: ApiKey, frame: Bytes) -> Result<Bytes, ClientError> {
+    async fn begin(&mut self, api: ApiKey) -> Result<(), ClientError> {
         if std::mem::replace(&mut self.is_broken, true) {
             let error = io::Error::other("an earlier request has failed or was cancelled");
             return Err(self.failed(api, error.into()));
@@ -208,7 +244,14 @@ impl Connection {
         if self.renew_at.is_some_and(|due| Instant::now() >= due) {
             self.log_in().await?;
         }
-        let result = within(self.options.timeout, self.round_trip(&frame)).await;
+        Ok(())
+    }
+
+    fn correlate(
+        &mut self,
+        api: ApiKey,
+        result: Result<Bytes, StreamError>,
+    ) -> Result<Bytes, ClientError> {
         let response = result.map_err(|error| self.failed(api, error))?;
         let (expected, found) = (self.correlation_id, correlation_id(&response));
         if found != Some(expected) {
@@ -219,18 +262,28 @@ impl Connection {
         Ok(response)
     }
 
-    async fn round_trip(&mut self, request: &[u8]) -> Result<Bytes, StreamError> {
-        self.socket.write_all(request).await?;
+    async fn round_trip(&mut self, request: &[Bytes]) -> Result<Bytes, StreamError> {
+        let (mut received, size) = self.send(request).await?;
+        self.fill(&mut received, size).await?;
+        only_response(received, size)
+    }
+
+    /// Writes a request's pieces. Returns the first bytes of the response, and its size.
+    async fn send(&mut self, request: &[Bytes]) -> Result<(BytesMut, usize), StreamError> {
+        let mut slices = Vec::from_iter(request.iter().map(|piece| IoSlice::new(piece)));
+        let mut left = &mut slices[..];
+        while !left.is_empty() {
+            match self.socket.write_vectored(left).await? {
+                0 => return Err(io::Error::from(ErrorKind::WriteZero).into()),
+                written => IoSlice::advance_slices(&mut left, written),
+            }
+        }
         self.socket.flush().await?;
         let mut received = BytesMut::with_capacity(FIRST_READ);
         self.fill(&mut received, PREFIX).await?;
         let prefix = received.get_i32().to_be_bytes();
         let size = frame::size(prefix, self.options.response_max).map_err(StreamError::Frame)?;
-        self.fill(&mut received, size).await?;
-        if received.len() > size {
-            return Err(io::Error::other("more than one response has arrived").into());
-        }
-        Ok(received.freeze())
+        Ok((received, size))
     }
 
     async fn fill(&mut self, received: &mut BytesMut, len: usize) -> io::Result<()> {
@@ -264,7 +317,7 @@ impl Connection {
                 LoginStep::Send(frame) => {
                     let size = u32::try_from(frame.len()).map_err(io::Error::other)?;
                     let framed = [&size.to_be_bytes()[..], &frame[..]].concat();
-                    response = Some(self.round_trip(&framed).await?);
+                    response = Some(self.round_trip(&[framed.into()]).await?);
                 }
                 LoginStep::Done { renew_after } => return Ok(renew_after),
             }
@@ -274,6 +327,13 @@ impl Connection {
     fn failed(&self, api: ApiKey, error: StreamError) -> ClientError {
         failure(&self.address, &self.options, api, error)
     }
+}
+
+fn only_response(received: BytesMut, size: usize) -> Result<Bytes, StreamError> {
+    if received.len() > size {
+        return Err(io::Error::other("more than one response has arrived").into());
+    }
+    Ok(received.freeze())
 }
 
 async fn within<T, E: From<io::Error>>(
