@@ -12,6 +12,7 @@ use super::broker::Config;
 use super::client_metrics;
 use super::config_type::ConfigType;
 use super::fixed::FIXED;
+use super::mirror;
 use super::origin::Source;
 use super::roles;
 use super::rows::core_settings::CoreEntry;
@@ -147,6 +148,26 @@ pub fn describe_cluster(config: &Config) -> Vec<ConfigEntry> {
     entries
 }
 
+/// The settings of mirrors among the cluster's stored configs.
+pub fn describe_mirrors(stored: &BTreeMap<String, String>) -> impl Iterator<Item = ConfigEntry> {
+    stored.iter().filter_map(|(key, text)| {
+        let (_, setting) = mirror::split_key(key)?;
+        let (_, doc) = mirror::SETTINGS.iter().find(|(name, _)| setting.starts_with(name))?;
+        let (sensitive, source) = (mirror::is_secret(key), Source::DynamicDefault);
+        let (name, value) = (Cow::from(key.clone()), (!sensitive).then(|| text.clone()));
+        Some(ConfigEntry {
+            synonyms: vec![SynonymValue { name: name.clone(), value: value.clone(), source }],
+            name,
+            value,
+            read_only: false,
+            source,
+            sensitive,
+            config_type: if sensitive { ConfigType::Password } else { ConfigType::String },
+            documentation: (*doc).to_owned(),
+        })
+    })
+}
+
 /// The settings of a topic that sets `overrides`, by name.
 #[must_use]
 pub fn describe_topic(config: &Config, overrides: &BTreeMap<String, String>) -> Vec<ConfigEntry> {
@@ -171,9 +192,9 @@ pub fn describe_topic_keys(
         let synonyms = own.into_iter().chain(inherited_synonyms(settings, setting)).collect();
         entry(setting, setting.name, values.effective(setting).as_ref(), synonyms)
     };
-    // Tools copy described configs to clusters of Apache Kafka, which refuses Confluent's.
-    let is_shown =
-        |row: &&Setting| !row.name.starts_with("confluent.") || values.own(row.name).is_some();
+    let is_shown = |row: &&Setting| {
+        !table::is_described_only_when_set(row.name) || values.own(row.name).is_some()
+    };
     table::topic().filter(|row| is_wanted(row.name)).filter(is_shown).map(describe).collect()
 }
 

@@ -5,7 +5,7 @@ use super::kafka_environment::JVM_VARIABLES;
 use super::kafka_only;
 use super::rows::ignored_settings::ALTERABLE;
 use super::setting::{Scope, Setting};
-use super::{container, image_variables, jvm, table, waivers};
+use super::{container, image_variables, jvm, mirror, table, waivers};
 
 const INTRODUCTION: &str = "\
 # Settings
@@ -92,6 +92,20 @@ broker setting in the last column, or of the first one there that is set. Other 
 also `internal.segment.bytes`, which Kafka has for its own tests.
 ";
 
+const MIRRORS: &str = "
+## Mirrors
+
+`corelog mirror` sets these as dynamic configs of all brokers. They are refused in a file and for
+one broker. NAME has 1 to 64 letters, digits, `-` and `_`.
+
+These and a topic's `mirror.*` configs are described only while they are set. A change needs Alter
+and AlterConfigs on the cluster. AlterConfigs, which replaces all other configs, keeps those that it
+does not name.
+
+| name | |
+|---|---|
+";
+
 const GROUPS: &str = "
 ## Groups
 
@@ -157,6 +171,8 @@ pub(super) fn markdown() -> String {
     page.push_str(TOPICS);
     page.push_str("\n| name | default | allowed | | inherits from |\n|---|---|---|---|---|\n");
     page.extend(table::topic().map(resource_line));
+    page.push_str(MIRRORS);
+    page.extend(mirror::SETTINGS.map(|(name, doc)| format!("| `mirror.NAME.{name}` | {doc} |\n")));
     page.push_str(GROUPS);
     page.push_str("\n| name | default | allowed | | inherits from |\n|---|---|---|---|---|\n");
     page.extend(table::group().map(resource_line));

@@ -12,6 +12,7 @@ use super::cordon;
 use super::core_names;
 use super::kafka_only::{self, Unsupported};
 use super::memory::Memory;
+use super::mirror;
 use super::origin::Origin;
 use super::problem::{Problem, Wrong};
 use super::roles::{self, CLUSTER_WIDE};
@@ -88,6 +89,12 @@ impl Config {
         for (entries, origin) in [(all, Origin::DynamicDefault), (this, Origin::DynamicBroker)] {
             for (name, text) in entries {
                 let origin = origin.clone();
+                if mirror::split_key(name).is_some() {
+                    let wrong = Wrong::ClusterWide("mirror.NAME.*");
+                    let is_own = origin == Origin::DynamicBroker;
+                    problems.extend(is_own.then_some(Problem { origin, wrong }));
+                    continue;
+                }
                 if let Some(row) = names::find(name) {
                     match self.parse_security(row, name, text, &origin) {
                         Ok(value) => settings.assign(name.clone(), Assigned { value, origin }),

@@ -6,6 +6,7 @@ use std::path::{self, PathBuf};
 
 use corelog_core::id::TopicId;
 use corelog_core::metadata::image::{Address, CoreSet};
+use corelog_core::mirror::Seal;
 use corelog_core::share::settings::OffsetReset;
 
 use super::listener::ListenerSpec;
@@ -56,6 +57,9 @@ impl Form {
             Form::Directories => directories(text).is_some(),
             Form::DirectoryId => id(text).is_some(),
             Form::NodeId => text.parse::<i32>().is_ok_and(|id| id >= 0 && id.to_string() == text),
+            Form::Seal => Seal::parse(text).is_some_and(|it| Form::ClusterId.parse(it.0).is_ok()),
+            Form::Offsets => text.split(',').all(|end| end.parse::<i64>().is_ok_and(|it| it >= 0)),
+            Form::SourceTopic => text.contains('/'),
             Form::OffsetReset => OffsetReset::parse(text).is_some(),
             Form::ClusterId => {
                 text.len() <= 64
@@ -101,6 +105,9 @@ impl Form {
             Form::DirectoryId => "the 22 characters of a directory.id",
             Form::NodeId => "a node.id",
             Form::ClusterId => "at most 64 letters, digits, - and _",
+            Form::Seal => "MIRROR:promoted or MIRROR:failed-over",
+            Form::Offsets => "offsets, comma-separated",
+            Form::SourceTopic => "CLUSTER_ID/TOPIC_ID",
             Form::OffsetReset => "earliest, latest, or a duration such as by_duration:PT1H",
         }
     }

@@ -319,6 +319,10 @@ impl Loader {
             }
             Some(Unsupported::Refused(why)) => Wrong::Refused { name: name.clone(), why },
             Some(Unsupported::Replaced(instead)) => Wrong::Replaced { name: name.clone(), instead },
+            None if crate::mirror::split_key(&name).is_some() => {
+                let why = "mirrors are configs of the cluster, which `corelog mirror` sets";
+                Wrong::Refused { name: name.clone(), why }
+            }
             None => unknown(name.clone(), names),
         };
         if names == Names::Any && !matches!(wrong, Wrong::Refused { .. }) {

@@ -156,6 +156,12 @@ pub enum Form {
     NodeId,
     /// Letters, digits, `-` and `_`.
     ClusterId,
+    /// `MIRROR:promoted` or `MIRROR:failed-over`.
+    Seal,
+    /// Offsets, comma-separated.
+    Offsets,
+    /// `CLUSTER_ID/TOPIC_ID`; either may be empty.
+    SourceTopic,
     /// `earliest`, `latest`, or `by_duration:` and an ISO 8601 duration.
     OffsetReset,
 }

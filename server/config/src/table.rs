@@ -98,6 +98,13 @@ pub fn find_topic(name: &str) -> Option<&'static Setting> {
     topic().find(|row| row.name == name)
 }
 
+/// Whether a topic setting is described only while it is set. Tools copy described configs to
+/// clusters of Apache Kafka, which refuses these.
+#[must_use]
+pub fn is_described_only_when_set(name: &str) -> bool {
+    name.starts_with("confluent.") || name.starts_with("mirror.")
+}
+
 /// The group setting of this name.
 #[must_use]
 pub fn find_group(name: &str) -> Option<&'static Setting> {

@@ -16,7 +16,8 @@ pub(super) const HARMLESS: &str = "HOSTNAME_COMMAND PORT_COMMAND KAFKA_CREATE_TO
     KAFKA_ADVERTISED_PROTOCOL_NAME jdk.net.hosts.file";
 
 /// Requests that a new node refuses, and that an earlier release has ignored.
-pub(super) const OF_NEW_NODES: &str = "zookeeper.metadata.migration.enable confluent.tier.enable \
+pub(super) const OF_NEW_NODES: &str = "mirror.* \
+    zookeeper.metadata.migration.enable confluent.tier.enable \
     confluent.log.placement.constraints confluent.security.event.router.config enable.fips \
     *ssl.provider *_COMMAND CUSTOM_INIT_SCRIPT com.redhat.fips org.bouncycastle.* \
     java.security.krb5.* sun.security.krb5.* sun.security.jgss.* jdk.security.krb5.* \

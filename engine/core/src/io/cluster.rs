@@ -1,5 +1,6 @@
 //! The settings of a broker whose controllers are other processes.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::metadata::Image;
@@ -12,6 +13,9 @@ pub const CORELOG_VERSION: &str = "corelog.version";
 
 /// The level of [`CORELOG_VERSION`] from which a broker reports its log ends.
 pub const LOG_ENDS_LEVEL: i16 = 2;
+
+/// The level of [`CORELOG_VERSION`] from which a node protects mirrored topics.
+pub const MIRROR_LEVEL: i16 = 3;
 
 /// The longest time between two heartbeats of a broker that registers with [`CORELOG_VERSION`].
 pub const SHORT_HEARTBEAT_MS: u64 = 500;
@@ -44,6 +48,13 @@ pub fn has_corelog_controllers(image: &Image) -> bool {
 pub fn reports_log_ends(broker: &RegisteredBroker) -> bool {
     let mut features = broker.features.iter();
     features.any(|(name, levels)| **name == *CORELOG_VERSION && levels.contains(&LOG_ENDS_LEVEL))
+}
+
+/// Whether a node that registers with these features protects mirrored topics.
+#[must_use]
+pub fn knows_mirrors(features: &[(impl AsRef<str>, RangeInclusive<i16>)]) -> bool {
+    let mut own = features.iter().filter(|(name, _)| name.as_ref() == CORELOG_VERSION);
+    own.any(|(_, levels)| levels.contains(&MIRROR_LEVEL))
 }
 
 /// How a broker finds its controllers and its peers, and how long it waits for them.

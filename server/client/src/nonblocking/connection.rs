@@ -299,7 +299,9 @@ impl Connection {
     /// Authenticates or re-authenticates, if the options have SASL.
     async fn log_in(&mut self) -> Result<(), ClientError> {
         let Some(sasl) = &self.options.security.sasl else { return Ok(()) };
-        let login = Box::new(Login::new(sasl, split(&self.address)?.0, self.options.client_id));
+        let login = Login::new(sasl, split(&self.address)?.0, self.options.client_id);
+        let newest = self.version::<m::sasl_authenticate::SaslAuthenticateRequest>();
+        let login = Box::new(login.up_to(newest.unwrap_or(i16::MAX)));
         let result = within(self.options.timeout, self.converse(login)).await;
         let renew_after = result.map_err(|error| self.failed(ApiKey::SaslAuthenticate, error))?;
         self.renew_at = renew_after.map(after);

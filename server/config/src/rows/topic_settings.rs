@@ -211,6 +211,14 @@ pub(crate) const TOPIC: &[Setting] = &[
         "With `acks=all` a batch is refused while fewer replicas are in sync, or fewer than there \
          are.",
     ),
+    topic_row("mirror.name", Kind::Text(Form::ClusterId), &[])
+        .doc("The mirror that writes this topic. While this is set, clients can only read."),
+    topic_row("mirror.sealed", Kind::Text(Form::Seal), &[])
+        .doc("The mirror that wrote this topic, and how the copying ended."),
+    topic_row("mirror.sealed.ends", Kind::Text(Form::Offsets), &[])
+        .doc("Each partition's end offset at the promotion."),
+    topic_row("mirror.source", Kind::Text(Form::SourceTopic), &[])
+        .doc("The topic of which this one is a copy. A source before Kafka 2.8 has no topic id."),
     topic_row("pinned.cores", Kind::List(Form::CoreRange), &[]).default("").doc(
         "The cores that serve this topic, such as `2,4-5`. Other topics leave them, unless they \
          are pinned to them too. Empty: not pinned. Applies while running, without copying data.",

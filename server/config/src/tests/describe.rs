@@ -160,7 +160,8 @@ fn every_setting_and_alias_is_described_once() {
     assert_eq!(entries.len(), all - ONLY_WHEN_SET.len() - CONTROLLER.len() + FIXED.len());
     let topic: Vec<_> =
         describe_topic(&toml(""), &map(&[])).into_iter().map(|entry| entry.name).collect();
-    let rows = table::topic().map(|row| row.name).filter(|name| !name.starts_with("confluent."));
+    let rows =
+        table::topic().map(|row| row.name).filter(|name| !table::is_described_only_when_set(name));
     assert_eq!(topic, rows.collect::<Vec<_>>());
 }
 

@@ -44,7 +44,7 @@ fn names_are_unique_and_can_be_tables() {
             assert!(
                 !is_table
                     || name.starts_with("max.connections")
-                    || ["log.dir", "sasl.oauthbearer.scope"].contains(name),
+                    || ["log.dir", "mirror.sealed", "sasl.oauthbearer.scope"].contains(name),
                 "{name}"
             );
             assert!(
@@ -192,13 +192,18 @@ const KAFKA_BROKER: &[(&str, &str, Option<&str>)] = &[
 #[test]
 fn topic_settings_are_kafkas_and_a_few_of_ours() {
     let strategy = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
-    let ours = table::topic()
-        .map(|row| (row.name, format!("{:?}", row.kind.config_type()), default_text(row).unwrap()));
+    let ours = table::topic().map(|row| {
+        (row.name, format!("{:?}", row.kind.config_type()), default_text(row).unwrap_or_default())
+    });
     let own = [
         ("confluent.key.schema.validation", "Boolean", "false"),
         ("confluent.key.subject.name.strategy", "String", strategy),
         ("confluent.value.schema.validation", "Boolean", "false"),
         ("confluent.value.subject.name.strategy", "String", strategy),
+        ("mirror.name", "String", ""),
+        ("mirror.sealed", "String", ""),
+        ("mirror.sealed.ends", "String", ""),
+        ("mirror.source", "String", ""),
         ("pinned.cores", "List", ""),
         ("write.caching", "Boolean", "false"),
         ("write.delay.ms", "Long", "0"),

@@ -252,7 +252,7 @@ mod tests {
         // An allocation takes at least 32 bytes; a name and a value some fifty when encoded.
         let setting = size_of::<CreatableTopicConfigs>() + 32 + 50;
         // The others are described only if the request has them, and is charged for them.
-        let described = table::topic().filter(|row| !row.name.starts_with("confluent."));
+        let described = table::topic().filter(|row| !table::is_described_only_when_set(row.name));
         let settings = described.count() * setting;
         assert!(settings as u64 <= SETTINGS, "{settings}");
     }

@@ -26,7 +26,7 @@ use crate::translate::ApiError;
 use corelog_config::broker::Config;
 use corelog_config::describe::{
     ConfigEntry, SynonymValue, describe_broker, describe_client_metrics, describe_cluster,
-    describe_group, describe_topic_keys,
+    describe_group, describe_mirrors, describe_topic_keys,
 };
 use corelog_config::origin::Origin;
 
@@ -148,7 +148,7 @@ fn find(
 ) -> Result<Vec<ConfigEntry>, ApiError> {
     match resource.resource_type {
         TOPIC => topic(config, image, &resource.resource_name, is_wanted),
-        BROKER => broker(config, &resource.resource_name),
+        BROKER => broker(config, image, &resource.resource_name),
         BROKER_LOGGER => logger_configs::describe(config.node_id, &resource.resource_name),
         GROUP => group(config, image, &resource.resource_name),
         CLIENT_METRICS => {
@@ -187,9 +187,10 @@ fn group(config: &Arc<Config>, image: &Image, group: &str) -> Result<Vec<ConfigE
     Ok(describe_group(config, &own))
 }
 
-fn broker(config: &Arc<Config>, name: &str) -> Result<Vec<ConfigEntry>, ApiError> {
+fn broker(config: &Arc<Config>, image: &Image, name: &str) -> Result<Vec<ConfigEntry>, ApiError> {
     if name.is_empty() {
-        return Ok(describe_cluster(config));
+        let stored = image.broker_configs(None);
+        return Ok(describe_cluster(config).into_iter().chain(describe_mirrors(&stored)).collect());
     }
     if name.parse() == Ok(config.node_id) {
         return Ok(describe_broker(config));

@@ -1,6 +1,7 @@
 //! A client's credentials, and its side of one login.
 
 use std::fmt;
+use std::fs::File;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -20,6 +21,9 @@ pub struct SaslClient {
     as_java: Option<Arc<SaslClient>>,
     /// Whether a server has accepted only those.
     prefers_java: AtomicBool,
+    module: Option<Module>,
+    /// Those that the settings name by their descriptors.
+    _files: Vec<File>,
 }
 
 enum Identity {
@@ -43,14 +47,32 @@ impl SaslClient {
             Mechanism::Gssapi => Identity::Kerberos(kerberos::Initiator::new(&settings)?),
             _ => password(&settings)?,
         };
+        let module = match identity {
+            Identity::Password { .. } => password_module(&settings),
+            _ => settings.module(),
+        };
         let client = |identity, as_java| SaslClient {
             mechanism,
             identity,
             as_java,
             prefers_java: AtomicBool::new(false),
+            module: module.cloned(),
+            _files: Vec::new(),
         };
         let as_java = as_java_reads(&identity, &settings).map(|it| Arc::new(client(it, None)));
         Ok(client(identity, as_java))
+    }
+
+    /// Keeps files open for as long as a login may read them.
+    #[must_use]
+    pub fn keeping(self, files: Vec<File>) -> SaslClient {
+        SaslClient { _files: files, ..self }
+    }
+
+    /// The login module in use, from a setting or a JAAS file.
+    #[must_use]
+    pub fn module(&self) -> Option<&Module> {
+        self.module.as_ref()
     }
 
     /// Calls `log_in`. After a refusal of credentials that are not ASCII it tries the other
@@ -121,15 +143,19 @@ fn as_java_reads(identity: &Identity, settings: &Settings) -> Option<Identity> {
     differs.then_some(Identity::Password { user: name, password: secret, is_token: *is_token })
 }
 
-/// From librdkafka's settings, or else from a module for passwords, preferably the mechanism's own.
-fn password(settings: &Settings) -> Result<Identity, SettingError> {
-    let properties = &settings.properties;
+/// A module with a user name, preferably the mechanism's own.
+fn password_module(settings: &Settings) -> Option<&Module> {
     let with_user = |class: &str| {
         let has_user =
             |module: &&Module| module.class == class && module.option("username").is_some();
         settings.modules.iter().find(has_user)
     };
-    let module = [settings.class(), PLAIN_MODULE, SCRAM_MODULE].into_iter().find_map(with_user);
+    [settings.class(), PLAIN_MODULE, SCRAM_MODULE].into_iter().find_map(with_user)
+}
+
+/// From librdkafka's settings, or else from a module for passwords.
+fn password(settings: &Settings) -> Result<Identity, SettingError> {
+    let (properties, module) = (&settings.properties, password_module(settings));
     let user = properties.text("sasl.username").or_else(|| module?.option("username"));
     let password = properties.text("sasl.password").or_else(|| module?.option("password"));
     let (Some(user), Some(password)) = (user, password) else {

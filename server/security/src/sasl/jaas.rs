@@ -8,12 +8,28 @@ use crate::secret::Secret;
 
 /// One login module with its options. Its control flag has no effect here.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Module {
-    pub(super) class: String,
-    pub(super) options: BTreeMap<String, Secret>,
+pub struct Module {
+    /// The Java class.
+    pub class: String,
+    /// By name.
+    pub options: BTreeMap<String, Secret>,
 }
 
 impl Module {
+    /// The module as a value of `sasl.jaas.config`.
+    #[must_use]
+    pub fn to_setting(&self) -> Secret {
+        let quoted = |text: &str| {
+            let text = text.replace('\\', "\\\\").replace('"', "\\\"");
+            format!("\"{}\"", text.replace('\n', "\\n").replace('\r', "\\r"))
+        };
+        let option = |(name, value): (&String, &Secret)| {
+            format!(" {}={}", quoted(name), quoted(value.expose()))
+        };
+        let options = String::from_iter(self.options.iter().map(option));
+        format!("{} required{options};", quoted(&self.class)).into()
+    }
+
     /// An option that is not empty.
     pub(super) fn option(&self, name: &str) -> Option<&str> {
         self.options.get(name).map(Secret::expose).filter(|value| !value.is_empty())

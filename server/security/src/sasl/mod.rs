@@ -19,6 +19,7 @@ use ring::hmac;
 use crate::principal::Principal;
 pub use client::{ClientExchange, SaslClient};
 pub use http_login::HttpLogin;
+pub use jaas::Module as LoginModule;
 pub use kerberos::Rules as KerberosRules;
 use scram::{ScramCredential, ScramMechanism};
 pub use server::{SaslServer, ServerExchange};

@@ -46,6 +46,7 @@ pub struct Login {
     client_id: String,
     /// Requests so far.
     sent: i32,
+    authenticate_version: i16,
 }
 
 impl Login {
@@ -53,7 +54,19 @@ impl Login {
     #[must_use]
     pub fn new(sasl: &Arc<SaslClient>, host: &str, client_id: &str) -> Login {
         let (mechanism, exchange) = (sasl.mechanism(), sasl.begin(host));
-        Login { mechanism, exchange, client_id: client_id.to_owned(), sent: 0 }
+        Login {
+            mechanism,
+            exchange,
+            client_id: client_id.to_owned(),
+            sent: 0,
+            authenticate_version: VERSION,
+        }
+    }
+
+    /// For a server whose newest SaslAuthenticate has this version.
+    #[must_use]
+    pub fn up_to(self, version: i16) -> Login {
+        Login { authenticate_version: version.min(VERSION), ..self }
     }
 
     /// Takes the last response, `None` at first. It may block on a KDC or a token endpoint.
@@ -103,6 +116,11 @@ impl Login {
         Err(failure(why))
     }
 
+    /// Of the last request. The first is the handshake.
+    fn version(&self) -> i16 {
+        if self.sent == 1 { VERSION } else { self.authenticate_version }
+    }
+
     fn correlation_id(&self) -> i32 {
         i32::MAX - MAX_REQUESTS + self.sent
     }
@@ -112,12 +130,13 @@ impl Login {
             return Err(failure(format!("the login has not ended after {MAX_REQUESTS} requests")));
         }
         self.sent += 1;
-        let frame = encode_request(VERSION, self.correlation_id(), Some(&self.client_id), request);
+        let frame =
+            encode_request(self.version(), self.correlation_id(), Some(&self.client_id), request);
         without_prefix(frame).map(LoginStep::Send)
     }
 
     fn read<R: Response>(&self, frame: Bytes) -> Result<R, AuthError> {
-        match read_response(Reader::with_array_memory(frame, ARRAY_MEMORY), VERSION) {
+        match read_response(Reader::with_array_memory(frame, ARRAY_MEMORY), self.version()) {
             Ok((id, response)) if id == self.correlation_id() => Ok(response),
             Ok((id, _)) => Err(failure(format!("a {} has the correlation id {id}", R::NAME))),
             Err(error) => Err(failure(format!("a response is malformed: {error}"))),

@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 
 use crate::id::{BrokerEpoch, TopicId};
+use crate::io::cluster::knows_mirrors;
 use crate::io::notice::lifecycle::Return;
 use crate::io::peer::PeerError;
 use crate::metadata::Image;
 use crate::metadata::image::{KRAFT_VERSION, METADATA_VERSION, RegisteredBroker};
 use crate::metadata::record::{BrokerId, DirectoryId, MAX_STRING};
+use crate::mirror::mirror_of;
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::{BrokerNotice, ControllerNotice};
 use crate::quorum::partitions::{self, Departure};
@@ -84,6 +86,7 @@ pub(super) fn register(
     check_form(draft.image(), request)
         .map_err(|why| refused(PeerError::InvalidRegistration, why))?;
     check_features(draft.image(), request)?;
+    check_mirrors(draft.image(), request)?;
     match how {
         Some(Return::Resumed) => {}
         Some(Return::Clean) => partitions::remove_broker(draft, request.id, Departure::Clean),
@@ -161,6 +164,21 @@ fn check_features(image: &Image, request: &BrokerRegistration) -> Result<(), Ref
     }
     let all = image.features().keys().map(String::as_str).chain([KRAFT_VERSION]);
     all.filter(|name| !is_named(name)).try_for_each(|name| check(name, 0, 0))
+}
+
+/// As a leader, a broker that knows no mirrors would let clients write to a copy.
+fn check_mirrors(image: &Image, request: &BrokerRegistration) -> Result<(), Refused> {
+    if !knows_mirrors(&request.features)
+        && let Some(topic) = image.topics_by_id().find(|topic| mirror_of(topic).is_some())
+    {
+        let why = format!(
+            "the topic {} is mirrored, and the broker's release has no mirroring; upgrade the \
+             broker, or promote or delete the mirrored topics",
+            topic.name
+        );
+        return Err(refused(PeerError::UnsupportedVersion, why));
+    }
+    Ok(())
 }
 
 /// Takes a broker out of all ISRs and ELRs, and forgets it. Its replicas stay assigned.
