@@ -19,7 +19,7 @@ use super::problem::{Problem, Rejected, Wrong};
 pub use super::rows::security_settings::STANDARD_AUTHORIZER;
 use super::rows::service_settings::CONNECT_CLUSTERS;
 use super::security_names as names;
-pub use super::security_names::{is_secret, is_static};
+pub use super::security_names::is_static;
 use super::settings::Settings;
 use super::{cluster, properties, roles};
 pub use services::ServiceListener;
@@ -96,6 +96,12 @@ pub fn property_pairs(text: &str) -> Result<Vec<(String, String)>, String> {
         Some(problem) => Err(problem.to_string().replacen(':', " ", 1)),
         None => Ok(entries.into_iter().map(|entry| (entry.name, entry.raw.to_string())).collect()),
     }
+}
+
+/// Whether the value of a broker's setting or of a cluster config must not be shown.
+#[must_use]
+pub fn is_secret(name: &str) -> bool {
+    super::security_names::is_secret(name) || super::mirror::is_secret(name)
 }
 
 /// Checks the `--set` arguments of a command line, which every user of the machine can read.

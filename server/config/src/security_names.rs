@@ -37,7 +37,7 @@ pub(crate) fn find(name: &str) -> Option<&'static Setting> {
 
 /// Whether the value of this setting is a password or a key.
 #[must_use]
-pub fn is_secret(name: &str) -> bool {
+pub(crate) fn is_secret(name: &str) -> bool {
     name == CONNECT_CLUSTERS || find(name).is_some_and(|row| row.secret)
 }
 

@@ -62,6 +62,17 @@ impl Actor {
     }
 }
 
+/// The principal in the envelopes of this node's copier.
+pub(crate) fn forwarded_copier(node: &Principal) -> Principal {
+    Principal::new(NODE, node.name())
+}
+
+/// Whether a principal is one of [`forwarded_copier`]. A delegation token's owner and a caller can
+/// have any type, but both count as authenticated by a token.
+pub(crate) fn is_forwarded_copier(principal: &Principal) -> bool {
+    principal.kind() == NODE && !principal.is_token_authenticated
+}
+
 /// Hands socket pairs to the shards in turn.
 pub struct LocalListener {
     /// In a cluster the inter-broker listener, whose addresses Metadata responses then have.

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use corelog_config::mirror;
 use corelog_config::origin::Origin;
 use corelog_core::io::peer::PeerFailure;
 use corelog_wire::error_code::ErrorCode;
@@ -15,8 +16,8 @@ use corelog_wire::text::Str;
 
 use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
-use crate::forwarding;
 use crate::response::ResponseHeader;
+use crate::{forwarding, mirror_rules};
 
 /// Every KRaft controller serves this version of CreateTopics.
 pub(crate) const VERSION: i16 = forwarding::CREATION_VERSION;
@@ -40,6 +41,21 @@ pub(crate) async fn create_topics(call: &Call, names: Vec<Arc<str>>) {
     call.broker.shard.free(names).await;
     let client = (&*call.client_id, forwarding::Origin::of(&call.client));
     create(&call.broker, topics, client, "default.replication.factor").await;
+}
+
+/// The names that no mirror selects. This also holds on a single node.
+pub(crate) async fn without_mirrored(broker: &Broker, mut names: Vec<Arc<str>>) -> Vec<Arc<str>> {
+    let configs = broker.image().broker_configs(None);
+    if mirror::names(&configs).next().is_none() {
+        return names;
+    }
+    let remove = move || (mirror_rules::remove_selected(&configs, &mut names), names);
+    let (removed, names) = broker.shard.offload(remove).await;
+    if let Some((topic, mirror)) = removed {
+        let remedy = "create the topic at the source, or here with an admin client";
+        warn(broker, &topic, &format!("the mirror {mirror} selects this name"), remedy);
+    }
+    names
 }
 
 /// The value of a setting if this broker has been given one, else -1.

@@ -28,13 +28,14 @@ use crate::config_resource::{
 };
 use crate::limits::{Limit, LogLimit};
 use crate::logger_configs;
+use crate::mirror_rules::{check_alteration, check_forwarded, is_mirror_config};
 use crate::translate::{self, ApiError, invalid_request};
 use corelog_config::alteration::{self, AlterOp};
 use corelog_config::broker::Config;
 use corelog_config::client_metrics::{self, Subscription, SubscriptionError};
 use corelog_config::setting::{Effect, Setting};
 use corelog_config::topic::{self, TopicConfig};
-use corelog_config::{group, table};
+use corelog_config::{group, mirror, table};
 
 /// Groups that may have settings of their own. They need not exist, so nothing else limits them.
 pub(crate) const GROUPS: usize = 100_000;
@@ -56,11 +57,9 @@ pub(crate) struct ResourceChanges {
 /// For the audit log. Values may be secrets, so it has only the names.
 impl fmt::Display for ResourceChanges {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (verb, names): (_, Vec<&str>) = match &self.changes {
-            Ok(Changes::Some(some)) => ("altered", some.iter().map(|one| &*one.0).collect()),
-            Ok(Changes::All(all)) => ("replaced", all.iter().map(|one| &*one.0).collect()),
-            Err(_) => ("kept", Vec::new()),
-        };
+        let verb = if matches!(self.changes, Ok(Changes::All(_))) { "replaced" } else { "altered" };
+        let mut names = self.changes.as_ref().map(Changes::names).unwrap_or_default();
+        names.dedup_by(|next, last| mirror::is_continuation(next) && next.starts_with(*last));
         let kind = config_resource::type_name(self.resource_type);
         write!(f, "{verb} configs of {kind} '{}': {}", self.resource_name, names.join(", "))
     }
@@ -72,6 +71,15 @@ pub(crate) enum Changes {
     Some(Vec<(String, AlterOp)>),
     /// Replaces all settings by these.
     All(Vec<(String, String)>),
+}
+
+impl Changes {
+    fn names(&self) -> Vec<&str> {
+        match self {
+            Changes::Some(some) => some.iter().map(|(name, _)| name.as_str()).collect(),
+            Changes::All(all) => all.iter().map(|(name, _)| name.as_str()).collect(),
+        }
+    }
 }
 
 /// Changes the settings of each resource for which that is possible; a response for each.
@@ -152,10 +160,7 @@ async fn check_certificates(call: &Call, resource: &ResourceChanges) -> Result<(
     };
     let (config, image) = (call.broker.live_config(), call.broker.image());
     let own = broker_alteration(&config, &image, Some(BrokerId(config.node_id)), changes)?.to;
-    let names = match changes {
-        Changes::Some(some) => some.iter().map(|(name, _)| name.clone()).collect(),
-        Changes::All(all) => all.iter().map(|(name, _)| name.clone()).collect(),
-    };
+    let names = changes.names().into_iter().map(str::to_owned).collect();
     certificates::validate(call, config.restore_dynamic(&image.broker_configs(None), &own).0, names)
         .await
 }
@@ -197,12 +202,15 @@ pub(crate) async fn check_in_cluster(
         let mut result = results.next().flatten();
         if let (BROKER, None, Ok(mut changes)) = (resource_type, &result, changes) {
             let id = (!resource_name.is_empty()).then_some(BrokerId(config.node_id));
+            let is_ours =
+                |name: &str| mirror::split_key(name).is_some() || !table::is_for_java_brokers(name);
             match &mut changes {
                 _ if id.is_some() => {}
-                Changes::Some(some) => some.retain(|(name, _)| !table::is_for_java_brokers(name)),
-                Changes::All(all) => all.retain(|(name, _)| !table::is_for_java_brokers(name)),
+                Changes::Some(some) => some.retain(|(name, _)| is_ours(name)),
+                Changes::All(all) => all.retain(|(name, _)| is_ours(name)),
             }
-            result = broker_alteration(&config, &image, id, &changes).err().map(Err);
+            let wanted = broker_alteration(&config, &image, id, &changes);
+            result = wanted.and_then(|it| check_forwarded(call, &image, &it)).err().map(Err);
         }
         LocalResult { resource_type, resource_name, result }
     };
@@ -272,10 +280,7 @@ fn alter_loggers(resource: &ResourceChanges, mode: Mode) -> Result<(), ApiError>
 
 /// Checks what does not depend on the current settings.
 fn check(call: &impl LogLimit, id: i32, resource: &ResourceChanges) -> Result<(), ApiError> {
-    let names: Vec<&str> = match resource.changes.as_ref().map_err(ApiError::clone)? {
-        Changes::Some(changes) => changes.iter().map(|(name, _)| name.as_str()).collect(),
-        Changes::All(configs) => configs.iter().map(|(name, _)| name.as_str()).collect(),
-    };
+    let names = resource.changes.as_ref().map_err(ApiError::clone)?.names();
     let distinct: BTreeSet<_> = names.iter().collect();
     if distinct.len() < names.len() {
         return Err(invalid_request("Name each config once."));
@@ -317,7 +322,8 @@ async fn attempt(
             continue;
         }
         broker.shard.yield_if_needed().await;
-        match alteration(call, &image, resource).await {
+        let wanted = alteration(call, &image, resource).await;
+        match wanted.and_then(|wanted| check_alteration(call, &image, wanted)) {
             Ok(alteration) => {
                 places.push(place);
                 alterations.push(alteration);
@@ -460,7 +466,12 @@ pub(crate) fn after(
     match changes {
         Changes::Some(changes) => alteration::apply(find, from, changes)
             .map_err(|error| ApiError::new(ErrorCode::InvalidConfig, error.to_string())),
-        Changes::All(configs) => Ok(configs.iter().cloned().collect()),
+        // A tool that knows no mirrors must not end one.
+        Changes::All(configs) => {
+            let mut kept = BTreeMap::clone(from);
+            kept.retain(|name, _| is_mirror_config(name));
+            Ok(kept.into_iter().chain(configs.iter().cloned()).collect())
+        }
     }
 }
 
@@ -471,11 +482,8 @@ fn counting(
     changes: &Changes,
     accepts: impl Fn(&str, &str) -> bool,
 ) -> BTreeMap<String, String> {
-    let is_touched = |name: &str| match changes {
-        Changes::Some(changes) => changes.iter().any(|(changed, _)| changed == name),
-        Changes::All(_) => true,
-    };
-    let counts = |name: &str, value: &str| is_touched(name) || accepts(name, value);
+    let touched = changes.names();
+    let counts = |name: &str, value: &str| touched.contains(&name) || accepts(name, value);
     let pairs = to.iter().filter(|(name, value)| counts(name, value));
     pairs.map(|(name, value)| (name.clone(), value.clone())).collect()
 }

@@ -153,8 +153,10 @@ impl Stored {
     /// Without a keytab of its own, Kerberos would take the node's keytab or tickets.
     fn check_keytab(&self) -> Result<(), String> {
         let option = |name: &str| self.module.as_ref()?.1.get(name);
-        let has_keytab = option(KEYTAB).is_some()
-            && matches!(option("useKeyTab"), Some(Value::Text(it)) if it.eq_ignore_ascii_case("true"));
+        let has_keytab = match (option("useKeyTab"), option(KEYTAB)) {
+            (Some(Value::Text(flag)), Some(_)) => flag.eq_ignore_ascii_case("true"),
+            _ => false,
+        };
         if self.mechanism == Mechanism::Gssapi.name() && !has_keytab {
             let why = "a mirror cannot use a ticket cache or a default keytab; give the login \
                        module useKeyTab=true keyTab=\"FILE\" principal=\"NAME@REALM\"";

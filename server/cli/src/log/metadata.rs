@@ -1,6 +1,7 @@
 //! A record of the metadata as a line of a dump.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use corelog_config::mirror;
 use corelog_core::id::Offset;
 use corelog_core::metadata::record::{AnyRecord, DecodeError, Value};
 use corelog_wire::uuid::Uuid;
@@ -13,7 +14,14 @@ pub(crate) fn line(offset: Option<Offset>, value: &[u8]) -> Result<Line, DecodeE
     let record = AnyRecord::decode(value)?;
     let offset = offset.map(|offset| ("offset", Value::Int(offset.0)));
     let fields = offset.iter().chain(record.fields());
-    Ok(fields.fold(Line::new(record.name()), |line, (name, value)| line.with(name, json(value))))
+    let is_secret = record.fields().iter().any(|field| match field {
+        ("name", Value::Text(name)) => mirror::is_secret(name),
+        _ => false,
+    });
+    Ok(fields.fold(Line::new(record.name()), |line, (name, value)| match value {
+        Value::Text(_) if is_secret && *name == "value" => line.with(name, "(hidden)"),
+        _ => line.with(name, json(value)),
+    }))
 }
 
 fn json(value: &Value) -> Json {

@@ -21,7 +21,7 @@ use crate::authorization::Denial;
 use crate::call::Call;
 use crate::cost::{ElementLimit, ONE_STEP};
 use crate::translate::{self, ApiError};
-use crate::{share_groups, share_state, topics};
+use crate::{mirror_rules, share_groups, share_state, topics};
 
 impl Handler for AlterShareGroupOffsetsRequest {
     const DENIAL: Option<Denial<Self>> = Some(Denial {
@@ -60,6 +60,7 @@ async fn alter(
             true => image.topic(&wanted.topic_name).ok_or(ErrorCode::UnknownTopicOrPartition),
             false => Err(ErrorCode::TopicAuthorizationFailed),
         };
+        let topic = topic.and_then(|topic| mirror_rules::check_offsets(call, topic));
         for one in &wanted.partitions {
             broker.shard.yield_if_needed().await;
             let partition = topic.and_then(|topic| topics::partition(topic, one.partition_index));

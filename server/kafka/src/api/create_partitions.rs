@@ -19,6 +19,7 @@ use corelog_wire::text::Str;
 use crate::api::Handler;
 use crate::call::Call;
 use crate::cost::{ADMIN_ELEMENTS, ElementLimit};
+use crate::mirror_rules::check_growth;
 use crate::quotas::mutations::Mutations;
 use crate::topic_creation;
 use crate::translate::{self, ApiError};
@@ -62,7 +63,9 @@ impl Handler for CreatePartitionsRequest {
         for topic in once {
             shard.yield_if_needed().await;
             let cost = |now| added(&topic, now);
-            let allowed = access.require(Operation::Alter, ResourceType::Topic, &topic.name);
+            let allowed = access
+                .require(Operation::Alter, ResourceType::Topic, &topic.name)
+                .and_then(|()| check_growth(&call, &call.broker.image(), &topic.name));
             let name = TopicRef::ByName(topic.name.clone());
             if let Err(error) = allowed.and_then(|()| mutations.admit(name, cost)) {
                 results.push(result(Str::from(topic.name.to_string()), Some(error)));

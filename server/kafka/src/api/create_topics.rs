@@ -26,6 +26,7 @@ use crate::call::Call;
 use crate::config_changes::{MOST_CONFIGS, check_count};
 use crate::cost::{Cost, ExtraMemory};
 use crate::limits::LogLimit;
+use crate::mirror_rules::{self, Sender};
 use crate::quotas::mutations::Mutations;
 use crate::topic_creation;
 use crate::translate::{self, ApiError};
@@ -110,9 +111,17 @@ pub(crate) async fn create(
     for created in results.iter().flatten().filter(|one| mode == Mode::Apply && one.result.is_ok())
     {
         broker.shard.yield_if_needed().await;
-        access.audit_change(format_args!("created topic {}", created.name));
+        access.audit_change(audit_line(created));
     }
     (results, refused)
+}
+
+/// The audit log's text for a created topic, with the configs that tie the topic to a mirror.
+pub(crate) fn audit_line(created: &CreateResult) -> String {
+    let configs = created.result.iter().flat_map(|topic| topic.configs.iter());
+    let of_mirror = configs.filter(|(name, _)| mirror_rules::is_mirror_config(name));
+    let line = format!("created topic {}", created.name);
+    of_mirror.fold(line, |line, (name, value)| format!("{line}, {name}={value}"))
 }
 
 /// How often a request has each name.
@@ -124,7 +133,7 @@ pub(crate) fn count_names(request: &CreateTopicsRequest) -> BTreeMap<Str, usize>
 
 /// The topic for the controller, and the partitions that count against the mutation quota.
 pub(crate) fn check(
-    call: &impl LogLimit,
+    call: &impl Sender,
     config: &Config,
     image: &Image,
     names: &BTreeMap<Str, usize>,
@@ -134,7 +143,8 @@ pub(crate) fn check(
     // An invalid name is reported before invalid settings, and by the controller.
     let named = names.get(&wanted.name) == Some(&1) && name::check(&wanted.name).is_ok();
     let exists = image.topic(&wanted.name).is_some();
-    match check_configs(call, config, wanted) {
+    let checked = check_configs(call, config, wanted);
+    match checked.and_then(|()| mirror_rules::check_creation(call, image, wanted)) {
         // Kafka reports that a topic exists before it reports invalid settings. The controller
         // is not asked, since the topic could be deleted by then.
         Err(_) if named && exists => Err(translate::create(&CreateRefusal::Exists)),

@@ -14,7 +14,7 @@ use corelog_wire::text::Str;
 use crate::api::Handler;
 use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
-use crate::{groups, translate};
+use crate::{groups, mirror_rules, translate};
 
 impl Handler for DeleteGroupsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
@@ -26,7 +26,8 @@ impl Handler for DeleteGroupsRequest {
         for names in names.chunks(AT_ONCE) {
             let question = |name: &Str| Request::Delete((**name).into());
             let ask = |name: &Str| {
-                let is_allowed = access.allows(Operation::Delete, ResourceType::Group, name);
+                let is_allowed = access.allows(Operation::Delete, ResourceType::Group, name)
+                    && mirror_rules::check_group(&call, name).is_ok();
                 is_allowed.then(|| groups::ask(broker, name, question(name)))
             };
             let pending: Vec<_> = names.iter().map(ask).collect();

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::request::{GroupError, GroupType, Listing, Reply, Request};
+use corelog_core::mirror;
 use corelog_drive::{Answer, Close};
 use corelog_wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 use corelog_wire::text::Str;
@@ -65,6 +66,7 @@ fn list(request: &ListGroupsRequest, listed: impl Iterator<Item = Listing>) -> L
             if &*group.group_state == "NotReady" { "not_ready" } else { &group.group_state };
         states.lets(state) && types.lets(&group.group_type)
     };
+    let listed = listed.filter(|listing| listing.group.as_str() != mirror::GROUP);
     let groups = listed.map(listed_group).filter(wanted).collect();
     ListGroupsResponse { groups, ..ListGroupsResponse::default() }
 }

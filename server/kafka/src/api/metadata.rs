@@ -120,7 +120,10 @@ fn partitions(image: &Image, request: &MetadataRequest) -> ExtraMemory {
 /// Creates topics, and returns the errors of those that could not be created.
 async fn create(call: &Call, names: Vec<Arc<str>>) -> BTreeMap<Arc<str>, ErrorCode> {
     let broker = &call.broker;
-    if broker.is_clustered() {
+    let names = Box::pin(auto_creation::without_mirrored(broker, names)).await;
+    if names.is_empty() {
+        return BTreeMap::new();
+    } else if broker.is_clustered() {
         Box::pin(auto_creation::create_topics(call, names)).await;
         return BTreeMap::new();
     }

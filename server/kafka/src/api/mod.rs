@@ -111,11 +111,10 @@ impl<R: Handler> Dispatch for R {
         }
         Ok(Box::pin(async move {
             let (request, call) = undecoded.admit(R::COST).await?;
-            if let Some(Denial { resource, refuse }) = R::DENIAL
-                && call.has_authorizer()
-                && let Err(error) = call.access().check_request(|kind| resource(&request, kind))
+            if let Some(denial) = R::DENIAL
+                && let Err(error) = denial.check(&call, &request)
             {
-                let version = call.header.version;
+                let (version, refuse) = (call.header.version, denial.refuse);
                 let response = move || refuse(request, version, error);
                 return Box::pin(call.respond_offloaded(response)).await;
             }

@@ -14,7 +14,7 @@ use crate::api::Handler;
 use crate::authorization::Denial;
 use crate::call::Call;
 use crate::offsets::{self, RequestedOffset};
-use crate::{groups, translate};
+use crate::{groups, mirror_rules, translate};
 
 /// From this version on there is an error code for a missing group.
 const NOT_FOUND_FROM: i16 = 9;
@@ -50,8 +50,9 @@ async fn commit(
         broker.shard.yield_if_needed().await;
         let found = match topic.topic_id.is_zero() && version >= IDS_FROM {
             true => Err(ErrorCode::UnknownTopicId),
-            false => call.find_topic(Operation::Read, &image, topic.topic_id, &topic.name).cloned(),
+            false => call.find_topic(Operation::Read, &image, topic.topic_id, &topic.name),
         };
+        let found = found.and_then(|topic| mirror_rules::check_offsets(call, topic)).cloned();
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for (nth, partition) in topic.partitions.into_iter().enumerate() {
             broker.shard.yield_if_needed().await;

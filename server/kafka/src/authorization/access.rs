@@ -72,6 +72,26 @@ impl Access {
     /// Whether the client has a right. A denial goes to the audit log.
     pub(crate) fn allows(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
         self.check_row(operation, kind);
+        self.decide_audited(operation, kind, name)
+    }
+
+    /// Checks the rights for a change of `mirror.*` configs, which are the same in every API.
+    pub(crate) fn check_mirror_rights(&self) -> Result<(), ApiError> {
+        let allows = |operation| self.decide_audited(operation, ResourceType::Cluster, CLUSTER);
+        if allows(Operation::Alter) && allows(Operation::AlterConfigs) {
+            return Ok(());
+        }
+        let why = "Changing a mirror.* config needs ALTER and ALTER_CONFIGS on the cluster.";
+        Err(ApiError::new(ErrorCode::ClusterAuthorizationFailed, why))
+    }
+
+    /// Whether the client may act as a broker, in any API. A denial is not logged.
+    pub(crate) fn is_broker(&self) -> bool {
+        let decision = self.decide(Operation::ClusterAction, ResourceType::Cluster, CLUSTER);
+        decision.is_none_or(|decision| decision.is_allowed())
+    }
+
+    fn decide_audited(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
         let decision = self.decide(operation, kind, name);
         let Some(denial) = decision.filter(|decision| !decision.is_allowed()) else { return true };
         audit::denied(&self.source(), Some(((operation, kind), name)), &denial);

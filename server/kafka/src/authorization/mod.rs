@@ -13,6 +13,8 @@ mod tests;
 use corelog_core::acl::{CLUSTER, ResourceType};
 use corelog_wire::api::Request;
 
+use crate::call::Call;
+use crate::mirror_rules;
 use crate::translate::ApiError;
 pub(crate) use access::Access;
 pub use audit::audit_http_denial;
@@ -32,6 +34,15 @@ impl<R: Request> Denial<R> {
     /// For an API that needs a right on the cluster.
     pub(crate) const fn of_cluster(refuse: fn(R, i16, ApiError) -> R::Response) -> Option<Self> {
         Some(Denial { resource: |_, _| CLUSTER, refuse })
+    }
+
+    /// Checks the rights for the whole request, and that its group is not the reserved one.
+    pub(crate) fn check(&self, call: &Call, request: &R) -> Result<(), ApiError> {
+        let name_of = |kind| (self.resource)(request, kind);
+        if table::row(R::API).request.iter().any(|(_, kind)| *kind == ResourceType::Group) {
+            mirror_rules::check_group(call, name_of(ResourceType::Group))?;
+        }
+        if call.has_authorizer() { call.access().check_request(name_of) } else { Ok(()) }
     }
 
     /// Whether the table has rights for a whole request of the API.

@@ -11,6 +11,7 @@ use corelog_core::id::{Instant, Timestamp};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::mirror::CLIENT_ID;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Refused, Request, Response};
 use corelog_core::quorum::voters::Voter;
@@ -19,9 +20,11 @@ use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
 
+use crate::acting::is_forwarded_copier;
 use crate::authorization::{Access, audit_denial};
 use crate::controller::access::Committed;
 use crate::limits::{Limit, LogLimit};
+use crate::mirror_rules::Sender;
 use crate::quotas::controller::ControllerLimits;
 use crate::translate::{self, ApiError};
 
@@ -99,10 +102,26 @@ impl LogLimit for ControllerCall {
     }
 }
 
+impl Sender for ControllerCall {
+    fn is_copier(&self) -> bool {
+        *self.client_id == *CLIENT_ID && self.access().is_broker()
+    }
+
+    fn check_mirror_rights(&self) -> Result<(), ApiError> {
+        self.access().check_mirror_rights()
+    }
+
+    fn has_controllers(&self) -> bool {
+        true
+    }
+}
+
 impl ControllerCall {
-    /// The client's rights, by this node's committed metadata.
+    /// The client's rights, by this node's committed metadata. A copier has all rights: its
+    /// broker has ClusterAction, and so could name a super user in the envelope anyway.
     pub(super) fn access(&self) -> Access {
-        let policy = self.config.security.authorizer.as_ref();
+        let is_copier = self.is_forwarded && is_forwarded_copier(&self.principal);
+        let policy = self.config.security.authorizer.as_ref().filter(|_| !is_copier);
         self.quorum.committed().access(policy, (&self.principal, self.address), self.api)
     }
 

@@ -24,12 +24,14 @@ use corelog_wire::messages::{
     unregister_controller, update_features,
 };
 
+use crate::acting::forwarded_copier;
 use crate::admission::UndecodedRequest;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::client::Client;
 use crate::cost::Cost;
 use crate::limits::Limit;
+use crate::mirror_rules::Sender;
 use crate::response::ResponseHeader;
 use crate::translate::{self, ApiError};
 use principal::encode_principal;
@@ -159,7 +161,11 @@ async fn forward<R: Request>(
     let (header, client_id) = (call.header, call.client_id.clone());
     let (call, (frame, request)) =
         call.offload(move || (encode(header, &client_id, &request), request)).await;
-    let response = match envelope(&call.broker, frame?, Origin::of(&call.client)) {
+    let mut origin = Origin::of(&call.client);
+    if origin.principal.is_empty() && call.is_copier() {
+        origin.principal = encode_principal(&forwarded_copier(&call.client.principal()));
+    }
+    let response = match envelope(&call.broker, frame?, origin) {
         Ok(envelope) => outcome(&call.broker, R::API, send(&call.broker, envelope).await)?,
         Err(error) => Err(error),
     };

@@ -27,5 +27,6 @@ pub(super) fn is_secret_config(name: &str) -> bool {
     let endings = [".key", "jaas.config", "certificate.chain", "truststore.certificates"];
     name.contains("password")
         || name.contains("secret")
+        || name.contains(".credentials")
         || endings.iter().any(|ending| name.ends_with(ending))
 }

@@ -26,6 +26,7 @@ use crate::config_changes::{self, Changes, GROUPS, ResourceChanges, response};
 use crate::config_resource::{BROKER, BROKER_LOGGER, CLIENT_METRICS};
 use crate::controller::admin::{decide, live_config, mode, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
+use crate::mirror_rules::check_alteration;
 use crate::translate::{ApiError, invalid_request};
 
 const CORDONED_DIRS: &str = "cordoned.log.dirs";
@@ -148,7 +149,8 @@ async fn attempt(
             continue;
         }
         yield_now().await;
-        match alteration(call, &config, &image, resource).await {
+        let wanted = alteration(call, &config, &image, resource).await;
+        match wanted.and_then(|wanted| check_alteration(call, &image, wanted)) {
             Ok(alteration) => {
                 places.push(place);
                 alterations.push(alteration);

@@ -16,6 +16,7 @@ use crate::api::{create_partitions, create_topics, delete_topics};
 use crate::controller::admin::{decide, live_config, mode, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::forwarding::refusals::Refuse;
+use crate::mirror_rules::check_growth;
 use crate::quotas::controller::ControllerMutations;
 use crate::quotas::mutations::partitions;
 use crate::topic_creation::{self, PARTITIONS};
@@ -51,7 +52,7 @@ impl ControllerHandler for CreateTopicsRequest {
         for result in results {
             yield_now().await;
             if result.result.is_ok() && !self.validate_only {
-                access.audit_change(format_args!("created topic {}", result.name));
+                access.audit_change(create_topics::audit_line(&result));
             }
             let mut topic = create_topics::answer(&config, Ok(result));
             access.hide_configs(&mut topic);
@@ -80,7 +81,9 @@ impl ControllerHandler for CreatePartitionsRequest {
             let present = partitions(&image, &TopicRef::ByName(growth.name.clone()));
             let cost = create_partitions::added(&growth, present);
             let allowed = match count {
-                1 => access.require(Operation::Alter, ResourceType::Topic, &wanted.name),
+                1 => access
+                    .require(Operation::Alter, ResourceType::Topic, &wanted.name)
+                    .and_then(|()| check_growth(call, &image, &wanted.name)),
                 _ => Err(create_partitions::named_twice()),
             };
             match allowed.and_then(|()| quota.admit(cost)) {

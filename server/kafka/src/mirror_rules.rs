@@ -1,0 +1,221 @@
+//! The rules for changes to mirrors and their topics, which a single node and a controller share.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use corelog_config::mirror::{self, MAX_MIRRORS, Mirror, Selection, State};
+use corelog_core::io::cluster::knows_mirrors;
+use corelog_core::metadata::command::{Alteration, Configured};
+use corelog_core::metadata::{Image, Topic};
+use corelog_core::mirror::{GROUP, NAME, mirror_of};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::create_topics::CreatableTopic;
+
+use crate::limits::{Limit, LogLimit};
+use crate::translate::{ApiError, invalid_request};
+
+type Configs = BTreeMap<String, String>;
+
+/// The sender of a change.
+pub(crate) trait Sender: LogLimit {
+    /// Whether a node's copier has sent the request.
+    fn is_copier(&self) -> bool;
+
+    /// Checks Alter and AlterConfigs on the cluster.
+    fn check_mirror_rights(&self) -> Result<(), ApiError>;
+
+    /// Whether the cluster has controllers, as a single node does not.
+    fn has_controllers(&self) -> bool;
+}
+
+fn violation(why: String) -> ApiError {
+    ApiError::new(ErrorCode::PolicyViolation, why)
+}
+
+/// The refusal of a sync that a promotion or a failover has overtaken.
+fn not_mirrored(topic: &str) -> ApiError {
+    violation(format!("The topic {topic} is not mirrored, so no copier may change the topic."))
+}
+
+/// Whether a config of a topic or of the cluster belongs to a mirror.
+pub(crate) fn is_mirror_config(name: &str) -> bool {
+    mirror::is_topic_config(name) || mirror::split_key(name).is_some()
+}
+
+/// Returns the change of configs, if the sender may make that change.
+pub(crate) fn check_alteration(
+    sender: &impl Sender,
+    image: &Image,
+    alteration: Alteration,
+) -> Result<Alteration, ApiError> {
+    let Alteration { of, from, to } = &alteration;
+    let mut changed = from.keys().chain(to.keys()).filter(|name| from.get(*name) != to.get(*name));
+    match of {
+        Configured::Topic(topic) if image.topic(topic).is_some() => {
+            if !from.contains_key(NAME) && sender.is_copier() {
+                return Err(not_mirrored(topic));
+            }
+            if changed.any(|name| mirror::is_topic_config(name)) {
+                sender.check_mirror_rights()?;
+            }
+            if let Some(name) = to.get(NAME).filter(|name| from.get(NAME) != Some(*name)) {
+                check_new_copy(sender, image, name)?;
+            }
+        }
+        Configured::Broker(None) => {
+            if changed.any(|name| mirror::split_key(name).is_some()) {
+                sender.check_mirror_rights()?;
+            }
+            check_mirrors(sender, image, from, to)?;
+        }
+        Configured::Broker(Some(_))
+            if to.keys().any(|it| mirror::split_key(it).is_some() && !from.contains_key(it)) =>
+        {
+            return Err(invalid_request("Set mirror.NAME.* as a default of all brokers."));
+        }
+        _ => {}
+    }
+    Ok(alteration)
+}
+
+/// A broker's check of the cluster's configs, which an older controller would store unchecked.
+/// The other rules are left to the controller, since this broker's image may lag.
+pub(crate) fn check_forwarded(
+    sender: &impl Sender,
+    image: &Image,
+    Alteration { from, to, .. }: &Alteration,
+) -> Result<(), ApiError> {
+    let mut changed = from.keys().chain(to.keys()).filter(|name| from.get(*name) != to.get(*name));
+    if changed.any(|name| mirror::split_key(name).is_some()) {
+        sender.check_mirror_rights()?;
+    }
+    let has_new = mirror::names(to).count() > mirror::names(from).count();
+    if has_new { check_releases(sender, image) } else { Ok(()) }
+}
+
+fn check_mirrors(
+    sender: &impl Sender,
+    image: &Image,
+    from: &Configs,
+    to: &Configs,
+) -> Result<(), ApiError> {
+    let [before, after] = [from, to].map(|configs| BTreeSet::from_iter(mirror::names(configs)));
+    for name in before.difference(&after) {
+        if let Some(topic) = image.topics_by_id().find(|topic| mirror_of(topic) == Some(*name)) {
+            return Err(violation(format!(
+                "The mirror {name} still writes the topic {}; promote, fail over or delete its \
+                 topics first.",
+                topic.name
+            )));
+        }
+    }
+    if !after.is_subset(&before) {
+        if after.len() > MAX_MIRRORS {
+            let why = format!("A cluster has at most {MAX_MIRRORS} mirrors; delete one.");
+            return Err(sender.refuse(Limit::ConfiguredResources, ErrorCode::PolicyViolation, why));
+        }
+        check_releases(sender, image)?;
+    }
+    mirror::check_change(from, to).map_err(|why| invalid_request(format!("{why}.")))
+}
+
+/// Checks the `mirror.*` configs of a new topic.
+pub(crate) fn check_creation(
+    sender: &impl Sender,
+    image: &Image,
+    wanted: &CreatableTopic,
+) -> Result<(), ApiError> {
+    for config in wanted.configs.iter().filter(|config| mirror::is_topic_config(&config.name)) {
+        sender.check_mirror_rights()?;
+        if *config.name == *NAME {
+            check_new_copy(sender, image, config.value.as_deref().unwrap_or_default())?;
+        }
+    }
+    Ok(())
+}
+
+/// Checks a topic's new `mirror.name`.
+fn check_new_copy(sender: &impl Sender, image: &Image, name: &str) -> Result<(), ApiError> {
+    mirror::check_name(name)
+        .map_err(|why| ApiError::new(ErrorCode::InvalidConfig, format!("{NAME}: {why}.")))?;
+    let configs = image.broker_configs(None);
+    let state = configs.get(&mirror::key(name, "state")).map(|state| state.trim());
+    if state == Some(State::Sealed.name()) && sender.is_copier() {
+        return Err(violation(format!("The mirror {name} is sealed, and gets no new topics.")));
+    }
+    check_releases(sender, image)
+}
+
+/// A controller registers only when it leads, so the registration of a standby may be that of an
+/// earlier release. An active controller of such a release refuses `mirror.name` by itself.
+fn check_releases(sender: &impl Sender, image: &Image) -> Result<(), ApiError> {
+    if !sender.has_controllers() {
+        return Ok(());
+    }
+    if !image.controllers().any(|controller| knows_mirrors(&controller.features)) {
+        let why = "The controllers have no mirroring; upgrade them, or migrate them to Corelog.";
+        return Err(violation(why.to_owned()));
+    }
+    let older = image.brokers().filter(|broker| !knows_mirrors(&broker.features));
+    match &Vec::from_iter(older.take(20).map(|broker| broker.id.0.to_string()))[..] {
+        [] => Ok(()),
+        ids => Err(violation(format!(
+            "These brokers have registered without mirroring: {}. Restart them with this release \
+             of Corelog, or unregister those that are gone.",
+            ids.join(", ")
+        ))),
+    }
+}
+
+/// Only the copier adds partitions to a mirrored topic, and to no other.
+pub(crate) fn check_growth(
+    sender: &impl Sender,
+    image: &Image,
+    name: &str,
+) -> Result<(), ApiError> {
+    let Some(topic) = image.topic(name) else { return Ok(()) };
+    match (mirror_of(topic), sender.is_copier()) {
+        (None, true) => Err(not_mirrored(name)),
+        (Some(mirror), false) => Err(violation(format!(
+            "The mirror {mirror} writes the topic {name}; add the partitions at the source, or \
+             promote the topic."
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// Only copiers change the group that holds their checkpoints.
+pub(crate) fn check_group(sender: &impl Sender, group: &str) -> Result<(), ApiError> {
+    if group == GROUP && !sender.is_copier() {
+        let why = format!("The group {GROUP} is reserved for mirrors; use another group id.");
+        return Err(ApiError::new(ErrorCode::GroupAuthorizationFailed, why));
+    }
+    Ok(())
+}
+
+/// The copier sets offsets only in mirrored topics.
+pub(crate) fn check_offsets<'a>(
+    sender: &impl Sender,
+    topic: &'a Arc<Topic>,
+) -> Result<&'a Arc<Topic>, ErrorCode> {
+    let is_late = sender.is_copier() && mirror_of(topic).is_none();
+    if is_late { Err(ErrorCode::PolicyViolation) } else { Ok(topic) }
+}
+
+/// Removes the names that an unsealed mirror selects: an automatically created topic would keep
+/// the source's from being copied. Returns one of those names with its mirror.
+pub(crate) fn remove_selected(
+    configs: &Configs,
+    names: &mut Vec<Arc<str>>,
+) -> Option<(Arc<str>, String)> {
+    let mut example = None;
+    for mirror in Mirror::all(configs).into_values().flatten() {
+        if mirror.state != State::Sealed
+            && let Ok(selection) = Selection::new(mirror.topics.as_deref())
+            && let Some(name) = names.extract_if(.., |name| selection.has(name)).last()
+        {
+            example = Some((name, mirror.name));
+        }
+    }
+    example
+}
