@@ -318,6 +318,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "delivery",
             "coordinate",
             "scrub",
+            "sealing",
             "partition",
             "storage",
             "replica",

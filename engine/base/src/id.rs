@@ -125,6 +125,23 @@ pub struct Now {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProducerId(pub i64);
 
+impl ProducerId {
+    /// Both clusters count their ids from 0, so no coordinator reaches this bit.
+    const MIRRORED: i64 = 1 << 62;
+
+    /// The id of this producer in a mirror's copy. A negative id stays negative.
+    #[must_use]
+    pub fn mirrored(self) -> ProducerId {
+        ProducerId(self.0 | ProducerId::MIRRORED)
+    }
+
+    /// Whether the producer belongs to a mirror's source.
+    #[must_use]
+    pub fn is_mirrored(self) -> bool {
+        self.0 >= ProducerId::MIRRORED
+    }
+}
+
 /// Fences earlier incarnations of one producer id.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProducerEpoch(pub i16);

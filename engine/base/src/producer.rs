@@ -24,6 +24,7 @@ mod entry;
 mod eviction;
 mod guard;
 mod invariants;
+mod mirrored;
 mod rewind;
 mod transactions;
 

@@ -25,6 +25,7 @@ mod repair;
 pub mod replica;
 pub mod rewrite;
 pub mod scrub;
+mod sealing;
 pub mod shard;
 mod storage;
 

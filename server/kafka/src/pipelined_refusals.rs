@@ -41,8 +41,13 @@ impl PipelinedRefusals {
         let refusal = match (&*result, self.0.remove(&partition)) {
             (
                 Err(
-                    error @ (NotLeader | NotEnoughReplicas | Busy | DiskFull | Undecided
-                    | Unchecked),
+                    error @ (NotLeader
+                    | NotEnoughReplicas
+                    | Busy
+                    | DiskFull
+                    | Undecided
+                    | Unchecked
+                    | AppendError::Mirror(_)),
                 ),
                 _,
             ) => Refusal { error: error.clone(), sequence, pipelined: 0 },

@@ -1,6 +1,7 @@
 //! Maps engine errors to Kafka's error codes and messages. This is the only place that does.
 
 pub(crate) mod controller;
+pub(crate) mod mirror;
 pub(crate) mod security;
 pub(crate) mod share_state;
 
@@ -193,14 +194,7 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
     match error {
         AppendError::UnknownPartition => ApiError::from(ErrorCode::UnknownTopicOrPartition),
         AppendError::TimedOut => unreplicated(),
-        AppendError::OutOfOrder { expected, got } => ApiError::new(
-            ErrorCode::OutOfOrderSequenceNumber,
-            format!(
-                "The batch starts with sequence {}, but {} comes next for this producer: a batch \
-                 before it is missing.",
-                got.0, expected.0
-            ),
-        ),
+        AppendError::OutOfOrder { expected, got } => out_of_order(expected.0, got.0),
         AppendError::Fenced { current } => fenced(current.0),
         AppendError::CoordinatorFenced => ApiError::from(ErrorCode::TransactionCoordinatorFenced),
         AppendError::NotInTransaction => ApiError::new(
@@ -220,6 +214,7 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
         // No client's: the offsets of its batches are not kept.
         AppendError::Misplaced { .. } => ApiError::from(ErrorCode::UnknownServerError),
         AppendError::Conflict { end } => conflict(end.0),
+        AppendError::Mirror(refusal) => mirror::refusal(*refusal, None),
         AppendError::Unchecked => unchecked(),
         AppendError::Busy => ApiError::new(
             // Every client retries a produce with this code, and knows that nothing was stored.
@@ -248,6 +243,14 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
             format!("The journal takes batches of at most {max} bytes (journal.file.bytes / 4)."),
         ),
     }
+}
+
+fn out_of_order(expected: i32, got: i32) -> ApiError {
+    let why = format!(
+        "The batch starts with sequence {got}, but {expected} comes next for this producer: a \
+         batch before it is missing."
+    );
+    ApiError::new(ErrorCode::OutOfOrderSequenceNumber, why)
 }
 
 fn fenced(epoch: i16) -> ApiError {

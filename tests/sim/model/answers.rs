@@ -111,6 +111,7 @@ impl Model {
             | AppendError::TimedOut
             | AppendError::Undecided
             | AppendError::Conflict { .. }
+            | AppendError::Mirror(_)
             | AppendError::Unchecked
             | AppendError::Unverified(_)
             | AppendError::NotLeader

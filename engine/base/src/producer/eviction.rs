@@ -14,7 +14,8 @@ impl Producers {
         if self.entries.len() < self.limit || !is_new() {
             return false;
         }
-        let oldest = self.ages.oldest_free().and_then(|id| self.entries.get(&id));
+        let oldest = self.ages.oldest_free().filter(|id| !id.is_mirrored());
+        let oldest = oldest.and_then(|id| self.entries.get(&id));
         oldest.is_some_and(|entry| now.ms_since(entry.latest().timestamp) < TAKEOVER_MS as i64)
     }
 }

@@ -11,6 +11,8 @@ use crate::position::{Boundary, Position};
 pub(super) struct Transactions {
     /// By their first offsets.
     open: BTreeMap<Offset, OpenTransaction>,
+    /// How many of those have a mirrored producer.
+    mirrored: usize,
     /// In order of offsets.
     changes: VecDeque<Change>,
 }
@@ -56,11 +58,18 @@ pub(super) struct Before {
 impl Transactions {
     pub(super) fn begin(&mut self, first: Boundary, producer: ProducerId) {
         let position = first.position;
+        self.end(first.offset);
+        self.mirrored += usize::from(producer.is_mirrored());
         self.open.insert(first.offset, OpenTransaction { producer, position });
     }
 
     pub(super) fn end(&mut self, first: Offset) {
-        self.open.remove(&first);
+        let ended = self.open.remove(&first);
+        self.mirrored -= usize::from(ended.is_some_and(|one| one.producer.is_mirrored()));
+    }
+
+    pub(super) fn has_mirrored(&self) -> bool {
+        self.mirrored > 0
     }
 
     /// Where one begins that is open.

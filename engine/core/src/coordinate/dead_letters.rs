@@ -21,7 +21,7 @@ use crate::io::job::{Job, RunJob};
 use crate::io::message::{Answer, Call, Message};
 use crate::io::notice::coordinator::PeerTask;
 use crate::io::peer::{Channel, PeerError, PeerFailure, PeerRequest, PeerResponse};
-use crate::io::request::{Append, AppendError};
+use crate::io::request::{Append, AppendError, MirrorRefusal};
 use crate::io::share::DeadLetters;
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Topic, name};
@@ -220,6 +220,10 @@ impl DeadLetterWriter {
         let result = match results.pop().expect("an owner answers each part") {
             Ok(_) => Ok(()),
             Err(AppendError::TooLarge { .. }) => Err(DeadLetterFault::Refused),
+            Err(AppendError::Mirror(MirrorRefusal::ReadOnly)) => {
+                let why = "the topic is mirrored, and read-only until `corelog mirror promote`";
+                Err(DeadLetterFault::Delayed(why.to_owned()))
+            }
             Err(error) => Err(DeadLetterFault::Delayed(format!("error {error:?}"))),
         };
         self.on_written(call, write, result, cx);

@@ -171,6 +171,7 @@ fn why(error: &AppendError) -> GroupError {
         | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }
         | AppendError::Conflict { .. }
+        | AppendError::Mirror(_)
         | AppendError::Unchecked
         | AppendError::OutOfOrder { .. } => GroupError::Unknown,
         AppendError::Unverified(why) => GroupError::Unverified(*why),

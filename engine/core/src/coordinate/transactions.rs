@@ -155,6 +155,7 @@ fn why(error: &AppendError) -> TransactionError {
         | AppendError::CoordinatorFenced
         | AppendError::Misplaced { .. }
         | AppendError::Conflict { .. }
+        | AppendError::Mirror(_)
         | AppendError::Unchecked
         | AppendError::NotInTransaction
         | AppendError::Unverified(_)

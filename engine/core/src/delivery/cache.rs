@@ -94,6 +94,8 @@ impl Run {
             }
             let is_aborted = header.is_transactional() && aborting.contains(&header.producer_id);
             at = bytes.end;
+            // A mirror fills a gap of up to two billion offsets with one empty batch.
+            let is_aborted = is_aborted || (header.count() == 0 && header.producer().is_none());
             if end > self.until {
                 (self.until, count) = (end, count + 1);
                 self.extents.push(Extent { first, end, bytes, is_aborted });

@@ -54,6 +54,8 @@ pub enum AppendError {
         /// Where the log ends.
         end: Offset,
     },
+    /// A rule of mirroring has refused the batch.
+    Mirror(MirrorRefusal),
     /// The batch's schema ids could not be checked; try again.
     Unchecked,
     /// Too much is unwritten; try again.
@@ -67,4 +69,18 @@ pub enum AppendError {
         /// Bytes of the largest batch.
         max: u32,
     },
+}
+
+/// Why a topic that is mirrored, or was, refuses an append.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MirrorRefusal {
+    /// Only the mirror writes to the topic.
+    ReadOnly,
+    /// The batches are a mirror's, and the topic has no mirror.
+    NotMirrored,
+    /// The source's open transactions are not aborted yet; try again.
+    Sealing,
+    /// The batch at this offset shows that its producer's open transaction has ended at the source,
+    /// and the copy has no marker that says how.
+    MissedMarker(Offset),
 }

@@ -19,6 +19,7 @@ pub mod lifecycle;
 pub mod loan;
 pub mod log_end;
 pub mod message;
+pub mod mirrored;
 pub mod moving;
 pub mod notice;
 pub mod peer;

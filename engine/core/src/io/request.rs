@@ -30,7 +30,7 @@ use crate::transaction::request::TransactionError;
 use crate::transaction::state::TransactionalId;
 
 pub use crate::io::acks::Acks;
-pub use crate::io::append_error::AppendError;
+pub use crate::io::append_error::{AppendError, MirrorRefusal};
 
 /// One request. Parts are answered in the order given.
 #[derive(Clone, Debug)]
@@ -168,7 +168,7 @@ pub struct Surveyed {
     pub traffic: LogTraffic,
 }
 
-/// One validated batch for one partition.
+/// One validated batch for one partition, or a few [mirrored](Precondition::Mirrored) ones.
 #[derive(Clone, Debug)]
 pub struct Append {
     /// Where to.

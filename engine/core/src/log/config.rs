@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use crate::log::caching::Caching;
 use crate::log::points::POINT_SPACING;
+use crate::mirror;
 
 /// What a log remembers of idempotent producers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +62,8 @@ pub struct LogConfig {
     pub caching: Caching,
     /// `min.insync.replicas`
     pub min_isr: u32,
+    /// Whether only a mirror writes to the log (`mirror.name`).
+    pub is_mirrored: bool,
     /// What is remembered of its producers.
     pub producers: ProducerMemory,
     /// Bytes between two points of an index; no setting, small in tests.
@@ -85,6 +88,7 @@ impl Default for LogConfig {
             file_delete_delay_ms: 60_000,
             caching: Caching::OFF,
             min_isr: 1,
+            is_mirrored: false,
             producers: ProducerMemory { most: 10_000, expiration_ms: 24 * 3600 * 1000 },
             index_spacing: POINT_SPACING,
         }
@@ -162,11 +166,19 @@ impl LogConfig {
         }
     }
 
-    /// The config of a topic's logs, with these defaults. Internal topics never cache.
+    /// The config of a topic's logs, with these defaults. Internal topics never cache. Nor do
+    /// mirrored topics, whose high watermark tells a promotion what is safe. Their log start
+    /// follows the source's, so their retention waits.
     #[must_use]
     pub fn of_topic(&self, configs: &BTreeMap<String, String>, is_internal: bool) -> LogConfig {
-        let config = self.with(configs);
-        if is_internal { LogConfig { caching: Caching::OFF, ..config } } else { config }
+        let mut config = self.with(configs);
+        let has_mirror = configs.get(mirror::NAME).is_some_and(|name| !name.is_empty());
+        config.is_mirrored = has_mirror && !is_internal;
+        config.retention.deletes &= !config.is_mirrored;
+        if is_internal || config.is_mirrored {
+            config.caching = Caching::OFF;
+        }
+        config
     }
 
     /// These defaults with a topic's own settings over them. The settings were checked when they
@@ -182,6 +194,7 @@ impl LogConfig {
             file_delete_delay_ms: number(topic, "file.delete.delay.ms", self.file_delete_delay_ms),
             caching: self.caching.with(topic),
             min_isr: number(topic, "min.insync.replicas", self.min_isr),
+            is_mirrored: self.is_mirrored,
             producers: self.producers,
             index_spacing: self.index_spacing,
         }

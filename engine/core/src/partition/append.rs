@@ -174,7 +174,8 @@ impl Partitions {
         let Some(partition) = self.all.get_mut(&slot) else { return };
         let Ok(log) = self.storage.log(slot) else { return };
         let Appending { end, answer } = appending;
-        let marker = Marker::of(&append.header, &append.batch);
+        let is_local = !append.precondition.is_mirrored();
+        let marker = is_local.then(|| Marker::of(&append.header, &append.batch)).flatten();
         let ends = marker.map(|marker| (append.header.producer_id, marker.end));
         let (ack, level) = (Ack { end, waiter, answer, ends }, Level::of(append, waiter, log));
         let (is_cached, level) = (log.config().caching.is_on(), level.bounded(end, log));
@@ -324,6 +325,8 @@ impl Partitions {
         cx: &mut Context<'_>,
     ) {
         let Some(partition) = self.all.get_mut(&slot) else { return };
+        let excess = self.pieces.take_excess(&mut partition.parked, cx.now.instant);
+        excess.for_each(|append| self.storage.stop_waiting(append));
         let mut parked = std::mem::take(&mut partition.parked).into_iter();
         let has_followers = matches!(partition.replica, Replica::Leader(_));
         partition.is_deferring = false;

@@ -26,6 +26,27 @@ impl Pieces {
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         self.due
     }
+
+    /// Takes back the parked appends of a mirror that are too many for one step, and returns them.
+    pub(super) fn take_excess<'a>(
+        &'a mut self,
+        parked: &mut Vec<(Append, Waiter)>,
+        now: Instant,
+    ) -> impl Iterator<Item = &'a Append> + use<'a> {
+        let (mut batches, mut bytes) = (0, 0);
+        let excess = Vec::from_iter(parked.extract_if(.., |(append, _)| {
+            let is_full = batches >= APPENDS || bytes >= APPEND_BYTES;
+            batches += append.precondition.batches();
+            bytes += append.batch.len();
+            is_full && append.precondition.is_mirrored()
+        }));
+        let count = excess.len();
+        for (append, waiter) in excess.into_iter().rev() {
+            self.appends.push_front((waiter, append));
+            self.due = Some(now);
+        }
+        self.appends.iter().take(count).map(|(_, append)| append)
+    }
 }
 
 impl Partitions {
@@ -51,14 +72,12 @@ impl Partitions {
     }
 
     fn append_piece(&mut self, cx: &mut Context<'_>) {
-        let mut bytes = 0;
-        for _ in 0..APPENDS {
+        let (mut batches, mut bytes) = (0, 0);
+        while batches < APPENDS && bytes < APPEND_BYTES {
             let Some((waiter, append)) = self.pieces.appends.pop_front() else { return };
             bytes += append.batch.len();
+            batches += append.precondition.batches();
             self.append_or_tell(append, waiter, cx);
-            if bytes >= APPEND_BYTES {
-                break;
-            }
         }
         if !self.pieces.appends.is_empty() {
             self.pieces.due = Some(cx.now.instant);

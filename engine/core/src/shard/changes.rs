@@ -87,6 +87,7 @@ impl Shard {
         if had_log && self.partitions.slot(partition).is_none() {
             self.note_removal(partition, cx);
         }
+        self.sealer.consider(partition, &self.partitions, cx.now.instant);
         self.handovers.consider(partition, &mut self.partitions, cx);
     }
 

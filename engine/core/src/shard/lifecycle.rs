@@ -78,6 +78,7 @@ impl Shard {
         self.channel.iter_mut().for_each(|channel| channel.stop(cx));
         self.transactions.end_timers();
         self.verifier.stop();
+        self.sealer.stop();
         self.delivery.stop();
         self.persister.stop(cx);
         self.home.stop();

@@ -108,12 +108,15 @@ impl Shard {
             self.on_verified(id, answer, cx);
         } else if self.dead_letters.awaits(id) {
             self.dead_letters.on_answer(id, answer, cx);
+        } else if self.sealer.awaits(id) {
+            self.sealer.on_answer(id, &answer, cx.now.instant);
         } else if self.lanes.awaits(id) {
             self.lanes.on_answer(id, answer, partitions, cx);
         } else if let Some(observer) = self.observer.as_mut().filter(|one| one.awaits(id)) {
             observer.on_answer(&answer, partitions, cx);
         } else if partitions.storage().awaits(id) {
             if let Some(stays) = partitions.storage_mut().on_assigned(&answer, cx) {
+                self.sealer.consider(stays, &self.partitions, cx.now.instant);
                 self.take_over(stays, cx);
             }
         } else if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.awaits(id)) {

@@ -51,6 +51,7 @@ use crate::partition::{Partitions, presence};
 use crate::publisher::Publisher;
 use crate::repair::Repairs;
 use crate::scrub::Scrubber;
+use crate::sealing::Sealer;
 use crate::shard::apply::Applying;
 use crate::shard::disk_reports::DiskReports;
 use crate::shard::handover::Handovers;
@@ -77,6 +78,7 @@ pub struct Shard {
     high_watermarks: HighWatermarks,
     dead_letters: DeadLetterWriter,
     scrubber: Scrubber,
+    sealer: Sealer,
     /// On shard 0.
     controller: Option<ActiveController>,
     /// On shard 0.
@@ -136,6 +138,7 @@ impl Shard {
             repairs: Repairs::new(cluster.clone()),
             verifier: Verifier::new(cluster),
             scrubber: Scrubber::default(),
+            sealer: Sealer::default(),
             controller,
             publisher,
             lanes,

@@ -42,6 +42,7 @@ impl Shard {
             PartitionNews::Reset(slot) => self.unload(slot, cx),
             PartitionNews::Role(partition) => {
                 self.lanes.on_role(partition, &mut self.partitions, cx);
+                self.sealer.consider(partition, &self.partitions, cx.now.instant);
                 self.follow_leadership(partition, cx);
                 self.delivery.follow_role(partition, &self.partitions, cx);
                 if let Some(watch) = &mut self.watch

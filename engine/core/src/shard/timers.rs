@@ -22,6 +22,7 @@ impl Shard {
             self.verifier.next_deadline(),
             self.dead_letters.next_deadline(),
             self.scrubber.next_deadline(),
+            self.sealer.next_deadline(),
             self.partitions.next_deadline(),
             self.applying.next_deadline(),
             self.repairs.next_deadline(),
@@ -51,6 +52,7 @@ impl Shard {
         self.dead_letters.on_tick(cx);
         self.lanes.on_tick(&mut self.partitions, cx);
         self.apply_piece(cx);
+        self.sealer.on_tick(&self.partitions, cx);
         self.repairs.on_tick(&mut self.partitions, cx);
         self.registering.on_tick(self.partitions.storage().is_out_of_space(), cx);
         if let Some(controller) = &mut self.controller

@@ -7,7 +7,7 @@ use crate::io::effect::{Notice, ReadFile};
 use crate::io::event::{Failure, FileName, Health, Outcome};
 use crate::io::job::{Job, RunJob};
 use crate::io::precondition::Precondition;
-use crate::io::request::{Append, AppendError, Appended};
+use crate::io::request::{Append, AppendError, Appended, MirrorRefusal};
 use crate::journal::commit::largest_batch;
 use crate::limits::Limit;
 use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend, ReadError};
@@ -15,7 +15,7 @@ use crate::producer::{Verdict, Verification};
 use crate::record::batch::crc_matches;
 use crate::storage::coalescing::Candidate;
 use crate::storage::reserve::Claim;
-use crate::storage::{LogSlot, Operation, Queued, Rescue, Share, Storage, StorageNews};
+use crate::storage::{LogSlot, Operation, Queued, Rescue, Share, Storage, StorageNews, mirrored};
 
 /// Whose a batch is, which decides how much room it must leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,10 +71,48 @@ fn check_log_end(log: &Log, append: &Append) -> Result<(), AppendError> {
     }
 }
 
+/// Checks a batch of this cluster's producers or coordinators. Returns the response for a batch
+/// that succeeds without being written.
+fn check_local(log: &mut Log, append: &Append, now: Now) -> Result<Option<Appending>, AppendError> {
+    let (log_start, append_time) = (log.watermarks().log_start(), append.append_time);
+    let answer = |base, append_time| Appended { base, append_time, log_start, throttle_ms: 0 };
+    if !mirrored::admits_local(log, &append.header).map_err(AppendError::Mirror)? {
+        // An earlier marker of the same transaction may not be replicated yet.
+        let end = log.watermarks().end().offset;
+        return Ok(Some(Appending { end, answer: answer(end, append_time) }));
+    }
+    check_log_end(log, append)?;
+    if log.needs_retry(&append.header, append.decided, now) {
+        return Err(AppendError::Unconfirmed);
+    }
+    match log.producers().check(&append.header, append.decided) {
+        Verdict::Accept => {}
+        Verdict::Duplicate(known) => {
+            let time = if append_time > Timestamp::NONE { known.timestamp } else { append_time };
+            let answer = answer(known.base_offset(), time);
+            return Ok(Some(Appending { end: known.last_offset.plus(1), answer }));
+        }
+        Verdict::OutOfOrder { expected, got } => {
+            return Err(AppendError::OutOfOrder { expected, got });
+        }
+        Verdict::Fenced { current } => return Err(AppendError::Fenced { current }),
+        Verdict::NotInTransaction => return Err(AppendError::NotInTransaction),
+    }
+    match log.producers().fences_coordinator(&append.header, &append.batch, append.decided) {
+        true => Err(AppendError::CoordinatorFenced),
+        false => Ok(None),
+    }
+}
+
+/// Whether an append is one marker. Records may follow a copied marker in its append.
+fn is_marker(append: &Append) -> bool {
+    append.header.is_control() && !append.precondition.is_mirrored()
+}
+
 /// The claim of a producer's or a leader's batch on the disk's reserve.
 fn claim(append: &Append, source: Source, cx: &Context<'_>) -> Claim {
     let share = if let Source::Replica(share) = source { share } else { Share::Leaders };
-    match append.header.is_control() {
+    match is_marker(append) {
         true => Claim::Coordinator,
         false => Claim::of(append.partition, share, cx.placement.image()),
     }
@@ -111,6 +149,7 @@ impl Storage {
     fn refused(&mut self, slot: LogSlot, append: &Append, error: &AppendError, now: Now) {
         if let AppendError::Undecided
         | AppendError::Unchecked
+        | AppendError::Mirror(MirrorRefusal::ReadOnly | MirrorRefusal::Sealing)
         | AppendError::Busy
         | AppendError::DiskFull
         | AppendError::Moved = error
@@ -135,7 +174,7 @@ impl Storage {
             }
             Offsets::Kept { .. } => Source::Replica(self.share_for(slot, append)),
             // Markers let readers go on.
-            Offsets::Assigned if append.header.is_control() => Source::Coordinator,
+            Offsets::Assigned if is_marker(append) => Source::Coordinator,
             Offsets::Assigned => source,
         };
         self.admit(append, source, cx)?;
@@ -310,28 +349,10 @@ impl Storage {
             if !log.follows(&append.header, after) || !is_intact(append, copied) {
                 return Err(AppendError::Misplaced { end: log.watermarks().end().offset });
             }
-        } else {
-            check_log_end(log, append)?;
-            if log.needs_retry(&append.header, append.decided, cx.now) {
-                return Err(AppendError::Unconfirmed);
-            }
-            match log.producers().check(&append.header, append.decided) {
-                Verdict::Accept => {}
-                Verdict::Duplicate(known) => {
-                    let (base, stamped) = (known.base_offset(), append_time > Timestamp::NONE);
-                    let append_time = if stamped { known.timestamp } else { append_time };
-                    let answer = Appended { base, append_time, log_start, throttle_ms: 0 };
-                    return Ok(Appending { end: known.last_offset.plus(1), answer });
-                }
-                Verdict::OutOfOrder { expected, got } => {
-                    return Err(AppendError::OutOfOrder { expected, got });
-                }
-                Verdict::Fenced { current } => return Err(AppendError::Fenced { current }),
-                Verdict::NotInTransaction => return Err(AppendError::NotInTransaction),
-            }
-            if log.producers().fences_coordinator(&append.header, &append.batch, append.decided) {
-                return Err(AppendError::CoordinatorFenced);
-            }
+        } else if append.precondition.is_mirrored() {
+            mirrored::check_copy(log, append, cx.placement.image())?;
+        } else if let Some(known) = check_local(log, append, cx.now)? {
+            return Ok(known);
         }
         report_eviction(log, append, cx);
         let place = Candidate::of(slot, log, stored.queued);
@@ -340,7 +361,10 @@ impl Storage {
         let before = log.tail_memory();
         let Append { header, batch: bytes, offsets, .. } = append;
         let prepared = PreparedAppend { bytes, header: *header, offsets: *offsets };
-        let base = log.append_copied(cx.now, &prepared, copied);
+        let base = match append.precondition.is_mirrored() {
+            true => mirrored::append_copy(log, append, copied, cx.now),
+            false => log.append_copied(cx.now, &prepared, copied),
+        };
         let (grown, end) = (log.tail_memory() - before, log.watermarks().end().offset);
         self.memory.appended(stored.share, append.batch.len() as u64, grown);
         stored.traffic.count_append(append.batch.len() as u64);

@@ -46,6 +46,7 @@ mod logs;
 mod machines;
 mod memory;
 mod merge;
+mod mirrored;
 mod move_check;
 mod move_in;
 mod move_out;

@@ -96,6 +96,9 @@ impl Storage {
             (asked, last) = (asked + 1, Some(*slot));
             let open = stored.log.producers().oldest_open();
             let open = open.map(|(first, open)| (first, open.producer));
+            // The source ends those transactions, and their markers wait while a mirror is paused.
+            let open =
+                open.filter(|(_, id)| !(id.is_mirrored() && stored.log.config().is_mirrored));
             let log = (*slot, stored.log.partition());
             late.extend(self.expiry.open.look(log, open, cx.now.instant));
             // As in Kafka, nothing is deleted of what is being compacted.

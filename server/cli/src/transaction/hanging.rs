@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use clap::Args;
+use corelog_core::id::ProducerId;
 use corelog_wire::messages::describe_producers::{DescribeProducersRequest, TopicRequest};
 use corelog_wire::messages::list_transactions::ListTransactionsRequest;
 use serde::Serialize;
@@ -60,6 +61,8 @@ pub(super) fn run(arguments: &HangingArguments) -> Result<(), Failure> {
     let held = stable.iter().filter(|(key, stable)| latest.get(*key) > Some(*stable));
     let mut open = open_in(&mut brokers, &topics, held.map(|(key, _)| *key).collect());
     open.retain(|_, one| one.idle_ms >= arguments.longer_than);
+    // The source cluster coordinates mirrored transactions, and a seal aborts them.
+    open.retain(|_, one| !ProducerId(one.producer_id).is_mirrored());
     if !open.is_empty() {
         keep_hanging(&mut brokers, &topics, &mut open);
     }

@@ -5,6 +5,7 @@ use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::id::Offset;
 use corelog_core::io::request::{DeletedRange, Deletion};
 use corelog_core::log::ReadError;
+use corelog_core::mirror::mirror_of;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
@@ -18,6 +19,7 @@ use crate::api::Handler;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::limits::Limit;
+use crate::mirrored::is_copier;
 use crate::topics;
 use crate::translate;
 use corelog_config::topic::Cleanup;
@@ -66,7 +68,7 @@ impl Handler for DeleteRecordsRequest {
 }
 
 async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDraft, Vec<Deletion>) {
-    let broker = &call.broker;
+    let (broker, is_copier) = (&call.broker, is_copier(call));
     // Allocated at once: growing a very long list is a long step.
     let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
     let (response, places) = (DeleteRecordsResponse::default(), Vec::with_capacity(count));
@@ -82,7 +84,7 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
                 true if partition.offset == DAMAGED_OFFSETS && count > 1 => {
                     Err(ErrorCode::InvalidRequest)
                 }
-                true => deletion(broker, &topic.name, partition),
+                true => deletion(broker, &topic.name, partition, is_copier),
                 false => Err(ErrorCode::TopicAuthorizationFailed),
             };
             partitions.push(DeleteRecordsPartitionResult {
@@ -103,11 +105,12 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
 }
 
 /// What is to be deleted, if clients may: the broker's own topics, and those that are compacted and
-/// nothing else, lose records by themselves alone.
+/// nothing else, lose records by themselves alone. Only the copier moves a mirrored log's start.
 fn deletion(
     broker: &Broker,
     topic: &Str,
     wanted: &DeleteRecordsPartition,
+    is_copier: bool,
 ) -> Result<Deletion, ErrorCode> {
     let topic = topics::find(&broker.image(), Uuid::ZERO, topic)?.clone();
     let partition = topics::partition(&topic, wanted.partition_index)?;
@@ -117,7 +120,11 @@ fn deletion(
     if topic.is_internal() {
         return Err(ErrorCode::InvalidTopicException);
     }
-    if broker.known_topic(&topic).config.cleanup == Cleanup::Compact {
+    let is_allowed = match mirror_of(&topic) {
+        Some(_) => is_copier,
+        None => !is_copier && broker.known_topic(&topic).config.cleanup != Cleanup::Compact,
+    };
+    if !is_allowed {
         return Err(ErrorCode::PolicyViolation);
     }
     let before = (wanted.offset != HIGH_WATERMARK).then_some(Offset(wanted.offset));

@@ -28,13 +28,14 @@ use crate::call::Call;
 use crate::cluster_view::LeaderHints;
 use crate::cost::Cost;
 use crate::limits::Limit;
+use crate::mirrored::is_copier;
 use crate::produce::check::{Checked, check, is_other, recompress};
 use crate::produce::conditional::is_conditional;
-use crate::produce::oversized;
 use crate::produce::refusal::{REJECTION, RefusedBatch};
 use crate::produce::replicated_appends::ReplicatedAppends;
 use crate::produce::schemas::{self, Freshness};
 use crate::produce::transactional_appends::{self, may_write_transaction};
+use crate::produce::{mirrored, oversized};
 use crate::topics::{KnownTopic, ValidatedParts};
 use crate::translate::{self, ApiError};
 use corelog_metrics::shard::Batch;
@@ -80,6 +81,9 @@ impl Dispatch for ProduceRequest {
     /// before this one is answered.
     async fn dispatch(undecoded: UndecodedRequest) -> Result<Response, Close> {
         let (request, mut call) = undecoded.admit(COST).await?;
+        if is_copier(&call) && mirrored::is_copy(&request) {
+            return Ok(Box::pin(mirrored::produce(call, request, COST.per_element)).await);
+        }
         let acks = acks(request.acks);
         let (mut draft, mut appends) = draft(&mut call, &request, acks).await;
         let rejections = (draft.rejections * REJECTION) as u64;
@@ -379,6 +383,9 @@ impl ProduceDraft {
                 }
                 Err(AppendError::UnknownPartition) if by_id => {
                     RefusedBatch::from(ApiError::from(ErrorCode::UnknownTopicId)).write_to(answer);
+                }
+                Err(AppendError::Mirror(refusal)) => {
+                    mirrored::refusal(call, batch.topic, refusal).write_to(answer);
                 }
                 Err(error) => {
                     if is_of_producer(&error) {

@@ -23,7 +23,8 @@ impl ReplicatedAppends {
         let image = broker.image();
         let is_sole = Vec::from_iter(appends.iter().map(|append| {
             let state = image.partition(append.partition);
-            state.is_some_and(|state| state.replicas.iter().all(|id| id.0 == broker.id()))
+            !broker.is_clustered()
+                || state.is_some_and(|state| state.replicas.iter().all(|id| id.0 == broker.id()))
         }));
         let mut flags = is_sole.iter();
         let sole = appends.extract_if(.., |_| flags.next() == Some(&true)).collect();

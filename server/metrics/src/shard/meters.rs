@@ -112,6 +112,11 @@ impl RequestMeter {
         self.add(Some(batch.topic), more);
     }
 
+    /// Batches of a mirror were appended.
+    pub fn copied(&self, topic: TopicId, bytes_in: u64, records_in: u64, batches_in: u64) {
+        self.add(Some(topic), Counts { bytes_in, records_in, batches_in, ..Counts::default() });
+    }
+
     /// So many bytes were read of a partition.
     pub fn fetched(&self, topic: TopicId, bytes_out: u64) {
         self.add(Some(topic), Counts { bytes_out, reads: 1, ..Counts::default() });
