@@ -196,6 +196,9 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
         embedded::forbid_terminal();
         return corelog_daemon::run_services(Arc::new(embedded::CommandLine::new()));
     }
+    if std::env::args_os().nth(1).is_some_and(|word| word == corelog_daemon::MIRRORS_COMMAND) {
+        return corelog_daemon::run_mirrors();
+    }
     let mut root = Cli::command();
     let line = consume::short_flag::resolve(std::env::args_os().collect());
     let mut matches = root.try_get_matches_from_mut(&line).unwrap_or_else(|error| error.exit());

@@ -29,7 +29,7 @@ pub use preflight::{Preflight, Requirement, preflight, preflight_directory};
 pub use recover::{OldVoter, Recovery, VoterState};
 pub use refusal::{MISCONFIGURED, Refusal};
 pub use remedy::shell_word;
-pub use services::{SERVICES_COMMAND, run_services};
+pub use services::{MIRRORS_COMMAND, SERVICES_COMMAND, run_mirrors, run_services};
 pub use start::start;
 
 mod control;

@@ -51,7 +51,7 @@ pub(super) fn start(config: &Config) -> Flush {
     start_on(io::stderr(), config.logs_json)
 }
 
-/// The same in the process of the services, whose standard output is the broker's standard error.
+/// The same in a child process, whose standard output is the broker's standard error.
 #[must_use]
 pub(super) fn start_in_child(is_json: bool) -> Flush {
     start_on(io::stdout(), is_json)

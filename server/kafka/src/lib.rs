@@ -41,6 +41,7 @@ mod leadership;
 mod limits;
 mod live_config;
 mod logger_configs;
+mod mirror_query;
 mod mirror_rules;
 mod mirrored;
 mod offsets;

@@ -241,7 +241,14 @@ impl Service for BrokerService {
         (self.log)(&self.broker.shard, notice);
     }
 
+    fn published(&self) {
+        if let Some(mirrors) = self.monitor.mirrors().filter(|_| self.broker.shard.shard().0 == 0) {
+            mirrors.publish(self.broker.image());
+        }
+    }
+
     fn background(&self) -> Pin<Box<dyn Future<Output = ()>>> {
+        self.published();
         let questions = answer_questions(&self.monitor, self.counters.clone());
         let (broker, topics) = (self.broker.clone(), self.dead_letter_topics.clone());
         let both = futures_lite::future::or(questions, async move { topics.run(&broker).await });

@@ -13,6 +13,7 @@ pub mod audit;
 pub mod collect;
 pub mod histogram;
 mod label;
+pub mod mirrors;
 pub mod monitor;
 pub mod prometheus;
 pub mod report;

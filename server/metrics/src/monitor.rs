@@ -24,6 +24,7 @@ use tokio::time::timeout;
 
 use super::activity::Activity;
 use super::histogram::Histogram;
+use super::mirrors::{MirrorSurvey, Mirrors};
 use super::report::{Check, Problem};
 use super::shares::GroupTotals;
 use super::telemetry::Telemetry;
@@ -135,6 +136,7 @@ pub struct Monitor {
     awaits_vote: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     is_controller_only: AtomicBool,
     finding_sources: Mutex<Vec<FindingSource>>,
+    mirrors: OnceLock<Arc<dyn Mirrors>>,
     certificates: Mutex<Arc<Certificates>>,
 }
 
@@ -151,8 +153,26 @@ impl Monitor {
             awaits_vote: OnceLock::new(),
             is_controller_only: AtomicBool::new(false),
             finding_sources: Mutex::default(),
+            mirrors: OnceLock::new(),
             certificates: Mutex::default(),
         })
+    }
+
+    /// Call it before the shards start.
+    pub fn set_mirrors(&self, mirrors: Arc<dyn Mirrors>) {
+        assert!(self.mirrors.set(mirrors).is_ok(), "a process has one copier");
+    }
+
+    pub fn mirrors(&self) -> Option<&Arc<dyn Mirrors>> {
+        self.mirrors.get()
+    }
+
+    /// The figures and findings of this node's mirrors, from any executor.
+    pub async fn survey_mirrors(&self) -> MirrorSurvey {
+        match self.mirrors() {
+            Some(mirrors) => mirrors.clone().survey().await,
+            None => MirrorSurvey::default(),
+        }
     }
 
     /// Replaces the certificates that scrapes report.

@@ -2,7 +2,9 @@
 //! describes the design.
 
 pub mod assignment;
+pub mod catalog;
 pub mod report;
+pub mod threads;
 
 pub mod batches;
 

@@ -8,12 +8,17 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use corelog_config::services::RegistrySettings;
+use corelog_mirror::catalog::Change;
+use corelog_mirror::report;
 use corelog_security::properties::Properties;
 use corelog_security::tls::Stores;
 use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc::UnboundedSender;
 
-/// The only argument of the child. It is no command for users.
-pub const SERVICES_COMMAND: &str = "run-services";
+use super::channel::Packet;
+
+/// The queue of messages to a child.
+pub(super) type Outbox = UnboundedSender<Packet<ToChild>>;
 
 /// The first message to the child, with a listening socket for each listener.
 #[derive(Serialize, Deserialize)]
@@ -115,6 +120,13 @@ pub(super) enum ToChild {
     Live(Live),
     /// For the question with this number.
     Answer(u64, Answer),
+    Copier(ToCopier),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum ToCopier {
+    Change(Change),
+    Query(u64, report::Query),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -128,6 +140,8 @@ pub(super) enum ToBroker {
     RegistryFinding(Option<(bool, String, String)>),
     /// With one end of a socket pair. Without a caller the connection acts for the node.
     Connect(Option<CallerName>),
+    /// The copier's answer to the query with this number.
+    Reply(u64, report::Answer),
 }
 
 /// A service that asks for rights, or makes changes itself.

@@ -1,5 +1,6 @@
 //! Runs the schema registry, the REST proxy and the console in one child process, so that no schema
-//! and no request can end the broker. `docs/design/services.md` describes the design.
+//! and no request can end the broker, and the mirrors in another.
+//! `docs/design/services.md` describes the design.
 //!
 //! ```text
 //! broker: ports -> supervisor -> answers  == control socket ==  link <- listeners :child
@@ -8,8 +9,10 @@
 mod answers;
 mod channel;
 mod child;
+mod kinds;
 mod memory;
 mod messages;
+mod mirrors;
 mod ports;
 mod restarts;
 mod setup;
@@ -25,29 +28,33 @@ use corelog_drive::Stop;
 use corelog_http_listener::Stage;
 use corelog_kafka::{LocalListener, ServiceFactory};
 use corelog_metrics::monitor::Monitor;
+use corelog_mirror::catalog::Node;
 use corelog_security::endpoint::NodeSecurity;
+use futures_util::future::{join, join_all};
 use tokio::runtime;
 use tokio::sync::{oneshot, watch};
 
 use crate::refusal::Refusal;
 use crate::signals::BeforeStop;
 use answers::Answers;
-pub use child::run as run_services;
-pub use messages::SERVICES_COMMAND;
+pub use child::{run as run_services, run_mirrors};
+pub use kinds::{MIRRORS_COMMAND, SERVICES_COMMAND};
+use mirrors::{CopierLink, Queries};
+use ports::Port;
 use setup::SetupSource;
 use supervisor::Supervisor;
 
 /// The time between two looks at whether the child has finished.
 const FINISH_POLL: Duration = Duration::from_millis(2);
 
-/// The broker's side of the services. Dropping it ends the child.
+/// The broker's side of both children. Dropping it ends them.
 #[derive(Default)]
 pub(crate) struct Services(Option<Running>);
 
 struct Running {
     local: Arc<LocalListener>,
     console_url: Option<String>,
-    /// Only the thread has a receiver.
+    /// Only the supervisors have receivers.
     stage: watch::Sender<Stage>,
     /// The thread ends when this is dropped.
     alive: oneshot::Sender<()>,
@@ -55,8 +62,8 @@ struct Running {
 }
 
 impl Services {
-    /// Binds the ports, and starts the supervisor's thread unless all services are off. The child
-    /// inherits the cores of the calling thread, which must not be pinned.
+    /// Binds the ports, and starts the supervisors' thread if the node has a broker. The children
+    /// inherit the cores of the calling thread, which must not be pinned.
     ///
     /// # Errors
     /// An address that was asked for cannot be had, or no thread can be started.
@@ -67,22 +74,28 @@ impl Services {
         stop: &Stop,
     ) -> Result<Services, Refusal> {
         let ports = ports::bind(config, security)?;
-        if ports.is_empty() {
+        if ports.is_empty() && config.controller.as_ref().is_some_and(|own| !own.has_broker) {
             return Ok(Services(None));
         }
         let local = LocalListener::new(config);
-        let answers = Answers::new(config, &ports, monitor, local.clone());
         let console = ports.iter().find(|port| port.listener.service == CONSOLE);
         let console_url = console.map(|port| port.url.clone());
-        let source = SetupSource { config: config.clone(), security: security.clone(), ports };
         let ((stage, stages), (alive, dropped)) =
             (watch::channel(Stage::Starting), oneshot::channel());
-        let supervisor = Supervisor::new(source, answers, monitor, stop.clone(), stages);
+        let supervise = |copier, ports: Vec<Port>| {
+            let answers = Answers::new(config, &ports, monitor, local.clone());
+            let source = SetupSource { config: config.clone(), security: security.clone(), ports };
+            Supervisor::new(copier, source, answers, monitor, stop.clone(), stages.clone())
+        };
+        let node = Node { id: config.node_id, is_clustered: config.cluster.is_some() };
+        let copier = CopierLink::new(node);
+        let supervisors = [supervise(None, ports), supervise(Some(copier.clone()), Vec::new())];
         let mut builder = runtime::Builder::new_current_thread();
         let thread =
             builder.enable_all().thread_name("corelog-logins").build().and_then(|runtime| {
+                monitor.set_mirrors(Queries::new(copier.clone(), runtime.handle().clone()));
                 let run = move || {
-                    runtime.block_on(supervisor.run(dropped));
+                    runtime.block_on(run(supervisors, &copier, dropped));
                     // A login may wait for an identity provider.
                     runtime.shutdown_background();
                 };
@@ -128,6 +141,14 @@ impl Services {
                 thread::sleep(FINISH_POLL);
             }
         })
+    }
+}
+
+/// Ends when the sender of `dropped` is dropped: a stopping broker still reports its mirrors.
+async fn run(supervisors: [Supervisor; 2], copier: &CopierLink, dropped: oneshot::Receiver<()>) {
+    tokio::select! {
+        _ = dropped => {}
+        _ = join(join_all(supervisors.map(Supervisor::run)), copier.follow()) => {}
     }
 }
 

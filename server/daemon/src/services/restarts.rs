@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 use corelog_core::finding::Finding;
 
+use super::kinds::Kind;
+
 /// The pause doubles with each recent end. A child that has served is back within a second.
 const FIRST_PAUSE: Duration = Duration::from_millis(25);
 const LONGEST_PAUSE: Duration = Duration::from_millis(400);
@@ -51,16 +53,15 @@ impl Restarts {
     }
 
     /// A fault while the child cannot start or lacks memory, and a note while it ends often.
-    pub(super) fn finding(&self, now: Instant) -> Option<Finding> {
-        let (kind, cause) = ("services", &self.cause);
+    pub(super) fn finding(&self, child: &Kind, now: Instant) -> Option<Finding> {
+        let (kind, contents, cause) = (child.finding, child.contents, &self.cause);
         let recent = self.ends.iter().filter(|end| now - **end < RECENT).count();
         if self.failed_starts >= MANY_ENDS {
-            let problem = format!("the registry, the proxy and the console cannot start: {cause}");
+            let problem = format!("{contents} cannot start: {cause}");
             return Some(Finding::fault(kind, problem, "see the node's log"));
         }
         let problem = format!(
-            "the process of the registry, the proxy and the console has ended {recent} times in \
-             {} minutes, last with: {cause}",
+            "the process of {contents} has ended {recent} times in {} minutes, last with: {cause}",
             RECENT.as_secs() / 60
         );
         let remedy = "see the node's log; if memory has run out, raise services.memory.bytes";
@@ -74,6 +75,7 @@ impl Restarts {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::services::kinds::SERVICES;
 
     #[test]
     fn a_repeated_lack_of_memory_is_a_fault_while_it_lasts() {
@@ -87,7 +89,11 @@ mod tests {
             for _ in 0..ends {
                 restarts.ended("memory allocation of 9 bytes failed", true, now);
             }
-            assert_eq!(restarts.finding(now + later).map(|one| one.is_fault), is_fault, "{ends}");
+            assert_eq!(
+                restarts.finding(&SERVICES, now + later).map(|one| one.is_fault),
+                is_fault,
+                "{ends}"
+            );
         }
     }
 
@@ -106,9 +112,9 @@ mod tests {
             let (mut restarts, now) = (Restarts::default(), Instant::now());
             let pauses = Vec::from_iter((0..ends).map(|_| restarts.ended("why", has_served, now)));
             assert_eq!(pauses[ends - 1].as_millis(), pause_ms, "{ends} {has_served}");
-            assert_eq!(restarts.finding(now).map(|one| one.is_fault), is_fault);
+            assert_eq!(restarts.finding(&SERVICES, now).map(|one| one.is_fault), is_fault);
             restarts.started();
-            assert_eq!(restarts.finding(now + RECENT), None);
+            assert_eq!(restarts.finding(&SERVICES, now + RECENT), None);
             assert_eq!(restarts.ended("why", true, now + RECENT), FIRST_PAUSE);
         }
     }

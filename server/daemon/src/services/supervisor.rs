@@ -1,6 +1,6 @@
-//! Starts the child at the first connection, serves its control socket, and restarts it.
+//! Starts a child when it is needed, serves its control socket, and restarts it.
 
-use std::future::poll_fn;
+use std::future::{pending, poll_fn};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
@@ -16,18 +16,18 @@ use corelog_drive::Stop;
 use corelog_http_listener::Stage;
 use corelog_kafka::audit_service_change;
 use corelog_metrics::monitor::Monitor;
-use corelog_metrics::services::{IS_RUNNING, RESTARTS};
 use rustix::net::{Shutdown, shutdown};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::TcpStream;
-use tokio::sync::mpsc::{self, UnboundedSender};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
 use super::answers::Answers;
-use super::channel::{Channel, Packet};
-use super::messages::{SERVICES_COMMAND, ToBroker, ToChild};
+use super::channel::Channel;
+use super::kinds::{COPIER, Kind, SERVICES};
+use super::messages::{Outbox, ToBroker, ToChild};
+use super::mirrors::CopierLink;
 use super::restarts::Restarts;
 use super::setup::{LiveState, SetupSource};
 
@@ -46,9 +46,10 @@ const LIVE_POLL: Duration = Duration::from_millis(250);
 /// Bytes of the child's standard error in one log line.
 const LINE_BYTES: u64 = 4096;
 
-type Outbox = UnboundedSender<Packet<ToChild>>;
-
 pub(super) struct Supervisor {
+    kind: &'static Kind,
+    /// Present if the child is the copier, which has no ports.
+    copier: Option<Arc<CopierLink>>,
     source: SetupSource,
     answers: Arc<Answers>,
     restarts: Arc<Mutex<Restarts>>,
@@ -81,27 +82,29 @@ fn lock(restarts: &Mutex<Restarts>) -> MutexGuard<'_, Restarts> {
 
 impl Supervisor {
     pub(super) fn new(
+        copier: Option<Arc<CopierLink>>,
         source: SetupSource,
         answers: Arc<Answers>,
         monitor: &Monitor,
         stop: Stop,
         stage: watch::Receiver<Stage>,
     ) -> Supervisor {
+        let kind = if copier.is_some() { &COPIER } else { &SERVICES };
         let restarts = Arc::<Mutex<Restarts>>::default();
         let seen = restarts.clone();
         let (of_registry, reported) = watch::channel(None::<Finding>);
         monitor.add_findings(Arc::new(move |findings: &mut Findings| {
-            findings.add_all(lock(&seen).finding(Instant::now()).into_iter());
+            findings.add_all(lock(&seen).finding(kind, Instant::now()).into_iter());
             findings.add_all(reported.borrow().iter().cloned());
         }));
-        Supervisor { source, answers, restarts, of_registry, stop, stage }
+        Supervisor { kind, copier, source, answers, restarts, of_registry, stop, stage }
     }
 
-    /// Ends after a stop, or when the sender of `dropped` is dropped.
-    pub(super) async fn run(self, dropped: oneshot::Receiver<()>) {
-        tokio::select! {
-            _ = dropped => {}
-            () = self.supervise() => {}
+    /// Ends after a stop.
+    pub(super) async fn run(self) {
+        self.supervise().await;
+        if let Some(copier) = &self.copier {
+            copier.retire();
         }
     }
 
@@ -115,24 +118,53 @@ impl Supervisor {
     }
 
     async fn supervise(&self) {
-        tokio::select! {
-            () = self.await_connection() => {}
-            () = self.stopping() => return,
-        }
+        let Kind { title, state, .. } = self.kind;
+        let mut is_first = true;
         loop {
-            let cause = self.run_child().await.unwrap_or_else(|error| error.to_string());
-            let has_served = IS_RUNNING.swap(false, Ordering::Relaxed);
+            tokio::select! {
+                biased;
+                () = self.stopping() => return,
+                () = self.await_demand(is_first) => is_first = false,
+            }
+            let cause = self.run_child().await.unwrap_or_else(|error| Some(error.to_string()));
+            let has_served = state.is_running.swap(false, Ordering::Relaxed);
+            let Some(cause) = cause else { continue };
             let pause = lock(&self.restarts).ended(&cause, has_served, Instant::now());
             // systemd signals every process of the unit.
             if timeout(pause, self.stopping()).await.is_ok() || self.stop.is_requested() {
                 return;
             }
-            RESTARTS.fetch_add(1, Ordering::Relaxed);
+            state.restarts.fetch_add(1, Ordering::Relaxed);
             let what = if has_served { "has ended" } else { "has failed to start" };
-            tracing::error!(cause, "the process of the services {what}, and is restarted");
+            tracing::error!(cause, "{title} {what}, and is restarted");
             if !has_served {
                 self.close_waiting();
             }
+        }
+    }
+
+    /// The services run from their first connection on, and the copier while it has work.
+    async fn await_demand(&self, is_first: bool) {
+        match &self.copier {
+            Some(copier) => {
+                if !copier.is_wanted() {
+                    // Failed starts no longer matter.
+                    lock(&self.restarts).started();
+                }
+                _ = self.stage.clone().wait_for(|stage| *stage == Stage::Serving).await;
+                copier.wanted().await;
+            }
+            None if is_first => self.await_connection().await,
+            None => {}
+        }
+    }
+
+    /// Returns when the copier is no longer needed. It has nothing to save, so a stop does not wait.
+    async fn attend(&self, outbox: &Outbox) {
+        let Some(copier) = &self.copier else { return pending().await };
+        tokio::select! {
+            () = copier.attend(outbox) => tracing::info!("{} has no work, and ends", COPIER.title),
+            () = self.stopping() => {}
         }
     }
 
@@ -158,25 +190,28 @@ impl Supervisor {
         }
     }
 
-    /// Runs one child to its end, and returns the cause.
-    async fn run_child(&self) -> io::Result<String> {
+    /// Runs one child to its end, and returns the cause unless the child was dismissed.
+    async fn run_child(&self) -> io::Result<Option<String>> {
         let ((control, childs_control), (errors, childs_errors)) =
             (UnixStream::pair()?, UnixStream::pair()?);
         errors.set_nonblocking(true)?;
         let (channel, errors) = (Channel::new(control)?, tokio::net::UnixStream::from_std(errors)?);
-        let mut process = spawn(childs_control.into(), childs_errors.into())?;
-        let last_error = tokio::spawn(log_errors(errors));
+        let mut process = spawn(self.kind, childs_control.into(), childs_errors.into())?;
+        let last_error = tokio::spawn(log_errors(self.kind, errors));
         let failure = tokio::select! {
             failure = self.serve(&channel, process.0.id()) => failure,
-            failure = self.terminate(&process.0) => failure,
+            failure = self.terminate(&process.0) => Some(failure),
         };
         let status = process.end();
+        if let Some(copier) = &self.copier {
+            copier.ended();
+        }
         let last_error = last_error.await.unwrap_or_default();
-        Ok(match (failure.kind(), last_error) {
+        Ok(failure.map(|failure| match (failure.kind(), last_error) {
             (io::ErrorKind::TimedOut, _) => format!("it was silent for {} s", SILENCE.as_secs()),
             (_, Some(line)) => format!("{line} ({status})"),
             (_, None) => status,
-        })
+        }))
     }
 
     /// Passes a stop on to the child, and returns if the child outlasts its time.
@@ -189,12 +224,12 @@ impl Supervisor {
             _ = shutdown(&port.socket, Shutdown::Read);
         }
         sleep(STOP_TIME.saturating_sub(LAST_ACCEPT)).await;
-        tracing::warn!("the process of the services has not stopped in time, and is killed");
+        tracing::warn!("{} has not stopped in time, and is killed", self.kind.title);
         io::ErrorKind::Interrupted.into()
     }
 
-    /// Returns when the control socket fails.
-    async fn serve(&self, channel: &Channel, pid: u32) -> io::Error {
+    /// Returns when the control socket fails, or the child is no longer needed.
+    async fn serve(&self, channel: &Channel, pid: u32) -> Option<io::Error> {
         let (outbox, queue) = mpsc::unbounded_channel();
         let live = self.live();
         let setup = self.source.setup(&live);
@@ -206,9 +241,10 @@ impl Supervisor {
             }
         };
         tokio::select! {
-            error = send => error,
-            error = self.receive_all(channel, &outbox, pid) => error,
-            error = self.send_changes(live, &outbox) => error,
+            error = send => Some(error),
+            error = self.receive_all(channel, &outbox, pid) => Some(error),
+            error = self.send_changes(live, &outbox) => Some(error),
+            () = self.attend(&outbox) => None,
         }
     }
 
@@ -235,11 +271,11 @@ impl Supervisor {
                 Err(elapsed) => return elapsed.into(),
             };
             match message {
-                ToBroker::Alive if IS_RUNNING.swap(true, Ordering::Relaxed) => {}
+                ToBroker::Alive if self.kind.state.is_running.swap(true, Ordering::Relaxed) => {}
                 ToBroker::Alive => {
                     lock(&self.restarts).started();
                     self.of_registry.send_replace(None);
-                    tracing::info!(pid, "the process of the services has started");
+                    tracing::info!(pid, "{} has started", self.kind.title);
                 }
                 ToBroker::Question(number, question) => {
                     let (answers, outbox) = (self.answers.clone(), outbox.clone());
@@ -259,6 +295,9 @@ impl Supervisor {
                         }
                     }));
                 }
+                ToBroker::Reply(number, answer) => {
+                    self.copier.as_ref().expect("only a copier is asked").answered(number, answer);
+                }
                 ToBroker::Connect(caller) => {
                     if let Some(socket) = descriptors.pop() {
                         self.answers.connect(caller, socket);
@@ -271,14 +310,14 @@ impl Supervisor {
 
 /// An upgrade replaces the binary's path, but not `/proc/self/exe`. The child logs to its standard
 /// output, which is the broker's log. Its own process group keeps Ctrl-C from it.
-fn spawn(control: OwnedFd, errors: OwnedFd) -> io::Result<Process> {
+fn spawn(kind: &Kind, control: OwnedFd, errors: OwnedFd) -> io::Result<Process> {
     let mut command = Command::new("/proc/self/exe");
-    command.arg0("corelog").arg(SERVICES_COMMAND).process_group(0);
+    command.arg0("corelog").arg(kind.command).process_group(0);
     command.stdin(control).stdout(io::stderr()).stderr(errors).spawn().map(Process)
 }
 
 /// Logs the child's standard error, which has its panics and fatal errors. Returns the cause.
-async fn log_errors(errors: tokio::net::UnixStream) -> Option<String> {
+async fn log_errors(kind: &Kind, errors: tokio::net::UnixStream) -> Option<String> {
     let (mut errors, mut last) = (BufReader::new(errors), None);
     let mut has_cause = false;
     loop {
@@ -288,7 +327,7 @@ async fn log_errors(errors: tokio::net::UnixStream) -> Option<String> {
         };
         let line = String::from_utf8_lossy(&line).trim().to_owned();
         if !line.is_empty() && !line.starts_with("note: run with `RUST_BACKTRACE") {
-            tracing::error!("the process of the services: {line}");
+            tracing::error!("{}: {line}", kind.title);
             // A failed allocation aborts the child, so only a backtrace can follow.
             if !has_cause {
                 has_cause = line.starts_with("memory allocation");

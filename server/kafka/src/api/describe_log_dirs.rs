@@ -29,7 +29,7 @@ use crate::broker::Directory;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
 use crate::share::queues;
-use crate::{activity, findings, topics, verification};
+use crate::{activity, findings, mirror_query, topics, verification};
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
 const PARTITION: u64 = 896;
@@ -68,6 +68,9 @@ impl Handler for DescribeLogDirsRequest {
             };
             return call.respond_offloaded(refuse).await;
         }
+        if let Some(query) = self.mirrors.take_if(|_| !wants_logs) {
+            return Box::pin(mirror_query::answer(call, query)).await;
+        }
         describe(self, call).await
     }
 }
@@ -92,6 +95,7 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
         let monitor = broker.monitor.clone();
         found = monitor.shard_findings().await;
         let mut of_shards = found.findings;
+        of_shards.merge(monitor.survey_mirrors().await.findings);
         broker.creations.add_findings(broker.shard.instant(), &broker.image(), &mut of_shards);
         found.findings = broker.shard.offload(move || monitor.with_file_findings(of_shards)).await;
     }

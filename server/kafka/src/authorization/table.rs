@@ -38,9 +38,15 @@ impl Row {
 const OPEN: Row = Row { request: &[], alternative: None, elements: &[], controller: None };
 
 /// The first is Kafka's. The others are for Corelog's own fields: to verify a replica, to be told
-/// the names in a broker's activity, and to see a share group's queues.
-const OF_LOG_DIRS: &[Right] =
-    &[(Describe, Cluster), (Read, Topic), (Describe, Topic), (Describe, Group)];
+/// the names in a broker's activity, to see a share group's queues, and to check or sync a mirror.
+const OF_LOG_DIRS: &[Right] = &[
+    (Describe, Cluster),
+    (Read, Topic),
+    (Describe, Topic),
+    (Describe, Group),
+    (Alter, Cluster),
+    (AlterConfigs, Cluster),
+];
 
 const fn request(request: &'static [Right]) -> Row {
     Row { request, ..OPEN }

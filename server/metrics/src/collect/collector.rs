@@ -18,6 +18,7 @@ use super::process::Process;
 use super::request_times::RequestTimes;
 use super::rotation::Rotation;
 use super::{counters, disk, health, replication};
+use crate::mirrors::MirrorSurvey;
 use crate::monitor::{Certificates, Monitor, PATIENCE, Question, Shards, Snapshot};
 use crate::report::{Check, Health, Problem, Status, Summary};
 use crate::telemetry::Pushed;
@@ -44,6 +45,7 @@ pub struct Scrape {
     pub(crate) backend: &'static str,
     pub problems: Vec<Problem>,
     pub(crate) findings: Findings,
+    pub(crate) mirrors: MirrorSurvey,
     pub summary: Summary,
     pub shards: Vec<Snapshot>,
     pub traffic: Traffic,
@@ -221,9 +223,11 @@ impl Collector {
         let averages = Arc::new(previous.averages.until(&traffic, &logs.replication));
         previous.averages = averages.clone();
         previous.request_times.advance(traffic.seconds, snapshots.iter().map(|one| &one.totals));
+        let (findings, mirrors) = self.with_mirrors(self.findings().await).await;
         Ok(Scrape {
             backend: shards.backend,
-            findings: self.findings().await,
+            findings,
+            mirrors,
             averages,
             request_times: previous.request_times.clone(),
             problems,
@@ -235,6 +239,13 @@ impl Collector {
             pushed,
             idle,
         })
+    }
+
+    async fn with_mirrors(&self, mut findings: Findings) -> (Findings, MirrorSurvey) {
+        let mut mirrors = self.monitor.survey_mirrors().await;
+        mirrors.truncate(self.max_series);
+        findings.merge(std::mem::take(&mut mirrors.findings));
+        (findings, mirrors)
     }
 
     /// Without those of shards or disks that do not respond.

@@ -11,7 +11,7 @@ use crate::audit::{DENIALS, SUPPRESSED};
 use crate::collect::{NodeScrape, Scrape};
 use crate::monitor::DAMAGE_AT_START;
 use crate::report::{Check, Summary};
-use crate::services;
+use crate::services::{COPIER, SERVICES};
 use crate::shares::{ACKNOWLEDGE_TYPES, SESSION_PARTITIONS, SESSIONS, ShareTotals};
 use crate::version::VERSION;
 
@@ -269,10 +269,31 @@ pub(super) const FAMILIES: &[Family] = &[
         .of_node(|n, out| out.add(&[], n.certificates.refused)),
     gauge("corelog_services_running", &[])
         .help("1 while the process of the registry and the proxy serves; it starts at first use.")
-        .of(|_, out| out.add(&[], u8::from(services::IS_RUNNING.load(Ordering::Relaxed)))),
+        .of(|_, out| out.add(&[], u8::from(SERVICES.is_running.load(Ordering::Relaxed)))),
     counter("corelog_services_restarts_total", &[])
         .help("How often that process has ended, or has failed to start.")
-        .of(|_, out| out.add(&[], services::RESTARTS.load(Ordering::Relaxed))),
+        .of(|_, out| out.add(&[], SERVICES.restarts.load(Ordering::Relaxed))),
+    gauge("corelog_mirror_lag_records", &["mirror", "topic"])
+        .help("Offsets by which the partitions led here are behind the source's last known ends.")
+        .of(|s, out| out.mirrored(s, |lag| lag.records)),
+    gauge("corelog_mirror_lag_seconds", &["mirror", "topic"])
+        .help("How far the worst of those partitions may be behind; it grows during an outage.")
+        .of(|s, out| out.mirrored(s, |lag| lag.ms.map(|ms| ms as f64 / 1e3))),
+    gauge("corelog_mirror_partitions", &["mirror", "state"])
+        .help("Partitions led here: copying, starting, paused, blocked, unreachable or stopped.")
+        .of(mirrored_partitions),
+    counter("corelog_mirror_copied_bytes_total", &["mirror"])
+        .help("Bytes of batches that this node has copied from the source.")
+        .of(|s, out| out.mirrors(s, |one| Some(one.copied_bytes))),
+    gauge("corelog_mirror_sync_age_seconds", &["mirror"])
+        .help("Time since the last complete sync of topics and offsets began; on one node.")
+        .of(|s, out| out.mirrors(s, |one| one.sync_age_ms.map(|ms| ms as f64 / 1e3))),
+    gauge("corelog_mirror_running", &[])
+        .help("1 while the process of the mirrors runs; it does so only while it has work.")
+        .of(|_, out| out.add(&[], u8::from(COPIER.is_running.load(Ordering::Relaxed)))),
+    counter("corelog_mirror_restarts_total", &[])
+        .help("How often that process has failed.")
+        .of(|_, out| out.add(&[], COPIER.restarts.load(Ordering::Relaxed))),
     counter("process_cpu_seconds_total", &[])
         .help("Processor time of all threads.")
         .of_node(|n, out| out.add_known(&[], n.process.cpu_seconds)),
@@ -280,6 +301,14 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Resident memory.")
         .of_node(|n, out| out.add_known(&[], n.process.resident_bytes)),
 ];
+
+fn mirrored_partitions(scrape: &Scrape, out: &mut Samples<'_>) {
+    for mirror in &scrape.mirrors.mirrors {
+        for (state, count) in &mirror.partitions {
+            out.add(&[&mirror.name, state], count);
+        }
+    }
+}
 
 fn expiries(node: &NodeScrape, out: &mut Samples<'_>) {
     for ((listener, store, subject), expiry) in &node.certificates.expiries {
@@ -386,12 +415,15 @@ fn findings(scrape: &Scrape, out: &mut Samples<'_>) {
     }
 }
 
-fn omitted(Scrape { logs, lag, pushed, .. }: &Scrape, out: &mut Samples<'_>) {
+fn omitted(Scrape { logs, lag, pushed, mirrors, .. }: &Scrape, out: &mut Samples<'_>) {
     out.add(&[&"topics"], logs.topic_count.saturating_sub(logs.topics.len() as u64));
     let online = logs.replication.replicas.saturating_sub(logs.offline);
     out.add(&[&"partitions"], online.saturating_sub(logs.partitions.len() as u64));
     out.add(&[&"groups"], lag.omitted_groups);
     out.add(&[&"group_topics"], lag.omitted_topics);
     out.add(&[&"group_partitions"], lag.omitted_partitions);
+    if !mirrors.mirrors.is_empty() {
+        out.add(&[&"mirrored_topics"], mirrors.omitted_topics);
+    }
     out.add(&[&"client_metrics"], pushed.iter().map(|one| one.omitted).sum::<usize>());
 }

@@ -9,6 +9,7 @@ use crate::collect::{
     Average, ClusterCounts, Leadership, NodeScrape, PartitionLag, PartitionLog, Scrape, Times,
     TopicLag, TopicLogs,
 };
+use crate::mirrors::{MirrorFigures, MirroredLag};
 use crate::monitor::{LoginEvent, Snapshot};
 use crate::report::{Directory, GroupLag};
 use crate::traffic::{Counts, ShardTraffic};
@@ -136,6 +137,26 @@ impl Samples<'_> {
     pub(super) fn group_topics(&mut self, scrape: &Scrape, value: fn(&TopicLag) -> u64) {
         for lag in &scrape.lag.topics {
             self.add(&[&lag.group, &lag.topic], value(lag));
+        }
+    }
+
+    pub(super) fn mirrors<T: Display>(
+        &mut self,
+        scrape: &Scrape,
+        value: fn(&MirrorFigures) -> Option<T>,
+    ) {
+        for mirror in &scrape.mirrors.mirrors {
+            self.add_known(&[&mirror.name], value(mirror));
+        }
+    }
+
+    pub(super) fn mirrored<T: Display>(
+        &mut self,
+        scrape: &Scrape,
+        value: fn(&MirroredLag) -> Option<T>,
+    ) {
+        for lag in &scrape.mirrors.topics {
+            self.add_known(&[&lag.mirror, &lag.topic], value(lag));
         }
     }
 

@@ -25,6 +25,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct NodeConnector {
     node_id: i32,
+    /// The client id of connections that act for the node.
+    client_id: &'static str,
     has_authorizer: bool,
     to_brokers: ClientSecurity,
     link: Arc<Link>,
@@ -45,9 +47,14 @@ pub(super) fn security(
 }
 
 impl NodeConnector {
-    pub(super) fn new(setup: &Setup, to_brokers: ClientSecurity, link: Arc<Link>) -> NodeConnector {
+    pub(super) fn new(
+        setup: &Setup,
+        client_id: &'static str,
+        to_brokers: ClientSecurity,
+        link: Arc<Link>,
+    ) -> NodeConnector {
         let (node_id, has_authorizer) = (setup.node_id, setup.super_users.is_some());
-        NodeConnector { node_id, has_authorizer, to_brokers, link }
+        NodeConnector { node_id, client_id, has_authorizer, to_brokers, link }
     }
 
     pub(super) fn node_id(&self) -> i32 {
@@ -101,7 +108,7 @@ impl NodeConnector {
     async fn connect_here(&self, caller: Option<&Caller>) -> Result<Connection, ClientError> {
         let own = self.socket(caller)?;
         let own = own.set_nonblocking(true).and_then(|()| UnixStream::from_std(own));
-        Connection::over(own.map_err(|error| self.unreachable(error))?, options(caller)).await
+        Connection::over(own.map_err(|error| self.unreachable(error))?, self.options(caller)).await
     }
 
     async fn connect_to(
@@ -109,16 +116,16 @@ impl NodeConnector {
         broker: &Broker,
         caller: Option<&Caller>,
     ) -> Result<Connection, ClientError> {
-        let (address, options) = (broker.address(), self.with_login(options(caller)));
+        let (address, options) = (broker.address(), self.with_login(self.options(caller)));
         let request = self.acting_request(caller, options.client_id);
         let mut connection = Connection::open(&address, options).await?;
         self.check_acting(&address, caller, &connection.call(&request).await?)?;
         Ok(connection)
     }
-}
 
-fn options(caller: Option<&Caller>) -> Options {
-    Options::new(if caller.is_some() { "corelog-rest" } else { "corelog-registry" }, TIMEOUT)
+    fn options(&self, caller: Option<&Caller>) -> Options {
+        Options::new(if caller.is_some() { "corelog-rest" } else { self.client_id }, TIMEOUT)
+    }
 }
 
 /// Why a caller must not use a connection. Without an authorizer the node's own login has no more

@@ -1,9 +1,10 @@
-//! The child process. Its standard input is the control socket, and it ends when that closes.
+//! A child process. Its standard input is the control socket, and it ends when that closes.
 
 mod connector;
 mod dialer;
 mod directory;
 mod link;
+mod mirrors;
 mod process;
 mod registry;
 mod rights;
@@ -20,7 +21,8 @@ use corelog_config::loggers::Logger;
 use corelog_config::services::CONSOLE;
 use corelog_console::Commands;
 use corelog_http_listener::{
-    Admission, Listener, LoginBy, Logins, OriginPolicy, Stage, Workers, set_budget,
+    Admission, COMPUTE_STACK_BYTES, Listener, LoginBy, Logins, OriginPolicy, Stage, Workers,
+    compute_threads, keep_compute_threads, set_budget,
 };
 use corelog_security::tls::{Reloadable, Stores, TlsServer};
 use tokio::runtime;
@@ -29,12 +31,13 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::channel::Channel;
-use super::messages::{EncodedStores, ListenerSetup, Setup, ToBroker, ToChild};
+use super::messages::{EncodedStores, ListenerSetup, Setup, ToBroker, ToChild, ToCopier};
 use crate::logging;
 use connector::NodeConnector;
 use dialer::NodeDialers;
 use directory::Directory;
 use link::{BrokerLogins, Link};
+pub use mirrors::run as run_mirrors;
 use routers::{ConsoleParts, Routers};
 
 /// The time between two signs of life.
@@ -58,9 +61,13 @@ type TlsUsers = Vec<Option<Arc<dyn Reloadable>>>;
 /// Runs the services for the broker that has started this process. The console runs `commands`.
 #[must_use]
 pub fn run(commands: Arc<dyn Commands>) -> ExitCode {
+    run_to_end(Box::pin(serve(commands)))
+}
+
+fn run_to_end(serve: impl Future<Output = Result<(), Failure>>) -> ExitCode {
     let runtime = runtime::Builder::new_current_thread().enable_all().build();
     let ended = runtime.map_err(Failure::from).and_then(|runtime| {
-        let ended = runtime.block_on(Box::pin(serve(commands)));
+        let ended = runtime.block_on(serve);
         runtime.shutdown_background();
         ended
     });
@@ -74,12 +81,14 @@ pub fn run(commands: Arc<dyn Commands>) -> ExitCode {
 }
 
 async fn serve(commands: Arc<dyn Commands>) -> Result<(), Failure> {
-    let (channel, mut setup, sockets) = greet().await.map_err(|error| {
-        format!("only `corelog start` runs this command: its control socket has failed: {error}")
-    })?;
+    let (channel, mut setup, sockets) = greet().await?;
     let _flush = logging::start_in_child(setup.logs_json);
     set_levels(&setup.live.levels);
-    let data_limit = process::prepare(setup.heap_bytes, setup.is_confined)?;
+    if setup.is_confined {
+        keep_compute_threads();
+    }
+    let stacks = compute_threads() * COMPUTE_STACK_BYTES + Workers::stack_bytes();
+    let data_limit = process::prepare(c"corelog-service", setup.heap_bytes, stacks)?;
     let terminated = process::terminated()?;
     if setup.live.is_ready {
         Stage::Serving.enter();
@@ -92,7 +101,8 @@ async fn serve(commands: Arc<dyn Commands>) -> Result<(), Failure> {
     let tls_clients = [to_brokers.tls.clone(), to_controllers.tls.clone()];
     let (outbox, queue) = mpsc::unbounded_channel();
     let link = Link::new(outbox);
-    let connector = Arc::new(NodeConnector::new(&setup, to_brokers, link.clone()));
+    let connector =
+        Arc::new(NodeConnector::new(&setup, "corelog-registry", to_brokers, link.clone()));
     let directory = Directory::new(connector.clone(), to_controllers, setup.controllers.clone());
     let dialers = NodeDialers { connector: connector.clone(), directory: Arc::new(directory) };
     let console = ConsoleParts { commands, dialers: Arc::new(dialers), data_limit };
@@ -109,9 +119,9 @@ async fn serve(commands: Arc<dyn Commands>) -> Result<(), Failure> {
     tokio::select! {
         biased;
         _ = channel.send_all(queue) => Ok(()),
-        ended = receive_all(&channel, &link, &tls_users) => ended,
+        ended = receive_all(&channel, &link, &tls_users, drop) => ended,
         ended = finish(terminated, listeners, &routers) => ended,
-        () = beat(&workers, &link) => Ok(()),
+        () = beat(async || workers.ping().await, &link) => Ok(()),
     }
 }
 
@@ -134,7 +144,13 @@ async fn finish(
     Ok(())
 }
 
-async fn greet() -> io::Result<(Channel, Setup, Vec<OwnedFd>)> {
+async fn greet() -> Result<(Channel, Setup, Vec<OwnedFd>), String> {
+    receive_setup().await.map_err(|error| {
+        format!("only `corelog start` runs this command: its control socket has failed: {error}")
+    })
+}
+
+async fn receive_setup() -> io::Result<(Channel, Setup, Vec<OwnedFd>)> {
     let socket = io::stdin().as_fd().try_clone_to_owned()?;
     // A terminal must not be left non-blocking.
     rustix::net::sockopt::socket_type(&socket)?;
@@ -190,10 +206,16 @@ fn set_levels(levels: &[String]) {
 }
 
 /// Returns when the broker has closed the socket.
-async fn receive_all(channel: &Channel, link: &Link, tls_users: &TlsUsers) -> Result<(), Failure> {
+async fn receive_all(
+    channel: &Channel,
+    link: &Link,
+    tls_users: &TlsUsers,
+    to_copier: impl Fn(ToCopier),
+) -> Result<(), Failure> {
     while let Ok((message, _)) = channel.receive().await {
         match message {
             ToChild::Answer(number, answer) => link.answered(number, answer),
+            ToChild::Copier(message) => to_copier(message),
             ToChild::Live(live) => {
                 set_levels(&live.levels);
                 for (user, stores) in tls_users.iter().zip(decode(live.stores)) {
@@ -209,9 +231,9 @@ async fn receive_all(channel: &Channel, link: &Link, tls_users: &TlsUsers) -> Re
 }
 
 /// Tells the broker that no thread is stuck.
-async fn beat(workers: &Workers, link: &Link) {
+async fn beat(ping: impl AsyncFn(), link: &Link) {
     loop {
-        workers.ping().await;
+        ping().await;
         link.tell(ToBroker::Alive, None);
         sleep(HEARTBEAT).await;
     }

@@ -1,10 +1,10 @@
 //! The child's name, limits and signals.
 
+use std::ffi::CStr;
 use std::os::unix::net::UnixStream;
 use std::{fs, io, panic, process};
 
 use corelog_host::Host;
-use corelog_http_listener::{COMPUTE_STACK_BYTES, Workers, compute_threads, keep_compute_threads};
 use rustix::process::{
     Resource, Rlimit, Signal, getrlimit, set_parent_process_death_signal, setrlimit,
 };
@@ -12,14 +12,14 @@ use signal_hook::consts::{SIGHUP, SIGTERM};
 use tokio::io::AsyncReadExt;
 
 /// Applies them. Call it before any other thread serves.
-pub(super) fn prepare(heap: u64, is_confined: bool) -> io::Result<DataLimit> {
+pub(super) fn prepare(name: &CStr, heap: u64, stacks: usize) -> io::Result<DataLimit> {
     let report = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         report(info);
         process::abort();
     }));
     // The kernel has named the process `exe`.
-    rustix::thread::set_name(c"corelog-service")?;
+    rustix::thread::set_name(name)?;
     // A stopped or stuck child would not see its control socket close, and would keep the ports.
     set_parent_process_death_signal(Some(Signal::KILL))?;
     // The broker reloads certificates and passes them on.
@@ -27,13 +27,11 @@ pub(super) fn prepare(heap: u64, is_confined: bool) -> io::Result<DataLimit> {
     // A broker that is still starting has not raised this limit yet.
     let most = getrlimit(Resource::Nofile).maximum;
     _ = setrlimit(Resource::Nofile, Rlimit { current: most, maximum: most });
-    if is_confined {
-        keep_compute_threads();
-    }
     // A failed allocation ends only this process, whereas an OOM kill may take the broker too.
-    let stacks = (compute_threads() * COMPUTE_STACK_BYTES + Workers::stack_bytes()) as u64;
-    let limit =
-        DataLimit { bytes: heap.saturating_add(stacks), inherited: getrlimit(Resource::Data) };
+    let limit = DataLimit {
+        bytes: heap.saturating_add(stacks as u64),
+        inherited: getrlimit(Resource::Data),
+    };
     limit.apply(0)?;
     // Where the whole cgroup is killed, a high score would only draw the killer to the broker.
     if !Host::at("/".as_ref()).oom_kills_group() {
@@ -55,7 +53,7 @@ pub(super) fn terminated() -> io::Result<impl Future<Output = ()>> {
 /// `RLIMIT_DATA`, which also counts the whole stack of each thread.
 #[derive(Clone, Copy)]
 pub(super) struct DataLimit {
-    /// Without the stacks of the console's commands.
+    /// Without the stacks of the console's commands, or of the mirrors.
     bytes: u64,
     inherited: Rlimit,
 }
