@@ -22,7 +22,7 @@ def free_addresses(count):
         return [f"127.0.0.1:{one.getsockname()[1]}" for one in held]
 
 
-KAFKA, HTTP, PROMETHEUS = free_addresses(3)
+KAFKA, HTTP, PROMETHEUS, SOURCE = free_addresses(4)
 
 
 def run(*command, given=""):
@@ -92,11 +92,12 @@ def rules_are_evaluated():
     return groups and all(rule["health"] == "ok" for rule in groups[0]["rules"])
 
 
-def check_panels(of_controllers, meanwhile=lambda: None):
+def check_panels(of_controllers, meanwhile=lambda: None, of_mirrors=False):
     is_wanted = False
     for panel in json.loads(run(BINARY, "generate", "dashboard"))["panels"]:
         if panel["type"] == "row":
             is_wanted = panel["title"].endswith("(controllers)") == of_controllers
+            is_wanted &= (panel["title"] == "Mirrors") == of_mirrors
         for target in panel.get("targets", []) if is_wanted else []:
             expect(f"panel: {panel['title']}", lambda: has_data(target["expr"]), meanwhile)
 
@@ -119,20 +120,33 @@ def check_names():
     print("ok  promtool has no objection to our own names")
 
 
-def check_security_alerts(folder: Path) -> None:
-    tests = shutil.copy(Path(__file__).with_name("security_alerts.yml"), folder)
-    subprocess.run(["promtool", "test", "rules", tests], check=True)
-    print("ok  the alerts about certificates fire and end")
+def check_alerts(folder: Path) -> None:
+    for name in ("security_alerts.yml", "mirror_alerts.yml"):
+        tests = shutil.copy(Path(__file__).with_name(name), folder)
+        subprocess.run(["promtool", "test", "rules", tests], check=True)
+        print(f"ok  the alerts of {name} fire and end")
+
+
+def check_mirror(folder: Path) -> None:
+    flags = ["--listen", SOURCE, "--data-dir", folder / "source", "--set", "http.listener=off"]
+    create = [BINARY, "topic", "create", "remote", "--bootstrap", SOURCE]
+    with server(BINARY, "start", *flags):
+        expect("the source is ready", lambda: subprocess.run(create).returncode == 0)
+        client(f"mirror create standby --from {SOURCE}")
+        check_panels(of_controllers=False, of_mirrors=True)
+        check_names()
+    expect("the source is missed", lambda: has_data('ALERTS{alertname="CorelogMirrorStopped"}'))
 
 
 def main():
     if not (shutil.which("prometheus") and shutil.which("promtool")):
         sys.exit("prometheus or promtool is missing: install the package prometheus")
     with tempfile.TemporaryDirectory(dir=BINARY.parent) as folder, prometheus(Path(folder)):
-        check_security_alerts(Path(folder))
+        check_alerts(Path(folder))
         flags = ["--listen", KAFKA, "--data-dir", f"{folder}/data"]
         with server(BINARY, "start", *flags, "--set", f"http.listener={HTTP}"):
             check_running_broker()
+            check_mirror(Path(folder))
         expect("the broker is missed", lambda: has_data('ALERTS{alertname="CorelogDown"}'))
 
 

@@ -19,7 +19,7 @@ use crate::sync::{self, Syncer};
 const STACK_BYTES: usize = 2 << 20;
 
 /// The longest time for a check or a round that a command waits for.
-pub const ORDER_TIME: Duration = Duration::from_secs(300);
+pub const ORDER_TIME: Duration = Duration::from_secs(140);
 
 /// Runs a future on a new thread, with a runtime that ends with the future.
 fn spawn<F: Future<Output = ()>>(

@@ -198,6 +198,24 @@ groups:
           summary: 'Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind'
           description: '`corelog group describe` shows where. Delete a group that is not used.'
 
+      - alert: CorelogMirrorLags
+        expr: max by (job, mirror) (corelog_mirror_lag_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source'
+          description: 'A failover would lose that much. `corelog mirror status` shows where.'
+
+      - alert: CorelogMirrorStopped
+        expr: >-
+          sum by (job, mirror, state)
+          (corelog_mirror_partitions{state=~"stopped|blocked|unreachable"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value }} partitions of mirror {{ $labels.mirror }} are {{ $labels.state }}'
+          description: '`corelog mirror status` has the cause and the remedy.'
+
       - alert: CorelogCompactionFails
         expr: corelog_partitions_uncleanable > 0
         for: 30m

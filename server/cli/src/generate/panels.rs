@@ -312,4 +312,33 @@ pub(super) const ROWS: &[(&str, [Panel; 4])] = &[
             },
         ],
     ),
+    (
+        "Mirrors",
+        [
+            Panel {
+                title: "Mirrored topics furthest behind",
+                unit: "s",
+                legend: "{{topic}}",
+                query: "topk(10, corelog_mirror_lag_seconds{@})",
+            },
+            Panel {
+                title: "Records to copy",
+                unit: "short",
+                legend: "{{mirror}}",
+                query: "sum by (mirror) (corelog_mirror_lag_records{@})",
+            },
+            Panel {
+                title: "Copied bytes",
+                unit: "Bps",
+                legend: "{{mirror}}",
+                query: "rate(corelog_mirror_copied_bytes_total{@}[])",
+            },
+            Panel {
+                title: "Mirrored partitions",
+                unit: "short",
+                legend: "{{mirror}} {{state}}",
+                query: "corelog_mirror_partitions{@} > 0",
+            },
+        ],
+    ),
 ];

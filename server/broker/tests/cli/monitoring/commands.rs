@@ -74,10 +74,28 @@ fn metrics_with_certificates() -> String {
     Watched::start(&directory, &settings).scrape().0
 }
 
+fn metrics_with_mirror(source: &Watched) -> String {
+    let directory = Directory::new();
+    let copy = Watched::start(&directory, &[]);
+    copy.ask(&format!("mirror create m --from {} --topics busy", source.broker.address()));
+    for _ in 0..3000 {
+        let scraped = copy.scrape();
+        if scraped.0.contains(r#"corelog_mirror_lag_seconds{mirror="m",topic="busy"} 0"#)
+            && scraped.series("corelog_mirror_lag_records") > 0
+        {
+            return scraped.0;
+        }
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
+    panic!("the mirror does not catch up:\n{}", copy.scrape().0);
+}
+
 #[test]
 fn dashboard_and_alerts_read_only_series_that_there_are() {
     let directory = Directory::new();
-    let mut scraped = used(&directory).0.scrape();
+    let (watched, _) = used(&directory);
+    let mut scraped = watched.scrape();
+    scraped.0 += &metrics_with_mirror(&watched);
     scraped.0 += &metrics_with_damage();
     scraped.0 += &metrics_with_certificates();
     let [dashboard, alerts] = ["dashboard", "alerts"].map(|what| {

@@ -27,7 +27,7 @@ const OPEN_ORDERS: usize = 16;
 const OPEN_REPORTS: usize = 2;
 
 /// How long the copier may take for a report, including its restart.
-const STATUS_TIME: Duration = Duration::from_secs(4);
+const STATUS_TIME: Duration = Duration::from_secs(3);
 
 pub(in crate::services) struct Queries {
     link: Arc<CopierLink>,
