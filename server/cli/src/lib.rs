@@ -47,6 +47,7 @@ mod log;
 mod manual;
 mod metadata;
 mod migrate;
+mod mirror;
 mod produce;
 mod quota;
 mod schema;
@@ -112,6 +113,9 @@ enum Command {
     /// Check a Kafka cluster for a migration; replace its controllers.
     #[command(subcommand)]
     Migrate(migrate::MigrateCommand),
+    /// Copy another cluster's topics and groups with the same offsets; promote or fail over.
+    #[command(subcommand)]
+    Mirror(mirror::MirrorCommand),
     /// Create, list, describe, alter, grow and delete topics; delete their records.
     #[command(subcommand)]
     Topic(topic::TopicCommand),
@@ -180,6 +184,7 @@ impl Command {
                 | Tune(_)
                 | Command::Connect(_)
                 | Command::Feature(_)
+                | Command::Mirror(_)
                 | Command::Quota(_)
                 | Command::Schema(_)
         )
@@ -231,6 +236,7 @@ fn execute(command: Command) -> Result<ExitCode, Failure> {
         Command::Config(command) => return config::run(command),
         Command::Cluster(command) => return cluster::run(command),
         Command::Migrate(command) => return migrate::run(&command),
+        Command::Mirror(command) => return mirror::run(&command),
         Command::Feature(command) => feature::run(command),
         Command::Topic(command) => topic::run(command),
         Command::Group(command) => group::run(command),

@@ -33,6 +33,8 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("group redrive", ["READ and WRITE", "READ and DESCRIBE_CONFIGS", "", ""]),
     ("group reset", ["READ", "READ", "", ""]),
     ("group", ["DESCRIBE", "DESCRIBE", "", "DESCRIBE"]),
+    ("mirror status", ["", "", "", "DESCRIBE and DESCRIBE_CONFIGS"]),
+    ("mirror", ["DESCRIBE and ALTER_CONFIGS", "", "", "ALTER and ALTER_CONFIGS"]),
     ("produce", ["WRITE", "", "", ""]),
     ("quota list", ["", "", "", CONFIG_GET]),
     ("quota", ["", "", "", CONFIG_SET]),

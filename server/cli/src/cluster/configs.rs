@@ -38,7 +38,7 @@ pub(crate) enum Kind {
 
 /// By Kafka's numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Operation {
+pub(crate) enum Operation {
     Set = 0,
     Delete = 1,
     Append = 2,
@@ -46,11 +46,11 @@ pub(super) enum Operation {
 }
 
 /// A config, and a value that [`Operation::Delete`] ignores.
-pub(super) type Change = (&'static str, Operation, String);
+pub(crate) type Change = (&'static str, Operation, String);
 
 /// Some configs of one resource.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Configs(BTreeMap<String, Entry>);
+pub(crate) struct Configs(BTreeMap<String, Entry>);
 
 #[derive(Clone, Debug)]
 struct Entry {
@@ -64,7 +64,7 @@ impl Configs {
         self.0.contains_key(name)
     }
 
-    pub(super) fn get(&self, name: &str) -> Option<&str> {
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name)?.value.as_deref()
     }
 
@@ -87,7 +87,7 @@ impl Configs {
 }
 
 /// These configs of each resource, by its name. Topics that do not exist are left out.
-pub(super) fn describe(
+pub(crate) fn describe(
     node: &mut Connection,
     kind: Kind,
     names: &[&str],
@@ -97,14 +97,14 @@ pub(super) fn describe(
     denial.map_or(Ok(found), Err)
 }
 
-pub(super) struct Described {
-    pub(super) found: BTreeMap<String, Configs>,
+pub(crate) struct Described {
+    pub(crate) found: BTreeMap<String, Configs>,
     /// That of the first topic whose configs the user may not see.
     pub(super) denial: Option<Failure>,
 }
 
 /// As [`describe`], but also leaves out the topics that are denied.
-pub(super) fn describe_allowed(
+pub(crate) fn describe_allowed(
     node: &mut Connection,
     kind: Kind,
     names: &[&str],
@@ -146,6 +146,16 @@ pub(super) fn alter(
     kind: Kind,
     resources: &[(&str, Vec<Change>)],
 ) -> Result<(), Failure> {
+    submit(node, kind, resources, false)
+}
+
+/// As [`alter`], or only the check of those changes.
+pub(crate) fn submit(
+    node: &mut Connection,
+    kind: Kind,
+    resources: &[(&str, Vec<Change>)],
+    validate_only: bool,
+) -> Result<(), Failure> {
     let config = |(name, operation, value): &Change| AlterableConfig {
         name: Str::from_static(name),
         config_operation: *operation as i8,
@@ -158,7 +168,7 @@ pub(super) fn alter(
     };
     for resources in resources.chunks(RESOURCES_PER_REQUEST) {
         let resources = resources.iter().map(resource).collect();
-        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        let request = IncrementalAlterConfigsRequest { resources, validate_only };
         for one in node.call(&request)?.responses {
             if one.error_code != ErrorCode::UnknownTopicOrPartition {
                 let what = || format!("{} cannot be altered", subject(kind, &one.resource_name));

@@ -66,6 +66,11 @@ pub(super) const ALLOWED: &[Row] = {
         ("group list", Reads, &["state type lag topic"]),
         ("group redrive", Changes, &["from count dry-run"]),
         ("group reset", Changes, &["topic partition to by type dry-run"]),
+        ("mirror failover", Changes, &["topics dry-run"]),
+        ("mirror pause", Changes, &["dry-run"]),
+        ("mirror promote", Changes, &["topics wait ignore-groups dry-run"]),
+        ("mirror resume", Changes, &["dry-run"]),
+        ("mirror status", Reads, &[]),
         (
             "produce",
             Changes,

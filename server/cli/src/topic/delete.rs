@@ -10,7 +10,9 @@ use serde::Serialize;
 
 use super::TIMEOUT_MS;
 use crate::client::{ClientArguments, connect};
+use crate::escape::Escaped;
 use crate::failure::{Failure, check};
+use crate::mirror::topics::mirror_of;
 use crate::output::print;
 
 /// The first version that lists states in place of names.
@@ -19,12 +21,16 @@ const STATES: i16 = 6;
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct DeletedTopic {
     name: String,
+    /// The mirror that wrote the topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mirror: Option<String>,
 }
 
 pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let mut cluster = connect(&client.bootstrap)?;
     // For its words: a broker refuses a topic that does not exist too.
-    let id = cluster.topic(name)?.id;
+    let topic = cluster.topic(name)?;
+    let (id, mirror) = (topic.id, mirror_of(&mut cluster, &topic));
     cluster.changing(
         |failure| matches!(failure, Failure::NoTopic(_)),
         |cluster| {
@@ -39,7 +45,7 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
         },
     )?;
     cluster.await_topic(name, |topic| topic.is_none_or(|topic| topic.id != id));
-    print(client.output, &DeletedTopic { name: name.to_owned() })
+    print(client.output, &DeletedTopic { name: name.to_owned(), mirror })
 }
 
 fn request(name: &str, version: i16) -> DeleteTopicsRequest {
@@ -57,12 +63,15 @@ fn deleted(name: &str, response: DeleteTopicsResponse) -> Result<DeletedTopic, F
         return Err(Failure::NoAnswer { what: what() });
     };
     check(topic.error_code, topic.error_message, what)?;
-    Ok(DeletedTopic { name: name.to_owned() })
+    Ok(DeletedTopic { name: name.to_owned(), mirror: None })
 }
 
 impl fmt::Display for DeletedTopic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "deleted `{}`", self.name)
+        write!(f, "deleted `{}`", self.name)?;
+        self.mirror.iter().map(Escaped).try_for_each(|mirror| {
+            write!(f, "; it will be copied again while mirror `{mirror}` selects it at the source")
+        })
     }
 }
 

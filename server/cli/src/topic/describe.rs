@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use corelog_core::mirror;
 use serde::Serialize;
 
 use super::cores::{self, Cores, ReplicaCore};
@@ -20,6 +21,9 @@ struct TopicDescription {
     name: String,
     id: String,
     internal: bool,
+    /// The mirror that writes the topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mirror: Option<String>,
     #[serde(flatten)]
     size: Size,
     partitions: Vec<PartitionRow>,
@@ -98,10 +102,12 @@ impl TopicDescription {
             replication: survey.replicas(partition),
             cores: Vec::new(),
         };
+        let mirror = configs.iter().find(|one| one.name == mirror::NAME).and_then(Config::text);
         TopicDescription {
             name: topic.name.clone(),
             id: topic.id.to_string(),
             internal: topic.internal,
+            mirror: mirror.filter(|name| !name.is_empty()).map(str::to_owned),
             size: Size::default(),
             partitions: topic.partitions.iter().map(row).collect(),
             open_transactions: Vec::new(),
@@ -115,7 +121,11 @@ impl fmt::Display for TopicDescription {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let partitions = counted(self.partitions.len(), "partition");
         let internal = if self.internal { ", internal" } else { "" };
-        writeln!(f, "{}: {partitions}, id {}{internal}\n", Escaped(&self.name), self.id)?;
+        writeln!(f, "{}: {partitions}, id {}{internal}", Escaped(&self.name), self.id)?;
+        if let Some(mirror) = &self.mirror {
+            writeln!(f, "mirrored by `{}`: read-only until it is promoted", Escaped(mirror))?;
+        }
+        writeln!(f)?;
         let head = ["partition", "leader", "replicas", "in sync", "earliest", "latest"];
         let mut rows = vec![head.map(str::to_owned).to_vec()];
         rows.extend(self.partitions.iter().map(PartitionRow::words));

@@ -13,6 +13,7 @@ use crate::client::{ClientArguments, Cluster, Topic, connect};
 use crate::cluster::activity::topic_rates;
 use crate::embedded;
 use crate::failure::{Failure, check};
+use crate::mirror::topics::mirrors_of;
 use crate::output::{Table, print, size};
 
 #[derive(Debug, Serialize)]
@@ -38,6 +39,9 @@ struct TopicRow {
     under_replicated_partitions: usize,
     /// Without a leader.
     offline_partitions: usize,
+    /// The mirror that writes the topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mirror: Option<String>,
 }
 
 pub(super) fn run(client: &ClientArguments) -> Result<(), Failure> {
@@ -48,6 +52,7 @@ fn find(cluster: &mut Cluster) -> Result<DetailedList, Failure> {
     let topics = cluster.topics()?;
     // The console asks again, and then the brokers have measured.
     let rates = topic_rates(cluster, embedded::current().is_none());
+    let mut mirrors = mirrors_of(cluster, &topics);
     let mut brokers = Brokers::new(cluster)?;
     let sizes = sizes(&mut brokers);
     let [earliest, latest] = [End::Earliest, End::Latest]
@@ -60,6 +65,7 @@ fn find(cluster: &mut Cluster) -> Result<DetailedList, Failure> {
             row.bytes_out_per_second = Some(found.bytes_out_per_second);
             row.records_in_per_second = Some(found.records_in_per_second);
         }
+        row.mirror = mirrors.remove(&topic.name);
         rows.push(row);
     }
     if !rates.is_complete && rows.iter().any(|row| row.bytes_in_per_second.is_some()) {
@@ -98,6 +104,7 @@ impl TopicRow {
             bytes_in_per_second: None,
             bytes_out_per_second: None,
             records_in_per_second: None,
+            mirror: None,
             offline_partitions: topic.partitions.len() - led.clone().count(),
             under_replicated_partitions: led
                 .filter(|partition| partition.in_sync.len() < partition.replicas.len())
@@ -119,6 +126,7 @@ impl TopicRow {
         ];
         // The mark of internal topics stays last.
         let mark = words.pop();
+        let mark = self.mirror.as_ref().map(|_| "mirrored".to_owned()).or(mark);
         words.into_iter().chain(details).chain(mark).collect()
     }
 }

@@ -12,12 +12,17 @@ use corelog_wire::messages::describe_log_dirs::{
 use serde::Serialize;
 
 use crate::client::{ClientArguments, Topic, connect};
+use crate::escape::Escaped;
 use crate::failure::{Failure, check};
+use crate::mirror::topics::mirror_of;
 use crate::output::{Table, duration, print, size};
 
 #[derive(Debug, PartialEq, Serialize)]
 struct TopicRetention {
     name: String,
+    /// The mirror that writes the topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mirror: Option<String>,
     partitions: Vec<LogRow>,
 }
 
@@ -66,7 +71,8 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let all = topic.partitions.iter().map(|partition| partition.index);
     let partitions =
         all.map(|index| told.remove(&index).unwrap_or(LogRow::offline(index))).collect();
-    print(client.output, &TopicRetention { name: name.to_owned(), partitions })
+    let mirror = mirror_of(&mut cluster, &topic);
+    print(client.output, &TopicRetention { name: name.to_owned(), mirror, partitions })
 }
 
 fn request(topic: &Topic, partitions: Vec<i32>) -> DescribeLogDirsRequest {
@@ -164,6 +170,10 @@ impl Compaction {
 
 impl fmt::Display for TopicRetention {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(mirror) = &self.mirror {
+            let rule = "records go when the source deletes them, until the topic is promoted";
+            writeln!(f, "mirrored by `{}`: {rule}\n", Escaped(mirror))?;
+        }
         let head = ["partition", "size", "oldest segment", "is deleted", "compaction"];
         let mut rows = vec![head.map(str::to_owned).to_vec()];
         rows.extend(self.partitions.iter().map(LogRow::words));
@@ -225,7 +235,7 @@ mod tests {
                 "- | - | -",
             ]
         );
-        let found = TopicRetention { name: "t".to_owned(), partitions };
+        let found = TopicRetention { name: "t".to_owned(), mirror: None, partitions };
         assert!(found.to_string().contains("\n0          1.5 GiB  7, 1.0 GiB"), "{found}");
         let json = serde_json::to_value(&found).expect("serializes");
         assert_eq!(json["partitions"][1]["oldest_segment"]["bytes_until_too_large"], 5 << 20);

@@ -186,6 +186,11 @@ impl Resource {
         Resource { kind: ResourceType::Broker, name: node.to_string() }
     }
 
+    /// The defaults of all brokers.
+    pub fn all_brokers() -> Resource {
+        Resource { kind: ResourceType::Broker, name: "all".to_owned() }
+    }
+
     pub(super) fn is_all_brokers(&self) -> bool {
         self.kind == ResourceType::Broker && self.name == "all"
     }

@@ -1,0 +1,201 @@
+//! The steps that a promotion and a failover share.
+
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use corelog_config::mirror::{Mirror, State};
+use corelog_mirror::report::Problem;
+
+use super::arguments::{Scope, Sealing, Target};
+use super::ask;
+use super::logs::{self, Logs, Open, TopicLogs};
+use super::outcome::{self, Outcome};
+use super::readiness::Ends;
+use super::stored::{self, Stored};
+use super::topics::{self, Marked};
+use super::view::{View, has_fault, tidy};
+use super::words::some;
+use crate::client::Cluster;
+use crate::failure::Failure;
+use crate::progress;
+
+/// For the leaders to apply a seal. It outlasts the session of a dead one.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// Set in the producer ids of copied batches.
+const MIRRORED_PRODUCER: i64 = 1 << 62;
+
+/// One run of a command that seals topics.
+pub(super) struct Sealer<'a> {
+    pub(super) cluster: Cluster,
+    pub(super) scope: Scope,
+    /// From before any change: the copier of a sealed mirror ends.
+    pub(super) view: View,
+    pub(super) outcome: Outcome,
+    target: &'a Target,
+    /// False for topics whose mirror has no usable settings.
+    has_settings: bool,
+    /// The mirror's topics in the scope, with the changes of this run.
+    marked: Marked,
+}
+
+impl<'a> Sealer<'a> {
+    /// Finds the topics, and checks the right to change each of them.
+    pub(super) fn open(arguments: &'a Sealing) -> Result<Sealer<'a>, Failure> {
+        let (scope, target) = (arguments.scope()?, &arguments.target);
+        let (mut cluster, name) = (target.common.connect()?, &target.name);
+        let mirror = Stored::read(&mut cluster)?.mirror(name);
+        let bare = Mirror { name: name.clone(), ..Mirror::default() };
+        let reports = ask::status(&mut cluster, Some(name), ask::BRIEF)?;
+        let view = View::new(mirror.as_ref().unwrap_or(&bare), &reports);
+        let needed = view.mirrored().map(|one| one.topic.as_str()).filter(|one| scope.has(one));
+        let mut marked = topics::read(&mut cluster, &Vec::from_iter(needed))?;
+        marked.retain(|topic, marks| {
+            scope.has(topic) && (marks.is_written_by(name) || marks.is_sealed_by(name))
+        });
+        let (mut planned, mut sealed_before) = (Marked::new(), Vec::new());
+        for (topic, marks) in &marked {
+            if marks.is_written_by(name) {
+                planned.insert(topic.clone(), marks.after_seal(name, None));
+            } else {
+                sealed_before.push(topic.clone());
+            }
+        }
+        let has_settings = mirror.is_ok();
+        if planned.is_empty() {
+            mirror?;
+        }
+        if marked.is_empty() && !scope.is_whole() {
+            let all = some("topic", view.mirrored().map(|one| &one.topic));
+            let why = format!("--topics matches no whole name; mirror `{name}` has {all}");
+            return Err(Failure::Declined(why));
+        }
+        topics::write(&mut cluster, &planned, true)?;
+        let (name, dry_run, is_whole) = (name.clone(), target.dry_run, scope.is_whole());
+        let outcome = Outcome { name, dry_run, is_whole, sealed_before, ..Outcome::default() };
+        Ok(Sealer { cluster, scope, view, outcome, target, has_settings, marked })
+    }
+
+    /// The topics that are left to seal.
+    pub(super) fn unsealed(&self) -> Vec<String> {
+        let left = self.marked.iter().filter(|(_, marks)| marks.mirror.is_some());
+        left.map(|(topic, _)| topic.clone()).collect()
+    }
+
+    /// The ends that earlier promotions have recorded.
+    pub(super) fn recorded_ends(&self) -> Ends {
+        let all = self.marked.iter();
+        all.filter_map(|(topic, marks)| Some((topic.clone(), marks.recorded_ends()?))).collect()
+    }
+
+    pub(super) fn promote(&mut self, ends: &Ends) -> Result<(), Failure> {
+        let names = Vec::from_iter(ends.keys().map(String::as_str));
+        let mut marked = topics::read(&mut self.cluster, &names)?;
+        let name = &self.target.name;
+        marked.retain(|topic, marks| ends.contains_key(topic) && marks.is_written_by(name));
+        for (topic, marks) in &mut marked {
+            *marks = marks.after_seal(name, ends.get(topic));
+        }
+        self.outcome.promoted.extend(marked.keys().cloned());
+        self.write(marked)
+    }
+
+    /// Seals topics as they are, and notes what they may lack.
+    pub(super) fn fail_over(&mut self, names: &[String]) -> Result<(), Failure> {
+        assert!(names.is_sorted(), "the names come from a map");
+        let has = |topic: &str| names.binary_search_by(|name| name.as_str().cmp(topic)).is_ok();
+        let logs = logs::read(&mut self.cluster, |topic, _| has(topic))?;
+        self.outcome.losses.extend(outcome::losses(&self.view, &logs));
+        self.outcome.aborted_transactions.extend(logs.into_values().flat_map(|log| log.open));
+        self.outcome.failed_over.extend_from_slice(names);
+        let sealed = |topic: &String| self.marked[topic].after_seal(&self.target.name, None);
+        let marked = names.iter().map(|topic| (topic.clone(), sealed(topic))).collect();
+        self.write(marked)
+    }
+
+    fn write(&mut self, marked: Marked) -> Result<(), Failure> {
+        progress::set(format_args!("sealing {}", some("topic", marked.keys())));
+        topics::write(&mut self.cluster, &marked, self.target.dry_run)?;
+        self.marked.extend(marked);
+        Ok(())
+    }
+
+    /// Has a whole mirror leave its source alone.
+    pub(super) fn stop_mirror(&mut self) -> Result<(), Failure> {
+        if !self.scope.is_whole() || !self.has_settings {
+            return Ok(());
+        }
+        let change = stored::state(&self.target.name, State::Sealed);
+        stored::write(&mut self.cluster, &[change], self.target.dry_run)
+    }
+
+    /// Waits until the live leaders accept writes, and have reported the ends of the topics in
+    /// `needed`. For a whole mirror, the topics that a last round has created fail over.
+    pub(super) fn settle(&mut self, needed: &Ends) -> Result<Logs, Failure> {
+        let name = self.target.name.as_str();
+        let is_whole = self.scope.is_whole();
+        if is_whole {
+            ask::await_rest(&mut self.cluster, name)?;
+        }
+        let began = Instant::now();
+        loop {
+            let logs = logs::read(&mut self.cluster, |topic, marks| {
+                self.marked.contains_key(topic) || is_whole && marks.is_written_by(name)
+            })?;
+            for (topic, log) in &logs {
+                self.marked.entry(topic.clone()).or_insert_with(|| log.marks[0].clone());
+            }
+            let late = self.unsealed();
+            if is_whole && !late.is_empty() {
+                self.fail_over(&late)?;
+                continue;
+            }
+            let aborted = &self.outcome.aborted_transactions;
+            let closed = self.marked.keys().filter(|topic| {
+                logs.get(*topic).map_or(logs.is_empty(), |log| !is_writable(log, aborted))
+            });
+            let closed = Vec::from_iter(closed);
+            let lacks_ends =
+                |topic: &String| logs.get(topic).is_some_and(|log| log.ends.contains(&None));
+            if closed.is_empty() && !needed.keys().any(lacks_ends) || began.elapsed() > PATIENCE {
+                self.outcome.problems.extend(unwritable(&closed, &logs));
+                return Ok(logs);
+            }
+            progress::set("waiting for the leaders to accept writes");
+            ask::pause()?;
+        }
+    }
+
+    pub(super) fn print(mut self) -> Result<ExitCode, Failure> {
+        tidy(&mut self.outcome.problems);
+        let is_good = self.target.dry_run || !has_fault(&self.outcome.problems);
+        self.target.common.print(&self.outcome, is_good)
+    }
+}
+
+/// Whether all brokers have applied the seal, and have aborted the copied transactions.
+pub(super) fn is_writable(log: &TopicLogs, aborted: &[Open]) -> bool {
+    let is_copied = |open: &Open| match open.producer_id {
+        Some(id) => id & MIRRORED_PRODUCER != 0,
+        None => aborted.contains(open),
+    };
+    log.marks.iter().all(|marks| marks.mirror.is_none()) && !log.open.iter().any(is_copied)
+}
+
+fn unwritable(closed: &[&String], logs: &Logs) -> Vec<Problem> {
+    let (mut problems, mut leaderless) = (Vec::new(), Vec::new());
+    if !closed.is_empty() {
+        let problem = format!("writes may still be refused in {}", some("topic", closed));
+        let remedy = "see `corelog cluster status`, and run the command again";
+        problems.push(Problem::fault("not_writable", problem, remedy));
+    }
+    for (topic, log) in logs {
+        let unknown = log.ends.iter().enumerate().filter(|(_, end)| end.is_none());
+        leaderless.extend(unknown.map(|(index, _)| format!("{topic}-{index}")));
+    }
+    if !leaderless.is_empty() {
+        let problem = format!("no leader responds for {}", some("partition", leaderless));
+        let remedy = "the next leader aborts open transactions, and accepts writes";
+        problems.push(Problem::note("no_leader", problem, remedy));
+    }
+    problems
+}
