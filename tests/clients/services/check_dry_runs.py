@@ -33,6 +33,13 @@ CASES = (
     "cluster elect",
     "cluster balance --throttle=100MiB",
 )
+# A copier writes checkpoints by itself, so these are judged by the metadata alone.
+MIRROR_CASES = (
+    "mirror pause m",
+    "mirror resume m",
+    "mirror promote m --topics=promoted",
+    "mirror failover m",
+)
 CONNECTOR = json.dumps({"connector.class": "Sink", "table": "other"})
 ACCEPTING = {"POST /connectors": (201, {}), "PATCH /connectors/c/config": (200, {})}
 # Such a cluster writes nothing by itself.
@@ -56,7 +63,7 @@ def check_each_dry_run_of_the_allowlist_has_a_case(site):
         args = [*command.split(), "--dry-run", "--unknown"]
         return "'--dry-run'" not in Console.of(site.plain).post(*args).error(400)
 
-    tested = {" ".join(line.split()[:2]) for line in CASES}
+    tested = {" ".join(line.split()[:2]) for line in CASES + MIRROR_CASES}
     expect(set(filter(has_flag, rows)) ^ tested, set(), "the commands without a case, or a flag")
 
 
@@ -89,20 +96,29 @@ def prepare(node):
     fill(node, "t", ["a", "b"], "--partition=0")
 
 
+def compare(console, cases, observe):
+    before = observe()
+    for line in cases:
+        for flags, is_change in ((["--dry-run"], False), ([], True)):
+            lines = console.lines(*line.split(), *flags, input=CONNECTOR)
+            assert lines[-1] in ({"exit": 0}, {"exit": 10}), (line, flags, lines)
+            expect("job" in lines[0], is_change, f"whether `{line}` with {flags} is a job")
+            after = observe()
+            assert (after != before) == is_change, (line, flags, before, after)
+            before = after
+
+
 def check_only_the_command_without_the_flag_changes_something(site):
     with worker(ACCEPTING) as connect:
         workers = {"console.connect.clusters": f"main={connect.url}"}
         nodes = site.new_cluster("dry-runs", QUIET | workers)
         prepare(nodes[0])
         console = Console.of(nodes[0])
-        before = settled(console, connect)
-        for line in CASES:
-            for flags, is_change in ((["--dry-run"], False), ([], True)):
-                lines = console.lines(*line.split(), *flags, input=CONNECTOR)
-                assert lines[-1] in ({"exit": 0}, {"exit": 10}), (line, flags, lines)
-                expect("job" in lines[0], is_change, f"whether `{line}` with {flags} is a job")
-                after = settled(console, connect)
-                assert (after != before) == is_change, (line, flags, before, after)
-                before = after
-    for node in nodes:
+        compare(console, CASES, lambda: settled(console, connect))
+        source = site.node("dry-runs-source")
+        for topic in ("promoted", "lost"):
+            source.cli("topic", "create", topic)
+        nodes[0].cli("mirror", "create", "m", f"--from={source.bootstrap}")
+        compare(console, MIRROR_CASES, lambda: settled(console, connect)["metadata"])
+    for node in (*nodes, source):
         node.kill()

@@ -11,6 +11,7 @@ export const VIEWS = {
     ["nodes", "/nodes", "127.0.0.1"],
     ["node", "/nodes?id=1", "127.0.0.1"],
   ],
+  mirrors: [["mirrors", "/mirrors", "No mirrors"]],
   topics: [
     ["topics", "/topics", "customers"],
     ["topic", "/topics?name=orders", "Partitions"],

@@ -14,6 +14,7 @@ const RING = circle(12, 12, 9);
 const PATHS = {
   overview: "M3 12h4l3-8 4 16 3-8h4",
   nodes: `${box(3, 4, 18, 7)}${box(3, 13, 18, 7)}M7 7.5h.01M7 16.5h.01`,
+  mirrors: "M12 3v18M8 7v10H2zM16 7v10h6z",
   topics: "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5",
   records: "M9 6h12M9 12h12M9 18h12M4 6h1M4 12h1M4 18h1",
   groups: `${circle(9, 8, 3.5)}M2.5 20c0-8 13-8 13 0M16 4.5c4 1 4 6 0 7M18 14.5q3.5 1.5 3.5 5.5`,

@@ -45,6 +45,7 @@ export function hotCores({ id, hot_cores }) {
  */
 function destination({ kind, node }) {
   const tab = TABS.get(kind);
+  if (kind === "mirror") return ["Mirrors", paths.mirrors()];
   if (node !== null) return [`Node ${node}`, paths.node(node, tab)];
   if (kind === "group_past_end") return ["Groups", paths.groups()];
   if (OF_TOPICS.includes(kind)) return ["Topics", paths.topics()];

@@ -107,8 +107,8 @@ export function Pin({ name, current = "", activity }) {
   <//>`;
 }
 
-/** @param {{name: string, topic?: Topic}} props */
-export function DeleteTopic({ name, topic }) {
+/** @param {{name: string, topic?: Topic, mirror?: string}} props */
+export function DeleteTopic({ name, topic, mirror }) {
   const size = topic?.bytes ? ` (${bytes(topic.bytes)})` : "";
   return html`<${Action}
     label="Delete"
@@ -122,5 +122,6 @@ export function DeleteTopic({ name, topic }) {
     onDone=${() => navigate(paths.topics())}
   >
     <p>The topic, all its records${size} and its groups' offsets are deleted for good.</p>
+    ${mirror && html`<p>The mirror ${mirror} will copy the topic again.</p>`}
   <//>`;
 }

@@ -40,6 +40,7 @@ const COLUMNS = [
     render: (row) => html`<span class="row">
       <${Name} text=${row.name} href=${paths.topic(row.name)} />
       ${isInternal(row) && html`<${Badge}>internal<//>`}
+      ${row.mirror && html`<${Badge} tone="info" title="By ${row.mirror}">mirrored<//>`}
     </span>`,
   },
   { key: "partitions", label: "Partitions", numeric: true },

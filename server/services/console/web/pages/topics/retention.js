@@ -4,7 +4,7 @@ import { useCostlyCommand } from "../../lib/costly.js";
 import { bytes, duration, integer, MISSING, percent } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { href } from "../../lib/router.js";
-import { Badge, Button, Card, Facts, Loaded, Table } from "../../ui/index.js";
+import { Badge, Button, Card, Facts, Loaded, Notice, Table } from "../../ui/index.js";
 import { valueOf } from "./configs.js";
 
 /** @typedef {import("./types.js").Int} Int */
@@ -93,6 +93,10 @@ function Limits({ name, configs }) {
 export function Retention({ name, configs }) {
   const query = useCostlyCommand(["topic", "retention", "--", name]);
   return html`
+    ${query.data?.mirror &&
+    html`<${Notice} tone="info" title="This topic is mirrored">
+      Records go when the source deletes them. The limits apply once the topic is promoted.
+    <//>`}
     ${configs.data && html`<${Limits} name=${name} configs=${configs} />`}
     <${Loaded} query=${query} what="the retention">
       ${(/** @type {{partitions: Log[]}} */ { partitions }) => html`<${Table}

@@ -63,10 +63,15 @@ function Badges({ topic, configs }) {
   const led = topic.partitions.filter(({ leader }) => leader !== null);
   const behind = led.filter(({ in_sync, replicas }) => in_sync.length < replicas.length);
   const cores = valueOf(configs, "pinned.cores");
+  const mirror = valueOf(configs, "mirror.name");
   return html`
     <${Health} offline=${topic.partitions.length - led.length} underReplicated=${behind.length} />
     ${topic.internal && html`<${Badge}>internal<//>`}
     ${valueOf(configs, "cleanup.policy")?.includes("compact") && html`<${Badge}>compacted<//>`}
+    ${mirror &&
+    html`<a href=${paths.mirrors(mirror)} title="Read-only until it is promoted">
+      <${Badge} tone="info" icon="mirrors">Mirrored by ${mirror}<//>
+    </a>`}
     ${cores && html`<${Badge} tone="info" icon="pin">Pinned to ${cores}<//>`}
   `;
 }
@@ -100,7 +105,7 @@ export function TopicPage({ name }) {
     <${Button} kind="primary" icon="records" href=${paths.records(name)}>Records<//>
     <${Button} icon="schemas" href=${href(paths.schemas(), { q: `${name}-` })}>Schemas<//>
     <${Trim} name=${name} />
-    <${DeleteTopic} name=${name} topic=${topic} />
+    <${DeleteTopic} name=${name} topic=${topic} mirror=${valueOf(configs, "mirror.name")} />
   `;
   const badges = topic && html`<${Badges} topic=${topic} configs=${configs} />`;
   const subtitle = topic && html`ID <span class="mono">${topic.id}</span>`;

@@ -8,6 +8,7 @@
  * @property {number} partitions
  * @property {number} replication_factor
  * @property {boolean} internal
+ * @property {string} [mirror]
  * @property {Int | null} [records]
  * @property {Int | null} [bytes]
  * @property {number | null} [bytes_in_per_second]

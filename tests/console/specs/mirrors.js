@@ -1,0 +1,63 @@
+// The Mirrors pages, between two single nodes.
+
+import {
+  act,
+  assert,
+  audit,
+  eventually,
+  open,
+  openAction,
+  rows,
+  screenshot,
+  see,
+  single,
+  submit,
+  test,
+  transaction,
+  visit,
+} from "../lib/index.js";
+
+test.long("a mirror is paused, resumed, promoted in part and failed over", async () => {
+  const [source, on] = [await single({}, { isSecured: false }), await single()];
+  for (const topic of ["logs", "orders"]) {
+    await source.cli(["topic", "create", topic, "--partitions=1"]);
+    await source.cli(["produce", topic], { input: "a\nb\n" });
+  }
+  await transaction("open", "orders", [{ partition: 0, value: "c" }], { on: source });
+  await on.cli(["mirror", "create", "east", `--from=${source.bootstrap}`, "--topics=logs|orders"]);
+  const page = await open("/mirrors", { on });
+  await eventually(() => rows(page), [["east", source.bootstrap, "active", "2", "0", "0 s"]]);
+  await audit(page);
+  await visit(page, "/topics");
+  await see(page, /logs\s+mirrored/);
+  await visit(page, "/topics?name=logs&tab=retention");
+  await see(page, "when the source deletes them");
+  await page.getByRole("link", { name: "Mirrored by east" }).click();
+  const states = async () => (await rows(page)).map((row) => row[1]);
+  await act(page, "Pause");
+  await eventually(states, ["paused", "paused"]);
+  await act(page, "Resume");
+  await eventually(states, ["copying", "copying"]);
+
+  const hasty = { fields: { "Give up after": "1s" }, confirm: "east", fails: true };
+  assert.match((await act(page, "Promote", hasty)).error, /transaction is open.*orders-0/);
+  const { text } = await act(page, "Promote", { fields: { Topics: "logs" }, confirm: "east" });
+  assert.match(text, /Made 1 topic writable/);
+  await on.cli(["produce", "logs"], { input: "c\n" });
+
+  await source.kill();
+  await see(page, "Not healthy");
+  await see(page.getByLabel("Findings"), source.bootstrap);
+  await visit(page, "/mirrors?name=east&tab=partitions");
+  await see(page, "orders-0");
+  await audit(page);
+  await screenshot(page, "mirror");
+  await visit(page, "/mirrors?name=east");
+  const dialog = await openAction(page, "Fail over");
+  await see(dialog, "May be lost", "These transactions are aborted");
+  await audit(page);
+  await screenshot(page, "mirror-failover");
+  await submit(dialog, { confirm: "east" });
+  await eventually(states, ["promoted", "failed-over"]);
+  await on.cli(["produce", "orders"], { input: "d\n" });
+});
