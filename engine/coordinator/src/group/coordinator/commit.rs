@@ -1,5 +1,7 @@
 //! Commits: who may, and what is remembered.
 
+use corelog_metadata::mirror;
+
 use crate::big_endian::MAX_STRING;
 use crate::group::coordinator::{Group, GroupCoordinator, Output};
 use crate::group::name::Epoch;
@@ -14,7 +16,10 @@ impl GroupCoordinator {
         let full = self.groups.len() >= self.settings.max_groups;
         self.turn(now, |groups, turn| {
             let group = groups.get(&request.group);
-            if let Err(error) = may_commit(group, full, &request, turn) {
+            let beside = group.filter(|group| is_synced_beside_members(group, &request, turn));
+            if beside.is_none()
+                && let Err(error) = may_commit(group, full, &request, turn)
+            {
                 return turn.reply_when_durable(asker, Reply::Commit(Err(error)));
             }
             let expires =
@@ -24,6 +29,9 @@ impl GroupCoordinator {
             for offset in request.offsets {
                 results.push(match is_too_long(&offset.metadata, most) {
                     true => Err(GroupError::MetadataTooLarge),
+                    false if beside.is_some_and(|group| group.reads(&offset.topic)) => {
+                        Err(GroupError::SubscribedToTopic)
+                    }
                     false => {
                         let (key, value) = remembered(&request.group, offset, now.wall, expires);
                         turn.records.push(Record::Offset(key, Some(value)));
@@ -39,6 +47,18 @@ impl GroupCoordinator {
 /// Kafka counts UTF-16 code units; no setting makes longer what can be stored.
 fn is_too_long(metadata: &str, most: usize) -> bool {
     metadata.len() > MAX_STRING || metadata.encode_utf16().count() > most
+}
+
+/// A mirror sets the offsets of its topics in a group with members too, unless they read the topic.
+fn is_synced_beside_members(group: &Group, request: &CommitRequest, turn: &Turn<'_>) -> bool {
+    let is_mirrored = |offset: &CommitOffset| {
+        turn.image.topic(&offset.topic).is_some_and(|topic| mirror::mirror_of(topic).is_some())
+    };
+    request.generation.0 < 0
+        && request.member.as_str() == mirror::CLIENT_ID
+        && !matches!(group.kind, Kind::Share(_))
+        && !group.is_empty()
+        && request.offsets.iter().all(is_mirrored)
 }
 
 fn may_commit(
