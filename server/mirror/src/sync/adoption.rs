@@ -1,0 +1,136 @@
+//! Finds whether the source's logs continue those of existing local topics.
+
+use std::collections::BTreeMap;
+
+use corelog_client::nonblocking::{LATEST, Target};
+use corelog_client::shell;
+use corelog_core::mirror::{SEALED_ENDS, SOURCE};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::list_offsets::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
+};
+
+use super::configs::{self, BATCH, TOPIC};
+use super::peer::{Peer, concurrently};
+use super::plan::topics::{Cluster, promoted_ends};
+use super::problems::{quoted, some_of};
+use crate::report::Problem;
+
+const READ_COMMITTED: i8 = 1;
+
+pub(super) struct Adoption<'a> {
+    pub(super) local: &'a Peer,
+    pub(super) source: &'a Peer,
+    pub(super) local_cluster: &'a Cluster,
+    pub(super) source_cluster: &'a Cluster,
+}
+
+impl Adoption<'_> {
+    /// Each topic's value of `mirror.source`, if all can be adopted.
+    pub(super) async fn verify(&self, all: &[&str]) -> Result<BTreeMap<String, String>, Problem> {
+        let mut refused = BTreeMap::new();
+        for some in all.chunks(BATCH) {
+            let keys = [SOURCE, SEALED_ENDS];
+            let described = configs::describe(self.source, TOPIC, some, Some(&keys)).await?;
+            let mut each = Vec::new();
+            for (name, configs) in described {
+                let topic = self.local.client().topic(name).await;
+                let topic = topic.map_err(|error| self.local.problem(&error))?;
+                if topic.partitions.len() > self.source_cluster.topics[name].partitions as usize {
+                    refused.insert(name, "it has more partitions than at the source".to_owned());
+                    continue;
+                }
+                let origin = self.local_cluster.origin(topic.id);
+                let ends = promoted_ends(&configs.unwrap_or_default(), &origin);
+                for (at, partition) in topic.partitions.iter().enumerate() {
+                    each.push(self.refusal(name, partition.index, ends.get(at).copied()));
+                }
+            }
+            for refusal in concurrently(each).await {
+                refused.extend(refusal?);
+            }
+        }
+        let source = self.source_cluster;
+        let origins = all.iter().map(|&it| (it.to_owned(), source.origin(source.topics[it].id)));
+        let Some(first) = refused.keys().next() else { return Ok(origins.collect()) };
+        let reasons = refused.iter().map(|(name, why)| format!("{} ({why})", quoted(name)));
+        let text = format!("local topics cannot be adopted: {}", some_of(reasons, "; "));
+        let remedy = format!(
+            "for each, export the unmirrored records (`{} > {first}.jsonl`) and delete the topic \
+             (`{}`); then run this command again, which copies the topic anew",
+            shell::command("consume", first, "-o json"),
+            shell::command("topic delete", first, ""),
+        );
+        Err(Problem::fault("diverged", text, remedy))
+    }
+
+    /// The topic, and why it has to be copied anew. An error says nothing about the records.
+    async fn refusal<'t>(
+        &self,
+        topic: &'t str,
+        partition: i32,
+        promoted_end: Option<i64>,
+    ) -> Result<Option<(&'t str, String)>, Problem> {
+        let (local, source) = (self.local.client(), self.source.client());
+        let verified = match Box::pin(copy::verify(local, source, topic, partition)).await {
+            Ok(verified) => verified,
+            Err(problem) if is_about_records(&problem) => {
+                return Ok(Some((topic, problem.problem)));
+            }
+            Err(problem) => return Err(problem),
+        };
+        if Box::pin(self.stable_offset(topic, partition)).await? < verified.end {
+            let text =
+                format!("partition {partition} of {} has an open transaction", quoted(topic));
+            let remedy = "stop its producer, and wait until the transaction ends or times out";
+            return Err(Problem::fault("open_transaction", text, remedy));
+        }
+        let passes = verified.is_proven || promoted_end == Some(verified.end);
+        let why = format!("the last record of partition {partition} cannot be compared");
+        Ok((!passes).then_some((topic, why)))
+    }
+
+    async fn stable_offset(&self, topic: &str, partition_index: i32) -> Result<i64, Problem> {
+        let partitions =
+            vec![ListOffsetsPartition { partition_index, timestamp: LATEST, ..Default::default() }];
+        let request = ListOffsetsRequest {
+            replica_id: -1,
+            isolation_level: READ_COMMITTED,
+            topics: vec![ListOffsetsTopic { name: topic.into(), partitions }],
+            ..Default::default()
+        };
+        let leader = Target::Leader(topic, partition_index);
+        let response = self.local.client().retrying(leader, &request, |it| only(it).0).await;
+        let (code, offset) = only(&response.map_err(|error| self.local.problem(&error))?);
+        self.local.check(code, None, &format!("list the offsets of {}", quoted(topic)))?;
+        Ok(offset)
+    }
+}
+
+fn is_about_records(problem: &Problem) -> bool {
+    matches!(problem.kind.as_str(), "diverged" | "source_truncated" | "records_missed")
+}
+
+fn only(response: &ListOffsetsResponse) -> (ErrorCode, i64) {
+    let partition = response.topics.first().and_then(|topic| topic.partitions.first());
+    partition.map_or((ErrorCode::UnknownServerError, -1), |one| (one.error_code, one.offset))
+}
+
+mod copy {
+    use super::Problem;
+    use corelog_client::nonblocking::Client;
+
+    pub(super) struct Verified {
+        pub(super) end: i64,
+        pub(super) is_proven: bool,
+    }
+
+    pub(super) async fn verify(
+        _: &Client,
+        _: &Client,
+        _: &str,
+        _: i32,
+    ) -> Result<Verified, Problem> {
+        Err(Problem::fault("unsupported", "logs cannot be compared yet", "leave out --adopt"))
+    }
+}

@@ -1,0 +1,238 @@
+//! Has the offsets of groups and queues follow, one batch of each source broker at a time. Both
+//! sides are read anew in each round, so nothing is stale after a restart or an election.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::mem::discriminant;
+
+use corelog_client::nonblocking::Broker;
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
+use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
+use corelog_wire::messages::list_groups::ListedGroup;
+use corelog_wire::text::Str;
+use corelog_wire::uuid::Uuid;
+use tokio::sync::OnceCell;
+
+use super::commits::{self, Commit};
+use super::configs::BATCH;
+use super::context::Context;
+use super::coordinator::{Coordinator, Kind, Offsets, Wanted};
+use super::members::{self, Reading};
+use super::peer::concurrently;
+use super::plan::offsets::{Key, Limits, Obstacle, follow};
+use super::plan::topics::broker;
+use super::problems::quoted;
+use super::queues;
+use crate::report::{Answer, Problem, Query};
+
+/// The source's offsets, by group.
+type Originals<'a> = BTreeMap<Str, Offsets<'a>>;
+
+struct Groups<'a> {
+    context: &'a Context<'a>,
+    source_topics: Wanted<'a>,
+    local_topics: Wanted<'a>,
+    renews: bool,
+    /// Asked for at the first offset that differs.
+    limits: OnceCell<Limits>,
+}
+
+/// Returns the number of groups with offsets in mirrored topics. `renews` commits all offsets.
+pub(super) async fn sync(context: &Context<'_>, renews: bool) -> usize {
+    if context.followed.is_empty() {
+        return 0;
+    }
+    if context.source_cluster.hides_groups {
+        let why = "a partition of __consumer_offsets has no leader";
+        context.report("groups", context.source.failure("list all groups", why));
+    }
+    let (mut source_topics, mut local_topics) = (Wanted::default(), Wanted::default());
+    for &name in &context.followed {
+        source_topics.add(name, context.source_cluster.topics[name].id);
+        local_topics.add(name, Uuid(context.work.topics[name].id));
+    }
+    let groups = Groups { context, source_topics, local_topics, renews, limits: OnceCell::new() };
+    let each = Vec::from_iter(context.source_cluster.brokers.iter().map(|it| groups.of_broker(it)));
+    concurrently(each).await.into_iter().sum()
+}
+
+impl<'a> Groups<'a> {
+    async fn of_broker(&self, broker: &Broker) -> usize {
+        let (context, subject) = (self.context, broker.address());
+        let at = Coordinator { peer: context.source, broker };
+        let listed = context.tolerate(&subject, at.groups().await).unwrap_or_default();
+        let (queues, groups): (Vec<_>, Vec<_>) =
+            listed.into_iter().partition(|group| Kind::of(group) == Kind::Queue);
+        let mut count = 0;
+        for (kind, listed) in [(Kind::Group, groups), (Kind::Queue, queues)] {
+            for some in listed.chunks(BATCH) {
+                let read = context.tolerate(&subject, self.read(at, kind, some).await);
+                let Some(originals) = read.filter(|read| !read.is_empty()) else { continue };
+                count += originals.len();
+                if kind == Kind::Queue {
+                    let unsealed = self.unsealed(&originals);
+                    context.tolerate("queues", queues::configure(context, &unsealed).await);
+                }
+                context.tolerate("groups", self.write(kind, &originals).await);
+            }
+        }
+        count
+    }
+
+    /// The queues that have no sealed topic. The configs of the others belong to this cluster.
+    fn unsealed<'q>(&self, queues: &'q Originals<'a>) -> Vec<&'q str> {
+        let is_sealed = |topic: &Str| self.context.work.sealed.contains_key(&**topic);
+        let unsealed = queues.iter().filter(|(_, it)| !it.other_topics.iter().any(is_sealed));
+        unsealed.map(|(name, _)| &**name).collect()
+    }
+
+    async fn read(
+        &self,
+        at: Coordinator<'_>,
+        kind: Kind,
+        listed: &[ListedGroup],
+    ) -> Result<Originals<'a>, Problem> {
+        let promotes = self.context.promotes();
+        // Members first: one that leaves between the two requests commits as it leaves.
+        let readings = members::readings(at, if promotes { listed } else { &[] }).await?;
+        let ids = Vec::from_iter(listed.iter().map(|group| group.group_id.clone()));
+        let mut originals = Originals::new();
+        for (group, found) in at.offsets(kind, &ids, &self.source_topics, promotes).await? {
+            let found = found.map_err(|code| at.unread(&group, code));
+            let Some(offsets) = self.context.tolerate(&group, found) else { continue };
+            if let Some(reading) = readings.get(&group) {
+                self.report_members(&group, reading, &offsets);
+            }
+            for (&key, &code) in &offsets.errors {
+                match code {
+                    ErrorCode::UnstableOffsetCommit => self.report(&group, key, Obstacle::Unstable),
+                    _ => self.context.report_topic(key.0, at.unread(&group, code)),
+                }
+            }
+            if !offsets.topics.is_empty() {
+                originals.insert(group, offsets);
+            }
+        }
+        Ok(originals)
+    }
+
+    fn report_members(&self, group: &str, reading: &Reading, offsets: &Offsets<'_>) {
+        let presumed = offsets.topics.iter().copied().filter(|_| reading.is_partial);
+        let mut topics = reading.topics.iter().map(String::as_str).chain(presumed);
+        if let Some(topic) = topics.find(|topic| self.context.promoted.contains(*topic)) {
+            self.report(group, (topic, 0), Obstacle::Active);
+        }
+    }
+
+    fn report(&self, group: &str, key: Key<'_>, obstacle: Obstacle) {
+        let is_fault = self.context.promoted.contains(key.0);
+        self.context.report(group, Problem { is_fault, ..obstacle.note(group, key) });
+    }
+
+    async fn write(&self, kind: Kind, originals: &Originals<'a>) -> Result<(), Problem> {
+        let (local, coordinator_keys) = (self.context.local, originals.keys().cloned().collect());
+        let request = FindCoordinatorRequest { coordinator_keys, ..Default::default() };
+        let mut coordinators: HashMap<Broker, Vec<Str>> = HashMap::new();
+        for found in local.call(None, &request).await?.coordinators {
+            let result = local.check(found.error_code, None, "find the coordinator of a group");
+            if self.context.tolerate("groups", result).is_some() {
+                let broker = broker(found.node_id, &found.host, found.port);
+                coordinators.entry(broker).or_default().push(found.key);
+            }
+        }
+        let mut each = Vec::new();
+        for (broker, groups) in &coordinators {
+            each.push(self.write_at(Coordinator { peer: local, broker }, kind, groups, originals));
+        }
+        concurrently(each).await.into_iter().collect()
+    }
+
+    async fn write_at(
+        &self,
+        at: Coordinator<'_>,
+        kind: Kind,
+        groups: &[Str],
+        originals: &Originals<'a>,
+    ) -> Result<(), Problem> {
+        let copies = at.offsets(kind, groups, &self.local_topics, false).await?;
+        let mut each = Vec::new();
+        for (group, copy) in &copies {
+            match copy {
+                Ok(copy) => each.push(self.write_group(at, kind, group, &originals[group], copy)),
+                Err(code) => self.context.report(group, at.unread(group, *code)),
+            }
+        }
+        concurrently(each).await.into_iter().collect()
+    }
+
+    async fn write_group(
+        &self,
+        at: Coordinator<'_>,
+        kind: Kind,
+        group: &Str,
+        original: &Offsets<'a>,
+        copy: &Offsets<'a>,
+    ) -> Result<(), Problem> {
+        // A queue's offsets never expire.
+        let (context, renews) = (self.context, self.renews && kind == Kind::Group);
+        if !renews && original.positions == copy.positions {
+            return Ok(());
+        }
+        let limits = self.limits.get_or_init(|| Box::pin(limits(context))).await;
+        let (mut commits, mut obstacles) = (Vec::new(), Vec::new());
+        for (&key, source) in &original.positions {
+            let (wanted, obstacle) =
+                follow(source, copy.positions.get(&key), limits.get(key), renews);
+            let topic_id = Uuid(context.work.topics[key.0].id);
+            commits.extend(wanted.map(|position| Commit { key, topic_id, position }));
+            obstacles.extend(obstacle.map(|obstacle| (key, obstacle, true)));
+        }
+        for (key, code) in commits::send(at, kind, group, &commits, &self.local_topics).await? {
+            if matches!(code, ErrorCode::GroupSubscribedToTopic | ErrorCode::NonEmptyGroup) {
+                // A group that has moved here before the promotion is ahead, and loses nothing.
+                let offset = |side: &Offsets<'a>| side.positions.get(&key).map(|it| it.offset);
+                obstacles.push((key, Obstacle::Skipped, offset(copy) < offset(original)));
+            } else {
+                context.report_topic(key.0, uncommitted(at, group, code));
+            }
+        }
+        let mut reported = HashSet::new();
+        for (key, obstacle, matters) in obstacles {
+            let is_fault = matters && context.promoted.contains(key.0);
+            if reported.insert((discriminant(&obstacle), is_fault)) {
+                context.report(group, Problem { is_fault, ..obstacle.note(group, key) });
+            }
+        }
+        Ok(())
+    }
+}
+
+fn uncommitted(at: Coordinator<'_>, group: &str, code: ErrorCode) -> Problem {
+    let problem = at.peer.refused(code, None, &format!("set offsets of group {}", quoted(group)));
+    let remedy = match code {
+        ErrorCode::GroupIdNotFound => "the local group is of another type: `corelog group delete`",
+        ErrorCode::OffsetMetadataTooLarge => "raise offset.metadata.max.bytes in this cluster",
+        _ => return problem,
+    };
+    Problem::fault("group_refused", problem.problem, remedy)
+}
+
+/// Only the copiers know whether their partitions still continue the source's.
+async fn limits(context: &Context<'_>) -> Limits {
+    let query = Query::Status(Some(context.work.mirror.name.clone()));
+    let mirrors = Some(serde_json::to_vec(&query).expect("a query is JSON").into());
+    let request =
+        DescribeLogDirsRequest { topics: Some(Vec::new()), mirrors, ..Default::default() };
+    let mut each = Vec::new();
+    for broker in &context.local_cluster.brokers {
+        each.push(context.local.call(Some(broker), &request));
+    }
+    let mut limits = Limits::default();
+    for json in concurrently(each).await.into_iter().filter_map(|it| it.ok()?.mirrors) {
+        let Ok(Answer::Status(reports)) = serde_json::from_slice(&json) else { continue };
+        for (name, topic) in reports.into_values().flat_map(|report| report.topics) {
+            limits.learn(name, &topic.led);
+        }
+    }
+    limits
+}

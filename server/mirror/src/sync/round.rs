@@ -1,0 +1,102 @@
+//! One round of the sync, and what it leaves for the next.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::context::{Context, DEFAULT_REPLICAS, OFFSETS_RETENTION};
+use super::peer::{Peer, lock};
+use super::problems::{FAILED, Problems, quoted};
+use super::topics::Topics;
+use super::{acls, configs, groups};
+use crate::assignment::Assignment;
+use crate::report::Problem;
+
+/// Offsets are committed again after a quarter of their retention, or after this time.
+const RENEWAL_MAX: Duration = Duration::from_secs(3600);
+
+/// The result of a round that has reached both clusters.
+pub(super) struct Outcome {
+    pub(super) problems: Problems,
+    pub(super) groups: usize,
+    pub(super) acls: usize,
+    /// Whether no request has failed.
+    pub(super) is_complete: bool,
+    pub(super) has_new_topics: bool,
+}
+
+/// The rounds under one version of a mirror's settings.
+#[derive(Default)]
+pub(super) struct Rounds {
+    source: Option<Peer>,
+    topics: Topics,
+    renewed_at: Option<Instant>,
+}
+
+impl Rounds {
+    pub(super) async fn run(
+        &mut self,
+        local: &Peer,
+        work: &Assignment,
+        promoted: &[String],
+    ) -> Result<Outcome, Problem> {
+        let source = self.source.take().map_or_else(|| Peer::source(&work.mirror), Ok)?;
+        let context = survey(local, self.source.insert(source), work, promoted).await?;
+        let minutes = context.settings.get(OFFSETS_RETENTION).and_then(|it| it.parse::<u32>().ok());
+        let renewal = minutes.map_or(RENEWAL_MAX, |minutes| Duration::from_secs(15) * minutes);
+        let renews = self.renewed_at.is_none_or(|at| at.elapsed() >= renewal.min(RENEWAL_MAX));
+        let (has_new_topics, groups, acls) = tokio::join!(
+            Box::pin(self.topics.sync(&context)),
+            Box::pin(groups::sync(&context, renews)),
+            Box::pin(acls::sync(&context)),
+        );
+        if renews {
+            self.renewed_at = Some(Instant::now());
+        }
+        let problems = std::mem::take(&mut *lock(&context.problems));
+        let has_failed = |kind: &str| matches!(kind, FAILED | "unreachable" | "tls" | "login");
+        let is_complete = !problems.list().iter().any(|(_, problem)| has_failed(&problem.kind));
+        Ok(Outcome { problems, groups, acls, is_complete, has_new_topics })
+    }
+}
+
+/// Reads the metadata of both clusters, and finds the topics that follow.
+async fn survey<'a>(
+    local: &'a Peer,
+    source: &'a Peer,
+    work: &'a Assignment,
+    promoted: &'a [String],
+) -> Result<Context<'a>, Problem> {
+    local.forget_failures();
+    source.forget_failures();
+    let (source_cluster, local_cluster) = (source.cluster().await?, local.cluster().await?);
+    source_cluster.identify(&local_cluster.id, work.mirror.cluster_id.as_deref())?;
+    let keys = [DEFAULT_REPLICAS, OFFSETS_RETENTION];
+    let settings = configs::of_broker(local, &work.node.to_string(), Some(&keys)).await?;
+    let mut context = Context {
+        work,
+        local,
+        source,
+        local_cluster,
+        source_cluster,
+        settings,
+        followed: BTreeSet::new(),
+        promoted: promoted.iter().map(String::as_str).collect(),
+        problems: Mutex::default(),
+    };
+    for (name, copy) in &work.topics {
+        match context.source_cluster.has_original(name, copy) {
+            Ok(()) => context.followed.extend([name.as_str()]),
+            Err(problem) => context.report_topic(name, problem),
+        }
+    }
+    for name in promoted {
+        if !work.topics.contains_key(name) && !work.sealed.contains_key(name) {
+            let text = format!("the syncing node does not know topic {} yet", quoted(name));
+            context.report(name, Problem::fault("topic_pending", text, "try again"));
+        }
+    }
+    Ok(context)
+}
