@@ -1,0 +1,441 @@
+"""What follows a mirror's records: topics, configs, offsets and ACLs; and the check of `create`.
+
+`MIRROR_SYNC_FULL=1` gives the full sizes, and adds the steps that wait for long.
+"""
+
+import collections
+import contextlib
+import functools
+import json
+import os
+import re
+import shlex
+import socket
+import struct
+
+from broker import free_port
+from check_queues import ask, fill, queue, work
+from check_validation import NO_SERVICES
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, ConfigResource
+from connection import Connection
+from protocol import Unsupported
+from relay import Relay, frame
+from report import eventually, expect, side_by_side
+
+IS_FULL = bool(os.environ.get("MIRROR_SYNC_FULL"))
+WAIT_S = 60
+OFFSET_FETCH, LIST_GROUPS, API_VERSIONS = 9, 16, 18
+# The newest versions of Kafka 2.1, by API key. Its last key is 42.
+KAFKA_2_1 = {1: 10, 2: 4, 3: 7, 9: 5, 15: 2, 16: 2, 18: 2, 23: 2, 29: 1, 32: 2}
+READS = {*KAFKA_2_1, 50, 69, 77, 90}
+
+
+class Tap(Relay):
+    """Counts a mirror's requests to the source, and can offer it the versions of Kafka 2.1."""
+
+    def __init__(self):
+        super().__init__()
+        self.counts, self.is_old = collections.Counter(), False
+
+    def serve(self, client, target):
+        with (contextlib.suppress(OSError, struct.error), client,
+              socket.create_connection(("127.0.0.1", target)) as broker):
+            while True:
+                broker.sendall(request := frame(client))
+                response, api = bytearray(frame(broker)), struct.unpack_from(">h", request, 4)[0]
+                if request[14:].startswith(b"corelog-mirror"):
+                    self.counts[api] += 1
+                    if api == API_VERSIONS and self.is_old:
+                        for at in range(11, 11 + 7 * (response[10] - 1), 7):
+                            key = struct.unpack_from(">h", response, at)[0]
+                            struct.pack_into(">h", response, at + 4, KAFKA_2_1.get(key, -1))
+                client.sendall(response)
+
+
+@functools.cache
+def pair(site):
+    """A source with endless retention behind a tap, and a target."""
+    tap = Tap()
+    settings = {"log.retention.ms": -1, "advertised.listeners": f"CLIENT://127.0.0.1:{tap.port}"}
+    source = site.node("sync-source", NO_SERVICES | settings)
+    tap.start(source.ports["client"])
+    return source, site.node("sync-target", NO_SERVICES), tap
+
+
+class Mirror:
+    """Follows the topics that begin with its name, until the end of a `with`."""
+
+    def __init__(self, target, name, address, *flags):
+        self.target, self.name = target, name
+        self.create = ("mirror", "create", name, "--from", address, "--topics", f"{name}.*", *flags)
+
+    def __enter__(self):
+        self.target.cli(*self.create)
+        return self
+
+    def __exit__(self, *_):
+        self.target.attempt("mirror", "pause", self.name)
+
+    def sync(self):
+        """An update waits for a round."""
+        self.target.attempt(*self.create)
+
+    def status(self):
+        done = self.target.attempt("mirror", "status", self.name, "-o", "json")
+        return json.loads(done.stdout)["mirrors"][0]
+
+    def follows(self, call, wanted, what):
+        eventually(lambda: self.sync() or call(), wanted, what, wait_s=2 * WAIT_S)
+
+    def reports(self, kind, text):
+        def is_reported():
+            return any(it["kind"] == kind and text in it["problem"]
+                       for it in self.status()["problems"])
+
+        self.follows(is_reported, True, f"{kind} with {text}")
+
+
+def tapped(site, name):
+    source, target, tap = pair(site)
+    return source, target, Mirror(target, name, f"127.0.0.1:{tap.port}")
+
+
+def only_in_full():
+    if not IS_FULL:
+        raise Unsupported("needs MIRROR_SYNC_FULL=1")
+
+
+def refuses(node, arguments, *parts):
+    done = node.attempt(*arguments)
+    assert done.returncode and all(part in done.stderr for part in parts), (parts, done.stderr)
+    return done.stderr
+
+
+def topic(node, name, records=0, *configs):
+    node.cli("topic", "create", name, "--partitions", "1", *(f"--config={it}" for it in configs))
+    if records:
+        fill(node, name, range(records))
+
+
+def config(node, name, key, kind="topic"):
+    admin = AdminClient(node.kafka_config())
+    [found] = admin.describe_configs([ConfigResource(kind, name)]).values()
+    return found.result(WAIT_S)[key].value
+
+
+def consumer(node, group, protocol="classic"):
+    settings = {"group.id": group, "group.protocol": protocol, "enable.auto.commit": False}
+    return contextlib.closing(Consumer(node.kafka_config() | settings))
+
+
+def commit(node, group, name, offset):
+    with consumer(node, group) as client:
+        position = TopicPartition(name, 0, offset, metadata="note", leader_epoch=7)
+        client.commit(offsets=[position], asynchronous=False)
+
+
+def positions(node, groups, name):
+    wanted = [{"GroupId": it, "Topics": [{"Name": name, "PartitionIndexes": [0]}]} for it in groups]
+    found = Connection(("127.0.0.1", node.ports["client"])).send("OffsetFetch", 8, Groups=wanted)
+    return [it["Topics"][0]["Partitions"][0] if it["Topics"] else {} for it in found["Groups"]]
+
+
+def offsets(node, name, *groups):
+    return [one.get("CommittedOffset") for one in positions(node, groups, name)]
+
+
+def join(client, name):
+    client.subscribe([name])
+    eventually(lambda: (client.poll(0.05), len(client.assignment()))[1], 1, "the assignment")
+
+
+def check_topics_and_configs(site):
+    source, target, mirror = tapped(site, "configs")
+    topic(source, "configs", 3, "max.message.bytes=2000000", "flush.ms=77")
+    with mirror:
+        expect(config(target, "configs", "retention.ms"), "-1", "the source's default")
+        expect(config(target, "configs", "max.message.bytes"), "2000000", "the topic's own config")
+        mirror.reports("config_omitted", "flush.ms=77")
+        topic(source, "configs-new")
+        topic(source, "unselected")
+        source.cli("topic", "grow", "configs", "--partitions", "3")
+        source.cli("config", "set", "topic", "configs", "retention.ms=99999999")
+        mirror.follows(lambda: config(target, "configs", "retention.ms"), "99999999", "a change")
+        mirror.sync()
+        found = AdminClient(target.kafka_config()).list_topics(timeout=WAIT_S).topics
+        expect([len(found[it].partitions) for it in ("configs", "configs-new")], [3, 1], "topics")
+        assert "unselected" not in found
+        expect(target.logged().count("flush.ms=77"), 1, "lines about one problem")
+
+
+def check_a_recreated_topic_changes_nothing(site):
+    only_in_full()
+    source, target, mirror = tapped(site, "again")
+    topic(source, "again", 5)
+    commit(source, "again", "again", 2)
+    with mirror:
+        mirror.follows(lambda: offsets(target, "again", "again"), [2], "the offset")
+        source.cli("topic", "delete", "again")
+        topic(source, "again", 5, "retention.ms=99999999")
+        commit(source, "again", "again", 4)
+        mirror.reports("topic_recreated", "again")
+        expect(offsets(target, "again", "again"), [2], "the offset")
+        expect(config(target, "again", "retention.ms"), "-1", "the retention")
+
+
+def check_groups_resume_exactly(site):
+    source, target, mirror = tapped(site, "exact")
+    end = 1_000_017 if IS_FULL else 1_017
+    topic(source, "exact", end)
+    topic(source, "exact-emptied", 9)
+    source.cli("topic", "delete-records", "exact-emptied", "--before", "end")
+    commit(source, "behind", "exact", 17)
+    commit(source, "ahead", "exact", end + 2)
+    commit(source, "emptied", "exact-emptied", 9)
+    with mirror:
+        both = functools.partial(offsets, target, "exact", "behind", "ahead")
+        mirror.follows(both, [17, end], "the offsets")
+        mirror.follows(lambda: offsets(target, "exact-emptied", "emptied"), [9], "without records")
+        mirror.reports("group_capped", "`ahead`")
+        [found] = positions(target, ["behind"], "exact")
+        expect((found["Metadata"], found["CommittedLeaderEpoch"]), ("note", -1), "the commit")
+        with consumer(target, "behind") as client:
+            client.subscribe(["exact"])
+            expect(client.poll(WAIT_S).value(), b"17", "the first record")
+        fill(source, "exact", range(5))
+        commit(source, "behind", "exact", 3)
+        mirror.follows(both, [3, end + 2], "after a rewind, and with more records")
+
+
+def check_local_members_keep_only_their_topics(site):
+    source, target, mirror = tapped(site, "trial")
+    names = ("trial-read", "trial-other")
+    for name in names:
+        topic(source, name, 9)
+    groups = ("classic", "consumer")
+
+    def found():
+        return [offsets(target, name, *groups) for name in names]
+
+    with mirror:
+        with contextlib.ExitStack() as members:
+            for group in groups:
+                client = members.enter_context(consumer(target, group, protocol=group))
+                join(client, names[0])
+                client.commit(offsets=[TopicPartition(names[0], 0, 8)], asynchronous=False)
+                for name in names:
+                    commit(source, group, name, 4)
+            mirror.follows(found, [[8, 8], [4, 4]], "with members")
+            mirror.reports("group_skipped", "`trial-read`")
+        mirror.follows(found, [[4, 4], [4, 4]], "after the members have left")
+
+
+def check_queues(site):
+    source, target, mirror = tapped(site, "jobs")
+    fill(source, queue(source, "jobs", "share.isolation.level=read_committed"), range(3))
+    expect(work(source, "jobs", "-n", "3"), ["0", "1", "2"], "at the source")
+    fill(source, "jobs", ["next"])
+    with mirror:
+        mirror.follows(lambda: mirror.status()["lag_records"], 0, "the lag")
+        mirror.sync()
+        expect(config(target, "jobs", "share.isolation.level", "group"), "read_committed", "config")
+        expect(work(target, "jobs", "-n", "1"), ["next"], "at the target")
+
+
+def check_a_source_with_the_versions_of_kafka_2_1(site):
+    source, target, mirror = tapped(site, "old")
+    tap = pair(site)[2]
+    topic(source, "old", 9)
+    commit(source, "old", "old", 6)
+    tap.is_old = True
+    try:
+        with mirror:
+            mirror.follows(lambda: offsets(target, "old", "old"), [6], "the offset")
+            assert config(target, "old", "mirror.source").endswith("/"), "a topic id"
+            if IS_FULL:
+                target.cli("mirror", "promote", "old")
+    finally:
+        tap.is_old = False
+
+
+def check_obstacles_to_a_promotion(site):
+    only_in_full()
+    source, target, mirror = tapped(site, "last")
+    topic(source, "last", 9)
+    topic(source, "last-other")
+    promote = ("mirror", "promote", "last", "--topics", "last", "--wait", "8s")
+    with mirror, consumer(source, "elsewhere") as elsewhere:
+        commit(source, "elsewhere", "last", 1)
+        join(elsewhere, "last-other")
+        commit(source, "far", "last", 99)
+        producer = Producer(source.kafka_config() | {"transactional.id": "last"})
+        producer.init_transactions(WAIT_S)
+        producer.begin_transaction()
+        commit(source, "open", "last", 1)
+        with consumer(source, "open") as client:
+            group = client.consumer_group_metadata()
+            producer.send_offsets_to_transaction([TopicPartition("last", 0, 5)], group, WAIT_S)
+        with consumer(source, "one") as one, consumer(source, "two", "consumer") as two:
+            join(one, "last")
+            join(two, "last")
+            refuses(target, promote, "`one` still has members", "`two` still has members",
+                    "`far` is at offset 99", "open transaction")
+        producer.commit_transaction(WAIT_S)
+        commit(source, "far", "last", 9)
+        target.cli(*promote[:-2])
+        commit(source, "far", "last", 0)
+        mirror.sync()
+        expect(offsets(target, "last", "far", "open", "elsewhere"), [9, 5, 1], "the offsets")
+
+
+def check_adoption(site):
+    source, target, mirror = tapped(site, "back")
+    for name in ("back", "back-forked"):
+        topic(target, name, 5)
+    with Mirror(source, "back", target.bootstrap) as there:
+        there.follows(lambda: there.status()["lag_records"], 0, "the lag")
+        source.cli("mirror", "failover", "back")
+    fill(source, "back", ["new"])
+    fill(source, "back-forked", ["new"])
+    fill(target, "back-forked", ["unmirrored"])
+    refuses(target, mirror.create, "already exist", "`back`", "--adopt")
+    adopt = (*mirror.create, "--adopt")
+    error = refuses(target, adopt, "cannot be adopted: `back-forked`")
+    export, delete = map(shlex.split, re.findall(r"`corelog ([^`>]*)", error))
+    assert "unmirrored" in target.cli(*export)
+    target.cli(*delete)
+    expect(ask(target, *adopt)["adopted"], ["back"], "the adopted topics")
+    with mirror:
+        for name in ("back", "back-forked"):
+            eventually(lambda it=name: target.cli("consume", it).split()[4:], ["4", "new"], name)
+
+
+def check_many_groups_take_few_requests(site):
+    source, target, mirror = tapped(site, "many")
+    tap, count = pair(site)[2], 10_000 if IS_FULL else 600
+    groups = [f"many-{number}" for number in range(count)]
+    topic(source, "many", count)
+    commit(source, groups[0], "many", 0)
+
+    def commit_from(first):
+        connection = Connection(("127.0.0.1", source.ports["client"]))
+        for number in range(first, count, 10):
+            topics = [{"Name": "many", "Partitions": [{"CommittedOffset": number}]}]
+            connection.send("OffsetCommit", 9, GroupId=groups[number], Topics=topics)
+
+    def written():
+        partitions = ask(target, "topic", "describe", "__consumer_offsets")["partitions"]
+        return sum(partition["end"] for partition in partitions)
+
+    side_by_side([functools.partial(commit_from, first) for first in range(10)])
+    with mirror:
+        mirror.follows(lambda: offsets(target, "many", *groups), list(range(count)), "the offsets")
+        before, records = tap.counts.copy(), written()
+        mirror.sync()
+        since = tap.counts - before
+        assert 0 < since[OFFSET_FETCH] <= since[LIST_GROUPS] * count / 100, since
+        assert written() - records < 10, "unchanged offsets were committed"
+        expect(mirror.status()["groups"], count, "the groups")
+    expect(set(tap.counts) - READS, set(), "requests that may write at the source")
+
+
+def check_offsets_outlast_the_local_retention(site):
+    only_in_full()
+    source = pair(site)[0]
+    brief = {"offsets.retention.minutes": 1, "offsets.retention.check.interval.ms": 200}
+    target = site.node("sync-brief", NO_SERVICES | brief)
+    topic(source, "kept", 5)
+    commit(source, "kept", "kept", 2)
+
+    def local_offset():
+        kept, local = offsets(target, "kept", "kept", "local")
+        expect(kept, 2, "the mirrored offset")
+        return local
+
+    with Mirror(target, "kept", source.bootstrap) as mirror:
+        mirror.follows(lambda: offsets(target, "kept", "kept"), [2], "the offset")
+        commit(target, "local", "kept", 1)
+        eventually(local_offset, -1, "a younger local offset", wait_s=3 * WAIT_S)
+    target.kill()
+
+
+def check_a_cluster_replicates_copies(site):
+    only_in_full()
+    source = pair(site)[0]
+    nodes = site.new_cluster("sync", NO_SERVICES | {"default.replication.factor": None})
+    topic(source, "wide", 9)
+    for number in range(6):
+        commit(source, f"wide-{number}", "wide", number)
+    with Mirror(nodes[0], "wide", source.bootstrap):
+        found = AdminClient(nodes[0].kafka_config()).list_topics(timeout=WAIT_S).topics["wide"]
+        expect(len(found.partitions[0].replicas), 3, "the replicas")
+        nodes[0].cli("mirror", "promote", "wide")
+    for number in range(6):
+        with consumer(nodes[0], f"wide-{number}") as client:
+            [found] = client.committed([TopicPartition("wide", 0)], WAIT_S)
+            expect(found.offset, number, "the offset")
+    for node in nodes:
+        node.kill()
+
+
+def check_refused_settings(site):
+    source, target, mirror = tapped(site, "taken")
+    nowhere = f"127.0.0.1:{free_port()}"
+    astray = site.node("sync-astray", NO_SERVICES | {"advertised.listeners": f"CLIENT://{nowhere}"})
+    topic(source, "taken")
+    topic(source, "free")
+    with mirror:
+        for name, address, flags, text in [
+            ("new", nowhere, [], nowhere),
+            ("new", astray.bootstrap, [], "advertise"),
+            ("new", target.bootstrap, [], "own id"),
+            ("taken", astray.bootstrap, [], "but the mirror follows"),
+            ("new", source.bootstrap, ["--topics", "fre"], "no topic that matches"),
+            ("new", source.bootstrap, ["--topics", "taken"], "belongs to mirror `taken`"),
+            ("new", source.bootstrap, ["--topics", "free", "--acls"], "no authorizer"),
+        ]:
+            refuses(target, ("mirror", "create", name, "--from", address, *flags), text)
+    astray.kill()
+
+
+def check_rights_and_acls(site):
+    source, target = (site.node(f"sync-acls-{it}", NO_SERVICES, is_secured=True) for it in "ab")
+    login = ("--from-config", source.command(user="alice")[-1], "--acls")
+    mirror = Mirror(target, "shop", source.bootstrap, *login)
+    topic(source, "shop", 3)
+    topic(source, "till")
+    commit(source, "billing", "shop", 1)
+    for text, *grant in [
+        ("lacks Describe", "describe", "--topic", "shop", "--topic", "till"),
+        ("Read on topic `shop`", "read", "--topic", "*"),
+        ("DescribeConfigs on topic `shop`", "describe-configs", "--topic", "*"),
+        ("lacks Describe on the cluster", "describe", "--cluster"),
+        ("Describe on group `billing`", "describe", "--group", "*"),
+    ]:
+        refuses(target, mirror.create, text)
+        source.allow("alice", "--operation", *grant)
+    target.allow("erin", "--operation", "read", "--topic", "local")
+    refuses(target, mirror.create, "would delete", "User:erin")
+    source.allow("erin", "--operation", "read", "--topic", "local")
+    source.allow("bob", "--producer", "--topic", "shop")
+    source.cli("user", "add", "carol", env=os.environ | {"CORELOG_NEW_PASSWORD": "carol's secret"})
+
+    def listed():
+        return target.cli("acl", "list").lower()
+
+    with mirror:
+        assert "erin" in listed() and "cluster" not in listed(), listed()
+        mirror.reports("user_missing", "`carol`")
+        refuses(target, Mirror(target, "till", source.bootstrap, *login).create, "already follow")
+        source.cli("acl", "remove", "--principal", "erin", "--yes")
+        mirror.follows(lambda: "erin" in listed(), False, "a removed ACL")
+        if IS_FULL:
+            source.cli("acl", "remove", "--principal", "alice", "--cluster", "--yes")
+            mirror.reports("denied", "the cluster")
+        target.cli("mirror", "failover", "shop")
+    target.cli("produce", "shop", input="written\n", user="bob")
+    back = ("--from-config", target.command()[-1], "--acls", "--adopt")
+    source.cli(*Mirror(source, "shop", target.bootstrap, *back).create)
+    for node in (source, target):
+        node.kill()
