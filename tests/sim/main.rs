@@ -2,7 +2,8 @@
 //! look at: `sim --seed N [--scenario NAME] [--verbose]`. With `--cluster` in place of a
 //! scenario, the seeds are those of a cluster. With `--partition-changes` or `--acl-decisions`,
 //! each prints a case for a differential test. `sim --scale [PARTITIONS]` measures a controller of
-//! a large cluster. `--queues` adds the share workload to a scenario or a cluster.
+//! a large cluster. `--queues` adds the share workload to a scenario or a cluster, and `--mirrors`
+//! adds mirrored topics.
 
 mod acl_decisions;
 mod partition_changes;
@@ -13,15 +14,15 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use corelog_tests::sim::cluster::{self, Counters};
+use corelog_tests::sim::cluster::{self, Counters, Path};
 use corelog_tests::sim::rng::mix;
 use corelog_tests::sim::scale;
-use corelog_tests::sim::scenario::Scenario;
+use corelog_tests::sim::scenario::{Scenario, Workloads};
 use corelog_tests::sim::trace::Detail;
 use corelog_tests::sim::world::{Broken, run_with};
 
 const USAGE: &str = "usage: sim (--seed N [--verbose] | --seeds N [--from S] [--fail-fast]) \
-                     [--queues] \
+                     [--queues] [--mirrors] \
                      [--scenario NAME | --cluster | --partition-changes | --acl-decisions]\n       \
                      sim --scale [PARTITIONS]";
 
@@ -33,7 +34,7 @@ struct Options {
     one: bool,
     verbose: bool,
     cluster: bool,
-    queues: bool,
+    workloads: Workloads,
     partition_changes: bool,
     acl_decisions: bool,
     fail_fast: bool,
@@ -79,7 +80,8 @@ fn options(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
                 options.scenario = Some(scenario);
             }
             "--verbose" => options.verbose = true,
-            "--queues" => options.queues = true,
+            "--queues" => options.workloads.has_queues = true,
+            "--mirrors" => options.workloads.has_mirrors = true,
             "--cluster" => options.cluster = true,
             "--partition-changes" => options.partition_changes = true,
             "--acl-decisions" => options.acl_decisions = true,
@@ -97,27 +99,26 @@ fn options(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
 impl Options {
     /// The name of a seed's kind of run, and the option that selects it.
     fn kind(&self, seed: u64) -> (String, String) {
-        let queues = if self.queues { " --queues" } else { "" };
+        let queues = if self.workloads.has_queues { " --queues" } else { "" };
+        let mirrors = if self.workloads.has_mirrors { " --mirrors" } else { "" };
         match self.scenario.unwrap_or(Scenario::of(seed)) {
-            _ if self.cluster => ("a cluster".to_owned(), format!("--cluster{queues}")),
-            scenario => (scenario.to_string(), format!("--scenario {scenario}{queues}")),
+            _ if self.cluster => ("a cluster".to_owned(), format!("--cluster{queues}{mirrors}")),
+            scenario => (scenario.to_string(), format!("--scenario {scenario}{queues}{mirrors}")),
         }
     }
 
     fn run(&self, seed: u64, detail: Detail) -> Result<Passed, Broken> {
         if self.cluster {
-            let summary = cluster::run_with(seed, self.queues, detail)?;
+            let summary = cluster::run_with(seed, self.workloads, detail)?;
             let text =
                 format!("{} events in {} ms, {}", summary.events, summary.ms, summary.counters);
             return Ok(Passed { hash: summary.hash, counters: summary.counters, text });
         }
         let scenario = self.scenario.unwrap_or(Scenario::of(seed));
-        let summary = run_with(seed, scenario, self.queues, detail)?;
-        Ok(Passed {
-            hash: summary.hash,
-            counters: Counters::default(),
-            text: format!("{summary:?}"),
-        })
+        let summary = run_with(seed, scenario, self.workloads, detail)?;
+        let mut counters = Counters::default();
+        summary.mirror_paths.iter().for_each(|path| counters.count(Path::Mirror(*path)));
+        Ok(Passed { hash: summary.hash, counters, text: format!("{summary:?}") })
     }
 }
 
@@ -181,7 +182,7 @@ fn run_all(options: &Options) -> ExitCode {
         }
     });
     let failed = failed.lock().expect("no panic while it is held").len() as u64;
-    if options.cluster {
+    if options.cluster || options.workloads.has_mirrors {
         println!("reached: {}", counters.lock().expect("no panic while it is held"));
     }
     // The same of two versions: they did the same, step by step.

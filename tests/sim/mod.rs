@@ -6,6 +6,7 @@
 //! - [`world`]: the queue of events; shards, effects, restarts
 //! - [`workload`]: the clients
 //! - `queue`: the workers of a share-partition, their group and their ledger
+//! - `mirror`: the copier of a mirrored partition, its source and its ledger
 //! - [`model`]: what may be answered
 //! - [`cluster`]: several brokers under Corelog's controllers, or a model of Kafka's
 //! - [`scale`]: the cost of a million partitions for a controller
@@ -13,6 +14,7 @@
 
 pub mod cluster;
 pub mod disk;
+mod mirror;
 pub mod model;
 mod queue;
 pub mod rng;
@@ -21,3 +23,5 @@ pub mod scenario;
 pub mod trace;
 pub mod workload;
 pub mod world;
+
+pub use mirror::MirrorPath;

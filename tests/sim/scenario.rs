@@ -20,6 +20,15 @@ pub const SESSION_MS: i32 = 4_000;
 /// Bytes between two points of an index: few, so that index files have pages.
 const INDEX_SPACING: u64 = 1 << 10;
 
+/// The optional workloads of a run. Each one makes another run of the same seed.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Workloads {
+    /// The workers of share groups.
+    pub has_queues: bool,
+    /// Mirrored topics, which are sealed during the run.
+    pub has_mirrors: bool,
+}
+
 /// A kind of run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scenario {

@@ -15,6 +15,7 @@ use corelog_core::io::peer::{
 };
 
 use super::network::PeerResult;
+use crate::sim::mirror::MirrorPath;
 
 /// Something that a run may reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -127,6 +128,8 @@ pub enum Path {
     CompactedQueue,
     /// Something has happened to a partition of a queue at work.
     Share(ShareRole, Incident),
+    /// A client of a mirrored partition has got this result.
+    Mirror(MirrorPath),
 }
 
 /// What the leader of a partition is to a queue.
@@ -169,7 +172,8 @@ impl Counters {
         other.0.iter().for_each(|(path, count)| *self.0.entry(*path).or_default() += count);
     }
 
-    pub(super) fn count(&mut self, path: Path) {
+    /// Counts a path once more.
+    pub fn count(&mut self, path: Path) {
         *self.0.entry(path).or_default() += 1;
     }
 

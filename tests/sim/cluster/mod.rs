@@ -46,7 +46,7 @@ use self::network::{CallId, Network, Packet};
 use self::plan::Plan;
 pub use self::run::{Summary, run, run_with};
 use crate::sim::rng::Rng;
-use crate::sim::scenario::Faults;
+use crate::sim::scenario::{Faults, Workloads};
 use crate::sim::trace::Detail;
 use crate::sim::world::env::Env;
 use crate::sim::world::{Due, Step};
@@ -109,14 +109,18 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn new(seed: u64, has_queues: bool, detail: Detail) -> Cluster {
+    fn new(seed: u64, workloads: Workloads, detail: Detail) -> Cluster {
         let mut setup = Rng::stream(seed, "cluster");
         let plan = Plan::draw(seed, &mut setup);
         let plan = if seed % 4 == 3 { plan.with_rollbacks() } else { plan };
         let plan = if seed % 8 == 5 { plan.with_damaged_files() } else { plan };
         let plan = if seed % 4 == 2 { plan.with_defects(&mut setup) } else { plan };
-        let plan =
-            if has_queues { plan.with_queues(&mut Rng::stream(seed, "queues")) } else { plan };
+        let plan = if workloads.has_queues {
+            plan.with_queues(&mut Rng::stream(seed, "queues"))
+        } else {
+            plan
+        };
+        let plan = if workloads.has_mirrors { plan.with_mirrors(seed) } else { plan };
         Cluster::with_plan(plan, (seed, setup), detail)
     }
 

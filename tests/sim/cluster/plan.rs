@@ -17,6 +17,7 @@ use super::network::{Weather, address};
 use super::quorum::QuorumFault;
 use super::share::SharePlan;
 use super::{controller, quorum};
+use crate::sim::mirror::draw_configs;
 use crate::sim::rng::Rng;
 use crate::sim::scenario::{BatchSizes, Geometry};
 
@@ -32,6 +33,9 @@ pub(super) const UNCLEAN: &str = "unclean";
 pub(super) const TRANSIENT: &str = "transient";
 /// Takes the dead letters of all share groups.
 pub(super) const DEAD_LETTERS: &str = "dlq.workers";
+/// Only a copier writes to these two until they are sealed.
+const MIRRORED: &str = "mirrored";
+const MIRRORED_COMPACTED: &str = "mirrored-compacted";
 
 /// One run.
 #[derive(Debug)]
@@ -157,6 +161,19 @@ impl Plan {
         }
     }
 
+    /// Adds two mirrored topics, and time for their copiers.
+    pub(super) fn with_mirrors(mut self, seed: u64) -> Plan {
+        let rng = &mut Rng::stream(seed, "mirrors");
+        for name in [MIRRORED, MIRRORED_COMPACTED] {
+            let mut topic = TopicPlan { partitions: 1, ..TopicPlan::draw(name, rng) };
+            let configs = draw_configs(topic.is_compacted(), rng);
+            topic.configs.extend(configs);
+            self.topics.insert(0, topic);
+        }
+        self.faults.extend(rng.one_in(2).then_some(Fault::Kill));
+        Plan { heal_at: self.heal_at + 1_000_000, ..self }
+    }
+
     /// Whether a controller is on this host.
     pub(super) fn is_voter(&self, host: BrokerId) -> bool {
         self.controller.voters.contains(&host)
@@ -252,7 +269,17 @@ impl TopicPlan {
     }
 
     pub(super) fn is_compacted(&self) -> bool {
-        matches!(self.name, COMPACTED | CONSUMER_OFFSETS | TRANSACTION_STATE)
+        matches!(self.name, COMPACTED | MIRRORED_COMPACTED | CONSUMER_OFFSETS | TRANSACTION_STATE)
+    }
+
+    /// Whether the topic is created with a mirror.
+    pub(super) fn is_mirrored(&self) -> bool {
+        matches!(self.name, MIRRORED | MIRRORED_COMPACTED)
+    }
+
+    /// Whether the log start offset may move.
+    pub(super) fn expires(&self) -> bool {
+        self.name == EXPIRING || self.is_mirrored()
     }
 
     /// Whether only brokers write to the topic.

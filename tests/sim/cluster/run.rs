@@ -4,6 +4,7 @@ use corelog_core::metadata::record::BrokerId;
 
 use super::controller::Admin;
 use super::{Action, Cluster, Counters, ensure};
+use crate::sim::scenario::Workloads;
 use crate::sim::trace::Detail;
 use crate::sim::world::{Broken, Halt, Step, broken};
 
@@ -34,15 +35,15 @@ pub struct Summary {
 /// # Errors
 /// A check has failed.
 pub fn run(seed: u64, detail: Detail) -> Result<Summary, Broken> {
-    run_with(seed, false, detail)
+    run_with(seed, Workloads::default(), detail)
 }
 
-/// Runs a seed, with the share workload if `has_queues`.
+/// Runs a seed, with these workloads.
 ///
 /// # Errors
 /// A check has failed.
-pub fn run_with(seed: u64, has_queues: bool, detail: Detail) -> Result<Summary, Broken> {
-    let mut cluster = Cluster::new(seed, has_queues, detail);
+pub fn run_with(seed: u64, workloads: Workloads, detail: Detail) -> Result<Summary, Broken> {
+    let mut cluster = Cluster::new(seed, workloads, detail);
     cluster.env.trace.note(0, "plan", &[], &(&cluster.plan.faults, &cluster.plan.controller));
     cluster.env.trace.note(0, "plan", &[], &cluster.plan.quorum);
     let result = cluster.run();

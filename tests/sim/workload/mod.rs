@@ -5,6 +5,7 @@ mod batches;
 mod deletions;
 mod fetches;
 mod groups;
+pub(crate) mod mirrors;
 mod moves;
 pub(crate) mod pins;
 mod producers;
@@ -30,6 +31,7 @@ use corelog_core::transaction::request::TransactionError;
 pub use self::batches::Sizes;
 use self::fetches::Consumer;
 use self::groups::{Asked, Groups};
+use self::mirrors::Mirrors;
 use self::moves::Mover;
 use self::pins::Pinner;
 use self::producers::Producer;
@@ -103,6 +105,8 @@ enum Wish {
     Committed(usize),
     /// A request of this worker of a share-partition.
     Queue(TopicPartition, usize),
+    /// A request for this mirrored topic.
+    Mirror(usize),
 }
 
 /// A batch on its way.
@@ -142,6 +146,8 @@ pub struct Workload {
     pub(crate) transactions: Transactions,
     /// The share workload, if the run has one.
     pub(crate) queues: Option<Queues>,
+    /// The same for mirrors.
+    pub(crate) mirrors: Option<Mirrors>,
     tickets: u64,
     uids: u64,
     topics: u64,
@@ -183,6 +189,7 @@ impl Workload {
             mover: Mover::new(&mut Rng::stream(seed, "moves")),
             pinner: Pinner::new(Rng::stream(seed, "pins")),
             queues: None,
+            mirrors: None,
             tickets: 0,
             uids: 0,
             topics: 0,
@@ -196,6 +203,9 @@ impl Workload {
     pub fn next(&mut self, model: &mut Model, setting: Setting) -> Option<Asking> {
         if self.queues.as_mut().is_some_and(Queues::has_turn) {
             return self.work_on_queue(model, setting);
+        }
+        if self.mirrors.as_mut().is_some_and(Mirrors::has_turn) {
+            return self.work_on_mirror(model, setting);
         }
         if self.pinner.has_turn() {
             return self.pin(model, setting);
@@ -228,7 +238,7 @@ impl Workload {
         let answerable = match &wish {
             Wish::Fetch { fetch, .. } => Some(fetch.deadline.0),
             Wish::Produce(_) | Wish::Group(_) | Wish::DeleteRecords(_) | Wish::Cut(_) => None,
-            Wish::Transaction(_) | Wish::Write(_) | Wish::Committed(_) => None,
+            Wish::Transaction(_) | Wish::Write(_) | Wish::Committed(_) | Wish::Mirror(_) => None,
             Wish::TransactionOffset(_) | Wish::TransactionPast | Wish::Queue(..) => None,
             _ => Some(setting.now),
         };
@@ -278,7 +288,7 @@ impl Workload {
         let home = open.home;
         match &open.wish {
             Wish::Create(_) | Wish::Delete(_) | Wish::ProducerIds | Wish::Pin => return None,
-            Wish::Group(_) | Wish::Cut(_) | Wish::Move(_) => return None,
+            Wish::Group(_) | Wish::Cut(_) | Wish::Move(_) | Wish::Mirror(_) => return None,
             Wish::Transaction(_) | Wish::Write(_) | Wish::Committed(_) => return None,
             Wish::TransactionOffset(_) | Wish::TransactionPast => return None,
             Wish::Lookup(_) | Wish::DeleteRecords(_) => {}
@@ -373,6 +383,7 @@ impl Workload {
             (Wish::Queue(partition, who), Answer::Queue(reply)) => {
                 self.queue(partition).on_reply(who, *reply, true).map(drop)
             }
+            (Wish::Mirror(index), answer) => self.mirrors().on_answer(index, answer).map(drop),
             (wish, answer) => Err(format!("{wish:?} is answered {answer:?}")),
         }
     }

@@ -10,6 +10,7 @@
 pub(crate) mod directories;
 pub(crate) mod env;
 mod leftovers;
+mod mirrors;
 pub(crate) mod node;
 mod queues;
 mod replies;

@@ -13,10 +13,12 @@ use corelog_core::shard::registration::Standing;
 use super::node::{End, NodeDue};
 use super::replies::DIRECT;
 use super::{Due, FIRST, Halt, LoanPath, SPACE_EVERY, Step, World, broken, check};
+use crate::sim::mirror::MirrorPath;
 use crate::sim::model::Excuses;
 use crate::sim::queue::Queue;
-use crate::sim::scenario::{Faults, Geometry, Scenario};
+use crate::sim::scenario::{Faults, Geometry, Scenario, Workloads};
 use crate::sim::trace::Detail;
+use crate::sim::workload::mirrors::Mirrors;
 use crate::sim::workload::queues::Queues;
 
 /// Microseconds that a stop, or the last answers, may take without faults.
@@ -39,6 +41,8 @@ pub struct Summary {
     pub finished: usize,
     /// The paths of the key buffer's loans that were reached.
     pub loan_paths: BTreeSet<LoanPath>,
+    /// The results of the mirrored topics' clients.
+    pub mirror_paths: Vec<MirrorPath>,
 }
 
 /// A broken promise.
@@ -57,21 +61,22 @@ pub struct Broken {
 /// # Errors
 /// A promise is broken.
 pub fn run(seed: u64, scenario: Scenario, detail: Detail) -> Result<Summary, Broken> {
-    run_with(seed, scenario, false, detail)
+    run_with(seed, scenario, Workloads::default(), detail)
 }
 
-/// Runs a seed, with the share workload if `has_queues`.
+/// Runs a seed, with these workloads.
 ///
 /// # Errors
 /// A promise is broken.
 pub fn run_with(
     seed: u64,
     scenario: Scenario,
-    has_queues: bool,
+    workloads: Workloads,
     detail: Detail,
 ) -> Result<Summary, Broken> {
     let mut world = World::new(seed, scenario, detail);
-    world.workload.queues = has_queues.then(|| Queues::new(seed));
+    world.workload.queues = workloads.has_queues.then(|| Queues::new(seed));
+    world.workload.mirrors = workloads.has_mirrors.then(|| Mirrors::new(seed));
     match world.live() {
         Ok(()) => Ok(Summary {
             hash: world.env.trace.hash(),
@@ -87,6 +92,7 @@ pub fn run_with(
                 .map(Queue::confirmed)
                 .sum(),
             loan_paths: world.node.loan_paths,
+            mirror_paths: world.workload.mirrors.map(|all| all.reached).unwrap_or_default(),
         }),
         Err(why) => Err(Broken {
             why,
@@ -165,6 +171,7 @@ impl World {
             return check(self.workload.check_prompt(u64::MAX)).and(broken(why));
         }
         self.append_everywhere()?;
+        self.verify_mirrors()?;
         self.verify()?;
         self.verify_transactions()?;
         self.verify_queues()?;
@@ -183,6 +190,7 @@ impl World {
         self.verify_transactions()?;
         self.check_places()?;
         self.node.directories.indexes().try_for_each(|on| self.check_leftovers(on))?;
+        self.verify_mirrors()?;
         self.verify_queues()
     }
 

@@ -12,7 +12,7 @@ use super::batch::{Batch, resolve};
 use super::replica::{Replica, View};
 use crate::sim::cluster::controller::{Partition, Source};
 use crate::sim::cluster::ensure;
-use crate::sim::cluster::plan::{EXPIRING, PLAIN, TopicPlan};
+use crate::sim::cluster::plan::{PLAIN, TopicPlan};
 use crate::sim::world::{Step, broken};
 
 /// A batch as its leader has appended it.
@@ -94,7 +94,7 @@ impl Ledger {
 
     /// Whether every replica must remember every producer.
     pub(crate) fn keeps_producers(&self) -> bool {
-        self.is_clean() && self.topic.name != EXPIRING
+        self.is_clean() && !self.topic.expires()
     }
 
     pub(crate) fn takes_transactions(&self) -> bool {
@@ -255,7 +255,7 @@ impl Ledger {
         let View { role, log_start, high_watermark: high, durable, .. } = replica.view;
         self.highest_start = self.highest_start.max(log_start);
         ensure!(log_start <= high, "K4: log start offset {log_start} is above the high watermark");
-        ensure!(log_start.0 == 0 || self.topic.name == EXPIRING, "K1: the log start has moved");
+        ensure!(log_start.0 == 0 || self.topic.expires(), "K1: the log start has moved");
         if matches!(role, Role::Leader { .. }) {
             ensure!(high <= durable, "K8: the high watermark is above the durable end");
             if role == old.role {
@@ -324,7 +324,7 @@ impl Ledger {
     pub(crate) fn has(&self, batch: &Batch) -> bool {
         match self.committed_at(batch.base()) {
             Some(committed) => committed.id() == batch.id(),
-            None => !self.is_clean() && (self.topic.is_compacted() || self.topic.name == EXPIRING),
+            None => !self.is_clean() && (self.topic.is_compacted() || self.topic.expires()),
         }
     }
 

@@ -26,7 +26,7 @@ use super::broker::Broker;
 use super::controller::{self, Partition, Source, State};
 use super::counters::{Counters, Incident, Path};
 use super::ensure;
-use super::plan::{CONSUMER_OFFSETS, EXPIRING, Plan, TopicPlan};
+use super::plan::{CONSUMER_OFFSETS, Plan, TopicPlan};
 use crate::sim::queue::Queue;
 use crate::sim::world::env::Env;
 use crate::sim::world::{Halt, Step};
@@ -241,7 +241,7 @@ fn check_election(topic: &TopicPlan, new: &Partition, doubted: &BTreeSet<BrokerI
 }
 
 fn is_whole(ledger: &Ledger) -> bool {
-    !ledger.topic.is_compacted() && ledger.topic.name != EXPIRING
+    !ledger.topic.is_compacted() && !ledger.topic.expires()
 }
 
 /// Updates the copy of a replica, and checks the change.

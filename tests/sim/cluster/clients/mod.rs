@@ -4,6 +4,7 @@
 mod admin;
 mod consumer;
 mod groups;
+mod mirror;
 mod producer;
 mod worker;
 mod writer;
@@ -79,6 +80,11 @@ impl Clients {
     pub(super) fn draw(plan: &Plan, mut rng: Rng) -> Clients {
         let mut all: Vec<Box<dyn Client>> = vec![Box::new(admin::Operator::new(&mut rng))];
         for topic in plan.topics.iter().filter(|topic| !topic.is_internal()) {
+            if topic.is_mirrored() {
+                let seal_at = rng.within(plan.heal_at / 3..=plan.heal_at);
+                all.push(Box::new(mirror::MirrorClient::new(topic.name, seal_at)));
+                continue;
+            }
             all.push(Box::new(producer::Producer::new(topic.name, true)));
             if !rng.one_in(3) {
                 all.push(Box::new(producer::Producer::new(topic.name, false)));
