@@ -1,0 +1,118 @@
+//! Compares an existing local log with the source's, before a mirror adopts it.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use corelog_client::escape::Escaped;
+use corelog_client::nonblocking::{Client, EARLIEST, Error, LATEST, Target};
+use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::fetch::FetchRequest;
+
+use super::locator::locate;
+use super::partition::Located;
+use super::place::{self, FETCH_BY_NAME, Place, UNANSWERED};
+use super::problems::{self, Break};
+use super::sample::LAST_DATA;
+use crate::batches::{Comparison, compare};
+use crate::report::Problem;
+
+/// For the markers after the last data record, and whatever the source has in their place.
+const TAIL_BYTES: usize = 1 << 20;
+/// Enough for an election.
+const ATTEMPTS: usize = 10;
+const PAUSE: Duration = Duration::from_millis(300);
+
+/// A local log in which no difference from the source's was found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Verified {
+    /// The local high watermark.
+    pub end: i64,
+    /// Whether the log has never had a record, or the source has the same last data record.
+    pub is_proven: bool,
+}
+
+/// Fails if the logs differ, if the source is shorter, or if it starts after the local end.
+pub async fn verify(
+    local: &Client,
+    source: &Client,
+    topic: &str,
+    partition: i32,
+) -> Result<Verified, Problem> {
+    for _ in 1..ATTEMPTS {
+        match Box::pin(attempt(local, source, topic, partition)).await {
+            Err(problem) if matches!(&*problem.kind, "blocked" | "stalled") => {}
+            result => return result,
+        }
+        local.forget(topic);
+        source.forget(topic);
+        tokio::time::sleep(PAUSE).await;
+    }
+    Box::pin(attempt(local, source, topic, partition)).await
+}
+
+async fn attempt(
+    local: &Client,
+    source: &Client,
+    topic: &str,
+    index: i32,
+) -> Result<Verified, Problem> {
+    let place = Place { topic: topic.into(), index, epoch: -1, ..Place::default() };
+    let log = Box::pin(describe(local, place.clone())).await;
+    let log = log.map_err(|why| problems::blocked("read its copy", why))?;
+    if log.end == 0 {
+        return Ok(Verified { end: 0, is_proven: true });
+    }
+    let mut bounds = [EARLIEST, LATEST];
+    for bound in &mut bounds {
+        let listed = source.list_offsets(&[(topic, index)], *bound).await;
+        *bound = listed.and_then(|mut all| all.remove(0)).map_err(failed)?;
+    }
+    let [start, end] = bounds;
+    if end < log.end {
+        return Err(Break::Truncated(end).problem());
+    }
+    if start > log.end {
+        return Err(problems::records_missed(log.end, start));
+    }
+    let Some(sample) = log.sample.filter(|sample| sample.offset >= start) else {
+        return Ok(Verified { end: log.end, is_proven: false });
+    };
+    let ours = Box::pin(read(local, &place, sample.offset, sample.bytes + TAIL_BYTES)).await;
+    let ours = ours.map_err(|why| problems::blocked("read its copy", why))?;
+    let theirs = Box::pin(read(source, &place, sample.offset, sample.bytes + TAIL_BYTES)).await;
+    let theirs = theirs.map_err(failed)?;
+    if !place::has_batch(&ours) || !place::has_batch(&theirs) {
+        return Err(problems::stalled(sample.offset, end));
+    }
+    match compare(&ours, &theirs).map_err(|batch| problems::malformed(&batch))? {
+        Comparison::Different(offset) => Err(Break::Diverged(offset).problem()),
+        result => {
+            Ok(Verified { end: log.end, is_proven: result == Comparison::Same(sample.offset) })
+        }
+    }
+}
+
+async fn describe(local: &Client, mut place: Place) -> Result<Located, String> {
+    place.topic_id = local.topic(&place.topic).await.map_err(|error| error.to_string())?.id;
+    let leader = Target::Leader(&place.topic, place.index);
+    let logs = locate(local, leader, std::slice::from_ref(&place), &[LAST_DATA]).await;
+    logs.map_err(|error| error.to_string())?.remove(0)
+}
+
+/// The batches from an offset on, or nothing for now.
+async fn read(client: &Client, place: &Place, offset: i64, bytes: usize) -> Result<Bytes, Error> {
+    let mut connection = client.dedicated(Target::Leader(&place.topic, place.index)).await?;
+    let topics = place::fetch_topics([(place, offset, bytes)]);
+    let request = FetchRequest { topics, min_bytes: 1, max_wait_ms: 500, ..Default::default() };
+    let version = connection.version::<FetchRequest>()?.min(FETCH_BY_NAME);
+    let (response, ()) = connection.call_admitted(&request, version, |_| async {}).await?;
+    let answer = response.responses.first().and_then(|topic| topic.partitions.first());
+    match answer.map_or(UNANSWERED, |answer| answer.error_code) {
+        code @ ErrorCode::TopicAuthorizationFailed => Err(Error::Kafka { code, message: None }),
+        _ => Ok(answer.map(place::records).unwrap_or_default()),
+    }
+}
+
+fn failed(error: Error) -> Problem {
+    error.code().map_or_else(|| problems::unserved(Escaped(error)), problems::refused)
+}
