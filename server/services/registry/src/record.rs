@@ -25,6 +25,9 @@ pub(crate) const NOOP_KEY: &str = r#"{"keytype":"NOOP","magic":0}"#;
 /// space, compaction does not replace the record by one of their NOOPs.
 const HIGHEST_IDS_KEY: &str = r#"{"keytype":"NOOP", "magic":0}"#;
 
+/// A third spelling, so that compaction keeps both records.
+const LEAP_KEY: &str = r#"{"keytype":"NOOP",  "magic":0}"#;
+
 /// A record as the topic holds it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Raw {
@@ -42,6 +45,7 @@ pub(crate) enum Key {
     ClearSubject(String),
     Context(String),
     HighestIds,
+    Leap,
 }
 
 #[derive(Deserialize)]
@@ -68,6 +72,7 @@ impl Key {
             ("CLEAR_SUBJECT", ..) => Key::ClearSubject(name),
             ("CONTEXT", _, Some(context)) => Key::Context(context),
             ("NOOP", ..) if bytes == HIGHEST_IDS_KEY.as_bytes() => Key::HighestIds,
+            ("NOOP", ..) if bytes == LEAP_KEY.as_bytes() => Key::Leap,
             ("NOOP", ..) => return Ok(None),
             (other, ..) => return Err(format!("unknown or incomplete key of type {other:.40}")),
         };
@@ -94,6 +99,7 @@ impl Key {
                 Quoted(context)
             ),
             Key::HighestIds => HIGHEST_IDS_KEY.to_owned(),
+            Key::Leap => LEAP_KEY.to_owned(),
         };
         text.into_bytes()
     }
@@ -119,6 +125,19 @@ pub(crate) enum Record {
     Context(String),
     /// By context. Without this record, compaction would free the id of a deleted schema.
     HighestIds(BTreeMap<String, i32>),
+    Leap(Leap),
+}
+
+/// The last leap of the ids after a mirror's failover.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Leap {
+    /// Where the record was first written. Mirrors copy the record into other topics.
+    pub(crate) topic_id: String,
+    /// That topic's `mirror.failovers` at the time.
+    pub(crate) failovers: i32,
+    /// New ids exceed this one, also in contexts that only the source has known.
+    pub(crate) highest_lost_id: i32,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -156,6 +175,7 @@ impl Record {
             Key::ClearSubject(scope) => Record::ClearSubject(scope),
             Key::Context(context) => Record::Context(context),
             Key::HighestIds => Record::HighestIds(field(value, "highestIds")?),
+            Key::Leap => Record::Leap(serde_json::from_slice(value)?),
         })
     }
 
@@ -193,6 +213,7 @@ impl Record {
                 (json!({"tenant": "default", "context": name}).to_string(), Key::Context(name))
             }
             Record::HighestIds(ids) => (json!({"highestIds": ids}).to_string(), Key::HighestIds),
+            Record::Leap(leap) => (json!(leap).to_string(), Key::Leap),
         };
         Raw { key: key.to_bytes(), value: Some(value.into_bytes()) }
     }

@@ -94,6 +94,10 @@ impl State {
             }
             Record::Context(name) => self.context_mut(&name).is_declared = true,
             Record::HighestIds(ids) => ids.iter().for_each(|(name, id)| self.reserve(name, *id)),
+            Record::Leap(leap) => {
+                self.highest_lost_id = self.highest_lost_id.max(leap.highest_lost_id);
+                self.last_leap = leap;
+            }
         }
     }
 
@@ -108,7 +112,7 @@ impl State {
                     context.is_declared = false;
                 }
             }
-            Key::DeleteSubject(_) | Key::ClearSubject(_) | Key::HighestIds => {}
+            Key::DeleteSubject(_) | Key::ClearSubject(_) | Key::HighestIds | Key::Leap => {}
         }
     }
 

@@ -12,7 +12,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 use self::ledger::Ledger;
 use crate::config::{Config, Defaults, Mode};
 use crate::definition::{Definition, Guid};
-use crate::record::Key;
+use crate::record::{Key, Leap};
+
+pub(crate) use lost::Failovers;
 
 /// A subject and one of its version numbers.
 type Place = (Arc<str>, i32);
@@ -29,8 +31,9 @@ pub(crate) struct State {
     pub(crate) is_superseded: bool,
     subjects: BTreeMap<Arc<str>, Subject>,
     contexts: BTreeMap<String, Context>,
-    /// Dropped records may have had the ids up to this one.
+    /// Dropped or uncopied records may have had the ids up to this one.
     highest_lost_id: i32,
+    last_leap: Leap,
     configs: BTreeMap<String, Config>,
     modes: BTreeMap<String, Mode>,
     /// A referenced version, and a version that refers to it.

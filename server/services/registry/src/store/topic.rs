@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use corelog_client::nonblocking::{Client, Target};
+use corelog_core::mirror::{self, Seal};
 use corelog_http_listener::ApiError;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::{
@@ -20,6 +21,7 @@ use super::log::LEADER;
 use super::{REQUEST_TIME, Settings, TOPIC};
 use crate::error::{Code, Result};
 use crate::limits::BATCH_BYTES;
+use crate::state::Failovers;
 
 /// With other values the topic can lose an acknowledged schema. Kafka's controllers know all but
 /// the last.
@@ -28,6 +30,9 @@ const REQUIRED: [(&str, &str); 3] = [
     ("unclean.leader.election.enable", "false"),
     ("write.caching", "false"),
 ];
+
+/// The configs that a mirror sets.
+const MIRRORED: [&str; 3] = [mirror::NAME, mirror::SEALED, "mirror.failovers"];
 
 /// How long another broker may take to confirm the leader.
 const WITNESS_TIME: Duration = Duration::from_secs(2);
@@ -134,12 +139,14 @@ pub(super) async fn create(client: &Client, settings: &Settings) -> Result<()> {
     Code::Store.refuse(format!("Cannot create the topic {TOPIC}: {why}"))
 }
 
-pub(super) async fn check_configs(client: &Client) -> Result<()> {
+/// Fails unless the configs allow writes.
+pub(super) async fn check_configs(client: &Client, topic: Uuid) -> Result<Failovers> {
+    let names = REQUIRED.into_iter().map(|(name, _)| name).chain(MIRRORED);
     let failed = |why: String| unavailable("read the configs of the topic _schemas", why);
     let resource = DescribeConfigsResource {
         resource_type: TOPIC_RESOURCE,
         resource_name: TOPIC.into(),
-        configuration_keys: Some(REQUIRED.map(|(name, _)| name.into()).into()),
+        configuration_keys: Some(names.map(Into::into).collect()),
     };
     let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
     let code = |response: &DescribeConfigsResponse| {
@@ -150,9 +157,17 @@ pub(super) async fn check_configs(client: &Client) -> Result<()> {
     if code(&response) != ErrorCode::None {
         return Err(failed(code(&response).to_string()));
     }
-    for config in &response.results[0].configs {
-        let required = REQUIRED.iter().find(|(name, _)| **name == *config.name);
-        if let (Some((name, required)), Some(value)) = (required, config.value.as_deref())
+    let configs = &response.results[0].configs;
+    let value = |name: &str| configs.iter().find(|config| *config.name == *name)?.value.as_deref();
+    let [mirror, sealed, count] = MIRRORED.map(value);
+    if let Some(mirror) = mirror.filter(|name| !name.is_empty()) {
+        return Code::NotPermitted.refuse(format!(
+            "The registry is read-only while the mirror '{mirror}' writes the topic {TOPIC}. Make \
+             the change at the mirror's source, or run: corelog mirror promote {mirror}"
+        ));
+    }
+    for (name, required) in REQUIRED {
+        if let Some(value) = value(name)
             && !value.trim().eq_ignore_ascii_case(required)
         {
             return Code::NotPermitted.refuse(format!(
@@ -161,7 +176,11 @@ pub(super) async fn check_configs(client: &Client) -> Result<()> {
             ));
         }
     }
-    Ok(())
+    Ok(Failovers {
+        topic_id: topic.to_string(),
+        count: count.and_then(|count| count.trim().parse().ok()).unwrap_or(0),
+        is_failed_over: matches!(sealed.and_then(Seal::parse), Some((_, Seal::FailedOver))),
+    })
 }
 
 /// Confluent's registry and Karapace append without a condition, so they must not run beside us.

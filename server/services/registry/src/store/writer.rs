@@ -191,26 +191,43 @@ impl Writer {
         position: Option<Position>,
         checked_at: &mut Option<Instant>,
     ) -> Result<Option<Position>> {
-        if checked_at.is_none_or(|at| at.elapsed() > CHECK_AGE) {
+        let Some(at) = position else {
             topic::check_other_registry(&self.client, &self.settings.group).await?;
-            if position.is_some() {
-                topic::check_configs(&self.client).await?;
-                *checked_at = Some(Instant::now());
-            }
+            return topic::create(&self.client, &self.settings).await.map(|()| None);
+        };
+        if at.offset > 0 && checked_at.is_some_and(|at| at.elapsed() <= CHECK_AGE) {
+            return Ok(position);
         }
-        match position {
-            None => topic::create(&self.client, &self.settings).await?,
-            Some(at) if at.offset > 0 => return Ok(position),
+        topic::check_other_registry(&self.client, &self.settings.group).await?;
+        let failovers = topic::check_configs(&self.client, at.topic).await?;
+        let leap = self.catalog.read().leap(&failovers);
+        if at.offset == 0 {
             // A base offset of 0 is an ordinary append.
-            Some(at) => {
-                let noop = log::batch(0, &[Raw { key: NOOP_KEY.into(), value: None }], 0, "");
-                let response = log::append(&self.client, at, noop).await.map_err(unwritten)?;
-                if response.error_code != ErrorCode::None {
-                    return Err(refusal(response.error_code, response.error_message.as_deref()));
-                }
+            self.append_own(at, &[Raw { key: NOOP_KEY.into(), value: None }]).await?;
+        } else if let Some(records) = leap {
+            if self.append_own(at, &records).await? {
+                tracing::info!("after a failover, new schema ids leap over those of the source");
             }
+        } else {
+            *checked_at = Some(Instant::now());
+            return Ok(position);
         }
         Ok(None)
+    }
+
+    /// Appends records that any node may write, so an unknown outcome needs only another look at
+    /// the log. False after a conflict.
+    async fn append_own(&self, at: Position, records: &[Raw]) -> Result<bool> {
+        let response = log::append(&self.client, at, log::batch(at.offset, records, 0, "")).await;
+        let response = response.inspect_err(|_| self.client.forget(TOPIC)).map_err(unwritten)?;
+        match response.error_code {
+            ErrorCode::None => Ok(true),
+            ErrorCode::OffsetOutOfRange => {
+                self.follower.await_growth(at).await;
+                Ok(false)
+            }
+            code => Err(refusal(code, response.error_message.as_deref())),
+        }
     }
 
     async fn append<T>(&self, write: &mut Write<T>, has_written: &mut bool) -> Result<Step> {
@@ -276,6 +293,9 @@ fn refusal(code: ErrorCode, message: Option<&str>) -> ApiError {
              append ({why}). Either that broker is Apache Kafka or an older Corelog: upgrade the \
              broker or move the leadership. Or this node's principal lacks ClusterAction."
         )),
+        ErrorCode::PolicyViolation => {
+            Code::NotPermitted.error(format!("The registry is read-only: {why}"))
+        }
         ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => Code::TooLarge.error(format!(
             "The record is too large for the topic {TOPIC}. Raise the topic's max.message.bytes."
         )),
