@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 use super::form::host_and_port;
 use super::security_names::redact;
 
+/// The topic config that counts failovers. Mirrors copy the count, and an adoption keeps it.
+pub const FAILOVERS: &str = "mirror.failovers";
+
 /// Mirrors of one cluster, sealed or not.
 pub const MAX_MIRRORS: usize = 64;
 
@@ -160,7 +163,7 @@ pub fn is_continuation(key: &str) -> bool {
 /// Whether a topic config ties its topic to a mirror. No tool may copy such a config.
 #[must_use]
 pub fn is_topic_config(name: &str) -> bool {
-    [NAME, SOURCE, SEALED, SEALED_ENDS].contains(&name)
+    [NAME, SOURCE, SEALED, SEALED_ENDS, FAILOVERS].contains(&name)
 }
 
 /// The names of the mirrors among cluster configs. A mirror exists while it has an address.

@@ -211,6 +211,8 @@ pub(crate) const TOPIC: &[Setting] = &[
         "With `acks=all` a batch is refused while fewer replicas are in sync, or fewer than there \
          are.",
     ),
+    topic_row("mirror.failovers", int(1, INT_MAX).of(Unit::Count), &[])
+        .doc("The failovers of this topic and its sources. Schema ids leap once for each."),
     topic_row("mirror.name", Kind::Text(Form::ClusterId), &[])
         .doc("The mirror that writes this topic. While this is set, clients can only read."),
     topic_row("mirror.sealed", Kind::Text(Form::Seal), &[])
