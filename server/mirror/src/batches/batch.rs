@@ -9,9 +9,6 @@ use corelog_core::record::{BatchHeader, Codec, Records, Sequence, recompress};
 /// The most that a batch may expand to where it must be converted, trimmed or compared.
 pub(super) const INFLATED_BYTES: u64 = 64 << 20;
 
-/// Set in the ids of the source's producers, which no local producer then shares.
-pub(super) const PRODUCER_BIT: i64 = 1 << 62;
-
 /// The bits of the attributes, in all formats.
 pub(super) const CODEC_BITS: u8 = 0x07;
 pub(super) const LOG_APPEND_BIT: u8 = 0x08;

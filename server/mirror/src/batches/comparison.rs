@@ -5,7 +5,7 @@ use corelog_core::id::{LeaderEpoch, ProducerId};
 use corelog_core::record::batch::HEADER_LEN;
 use corelog_core::record::{BatchHeader, Marker, Record};
 
-use super::batch::{Batch, Malformed, PRODUCER_BIT};
+use super::batch::{Batch, Malformed};
 use super::reader::{Reader, is_foreign_control};
 
 /// The result of [`compare`].
@@ -109,7 +109,7 @@ fn kind(batch: &Batch) -> impl PartialEq + use<> {
 }
 
 fn producer(batch: &Batch) -> ProducerId {
-    ProducerId(batch.header.producer_id.0 | PRODUCER_BIT)
+    batch.header.producer_id.mirrored()
 }
 
 fn is_same_record(one: &Record<'_>, other: &Record<'_>) -> bool {

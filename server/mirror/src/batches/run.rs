@@ -3,12 +3,12 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use corelog_core::id::Timestamp;
+use corelog_core::id::{ProducerId, Timestamp};
 use corelog_core::record::BatchHeader;
 use corelog_core::record::batch::ATTRIBUTES_AT;
 use crc32c::{crc32c, crc32c_combine};
 
-use super::batch::{Batch, Malformed, PRODUCER_BIT, plain_header};
+use super::batch::{Batch, Malformed, plain_header};
 use super::legacy::starts_below;
 use super::reader::{Reader, is_foreign_control};
 
@@ -130,7 +130,7 @@ impl Parts {
     fn push(&mut self, batch: Batch) {
         assert_eq!(batch.base(), self.run.end, "a run has no gaps");
         let (header, range) = (&batch.header, self.len..self.len + batch.bytes.len());
-        if (0..PRODUCER_BIT).contains(&header.producer_id.0) {
+        if header.producer().is_some_and(|producer| !producer.id.is_mirrored()) {
             self.unmarked.push(range.clone());
         }
         if header.count() > 0 && header.max_timestamp.0 >= 0 {
@@ -158,7 +158,7 @@ impl Parts {
 
 /// A CRC is linear, so the new one follows from the bit's distance to the end, without a pass.
 fn set_producer_bit(batch: &mut [u8]) {
-    let bit = PRODUCER_BIT.to_be_bytes()[0];
+    let bit = ProducerId(0).mirrored().0.to_be_bytes()[0];
     batch[PRODUCER_ID_AT] ^= bit;
     let change = crc32c_combine(crc32c(&[bit]) ^ crc32c(&[0]), 0, batch.len() - PRODUCER_ID_AT - 1);
     for (byte, change) in batch[CRC_AT..].iter_mut().zip(change.to_be_bytes()) {
