@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use corelog_config::mirror::FAILOVERS;
 use corelog_core::mirror::{NAME, SEALED, SEALED_ENDS, SOURCE, Seal};
 
 use super::stored::Stored;
@@ -9,7 +10,7 @@ use crate::client::{Cluster, Connection, Topic, topics_at};
 use crate::cluster::configs::{self, Configs, Kind, Operation};
 use crate::failure::Failure;
 
-const KEYS: [&str; 4] = [NAME, SOURCE, SEALED, SEALED_ENDS];
+const KEYS: [&str; 5] = [NAME, SOURCE, SEALED, SEALED_ENDS, FAILOVERS];
 /// Kafka's limit for a config's value.
 const MAX_VALUE_BYTES: usize = i16::MAX as usize;
 
@@ -20,6 +21,8 @@ pub(super) struct Marks {
     pub(super) source: Option<String>,
     pub(super) sealed: Option<String>,
     pub(super) ends: Option<String>,
+    /// `None` leaves the count as it is.
+    pub(super) failovers: Option<i32>,
 }
 
 /// By the topic's name.
@@ -27,9 +30,9 @@ pub(super) type Marked = BTreeMap<String, Marks>;
 
 impl Marks {
     fn new(configs: &Configs) -> Marks {
-        let [mirror, source, sealed, ends] =
+        let [mirror, source, sealed, ends, count] =
             KEYS.map(|key| configs.get(key).filter(|value| !value.is_empty()).map(str::to_owned));
-        Marks { mirror, source, sealed, ends }
+        Marks { mirror, source, sealed, ends, failovers: count.and_then(|it| it.parse().ok()) }
     }
 
     pub(super) fn is_written_by(&self, mirror: &str) -> bool {
@@ -55,6 +58,10 @@ impl Marks {
             source: self.source.clone(),
             sealed: Some(seal.value(mirror)),
             ends: ends.filter(|ends| ends.len() <= MAX_VALUE_BYTES),
+            failovers: match seal {
+                Seal::Promoted => self.failovers,
+                Seal::FailedOver => Some(self.failovers.unwrap_or(0).saturating_add(1)),
+            },
         }
     }
 
@@ -64,7 +71,8 @@ impl Marks {
             Some(value) => (key, Operation::Set, value.clone()),
             None => (key, Operation::Delete, String::new()),
         });
-        changes.collect()
+        let count = self.failovers.map(|count| (FAILOVERS, Operation::Set, count.to_string()));
+        changes.chain(count).collect()
     }
 }
 
