@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use corelog_config::mirror::FAILOVERS;
 use corelog_config::topic::accepts;
 
 const ENDLESS: &str = "9223372036854775807";
@@ -31,13 +32,14 @@ const EFFECTIVE: [&str; 11] = [
 ];
 
 /// Copied if the topic sets them on either side.
-const RARE: [&str; 6] = [
+const RARE: [&str; 7] = [
     "compression.gzip.level",
     "compression.lz4.level",
     "compression.zstd.level",
     "errors.deadletterqueue.group.enable",
     "max.decompressed.message.bytes",
     "segment.jitter.ms",
+    FAILOVERS,
 ];
 
 /// Configs to set, or without a value to delete.
