@@ -1,4 +1,4 @@
-"""What bench/services and bench/console share: options, interleaved rounds and the table."""
+"""What the benchmarks of this folder share: options, interleaved rounds and the table."""
 
 import argparse
 import os
