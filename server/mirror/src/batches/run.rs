@@ -30,9 +30,7 @@ pub struct Run {
     pub end: i64,
     /// The latest timestamp of a record.
     pub newest: Option<Timestamp>,
-    /// The source's leader epoch of the last batch, or -1.
-    pub source_epoch: i32,
-    /// The last batch with data records, for `compare`. It shares the memory of `batches`.
+    /// The last batch with data records. It shares the memory of `batches`.
     pub last_data: Option<Bytes>,
 }
 
@@ -80,7 +78,7 @@ struct Parts {
 
 impl Parts {
     fn new(end: i64) -> Parts {
-        Parts { run: Run { end, source_epoch: -1, ..Run::default() }, ..Parts::default() }
+        Parts { run: Run { end, ..Run::default() }, ..Parts::default() }
     }
 
     /// Adds the next batch and the gap before it. False at the end of the run.
@@ -113,7 +111,6 @@ impl Parts {
         if let Some(batch) = kept {
             self.push(batch);
         }
-        self.run.source_epoch = header.leader_epoch.0.max(-1);
         Ok(true)
     }
 

@@ -175,7 +175,9 @@ impl Table {
             self.signals.checkpoint.notify_one();
             if let Some(Problem { kind, problem, remedy, .. }) = stop {
                 let (mirror, Place { topic, index, .. }) = (&self.work.mirror.name, &slot.local);
-                tracing::error!(%mirror, %kind, "stopped copying {topic}-{index}: {problem}; {remedy}");
+                tracing::error!(
+                    %mirror, %kind, "stopped copying {topic}-{index}: {problem}; {remedy}"
+                );
             }
         }
     }

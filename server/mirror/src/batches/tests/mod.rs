@@ -180,7 +180,7 @@ fn only_the_producer_id_and_the_crc_change() {
     for (codec, count) in Codec::ALL.into_iter().zip([1, 2, 30, 500, 4_000]) {
         let run = checked(&batch(0..count, codec, 0), 0).unwrap();
         assert_eq!(run.batches, batch(0..count, codec, 1 << 62));
-        assert_eq!((run.newest, run.source_epoch), (Some(Timestamp(999 + count)), 4));
+        assert_eq!(run.newest, Some(Timestamp(999 + count)));
     }
 }
 
