@@ -14,6 +14,7 @@ use super::configs::{self, BATCH, TOPIC};
 use super::peer::{Peer, concurrently};
 use super::plan::topics::{Cluster, promoted_ends};
 use super::problems::{quoted, some_of};
+use crate::copy;
 use crate::report::Problem;
 
 const READ_COMMITTED: i8 = 1;
@@ -114,23 +115,4 @@ fn is_about_records(problem: &Problem) -> bool {
 fn only(response: &ListOffsetsResponse) -> (ErrorCode, i64) {
     let partition = response.topics.first().and_then(|topic| topic.partitions.first());
     partition.map_or((ErrorCode::UnknownServerError, -1), |one| (one.error_code, one.offset))
-}
-
-mod copy {
-    use super::Problem;
-    use corelog_client::nonblocking::Client;
-
-    pub(super) struct Verified {
-        pub(super) end: i64,
-        pub(super) is_proven: bool,
-    }
-
-    pub(super) async fn verify(
-        _: &Client,
-        _: &Client,
-        _: &str,
-        _: i32,
-    ) -> Result<Verified, Problem> {
-        Err(Problem::fault("unsupported", "logs cannot be compared yet", "leave out --adopt"))
-    }
 }
