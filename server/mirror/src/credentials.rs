@@ -274,3 +274,6 @@ fn in_memory(content: &[u8]) -> io::Result<File> {
     file.write_all(content)?;
     Ok(file)
 }
+
+#[cfg(test)]
+mod tests;

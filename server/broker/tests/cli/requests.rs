@@ -129,6 +129,7 @@ fn about_the_broker(asker: &mut Asker) {
                 include_cores: include_retention,
                 include_findings: include_retention,
                 verify: None,
+                mirrors: None,
                 activity: include_retention.then(Default::default),
                 queues: include_retention
                     .then(|| QueueQuery { group_id: "g".into(), topics: names().into() }),

@@ -13,6 +13,7 @@ mod facts;
 mod group;
 mod kafka_environment;
 mod load;
+mod mirror;
 mod releases;
 mod saved;
 mod security;

@@ -1,5 +1,6 @@
 //! Security between the nodes of a cluster.
 
+mod mirrors;
 mod node_ids;
 
 use std::fs::{self, File};
@@ -83,7 +84,7 @@ impl Drop for Node {
 }
 
 #[track_caller]
-fn until<T>(state: &str, mut find: impl FnMut() -> Option<T>) -> T {
+pub(super) fn until<T>(state: &str, mut find: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = find() {

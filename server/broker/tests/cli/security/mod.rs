@@ -9,6 +9,8 @@ mod commands;
 mod credentials;
 mod dev;
 mod http;
+mod mirror_guards;
+mod mirror_sources;
 mod reload;
 mod rights;
 mod sasl;
