@@ -8,10 +8,10 @@ use std::sync::Arc;
 use tokio::sync::{Mutex, watch};
 
 /// For one mirror, from a response's first byte until its batches are committed.
-pub(super) const TOTAL: usize = 32 << 20;
+pub(super) const TOTAL: usize = 24 << 20;
 /// For the responses that one broker is sending, which leaves room if that broker hangs. A larger
 /// response is charged as this much: more than half, so that there is one at a time.
-pub(super) const PER_BROKER: usize = 24 << 20;
+pub(super) const PER_BROKER: usize = 16 << 20;
 
 /// Bytes that are lent in the order of asking.
 pub(super) struct Budget {

@@ -314,7 +314,7 @@ impl Partition {
         (self.source_end, self.source_stable, self.contact) = (Some(end), None, Some(now));
         if end < self.next {
             let stop = *self.doubt.get_or_insert(Break::Truncated(end));
-            self.refused(stop.problem(), now);
+            self.refused(problems::unserved("its log is shorter than the copy"), now);
             if now >= *self.short_since.get_or_insert(now) + GRACE {
                 self.halt(stop);
             }

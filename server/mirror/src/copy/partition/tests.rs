@@ -180,6 +180,17 @@ fn a_source_may_be_shorter_for_a_moment() {
 }
 
 #[test]
+fn a_truncation_is_named_only_with_its_stop() {
+    let mut world = World::after("abc");
+    world.machine.unreachable(None, world.now);
+    world.now += HOUR;
+    world.follow("a", 5);
+    assert_eq!(world.outcome(), "0..3 Unreachable unreachable");
+    world.follow("a", 10);
+    assert_eq!(world.outcome(), "0..3 Stopped source_truncated");
+}
+
+#[test]
 fn only_an_equal_record_lifts_a_divergence() {
     let stopped = "0..3 Stopped diverged";
     for (after, resumed) in [("___d", stopped), ("ab.d", stopped), ("abcd", "0..4 Copying")] {
