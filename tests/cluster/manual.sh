@@ -93,6 +93,65 @@ stopped_single_node() {
   cp cluster.toml /etc/corelog/corelog.toml
 }
 
+# soon COMMAND...
+soon() {
+  local deadline=$((SECONDS + 60))
+  until "$@"; do
+    ((SECONDS < deadline)) || return 1
+    sleep 0.3
+  done
+}
+
+# A single node that the other machines can reach.
+open_node() {
+  sed -i 's/127.0.0.1:9092/0.0.0.0:9092/' /etc/corelog/corelog.toml
+  systemctl start corelog
+}
+
+fill_source() {
+  for topic in orders payments; do
+    corelog topic create $topic --partitions 1
+    seq 1000 | corelog produce $topic
+  done
+  corelog group reset billing --topic orders --to 400
+}
+
+# has_offset OFFSET, of the group that fill_source makes
+has_offset() { corelog group describe billing | grep -E "^orders +0 +$1 "; }
+
+# secured_node SUPER_USER PORT: a single node with TLS, SCRAM and ACLs
+secured_node() {
+  install -m 640 -g corelog "$HOSTNAME.pem" /etc/corelog/node.pem
+  cat >/etc/corelog/corelog.toml <<EOF
+log.dirs = "/var/lib/corelog"
+listeners = "SASL_SSL://:$2"
+ssl.keystore.type = "PEM"
+ssl.keystore.location = "/etc/corelog/node.pem"
+sasl.enabled.mechanisms = "SCRAM-SHA-512"
+authorizer.class.name = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+super.users = "User:$1"
+EOF
+  runuser -u corelog -- corelog format --config /etc/corelog/corelog.toml \
+    --cluster-id "$(corelog random-uuid)" \
+    --add-scram @- <<<"SCRAM-SHA-512=[name=$1,password=$(<"$1.password")]"
+  systemctl start corelog
+}
+
+# n4 stands in for a provider's cluster, and n3 is empty. Each user gets a password and a file.
+managed_kafka() {
+  for user in admin provider-admin mirror shop; do
+    openssl rand -hex 24 >$user.password
+    printf '%s\n' security.protocol=SASL_SSL ssl.ca.location=ca.pem sasl.mechanism=SCRAM-SHA-512 \
+      sasl.username=$user "sasl.password=$(<$user.password)" >$user.properties
+  done
+  on n3 'secured_node admin 9194'
+  on n4 'secured_node provider-admin 9192'
+  local -x CORELOG_BOOTSTRAP=n4:9192 CORELOG_COMMAND_CONFIG=provider-admin.properties
+  fill_source
+  for user in mirror shop; do corelog user add $user --password-file $user.password; done
+  corelog acl add --principal shop --producer --topic orders
+}
+
 # The package's user, binary and directories exist only in overlays.
 umask 022
 mkdir "$SITE/layers"
