@@ -38,12 +38,12 @@ def register(node, name):
 def compact_schemas(node):
     """Two settings of one key follow the skip, and compaction drops the first."""
     node.cli("config", "set", "topic", "_schemas", "segment.ms=1", "min.cleanable.dirty.ratio=0")
-    node.registry.put("/config", {"compatibility": "FULL_TRANSITIVE"}).ok()
+    node.registry.put("/config", {"compatibility": "FORWARD_TRANSITIVE"}).ok()
     levels = itertools.cycle(["NONE", "BACKWARD"])
 
     def is_compacted():
         node.registry.put("/config", {"compatibility": next(levels)}).ok()
-        return "FULL_TRANSITIVE" not in node.cli("consume", "_schemas")
+        return "FORWARD_TRANSITIVE" not in node.cli("consume", "_schemas")
 
     eventually(is_compacted, True, "the compaction")
 
