@@ -58,8 +58,9 @@ impl Adoption<'_> {
         let text = format!("local topics cannot be adopted: {}", some_of(reasons, "; "));
         let remedy = format!(
             "for each, export the unmirrored records (`{} > {first}.jsonl`) and delete the topic \
-             (`{}`); then run this command again, which copies the topic anew",
-            shell::command("consume", first, "-o json"),
+             (`{}`), with --bootstrap of this cluster and not of the source; then run this \
+             command again, which copies the topic anew",
+            shell::command("consume", first, "--isolation-level read_committed -o json"),
             shell::command("topic delete", first, ""),
         );
         Err(Problem::fault("diverged", text, remedy))

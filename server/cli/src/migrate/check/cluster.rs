@@ -67,7 +67,8 @@ fn mode(facts: &Facts) -> Option<Finding> {
     });
     if facts.has_zookeeper || uses_zookeeper {
         let message = "the cluster uses ZooKeeper, and Corelog joins only KRaft clusters";
-        let remedy = "migrate it to KRaft with Kafka 3.9, and finalize that migration";
+        let remedy = "migrate it to KRaft with Kafka 3.9, and finalize that migration; or copy it \
+                      to a new cluster (docs/mirroring.md)";
         Some(StopsBrokers.finding("zookeeper", message, remedy))
     } else if !facts.features.contains_key(METADATA_VERSION) {
         let message = "the cluster reports no metadata.version, as before Kafka 3.3";

@@ -89,7 +89,8 @@ impl Cluster {
         let stopped = |kind, what: &str| {
             let text = format!("topic {} {what}; its configs and offsets stay", quoted(name));
             let remedy = format!(
-                "keep the copy with `corelog mirror failover` and --topics, or drop it with `{}`",
+                "keep the copy with `corelog mirror failover` and --topics, or drop it with `{}` \
+                 in this cluster, not at the source",
                 shell::command("topic delete", name, "")
             );
             Err(Problem::fault(kind, text, remedy))
