@@ -21,6 +21,8 @@ use super::place::{self, Id, Place};
 use super::problems;
 use super::session::{Answer, Session, Wanted};
 use super::table::{LaneId, Queued, Shared, Table};
+use super::unreadable::Search;
+use crate::batches::Malformed;
 use crate::report::Problem;
 use crate::source::Source;
 
@@ -79,15 +81,21 @@ impl Link {
         &self,
         connection: &mut Connection,
         request: &R,
-        version: Option<i16>,
     ) -> Result<(R::Response, Charge), Problem> {
-        let version = version.map_or_else(|| connection.version::<R>(), Ok);
-        let version = version.map_err(|error| self.problem(error))?;
+        let version = connection.version::<R>().map_err(|error| self.problem(error))?;
+        self.exchange(connection, request, version).await.map_err(|error| self.problem(error))
+    }
+
+    async fn exchange<R: Request>(
+        &self,
+        connection: &mut Connection,
+        request: &R,
+        version: i16,
+    ) -> Result<(R::Response, Charge), ClientError> {
         let admit = |size: usize| async move {
             (self.receiving.charge(size).await, self.shared.budget.charge(size).await)
         };
-        let result = connection.call_admitted(request, version, admit).await;
-        let (response, (_, charge)) = result.map_err(|error| self.problem(error))?;
+        let (response, (_, charge)) = connection.call_admitted(request, version, admit).await?;
         Ok((response, charge))
     }
 
@@ -96,11 +104,32 @@ impl Link {
         let mut connection = connected.map_err(|error| self.problem(error))?;
         connection.set_timeout(SILENCE);
         let request = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
-        let (response, _) = self.call(&mut connection, &request, None).await?;
+        let (response, _) = self.call(&mut connection, &request).await?;
         match response.cluster_id.as_deref().unwrap_or_default() {
             found if found == self.cluster_id => Ok(connection),
             found => Err(problems::other_cluster(&self.cluster_id, found)),
         }
+    }
+
+    /// Blames an unreadable response on its partition, if that fails alone too.
+    async fn blame(&self, mut search: Search, newest: i16) -> Result<(), Problem> {
+        let mut connection = self.connect().await?;
+        while let Some((request, version)) = search.request(newest) {
+            match self.exchange(&mut connection, &request, version).await {
+                Ok((response, _)) => search.read(response),
+                Err(ClientError::NotKafka { why, .. }) => match search.failed() {
+                    Some((id, wanted)) => {
+                        let batch = Malformed { offset: wanted.want.offset, why };
+                        self.shared
+                            .table()
+                            .update(id, |slot, now| slot.machine.reject(&batch, now));
+                    }
+                    None => connection = self.connect().await?,
+                },
+                Err(error) => return Err(self.problem(error)),
+            }
+        }
+        Ok(())
     }
 
     /// Asks for the bounds of logs that lack the wanted offsets.
@@ -111,8 +140,8 @@ impl Link {
     ) -> Result<(), Problem> {
         let places = Vec::from_iter(lost.iter().map(|one| one.1.place.clone()));
         let [starts, ends] = [EARLIEST, LATEST].map(|at| place::offsets_request(&places, at));
-        let starts = self.call(connection, &starts, None).await?.0;
-        let ends = self.call(connection, &ends, None).await?.0;
+        let starts = self.call(connection, &starts).await?.0;
+        let ends = self.call(connection, &ends).await?.0;
         let mut table = self.shared.table();
         for ((id, wanted), bounds) in lost.into_iter().zip(place::bounds(&places, [starts, ends])) {
             table.update(id, |slot, now| match bounds {
@@ -184,8 +213,11 @@ impl Fetcher {
             let request = self.next_request().await;
             let (sent, version) = (self.link.shared.now(), self.session.version(newest));
             self.asked = sent;
-            let (response, charge) =
-                self.link.call(&mut connection, &request, Some(version)).await?;
+            let result = self.link.exchange(&mut connection, &request, version).await;
+            if matches!(result, Err(ClientError::NotKafka { .. })) {
+                Box::pin(self.link.blame(Search::new(self.session.wanted()), newest)).await?;
+            }
+            let (response, charge) = result.map_err(|error| self.link.problem(error))?;
             let (now, due) = (self.link.shared.now(), sent + i64::from(request.max_wait_ms));
             let throttle = Duration::from_millis(response.throttle_time_ms.try_into().unwrap_or(0));
             let answers = self.session.answers(response).map_err(problems::refused)?;

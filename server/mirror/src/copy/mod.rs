@@ -15,6 +15,7 @@ mod sample;
 mod partition;
 mod session;
 mod table;
+mod unreadable;
 
 mod checkpoints;
 mod lane;

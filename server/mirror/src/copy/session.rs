@@ -63,6 +63,10 @@ impl Session {
         self.changed.iter().any(|id| self.entries[id].marks.is_none())
     }
 
+    pub(super) fn wanted(&self) -> Vec<(Id, Wanted)> {
+        self.entries.iter().map(|(id, entry)| (*id, entry.wanted.clone())).collect()
+    }
+
     pub(super) fn version(&self, newest: i16) -> i16 {
         if self.uses_names { newest.min(FETCH_BY_NAME) } else { newest }
     }

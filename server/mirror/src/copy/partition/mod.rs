@@ -195,13 +195,18 @@ impl Partition {
         let run = self.take(marks.end, committed(records, marks.end), now);
         self.confirm(contact);
         run.unwrap_or_else(|batch| {
-            self.malformed += 1;
-            self.source.back_off(problems::malformed(&batch), now);
-            if self.malformed >= MALFORMED_TRIES {
-                self.stop = Some(Box::new(problems::malformed(&batch)));
-            }
+            self.reject(&batch, now);
             None
         })
+    }
+
+    /// The answer to [`Partition::want`] cannot be copied.
+    pub(super) fn reject(&mut self, batch: &Malformed, now: Millis) {
+        self.malformed = self.malformed.saturating_add(1);
+        self.source.back_off(problems::malformed(batch), now);
+        if self.malformed >= MALFORMED_TRIES {
+            self.stop = Some(Box::new(problems::malformed(batch)));
+        }
     }
 
     fn take(&mut self, end: i64, records: Bytes, now: Millis) -> Result<Option<Run>, Malformed> {
