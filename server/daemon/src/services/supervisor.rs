@@ -159,7 +159,7 @@ impl Supervisor {
         }
     }
 
-    /// Returns when the copier is no longer needed. It has nothing to save, so a stop does not wait.
+    /// Returns when the copier is no longer needed. It has nothing to save at a stop.
     async fn attend(&self, outbox: &Outbox) {
         let Some(copier) = &self.copier else { return pending().await };
         tokio::select! {

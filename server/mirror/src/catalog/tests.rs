@@ -1,3 +1,5 @@
+//! A catalog follows the records of the metadata log.
+
 use corelog_core::id::{PartitionIndex, TopicId};
 use corelog_core::metadata::record::{Broker, BrokerId, ConfigRecord, ConfigResource, DirectoryId};
 use corelog_core::metadata::{Image, Record, first_state};

@@ -1,4 +1,4 @@
-//! The copier's process: runs the mirrors of the broker's catalog, and answers the broker's queries.
+//! The copier's process: runs the mirrors of the broker's catalog, and answers queries.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
