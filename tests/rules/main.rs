@@ -266,6 +266,7 @@ const CLOCKS: &[&str] = &[
     "server/client/src/blocking/retries.rs",
     "server/client/src/stream.rs",
     "server/client/src/nonblocking/",
+    "server/mirror/src/",
     "server/services/listener/src/",
     "server/services/registry/src/",
     "server/services/rest/src/",
