@@ -228,8 +228,14 @@ async fn limits(context: &Context<'_>) -> Limits {
         each.push(context.local.call(Some(broker), &request));
     }
     let mut limits = Limits::default();
-    for json in concurrently(each).await.into_iter().filter_map(|it| it.ok()?.mirrors) {
-        let Ok(Answer::Status(reports)) = serde_json::from_slice(&json) else { continue };
+    for response in concurrently(each).await {
+        let Some(response) = context.tolerate("copiers", response) else { continue };
+        let json = response.mirrors.unwrap_or_default();
+        let Ok(Answer::Status(reports)) = serde_json::from_slice(&json) else {
+            let why = "a broker has refused the query, so offsets wait";
+            context.report("copiers", context.local.failure("report all copies", why));
+            continue;
+        };
         for (name, topic) in reports.into_values().flat_map(|report| report.topics) {
             limits.learn(name, &topic.led);
         }
