@@ -198,8 +198,9 @@ def check_groups_resume_exactly(site):
         mirror.follows(both, [17, end], "the offsets")
         mirror.follows(lambda: offsets(target, "exact-emptied", "emptied"), [9], "without records")
         mirror.reports("group_capped", "`ahead`")
-        [found] = positions(target, ["behind"], "exact")
-        expect((found["Metadata"], found["CommittedLeaderEpoch"]), ("note", -1), "the commit")
+        [found], [original] = (positions(it, ["behind"], "exact") for it in (target, source))
+        assert "note" in original["Metadata"] and original["CommittedLeaderEpoch"] == 7, original
+        expect(found, original | {"CommittedLeaderEpoch": -1}, "the commit")
         with consumer(target, "behind") as client:
             client.subscribe(["exact"])
             expect(client.poll(WAIT_S).value(), b"17", "the first record")
