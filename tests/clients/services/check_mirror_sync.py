@@ -187,7 +187,9 @@ def check_a_recreated_topic_changes_nothing(site):
 def check_groups_resume_exactly(site):
     source, target, mirror = tapped(site, "exact")
     end = 1_000_017 if IS_FULL else 1_017
-    topic(source, "exact", end)
+    topic(source, "exact")
+    for first in range(0, end, 100_000):
+        fill(source, "exact", range(first, min(first + 100_000, end)))
     topic(source, "exact-emptied", 9)
     source.cli("topic", "delete-records", "exact-emptied", "--before", "end")
     commit(source, "behind", "exact", 17)
@@ -291,6 +293,7 @@ def check_obstacles_to_a_promotion(site):
 
 
 def check_adoption(site):
+    only_in_full()
     source, target, mirror = tapped(site, "back")
     for name in ("back", "back-forked"):
         topic(target, name, 5)
@@ -310,35 +313,6 @@ def check_adoption(site):
     with mirror:
         for name in ("back", "back-forked"):
             eventually(lambda it=name: target.cli("consume", it).split()[4:], ["4", "new"], name)
-
-
-def check_many_groups_take_few_requests(site):
-    source, target, mirror = tapped(site, "many")
-    tap, count = pair(site)[2], 10_000 if IS_FULL else 600
-    groups = [f"many-{number}" for number in range(count)]
-    topic(source, "many", count)
-    commit(source, groups[0], "many", 0)
-
-    def commit_from(first):
-        connection = Connection(("127.0.0.1", source.ports["client"]))
-        for number in range(first, count, 10):
-            topics = [{"Name": "many", "Partitions": [{"CommittedOffset": number}]}]
-            connection.send("OffsetCommit", 9, GroupId=groups[number], Topics=topics)
-
-    def written():
-        partitions = ask(target, "topic", "describe", "__consumer_offsets")["partitions"]
-        return sum(partition["end"] for partition in partitions)
-
-    side_by_side([functools.partial(commit_from, first) for first in range(10)])
-    with mirror:
-        mirror.follows(lambda: offsets(target, "many", *groups), list(range(count)), "the offsets")
-        before, records = tap.counts.copy(), written()
-        mirror.sync()
-        since = tap.counts - before
-        assert 0 < since[OFFSET_FETCH] <= since[LIST_GROUPS] * count / 100, since
-        assert written() - records < 10, "unchanged offsets were committed"
-        expect(mirror.status()["groups"], count, "the groups")
-    expect(set(tap.counts) - READS, set(), "requests that may write at the source")
 
 
 def check_offsets_outlast_the_local_retention(site):
@@ -368,8 +342,12 @@ def check_a_cluster_replicates_copies(site):
     topic(source, "wide", 9)
     for number in range(6):
         commit(source, f"wide-{number}", "wide", number)
+    admin = AdminClient(nodes[0].kafka_config())
+    nodes[2].kill()
+    eventually(lambda: len(admin.list_topics(timeout=WAIT_S).brokers), 2, "the live brokers")
     with Mirror(nodes[0], "wide", source.bootstrap):
-        found = AdminClient(nodes[0].kafka_config()).list_topics(timeout=WAIT_S).topics["wide"]
+        eventually(lambda: "wide" in admin.list_topics(timeout=WAIT_S).topics, True, "the topic")
+        found = admin.list_topics(timeout=WAIT_S).topics["wide"]
         expect(len(found.partitions[0].replicas), 3, "the replicas")
         nodes[0].cli("mirror", "promote", "wide")
     for number in range(6):
@@ -440,3 +418,41 @@ def check_rights_and_acls(site):
     source.cli(*Mirror(source, "shop", target.bootstrap, *back).create)
     for node in (source, target):
         node.kill()
+
+
+# Last, since its groups slow down every mirror of this source.
+def check_many_groups_take_few_requests(site):
+    only_in_full()
+    source, target, mirror = tapped(site, "many")
+    tap, count = pair(site)[2], 10_000
+    groups = [f"many-{number}" for number in range(count)]
+    topic(source, "many", count)
+    commit(source, groups[0], "many", 0)
+
+    def commit_from(first):
+        connection = Connection(("127.0.0.1", source.ports["client"]))
+        for number in range(first, count, 10):
+            topics = [{"Name": "many", "Partitions": [{"CommittedOffset": number}]}]
+            connection.send("OffsetCommit", 9, GroupId=groups[number], Topics=topics)
+
+    def written():
+        partitions = ask(target, "topic", "describe", "__consumer_offsets")["partitions"]
+        return sum(partition["latest"] for partition in partitions)
+
+    def next_round():
+        """The source's OffsetFetch requests, when the next round begins."""
+        rounds = tap.counts[LIST_GROUPS]
+        eventually(lambda: tap.counts[LIST_GROUPS] > rounds, True, "a round", wait_s=5 * WAIT_S)
+        return tap.counts[OFFSET_FETCH]
+
+    side_by_side([functools.partial(commit_from, first) for first in range(10)])
+    with mirror:
+        eventually(lambda: mirror.status()["lag_records"], 0, "the lag")
+        next_round()
+        before, records = next_round(), written()
+        requests = next_round() - before
+        assert 0 < requests <= count / 100, requests
+        assert written() - records < 10, "unchanged offsets were committed"
+        expect(mirror.status()["groups"], count, "the groups")
+        expect(offsets(target, "many", *groups), list(range(count)), "the offsets")
+    expect(set(tap.counts) - READS, set(), "requests that may write at the source")

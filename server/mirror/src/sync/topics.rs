@@ -8,6 +8,7 @@ use corelog_wire::messages::create_partitions::{CreatePartitionsRequest, CreateP
 use corelog_wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
+use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
 
 use super::configs::{self, BATCH, TOPIC};
 use super::context::{Context, DEFAULT_REPLICAS};
@@ -171,7 +172,10 @@ async fn replication_factor(context: &Context<'_>, name: &str) -> Result<i16, Pr
     let response = context.local.call(None, &request).await?;
     let default = response.topics.first().map_or(1, |topic| topic.replication_factor.max(1));
     let is_set = context.settings.own.contains(DEFAULT_REPLICAS);
-    Ok(plan::topics::replication_factor(default, is_set, context.local_cluster.brokers.len()))
+    // A broker that restarts just now must not cost the topic a replica for good.
+    let request = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
+    let brokers = context.local.call(None, &request).await?.brokers.len();
+    Ok(plan::topics::replication_factor(default, is_set, brokers))
 }
 
 fn creatable(context: &Context<'_>, name: &str, factor: i16, mut all: Changes) -> CreatableTopic {

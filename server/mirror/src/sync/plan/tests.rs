@@ -1,3 +1,5 @@
+//! Tables for the decisions of the sync.
+
 use std::collections::BTreeSet;
 
 use corelog_wire::messages::metadata::{MetadataResponse, MetadataResponseTopic};
