@@ -445,9 +445,9 @@ def check_many_groups_take_few_requests(site):
         eventually(lambda: tap.counts[LIST_GROUPS] > rounds, True, "a round", wait_s=5 * WAIT_S)
         return tap.counts[OFFSET_FETCH]
 
-    side_by_side([functools.partial(commit_from, first) for first in range(10)])
     with mirror:
         eventually(lambda: mirror.status()["lag_records"], 0, "the lag")
+        side_by_side([functools.partial(commit_from, first) for first in range(10)])
         next_round()
         before, records = next_round(), written()
         requests = next_round() - before
