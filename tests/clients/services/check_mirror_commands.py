@@ -146,6 +146,15 @@ def check_from_creation_through_a_failover_to_deletion(site):
         expect(stored(copy), [], "the configs of a deleted mirror")
 
 
+def check_a_topic_whose_mirror_is_missing_is_shown_and_fails_over(site):
+    node = site.plain
+    node.cli("topic", "create", "orphan", "--config=mirror.name=gone")
+    shown = node.attempt("mirror", "status")
+    expect(mirror(node, "failover gone")["failed_over"], ["orphan"], "the failover")
+    assert is_writable(node, "orphan")
+    assert shown.returncode == 1 and "corelog mirror failover gone" in shown.stdout, shown
+
+
 @long
 def check_a_promotion_and_the_way_back(site):
     with pair(site, "back", "t", "u") as (east, west):

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use corelog_config::mirror::{Mirror, State};
+use corelog_core::id::ProducerId;
 use corelog_mirror::report::Problem;
 
 use super::arguments::{Scope, Sealing, Target};
@@ -21,8 +22,6 @@ use crate::progress;
 
 /// For the leaders to apply a seal. It outlasts the session of a dead one.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Set in the producer ids of copied batches.
-const MIRRORED_PRODUCER: i64 = 1 << 62;
 
 /// One run of a command that seals topics.
 pub(super) struct Sealer<'a> {
@@ -175,7 +174,7 @@ impl<'a> Sealer<'a> {
 /// Whether all brokers have applied the seal, and have aborted the copied transactions.
 pub(super) fn is_writable(log: &TopicLogs, aborted: &[Open]) -> bool {
     let is_copied = |open: &Open| match open.producer_id {
-        Some(id) => id & MIRRORED_PRODUCER != 0,
+        Some(id) => ProducerId(id).is_mirrored(),
         None => aborted.contains(open),
     };
     log.marks.iter().all(|marks| marks.mirror.is_none()) && !log.open.iter().any(is_copied)

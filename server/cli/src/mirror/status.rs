@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use clap::Args;
 use corelog_config::mirror::{Mirror, State};
-use corelog_mirror::report::Problem;
 use serde::Serialize;
 
 use super::arguments::{self, Common};
 use super::ask;
 use super::stored::{self, Stored};
-use super::view::{Reports, View, copy_state_name};
-use super::words::{self, command, number, time};
+use super::view::{View, copy_state_name};
+use super::words::{self, number, time};
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::size;
@@ -43,19 +42,16 @@ pub(super) fn run(arguments: &StatusArguments) -> Result<ExitCode, Failure> {
     let (mut cluster, name) = (arguments.common.connect()?, arguments.name.as_deref());
     let mut all = Stored::read(&mut cluster)?.all();
     all.retain(|own, _| name.is_none_or(|name| name == own));
-    let reports = match (all.is_empty(), name) {
-        (true, Some(name)) => return Err(stored::missing(name)),
-        (true, None) => Reports::new(),
-        (false, _) => ask::status(&mut cluster, name, PATIENCE)?,
-    };
-    let views = all.into_iter().map(|(name, mirror)| match mirror {
-        Ok(mirror) => View::new(&mirror, &reports),
-        Err(why) => {
-            let remedy = format!("correct the settings with {}", command("create", &name));
-            let problems = vec![Problem::fault("settings", why, remedy)];
-            let view = View::new(&Mirror { name, ..Mirror::default() }, &reports);
-            View { is_healthy: false, problems, ..view }
-        }
+    let reports = ask::status(&mut cluster, name, PATIENCE)?;
+    // The brokers also report a mirror whose settings are invalid or missing, with that fault.
+    for reported in reports.values().flatten().flat_map(|mirrors| mirrors.keys()) {
+        all.entry(reported.clone()).or_insert(Err(String::new()));
+    }
+    if let Some(name) = name.filter(|_| all.is_empty()) {
+        return Err(stored::missing(name));
+    }
+    let views = all.into_iter().map(|(name, mirror)| {
+        View::new(&mirror.unwrap_or_else(|_| Mirror { name, ..Mirror::default() }), &reports)
     });
     let page = Page { mirrors: views.collect(), has_partitions: arguments.partitions };
     arguments.common.print(&page, page.mirrors.iter().all(|view| view.is_healthy))
