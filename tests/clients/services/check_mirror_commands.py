@@ -286,7 +286,7 @@ def check_killed_commands_continue_with_2000_topics(site):
 
     with pair(site, "many", is_secured=True) as (east, west):
         names = [f"t{index}" for index in range(2000)]
-        admin = AdminClient(east.kafka_config())
+        admin = AdminClient(east.kafka_config() | {"log_level": 0})
         for created in admin.create_topics([NewTopic(name, 1) for name in names]).values():
             created.result()
         create = f"create m --topics=t.* --from-config={east.command()[-1]} --from="
@@ -303,13 +303,13 @@ def check_killed_commands_continue_with_2000_topics(site):
 
 
 @long
-def check_a_failover_with_a_local_node_down(site):
+def check_a_failover_with_a_frozen_local_node(site):
     with pair(site, "down", "t", "u", "v") as (source, _):
         nodes = site.new_cluster("mirror-down", is_secured=False)
         mirror(nodes[0], f"create m --from={source.bootstrap} --topics=[tuv]")
         for topic in "tuv":
             await_copy(source, nodes[0], topic)
-    nodes[2].kill()
+    nodes[2].broker.process.send_signal(signal.SIGSTOP)
     kinds = [one["kind"] for one in mirror(nodes[0], "status", code=1)["mirrors"][0]["problems"]]
     assert "no_report" in kinds, kinds
     expect(mirror(nodes[0], "failover m")["failed_over"], ["t", "u", "v"], "the topics")

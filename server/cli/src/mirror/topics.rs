@@ -92,6 +92,10 @@ pub(super) fn read(cluster: &mut Cluster, needed: &[&str]) -> Result<Marked, Fai
         let rest = Vec::from_iter(needed.iter().copied().filter(|one| !marked.contains_key(*one)));
         let found = configs::describe(broker, Kind::Topic, &rest, &KEYS)?;
         marked.extend(found.into_iter().map(|(name, configs)| (name, Marks::new(&configs))));
+        // The right to a topic's configs does not include Describe, which its offsets need.
+        for name in rest {
+            cluster.find_topic(name)?;
+        }
         Ok(marked)
     })
 }
