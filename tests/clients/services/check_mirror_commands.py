@@ -298,7 +298,9 @@ def check_killed_commands_continue_with_2000_topics(site):
         ):
             for step in steps:
                 kill_at(node, line, step)
-            mirror(node, line)
+            command = node.command("mirror", *line.split())
+            done = subprocess.run(command, capture_output=True, text=True, timeout=600)
+            assert done.returncode == 0, (line, done.stderr, done.stdout[-2000:])
             eventually(lambda on=node: states(on), dict.fromkeys(names, state), f"after `{line}`")
 
 
