@@ -47,6 +47,7 @@ from . import (
 )
 from .launch import ARRANGEMENTS, NO_REBALANCE, Arrangement, Cluster, install
 from .migration import drill
+from .mirroring import cases as mirroring
 from .nodes import JARS, NEWEST_KAFKA, CorelogNode, kill_all
 from .stage import SETTINGS, Options, Stage
 
@@ -117,6 +118,7 @@ def parse_arguments() -> argparse.Namespace:
     churning.add_argument("--minutes", type=float, default=60)
     churning.add_argument("--round-seconds", type=float, default=1.5,
                           help="the least time of a round (default: 1.5)")
+    test("mirror", "mirrors from Apache Kafka and Corelog: faults, promotion, failover", 3)
     test("manual", "the commands of the README and the guides, and all links", 3)
     test("quick", "a selection of the tests above", 1)
     migration = test("migration", "the drill: from Apache Kafka to Corelog alone, and back", 3)
@@ -231,6 +233,7 @@ def run_quick(report: Report, options: Options, chosen: argparse.Namespace) -> N
         reserve.run(report, options)
         registry.run(report, options, is_quick=True)
         queue_faults.run(report, options, "combined", is_quick=True)
+        mirroring.run(report, options, is_quick=True)
     joining.run_refusals(report, options)
 
 
@@ -248,6 +251,8 @@ def main() -> int:
         install()  # before the network is gone
     if chosen.command == "migration":
         drill.install(chosen.only)
+    elif chosen.command == "mirror":
+        mirroring.install(chosen.only)
     elif chosen.command == "upgrade":
         upgrading.install(chosen.only)
     machine.enter_private_namespaces()
@@ -261,6 +266,7 @@ def main() -> int:
     run = {"faults": run_faults, "scenarios": run_scenarios, "power": run_power,
            "registry": lambda *_: registry.run(report, options, chosen.rounds),
            "churn": lambda *_: churn.run(report, options, chosen.minutes, chosen.round_seconds),
+           "mirror": lambda *_: mirroring.run(report, options),
            "manual": lambda *_: manual.run(report, options),
            "quick": run_quick, "migration": lambda *_: drill.run(report, options, chosen.kafka),
            "upgrade": lambda *_: upgrading.run(report, options)}[chosen.command]

@@ -190,12 +190,13 @@ def follower(stage: Stage) -> Node:
     return stage.chance.choice([node for node in stage.cluster.brokers if node is not leading])
 
 
-def child(node: Node) -> int:
+def child(node: Node, command: str = "run-services") -> int:
     assert node.process is not None
     lists = Path(f"/proc/{node.process.pid}/task").glob("*/children")
     with contextlib.suppress(OSError):
         for pid in "".join(path.read_text() for path in lists).split():
-            return int(pid)
+            if command in Path(f"/proc/{pid}/cmdline").read_text():
+                return int(pid)
     raise NotYet(f"{node} has no child process")
 
 

@@ -4,6 +4,7 @@ import functools
 import struct
 import zlib
 from collections.abc import Iterator
+from typing import Any
 
 from .admin import LATEST, READ_COMMITTED, Partition, ask, list_offsets, require, until
 from .checks import Batch, Replica
@@ -21,22 +22,27 @@ def high_watermark(leader: Node, partition: Partition) -> int:
     return list_offsets(leader, partition.topic, [partition.index], LATEST)[0]
 
 
+def fetch(node: Node, partition: Partition, offset: int, wait_ms: int = 500) -> Any:
+    """The partition's part of one response."""
+    parts = [{
+        "partition": partition.index, "current_leader_epoch": -1, "fetch_offset": offset,
+        "last_fetched_epoch": -1, "log_start_offset": -1,
+        "partition_max_bytes": FETCH_BYTES}]
+    response = ask(
+        node, "Fetch", 12, replica_id=-1, max_wait_ms=wait_ms, min_bytes=1,
+        max_bytes=FETCH_BYTES, isolation_level=READ_COMMITTED, session_id=0,
+        session_epoch=-1, topics=[{"topic": partition.topic, "partitions": parts}])
+    require(response.responses, f"{node} responds with error {response.error_code}")
+    return response.responses[0].partitions[0]
+
+
 def read(node: Node, partition: Partition, end: int) -> Replica:
     """The batches below `end`. Waits until the replica's last stable offset has reached it."""
     replica = Replica(str(node), [], set())
 
     def read_on() -> None:
         while (offset := replica.batches[-1].last + 1 if replica.batches else 0) < end:
-            parts = [{
-                "partition": partition.index, "current_leader_epoch": -1, "fetch_offset": offset,
-                "last_fetched_epoch": -1, "log_start_offset": -1,
-                "partition_max_bytes": FETCH_BYTES}]
-            response = ask(
-                node, "Fetch", 12, replica_id=-1, max_wait_ms=500, min_bytes=1,
-                max_bytes=FETCH_BYTES, isolation_level=READ_COMMITTED, session_id=0,
-                session_epoch=-1, topics=[{"topic": partition.topic, "partitions": parts}])
-            require(response.responses, f"{node} responds with error {response.error_code}")
-            result = response.responses[0].partitions[0]
+            result = fetch(node, partition, offset)
             is_numbered = not partition.topic.startswith("__")
             data = bytes(result.records or b"")
             batches = parser_at(data[:HEADER.size], is_numbered).batches(data)

@@ -11,6 +11,7 @@ from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPa
 from .. import checks
 from ..admin import PATIENCE_S, Admin, require, until
 from ..client import INDEXES, LEDGER, SPREAD_REPLICAS, Client, poll
+from ..launch import Cluster
 from ..nodes import LAUNCHED, java
 from ..queues import Queue
 from ..workload import ABORT_EVERY, Ledger
@@ -23,7 +24,7 @@ KEYS = 20
 class Application(Client):
     recovery_s = 60
 
-    def __init__(self, site: Site, name: str) -> None:
+    def __init__(self, site: Cluster, name: str) -> None:
         super().__init__(site, name)
         # librdkafka's default.
         self.settings["socket.timeout.ms"] = 60_000
@@ -52,7 +53,7 @@ def retrying(call: Callable[[float], None]) -> None:
 class Transactions(Application):
     """Writes a number and a word to every partition of WORDS, and aborts some transactions."""
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Cluster) -> None:
         super().__init__(site, "transactions")
         self.producer = Producer(self.settings | {
             "transactional.id": self.name, "transaction.timeout.ms": PATIENCE_S * 1000,

@@ -17,6 +17,10 @@ class ZooKeeper(Node):
     kind = "ZooKeeper"
     ready_line = "binding to port"
 
+    def configure(self) -> None:
+        self.settings = {"dataDir": self.data, "clientPortAddress": self.host,
+                         "clientPort": self.port, "admin.enableServer": "false"}
+
     def command(self) -> list[str]:
         return [*OLD_JVM, "org.apache.zookeeper.server.ZooKeeperServerMain", str(self.properties)]
 
@@ -31,8 +35,7 @@ def check(options: Options) -> None:
     with (tempfile.TemporaryDirectory(dir=options.directory) as name,
           contextlib.closing(ZooKeeper(1, Path(name, "zookeeper"))) as keeper,
           contextlib.closing(OldBroker(1, Path(name, "broker"))) as broker):
-        keeper.settings = {"dataDir": keeper.data, "clientPortAddress": keeper.host,
-                           "clientPort": keeper.port, "admin.enableServer": "false"}
+        keeper.configure()
         broker.settings = {"broker.id": broker.id, "log.dirs": broker.data,
                            "listeners": f"PLAINTEXT://{broker.address}",
                            "zookeeper.connect": keeper.address}

@@ -1,0 +1,1 @@
+"""Mirrors between two clusters: promotions under faults, a failover, and the way back."""

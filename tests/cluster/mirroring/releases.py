@@ -1,0 +1,49 @@
+"""A node of a release without mirroring would accept writes to a mirrored topic."""
+
+from .. import upgrading
+from ..admin import partitions, require, until
+from ..client import LEDGER, SPREAD_REPLICAS
+from ..nodes import CorelogNode, Node
+from ..operating import ask
+from .applications import Writer
+from .mirror import Mirror
+
+EARLIER = upgrading.QUEUES
+
+
+def expect_refusal(mirror: Mirror, through: Node, reason: str) -> None:
+    done = mirror.run("create", mirror.source_flags(), through)
+    assert done.returncode == 1 and reason in done.stderr, f"through {through}: {done.stderr}"
+    assert all(one.topic != LEDGER for one in partitions(through)), f"{LEDGER} was created"
+
+
+def run(mirror: Mirror) -> None:
+    stage = mirror.target
+    current, _, old = stage.cluster.nodes
+    assert isinstance(old, CorelogNode)
+    mirror.source.admin.create(LEDGER, SPREAD_REPLICAS)
+    Writer(mirror.source).write(LEDGER, "first")
+    upgrading.restart(stage, old, upgrading.built(EARLIER))
+    expect_refusal(mirror, old, "an older Corelog")
+    expect_refusal(mirror, current, f"without mirroring: {old.id}")
+    old.stop()
+    expect_refusal(mirror, current, f"without mirroring: {old.id}")
+    upgrading.restart(stage, old, stage.cluster.binary)
+    assert not ask(stage, "mirror status")["mirrors"], "a refused mirror is stored"
+    mirror.create()
+    mirror.await_copy([LEDGER])
+    # Nor can a node roll back while a topic is mirrored.
+    old.stop()
+    stage.admin.active_controller()
+    for node in stage.cluster.nodes:
+        stage.expect_errors(node, "regist")
+    old.binary = upgrading.built(EARLIER)
+    old.launch()
+    until(lambda: require(any("release has no mirroring" in node.output()
+                              for node in stage.cluster.nodes), "no controller refuses the node"))
+    assert not old.is_ready(), f"{old} serves a mirrored topic"
+    old.process.kill()
+    old.await_exit()
+    assert mirror.promote() == [LEDGER]
+    upgrading.restart(stage, old, old.binary)
+    mirror.compare([LEDGER])
