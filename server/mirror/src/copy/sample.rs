@@ -47,7 +47,7 @@ impl Sample {
             offset: last.offset.0,
             bytes: batch.len(),
             is_marker: header.is_control(),
-            digest: digest(last),
+            digest: digest(header, last),
         }))
     }
 
@@ -66,10 +66,15 @@ impl Sample {
     }
 }
 
-fn digest(record: Record<'_>) -> u64 {
+/// Covers what [`batches::compare`] does, or an adopted log could stop at once. Of a marker only
+/// the key counts, which has the outcome: after a failover, each cluster writes its own abort.
+fn digest(header: &BatchHeader, record: Record<'_>) -> u64 {
     let mut hasher = DefaultHasher::new();
-    (record.timestamp.0, record.key, record.value).hash(&mut hasher);
-    record.headers.for_each(|header| header.hash(&mut hasher));
+    (header.producer_id.mirrored().0, record.key).hash(&mut hasher);
+    if !header.is_control() {
+        (record.timestamp.0, record.value).hash(&mut hasher);
+        record.headers.for_each(|header| header.hash(&mut hasher));
+    }
     hasher.finish()
 }
 

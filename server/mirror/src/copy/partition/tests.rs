@@ -1,6 +1,7 @@
 //! A partition's machine between two logs, each written as one character for each offset: a letter
 //! is a record, `T` a transaction's, `+` and `-` are markers, `0` is an emptied marker, `?` a
 //! damaged batch, `.` is compacted away, and `_` is before the start. `|` is the high watermark.
+//! `~` is the abort as another cluster writes it, and `!` another producer's.
 
 use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use corelog_core::record::batch::stamp;
@@ -18,11 +19,14 @@ const HOUR: Millis = 3_600_000;
 fn batch(offset: usize, symbol: u8) -> Vec<u8> {
     let (id, epoch) = (ProducerId(7), ProducerEpoch(0));
     let marker = |end| Marker { end, coordinator_epoch: 0 }.batch(id, epoch, Timestamp(1));
+    let late = Marker { end: TransactionEnd::Aborted, coordinator_epoch: 3 };
     let mut bytes = Vec::new();
     match symbol {
         b'.' | b'_' => return bytes,
         b'+' => bytes.extend(marker(TransactionEnd::Committed).1),
         b'-' => bytes.extend(marker(TransactionEnd::Aborted).1),
+        b'~' => bytes.extend(late.batch(id.mirrored(), ProducerEpoch(1), Timestamp(2)).1),
+        b'!' => bytes.extend(late.batch(ProducerId(8), epoch, Timestamp(1)).1),
         b'0' => put_empty(&marker(TransactionEnd::Aborted).0, &mut bytes),
         _ => {
             let mut builder = BatchBuilder::new(Codec::None);
@@ -139,6 +143,8 @@ fn a_copy_continues_only_the_same_log() {
         ("abc", "ab.d", "0..4 Copying"),
         ("abcdef", "......g", "0..7 Copying"),
         ("aT+", "aT-d", "0..3 Stopped diverged"),
+        ("aT-", "aT~d", "0..4 Copying"),
+        ("aT-", "aT!d", "0..3 Stopped diverged"),
         ("aT+", "aTcd", "0..3 Stopped diverged"),
         ("aT+", "a.0d", "0..4 Copying"),
         ("ab+..+-0++", "ax+..+-0++c", "0..10 Stopped diverged"),
