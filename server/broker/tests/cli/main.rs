@@ -30,6 +30,7 @@ mod log_dump;
 mod manual;
 mod member;
 mod metadata;
+mod mirrored_appends;
 mod monitoring;
 mod pinning;
 mod produce_errors;

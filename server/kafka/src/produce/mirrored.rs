@@ -7,7 +7,8 @@ use bytes::Bytes;
 use corelog_core::acl::Operation;
 use corelog_core::id::{TopicId, TopicPartition};
 use corelog_core::io::mirrored::{CopiedBatches, InvalidCopy, split_copy};
-use corelog_core::io::request::{AppendError, Appended, MirrorRefusal};
+use corelog_core::io::precondition::Precondition;
+use corelog_core::io::request::{AppendError, Appended, MirrorRefusal, Request};
 use corelog_drive::Response;
 use corelog_wire::messages::produce::{
     PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
@@ -25,8 +26,10 @@ use crate::translate::{self, ApiError};
 /// Bytes of a request that is checked on the shard's thread: 8,000 of the smallest batches.
 const QUICK: usize = 512 << 10;
 
-/// Bytes that are submitted at once, so that a full shard delays the rest and does not refuse it.
-const PORTION: usize = 1 << 20;
+/// What is submitted at once, so that a full shard delays the rest and does not refuse it. An owner
+/// appends a portion in one step.
+const PORTION_BYTES: usize = 1 << 20;
+const PORTION_BATCHES: usize = 1_000;
 
 /// A partition of the request, with the indexes of its topic and partition in the response.
 struct Part {
@@ -122,18 +125,27 @@ fn check((place, partition, bytes): Unchecked, max_bytes: usize) -> Part {
 }
 
 async fn submit(call: &Call, parts: &mut [Part], timeout_ms: i32) -> Vec<ReplicatedAppends> {
-    let (mut pending, mut portion, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let (mut pending, mut portion, mut bytes, mut count) = (Vec::new(), Vec::new(), 0, 0);
     let valid = parts.iter_mut().filter_map(|part| part.copy.as_mut().ok());
     let mut appends = valid.flat_map(|copy| mem::take(&mut copy.appends)).peekable();
     while let Some(append) = appends.next() {
         call.broker.shard.yield_if_needed().await;
         bytes += append.batch.len();
+        if let Precondition::Mirrored { batches } = append.precondition {
+            count += usize::from(batches);
+        }
+        let (last, is_full) =
+            (append.partition, bytes >= PORTION_BYTES || count >= PORTION_BATCHES);
         portion.push(append);
-        if bytes >= PORTION || appends.peek().is_none() {
+        if is_full || appends.peek().is_none() {
             call.broker.shard.ready_for_appends().await;
             let portion = mem::take(&mut portion);
             pending.push(ReplicatedAppends::submit(&call.broker, portion, timeout_ms));
-            bytes = 0;
+        }
+        if is_full {
+            // The reply comes after the owner has taken the portion, and so knows its pressure.
+            call.broker.shard.submit(Request::Describe(vec![last])).await;
+            (bytes, count) = (0, 0);
         }
     }
     pending

@@ -3,6 +3,7 @@
 
 mod acks;
 mod caching;
+mod mirrored;
 mod parking;
 mod reads;
 mod roles;
