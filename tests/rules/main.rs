@@ -299,7 +299,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "id",
         ],
     ),
-    ("engine/metadata/src/", &["balance", "placement", "metadata", "acl"]),
+    ("engine/metadata/src/", &["balance", "placement", "mirror", "metadata", "acl"]),
     ("engine/coordinator/src/", &["transaction", "group", "share"]),
     (
         "engine/core/src/",

@@ -26,6 +26,7 @@ mod guard;
 mod invariants;
 mod mirrored;
 mod rewind;
+mod snapshot;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -372,51 +373,6 @@ impl Producers {
             .collect();
         expired.iter().for_each(|id| self.forget(*id));
         expired.len() < EXPIRED_AT_ONCE
-    }
-
-    /// Encodes what changed since the last snapshot, as of a log that ends at `end`: batches from
-    /// there on stay for the next time. The caller adds length and checksum.
-    ///
-    /// Of a producer that has written more than is remembered since, or gone on in another epoch,
-    /// the batches before are missing: they are known to be acknowledged.
-    pub fn take_dirty(&mut self, end: Offset) -> Vec<u8> {
-        let dirty = std::mem::take(&mut self.dirty);
-        self.take(dirty, end)
-    }
-
-    /// Like [`Producers::take_dirty`], for every producer: what a rewritten snapshot starts with.
-    pub fn take_all(&mut self, end: Offset) -> Vec<u8> {
-        self.dirty.clear();
-        self.take(Vec::from_iter(self.entries.keys().copied()), end)
-    }
-
-    /// Encodes the producers with these ids, which ascend.
-    fn take(&mut self, ids: impl IntoIterator<Item = ProducerId>, end: Offset) -> Vec<u8> {
-        let mut ids = ids.into_iter().peekable();
-        let Some(first) = ids.peek() else { return Vec::new() };
-        let mut out = vec![VERSION];
-        let before = self.transactions.before(end);
-        let mut entries = self.entries.range_mut(*first..).peekable();
-        for id in ids {
-            // Where there are thousands, most are neighbours, and need no search.
-            if entries.peek().is_some_and(|(next, _)| **next < id) {
-                entries = self.entries.range_mut(id..).peekable();
-            }
-            let Some((_, entry)) = entries.next_if(|(next, _)| **next == id) else {
-                entry::encode_forgotten(id, &mut out);
-                continue;
-            };
-            let now = || Before {
-                epoch: entry.epoch(),
-                open: entry.open().map(|first| self.transactions.first_of(first)),
-            };
-            let then = before.get(&id).copied().unwrap_or_else(now);
-            entry.encode(id, end, then, &mut out);
-            if entry.latest().offset >= end {
-                self.dirty.insert(id);
-            }
-        }
-        out
     }
 
     /// No snapshot will be taken as of a log that ends before `end`.

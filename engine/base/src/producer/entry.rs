@@ -124,6 +124,11 @@ impl Entry {
         }
     }
 
+    /// One whose batches are forgotten, so that any sequence can be next.
+    pub(super) fn without_batches(epoch: ProducerEpoch, since: Offset) -> Entry {
+        Entry { is_partial: true, ..Entry::new(epoch, since) }
+    }
+
     /// One with these batches, the oldest first.
     pub(super) fn of(
         epoch: ProducerEpoch,
