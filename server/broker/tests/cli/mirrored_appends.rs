@@ -84,7 +84,7 @@ fn delete(broker: &BrokerProcess, client_id: &str, offset: i64) -> (ErrorCode, i
 #[test]
 fn each_partition_of_a_copy_gets_its_end_or_its_error() {
     let directory = Directory::new();
-    let broker = BrokerProcess::start_with(&directory, &["memory.per.core=512MiB"]);
+    let broker = BrokerProcess::start(&directory);
     printed(ask(&broker, &format!("{CREATE} --partitions 4 --config segment.bytes=1048576")));
     let unmarked = with_producer().producer(ProducerId(0), ProducerEpoch(0), Sequence(0));
     let (all, expected): (Vec<_>, Vec<_>) = [
