@@ -2,15 +2,11 @@
 //! describes the design.
 
 pub mod assignment;
-pub mod catalog;
-pub mod report;
-pub mod threads;
-
 pub mod batches;
-
-pub mod credentials;
-pub mod source;
-
+pub mod catalog;
 pub mod copy;
-
+pub mod credentials;
+pub mod report;
+pub mod source;
 pub mod sync;
+pub mod threads;

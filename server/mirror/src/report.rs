@@ -133,7 +133,7 @@ pub enum CopyState {
     Starting,
     /// The mirror is paused or sealed.
     Paused,
-    /// The local log has refused appends for some time.
+    /// The local log has refused appends for some time, or the copier does not respond.
     Blocked,
     /// The source has not served the partition for some time.
     Unreachable,

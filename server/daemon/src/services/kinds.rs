@@ -16,6 +16,8 @@ pub(super) struct Kind {
     pub(super) contents: &'static str,
     /// The kind of those findings.
     pub(super) finding: &'static str,
+    /// Whether a new process takes up the work that has ended the last one.
+    pub(super) resumes_work: bool,
     pub(super) state: &'static ChildState,
 }
 
@@ -24,6 +26,7 @@ pub(super) static SERVICES: Kind = Kind {
     title: "the process of the services",
     contents: "the registry, the proxy and the console",
     finding: "services",
+    resumes_work: false,
     state: &services::SERVICES,
 };
 
@@ -32,5 +35,6 @@ pub(super) static COPIER: Kind = Kind {
     title: "the process of the mirrors",
     contents: "the mirrors",
     finding: "mirror",
+    resumes_work: true,
     state: &services::COPIER,
 };

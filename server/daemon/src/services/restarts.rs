@@ -17,8 +17,8 @@ const LONGEST_START_PAUSE: Duration = Duration::from_secs(10);
 const RECENT: Duration = Duration::from_secs(300);
 const MANY_ENDS: usize = 5;
 
-/// A child that has ended repeatedly, and last for lack of memory, is a fault for this long.
-const OUT_OF_MEMORY: Duration = Duration::from_secs(60);
+/// A fault about repeated ends outlasts the last end by this time.
+const FAULT_TIME: Duration = Duration::from_secs(60);
 
 /// Ends that are remembered: enough for the longest pause.
 const REMEMBERED: usize = 16;
@@ -52,7 +52,8 @@ impl Restarts {
         }
     }
 
-    /// A fault while the child cannot start or lacks memory, and a note while it ends often.
+    /// A fault while the child cannot start, lacks memory or keeps ending over the same work, and
+    /// otherwise a note while the child ends often.
     pub(super) fn finding(&self, child: &Kind, now: Instant) -> Option<Finding> {
         let (kind, contents, cause) = (child.finding, child.contents, &self.cause);
         let recent = self.ends.iter().filter(|end| now - **end < RECENT).count();
@@ -65,7 +66,9 @@ impl Restarts {
             RECENT.as_secs() / 60
         );
         let remedy = "see the node's log; if memory has run out, raise services.memory.bytes";
-        if recent > 1 && now - self.ends[0] < OUT_OF_MEMORY && cause.contains("memory allocation") {
+        let lacks_memory = recent > 1 && cause.contains("memory allocation");
+        let is_looping = child.resumes_work && recent >= MANY_ENDS;
+        if (lacks_memory || is_looping) && now - self.ends[0] < FAULT_TIME {
             return Some(Finding::fault(kind, problem, remedy));
         }
         (recent >= MANY_ENDS).then(|| Finding::note(kind, problem, remedy))
@@ -75,22 +78,26 @@ impl Restarts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::services::kinds::SERVICES;
+    use crate::services::kinds::{COPIER, SERVICES};
 
     #[test]
-    fn a_repeated_lack_of_memory_is_a_fault_while_it_lasts() {
-        for (ends, later, is_fault) in [
-            (1, Duration::ZERO, None),
-            (2, Duration::ZERO, Some(true)),
-            (2, OUT_OF_MEMORY, None),
-            (5, OUT_OF_MEMORY, Some(false)),
+    fn a_repeated_lack_of_memory_and_a_copiers_loop_are_faults_while_they_last() {
+        let memory = "memory allocation of 9 bytes failed";
+        for (child, cause, ends, later, is_fault) in [
+            (&SERVICES, memory, 1, Duration::ZERO, None),
+            (&SERVICES, memory, 2, Duration::ZERO, Some(true)),
+            (&SERVICES, memory, 2, FAULT_TIME, None),
+            (&SERVICES, memory, 5, FAULT_TIME, Some(false)),
+            (&COPIER, "a panic", 4, Duration::ZERO, None),
+            (&COPIER, "a panic", 5, Duration::ZERO, Some(true)),
+            (&COPIER, "a panic", 5, FAULT_TIME, Some(false)),
         ] {
             let (mut restarts, now) = (Restarts::default(), Instant::now());
             for _ in 0..ends {
-                restarts.ended("memory allocation of 9 bytes failed", true, now);
+                restarts.ended(cause, true, now);
             }
             assert_eq!(
-                restarts.finding(&SERVICES, now + later).map(|one| one.is_fault),
+                restarts.finding(child, now + later).map(|one| one.is_fault),
                 is_fault,
                 "{ends}"
             );

@@ -22,6 +22,7 @@ impl Catalog {
                 continue;
             }
             let state = match own.mirror.state {
+                State::Active if live.is_err() => CopyState::Blocked,
                 State::Active => CopyState::Starting,
                 State::Paused | State::Sealed => CopyState::Paused,
             };
