@@ -115,6 +115,14 @@ impl Source {
             E::Refused { address } => {
                 self.unreachable(address, format!("nothing answers at {}", Escaped(address)))
             }
+            // A proxy accepts connections for a broker that is down, and then ends them.
+            E::Closed { address, api: ApiKey::ApiVersions } | E::Handshake { address, .. } => {
+                let text = match self.was_admitted.load(Ordering::Relaxed) {
+                    true => format!("{} accepts connections, but serves none", Escaped(address)),
+                    false => format!("{text}. Behind a proxy, the broker may just be down"),
+                };
+                Problem::fault("unreachable", text, CHECK_ADDRESS)
+            }
             E::Unknown { address, .. }
             | E::Unreachable { address, .. }
             | E::Silent { address, .. }
@@ -215,5 +223,25 @@ impl Connector for Source {
                 None => self.open_any().await,
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_protocol_that_has_worked_is_not_blamed_for_an_outage() {
+        let source = Source::new(&Mirror::default()).unwrap();
+        for was_admitted in [false, true] {
+            source.was_admitted.store(was_admitted, Ordering::Relaxed);
+            for error in [
+                ClientError::Closed { address: "a:1".into(), api: ApiKey::ApiVersions },
+                ClientError::Handshake { address: "a:1".into(), why: "has no TLS".into() },
+            ] {
+                let Problem { kind, problem, .. } = source.connection_problem(&error);
+                assert_eq!((&*kind, problem.contains("TLS")), ("unreachable", !was_admitted));
+            }
+        }
     }
 }

@@ -9,6 +9,7 @@ mod lag;
 mod pacer;
 mod place;
 mod problems;
+mod repartition;
 mod route;
 mod sample;
 

@@ -9,8 +9,9 @@ use std::collections::{BTreeMap, HashMap};
 use super::lag::Millis;
 use super::place::Id;
 
-/// The size of a fetch without a limit: what a TCP window reaches by default.
-pub(super) const FETCH_BYTES: usize = 4 << 20;
+/// The size of a fetch without a limit: what a TCP window reaches by default. Kafka fills a fetch
+/// to the byte, so room is left for the headers, lest each budget hold one response fewer.
+pub(super) const FETCH_BYTES: usize = (4 << 20) - (64 << 10);
 const FETCH_BYTES_MIN: usize = 4 << 10;
 /// The seconds of the limit that are saved up, and that one fetch may take.
 const BURST: f64 = 0.25;

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use corelog_client::escape::Escaped;
+use corelog_client::shell;
 use corelog_wire::error_code::ErrorCode;
 
 use crate::batches::Malformed;
@@ -11,6 +12,22 @@ use crate::report::Problem;
 const COPY_AGAIN: &str = "keep the copy with `corelog mirror failover NAME --topics TOPIC`, or \
     delete the local topic to have it copied again";
 const RETRY: &str = "then run `corelog mirror pause NAME` and `corelog mirror resume NAME`";
+
+/// Puts the real names in the place of NAME and TOPIC in the remedy's commands.
+pub(super) fn named(problem: &Problem, mirror: &str, topic: &str) -> Problem {
+    let fill = |part: &str| {
+        let (verb, flags) = part.strip_prefix("corelog ")?.split_once(" NAME")?;
+        let flags = match flags {
+            "" => String::new(),
+            // Only a dot of a topic's name has a meaning in a regular expression.
+            " --topics TOPIC" => shell::flag("topics", &topic.replace('.', "[.]")),
+            _ => flags.strip_prefix(' ')?.to_owned(),
+        };
+        Some(shell::command(verb, mirror, &flags))
+    };
+    let parts = problem.remedy.split('`').map(|part| fill(part).unwrap_or_else(|| part.to_owned()));
+    Problem { remedy: Vec::from_iter(parts).join("`"), ..problem.clone() }
+}
 
 /// A stop whose evidence the source's retention or compaction may remove, so that a checkpoint
 /// has to keep it.
@@ -116,5 +133,24 @@ pub(super) fn refused(code: ErrorCode) -> Problem {
             "grant the mirror's user Read on the topic at the source",
         ),
         code => unserved(code.name()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_remedy_can_be_pasted() {
+        for (problem, mirror, topic, expected) in [
+            (topic_missing(), "m", "t", "failover m --topics t"),
+            (topic_missing(), "TOPIC", "a.NAME", "failover TOPIC --topics 'a[.]NAME'"),
+            (topic_missing(), "-m", "-t", "failover --topics=-t -- -m"),
+            (too_large(0), "m", "t", "pause m` and `corelog mirror resume m"),
+            (other_cluster("a", "b"), "m", "", "create m --from HOST:PORT"),
+        ] {
+            let remedy = named(&problem, mirror, topic).remedy;
+            assert!(remedy.contains(&format!("`corelog mirror {expected}`")), "{remedy}");
+        }
     }
 }

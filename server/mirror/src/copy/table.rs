@@ -14,12 +14,13 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::budget::{self, Budget, Charge};
-use super::compaction;
 use super::lag::Millis;
 use super::pacer::Pacer;
 use super::partition::{Contact, GRACE, Partition};
 use super::place::{Id, Place};
+use super::problems::named;
 use super::route::Route;
+use super::{compaction, repartition};
 use crate::assignment::Assignment;
 use crate::report::{NodeReport, PartitionReport, Problem, TopicReport};
 
@@ -173,8 +174,9 @@ impl Table {
         if stop.map(|stop| &stop.kind) != slot.logged.as_ref() {
             slot.logged = stop.map(|stop| stop.kind.clone());
             self.signals.checkpoint.notify_one();
-            if let Some(Problem { kind, problem, remedy, .. }) = stop {
+            if let Some(stop) = stop {
                 let (mirror, Place { topic, index, .. }) = (&self.work.mirror.name, &slot.local);
+                let Problem { kind, problem, remedy, .. } = named(stop, mirror, topic);
                 tracing::error!(
                     %mirror, %kind, "stopped copying {topic}-{index}: {problem}; {remedy}"
                 );
@@ -219,12 +221,13 @@ impl Table {
             let (name, topic_id) = (Str::from(name.as_str()), Uuid(topic.id));
             let origin = Str::from(topic.configs.get(SOURCE).map_or("", String::as_str));
             let allowance = compaction::allowance(&topic.configs);
+            let is_purged = repartition::is_purged(&name, &topic.configs);
             for (&index, &epoch) in &topic.led {
                 let id = former.remove(&(topic_id, index, origin.clone())).unwrap_or_else(|| {
                     self.add(Place { topic: name.clone(), topic_id, index, epoch }, origin.clone())
                 });
                 self.update(id, |slot, _| {
-                    slot.machine.allow(allowance);
+                    slot.machine.allow(allowance, is_purged);
                     if std::mem::replace(&mut slot.local.epoch, epoch) != epoch {
                         slot.machine.compare_again();
                     }
@@ -274,12 +277,14 @@ impl Table {
         let mut topics = BTreeMap::from_iter(self.work.topics.iter().map(|(name, topic)| {
             (name.clone(), TopicReport { partitions: topic.partitions, led: Vec::new() })
         }));
+        let mirror = &self.work.mirror.name;
         for Slot { machine, local, .. } in self.slots.values() {
             let report = machine.report(!self.is_active(), self.now);
             let topic = topics.get_mut(&*local.topic).expect("each partition is assigned");
             topic.led.push(PartitionReport {
                 partition: local.index,
                 leader_epoch: local.epoch,
+                problem: report.problem.as_ref().map(|one| named(one, mirror, &local.topic)),
                 ..report
             });
         }
@@ -290,7 +295,7 @@ impl Table {
         NodeReport {
             topics,
             sealed: self.work.sealed.clone(),
-            problems: distinct.into_values().cloned().collect(),
+            problems: distinct.into_values().map(|one| named(one, mirror, "")).collect(),
             copied_bytes: self.copied_bytes,
             sync: None,
         }

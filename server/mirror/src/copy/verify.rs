@@ -84,7 +84,9 @@ async fn attempt(
     if !place::has_batch(&ours) || !place::has_batch(&theirs) {
         return Err(problems::stalled(sample.offset, end));
     }
-    match compare(&ours, &theirs).map_err(|batch| problems::malformed(&batch))? {
+    let remedy = format!("have a sound replica lead {topic}-{index} at the source, and try again");
+    let compared = compare(&ours, &theirs);
+    match compared.map_err(|batch| Problem { remedy, ..problems::malformed(&batch) })? {
         Comparison::Different(offset) => Err(Break::Diverged(offset).problem()),
         result => {
             Ok(Verified { end: log.end, is_proven: result == Comparison::Same(sample.offset) })

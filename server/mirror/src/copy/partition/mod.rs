@@ -65,6 +65,7 @@ pub(super) struct Partition {
     is_blank: bool,
     transactions: Transactions,
     allowance: Option<Millis>,
+    is_purged: bool,
 
     source_start: i64,
     source_stable: Option<i64>,
@@ -81,9 +82,14 @@ impl Partition {
         Partition { newest: now, ..Partition::default() }
     }
 
-    /// See [`super::compaction::allowance`].
-    pub(super) fn allow(&mut self, allowance: Option<Millis>) {
-        self.allowance = allowance;
+    /// See [`super::compaction::allowance`] and [`super::repartition::is_purged`].
+    pub(super) fn allow(&mut self, allowance: Option<Millis>, is_purged: bool) {
+        (self.allowance, self.is_purged) = (allowance, is_purged);
+    }
+
+    /// Whether the copy may pass over offsets that the source has deleted.
+    fn may_skip(&self) -> bool {
+        self.is_blank || self.is_purged
     }
 
     pub(super) fn is_loading(&self) -> bool {
@@ -169,7 +175,7 @@ impl Partition {
     }
 
     pub(super) fn want(&self) -> Option<Want> {
-        let end = if self.is_blank { self.next.max(self.source_start) } else { self.next };
+        let end = if self.may_skip() { self.next.max(self.source_start) } else { self.next };
         let (offset, bytes) = match self.phase {
             _ if self.stop.is_some() || self.retry_at().is_some() => return None,
             Phase::Loading | Phase::Locating(_) => return None,
@@ -223,7 +229,7 @@ impl Partition {
                 self.phase = Phase::Comparing(sample);
                 self.round += 1;
             }
-            _ if self.source_start > self.next && !self.is_blank && !continues => self.miss(),
+            _ if self.source_start > self.next && !self.may_skip() && !continues => self.miss(),
             Phase::Comparing(Some(sample)) if sample.offset >= self.source_start => {
                 if let Some(result) = sample.compare(records)? {
                     self.compared(sample, result);
@@ -267,7 +273,7 @@ impl Partition {
     }
 
     fn extend(&mut self, end: i64, records: Bytes, now: Millis) -> Result<Option<Run>, Malformed> {
-        let run = match self.is_blank && self.source_start == end && self.next < end {
+        let run = match self.may_skip() && self.source_start == end && self.next < end {
             true => batches::fill(self.next, end, Timestamp(now)),
             false if records.is_empty() => return Ok(None),
             false => batches::prepare(records, self.next, Timestamp(now))?,
@@ -317,7 +323,8 @@ impl Partition {
     pub(super) fn out_of_range(&mut self, start: i64, end: i64, now: Millis) {
         let is_before = self.want().is_some_and(|want| want.offset < start);
         (self.source_end, self.source_stable, self.contact) = (Some(end), None, Some(now));
-        if end < self.next {
+        // A deleted sample says nothing about the end: a new leader's high watermark may be low.
+        if end < self.next && !is_before {
             let stop = *self.doubt.get_or_insert(Break::Truncated(end));
             self.refused(problems::unserved("its log is shorter than the copy"), now);
             if now >= *self.short_since.get_or_insert(now) + GRACE {
@@ -325,7 +332,7 @@ impl Partition {
             }
         } else if is_before {
             self.source_start = start;
-            if start > self.next && !self.is_blank {
+            if start > self.next && !self.may_skip() {
                 self.miss();
             }
         } else {

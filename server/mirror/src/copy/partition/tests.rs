@@ -149,6 +149,7 @@ fn a_copy_continues_only_the_same_log() {
         ("aT+", "a.0d", "0..4 Copying"),
         ("ab+..+-0++", "ax+..+-0++c", "0..10 Stopped diverged"),
         ("abc", "ab", "0..3 Stopped source_truncated"),
+        ("aT+", "__", "0..3 Stopped source_truncated"),
         ("abc", "", "0..3 Stopped source_truncated"),
         ("abc", "a|bc", "0..3 Unreachable unreachable"),
         ("abc", "abc..f", "0..6 Copying"),
@@ -182,6 +183,35 @@ fn a_source_may_be_shorter_for_a_moment() {
         assert_eq!(world.outcome(), "0..3 Starting");
         world.follow(after, 10);
         assert_eq!(world.outcome(), expected, "{meanwhile}, then {after}");
+    }
+}
+
+#[test]
+fn a_deleted_sample_and_a_low_high_watermark_are_no_truncation() {
+    let mut world = World::after("ab0");
+    world.machine.reroute();
+    world.follow("__|0", 5);
+    world.follow("__0d", 10);
+    assert_eq!(world.outcome(), "2..4 Copying");
+}
+
+#[test]
+fn a_repartition_topic_follows_its_purges() {
+    for (before, after, expected) in [
+        ("abc", "_____f", "5..6 Copying"),
+        ("abc", "_____", "5..5 Copying"),
+        ("aT", "____T+", "4..6 Copying"),
+        ("abc", "ab", "0..3 Stopped source_truncated"),
+    ] {
+        for restarts in [false, true] {
+            let mut world = World::after(before);
+            if restarts {
+                world.restart();
+            }
+            world.machine.allow(None, true);
+            world.follow(after, 20);
+            assert_eq!(world.outcome(), expected, "{before}, then {after}");
+        }
     }
 }
 
@@ -228,7 +258,9 @@ fn compaction_stops_a_copy_only_at_a_hole_after_a_long_absence() {
         let mut world = World::after(before);
         world.now += absence;
         world.restart();
-        world.machine.allow(allowance(&configs.map(|(key, value)| (key.to_owned(), value)).into()));
+        world
+            .machine
+            .allow(allowance(&configs.map(|(key, value)| (key.to_owned(), value)).into()), false);
         world.follow(after, 10);
         let stopped = format!("0..{} Stopped compaction_missed", before.len());
         assert_eq!(world.outcome(), if is_stopped { &*stopped } else { "0..5 Copying" }, "{after}");
