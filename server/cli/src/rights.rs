@@ -9,6 +9,9 @@ const CONFIG_GET: &str = "DESCRIBE_CONFIGS";
 const CONFIG_SET: &str = "ALTER_CONFIGS";
 const OPERATE: &str = "ALTER, ALTER_CONFIGS and DESCRIBE_CONFIGS";
 
+/// Words of the denials that name their own remedy.
+const EXPLAINED: [&str; 3] = ["dead-letter topic", "mirror.* config", "reserved for mirrors"];
+
 /// A command or the start of one, and its operations on topics, groups, transactional ids and the
 /// cluster. The first row that matches counts.
 const RIGHTS: &[(&str, [&str; 4])] = &[
@@ -55,8 +58,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
 /// The remedy for a failure of `command`, such as `topic delete`, if it is a denial.
 pub(super) fn remedy(command: &str, failure: &Failure) -> Option<String> {
     let Failure::Refused { code, message, .. } = failure else { return None };
-    // This denial names the right itself.
-    if message.as_ref().is_some_and(|message| message.contains("dead-letter topic")) {
+    if message.as_ref().is_some_and(|text| EXPLAINED.iter().any(|words| text.contains(*words))) {
         return None;
     }
     let (column, resource) = match code {

@@ -56,6 +56,8 @@ pub struct SecurityConfig {
     pub nodes: NodePrincipals,
     /// `None` if delegation tokens are off.
     pub tokens: Option<TokenConfig>,
+    /// `sasl.oauthbearer.allowed.urls` without a listener's prefix; empty if unset.
+    pub allowed_urls: String,
     /// The deadline for TLS and SASL together.
     pub authentication_timeout_ms: u64,
     /// The pause before the response to a failed login.
@@ -150,6 +152,7 @@ impl SecurityConfig {
             // A malformed value is among the `review::faults`, which prevent a start.
             nodes: NodePrincipals::parse(&s.exposed(NODE_PRINCIPALS)).unwrap_or_default(),
             tokens: tokens(s),
+            allowed_urls: s.exposed("sasl.oauthbearer.allowed.urls"),
             authentication_timeout_ms: s.count("connection.authentication.timeout.ms"),
             failed_authentication_delay_ms: s.count("connection.failed.authentication.delay.ms"),
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use corelog_config::mirror::{self, MAX_MIRRORS, Mirror, Selection, State};
 use corelog_core::io::cluster::knows_mirrors;
 use corelog_core::metadata::command::{Alteration, Configured};
+use corelog_core::metadata::name::is_internal;
 use corelog_core::metadata::{Image, Topic};
 use corelog_core::mirror::{GROUP, NAME, mirror_of};
 use corelog_wire::error_code::ErrorCode;
@@ -59,7 +60,7 @@ pub(crate) fn check_alteration(
                 sender.check_mirror_rights()?;
             }
             if let Some(name) = to.get(NAME).filter(|name| from.get(NAME) != Some(*name)) {
-                check_new_copy(sender, image, name)?;
+                check_new_copy(sender, image, topic, name)?;
             }
         }
         Configured::Broker(None) => {
@@ -128,20 +129,31 @@ pub(crate) fn check_creation(
     for config in wanted.configs.iter().filter(|config| mirror::is_topic_config(&config.name)) {
         sender.check_mirror_rights()?;
         if *config.name == *NAME {
-            check_new_copy(sender, image, config.value.as_deref().unwrap_or_default())?;
+            let name = config.value.as_deref().unwrap_or_default();
+            check_new_copy(sender, image, &wanted.name, name)?;
         }
     }
     Ok(())
 }
 
 /// Checks a topic's new `mirror.name`.
-fn check_new_copy(sender: &impl Sender, image: &Image, name: &str) -> Result<(), ApiError> {
+fn check_new_copy(
+    sender: &impl Sender,
+    image: &Image,
+    topic: &str,
+    name: &str,
+) -> Result<(), ApiError> {
+    if is_internal(topic) {
+        return Err(violation(format!("Coordinators write the topic {topic}; leave out {NAME}.")));
+    }
     mirror::check_name(name)
         .map_err(|why| ApiError::new(ErrorCode::InvalidConfig, format!("{NAME}: {why}.")))?;
     let configs = image.broker_configs(None);
     let state = configs.get(&mirror::key(name, "state")).map(|state| state.trim());
-    if state == Some(State::Sealed.name()) && sender.is_copier() {
-        return Err(violation(format!("The mirror {name} is sealed, and gets no new topics.")));
+    let exists = mirror::names(&configs).any(|other| other == name);
+    if (!exists || state == Some(State::Sealed.name())) && sender.is_copier() {
+        let why = format!("The mirror {name} is sealed or deleted, and gets no new topics.");
+        return Err(violation(why));
     }
     check_releases(sender, image)
 }

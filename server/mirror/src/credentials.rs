@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::fd::AsRawFd;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -33,6 +33,9 @@ const MALFORMED: &str = "they are not as `corelog mirror create` stores them";
 
 /// Bytes of a file, and of the JSON.
 const MAX_EXPANDED: u64 = 8 << 20;
+
+/// The node's [`ALLOWED_URLS`]. Like Java's system property, the list binds the whole process.
+static URLS_OF_NODE: OnceLock<String> = OnceLock::new();
 
 /// Later releases read this, so fields are only ever added.
 #[derive(Default, Serialize, Deserialize)]
@@ -71,6 +74,11 @@ pub fn inline(file: &Path, bootstrap: &str) -> Result<Secret, String> {
     })?;
     check_portable(client.properties()).map_err(in_file)?;
     Stored::read(&client, bootstrap).and_then(|stored| stored.encode()).map_err(in_file)
+}
+
+/// Applies the node's `sasl.oauthbearer.allowed.urls` to the token endpoints of all mirrors.
+pub fn restrict_urls(allowed: String) {
+    URLS_OF_NODE.set(allowed).expect("a process serves one node");
 }
 
 /// The security of connections to `bootstrap`. An error has no part of the credentials.
@@ -196,10 +204,10 @@ impl Stored {
         let mut files = Vec::new();
         let mut properties = Properties::from_iter(restore(self.settings, &mut files)?);
         properties.set("sasl.mechanism", self.mechanism);
-        if properties.text(TOKEN_URL).is_some_and(|url| url.starts_with("file:")) {
-            // The command has checked the original path against the list.
-            properties.remove(ALLOWED_URLS);
-        }
+        // The command has checked the stored list. A `file:` token is stored, and needs no URL.
+        let is_fetched = properties.text(TOKEN_URL).is_some_and(|url| !url.starts_with("file:"));
+        let allowed = URLS_OF_NODE.get().filter(|_| is_fetched);
+        properties.set(ALLOWED_URLS, allowed.cloned().unwrap_or_default());
         if let Some((class, options)) = self.module {
             let options = restore(options, &mut files)?;
             properties.set(JAAS, LoginModule { class, options }.to_setting());

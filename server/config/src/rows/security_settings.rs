@@ -230,7 +230,8 @@ pub(crate) const SASL: &[Setting] = &[
     text("sasl.oauthbearer.scope").doc("The scope that it asks for."),
     text("sasl.oauthbearer.allowed.urls").doc(
         "If set, the only URLs of keys and tokens, separated by commas. An `http:` URL of another \
-         machine must be listed. `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls` sets it too.",
+         machine must be listed. `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls` sets it too. \
+         Without a listener's prefix, the list also covers the token endpoints of mirrors.",
     ),
     text("sasl.oauthbearer.https.proxy.host")
         .doc("The HTTP proxy for `https:` URLs of keys and tokens, or `-Dhttps.proxyHost`."),

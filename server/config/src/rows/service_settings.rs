@@ -103,7 +103,8 @@ pub(crate) const SERVICES: &[Setting] = &[
          is restarted, but never below the room for the largest schemas. \
          One user's requests and responses may take a quarter, and each 512 KiB \
          allow one connection to each service. By default it is a quarter of the memory of the \
-         machine or cgroup, between 256 MiB and 4 GiB.",
+         machine or cgroup, between 256 MiB and 4 GiB. \
+         The process that runs the mirrors may take as much again.",
     ),
 ];
 

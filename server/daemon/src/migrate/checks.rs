@@ -5,7 +5,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use corelog_config::parse_voter;
+use corelog_config::{mirror, parse_voter};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::{Address, KRAFT_VERSION};
 use corelog_core::metadata::record::BrokerId;
@@ -134,7 +134,17 @@ impl Facts<'_> {
             let fact = format!("broker {} does not support {KRAFT_VERSION} 1", broker.id.0);
             Refusal::new(fact, "upgrade or decommission it")
         });
-        unsupported.chain(old).collect()
+        unsupported.chain(old).chain(self.mirror()).collect()
+    }
+
+    /// Apache's controllers can seal no copy, and would admit brokers that write to one.
+    fn mirror(&self) -> Option<Refusal> {
+        let configs = self.image().broker_configs(None);
+        let name = mirror::names(&configs).next().filter(|_| !self.target.is_corelog())?;
+        Some(Refusal::new(
+            format!("the cluster has the mirror {name}, which needs Corelog's controllers"),
+            format!("promote the mirror, and run `corelog mirror delete {name}`"),
+        ))
     }
 
     fn roles(&self) -> Vec<Refusal> {

@@ -33,6 +33,8 @@ pub(super) struct Setup {
     pub(super) super_users: Option<Vec<String>>,
     pub(super) failure_delay_ms: u64,
     pub(super) allowed_origins: Vec<String>,
+    /// `sasl.oauthbearer.allowed.urls`
+    pub(super) allowed_urls: String,
     pub(super) registry_group: String,
     pub(super) registry: RegistrySettings,
     pub(super) replication_factor: i16,

@@ -76,6 +76,7 @@ impl SetupSource {
             failure_delay_ms: security.failed_authentication_delay_ms,
             listeners: self.ports.iter().map(|port| self.listener(port, &settings)).collect(),
             allowed_origins: settings.allowed_origins,
+            allowed_urls: security.allowed_urls.clone(),
             registry_group: settings.registry_group,
             registry: RegistrySettings::of(config.settings()),
             replication_factor: of_offsets.unwrap_or(1),

@@ -44,6 +44,7 @@ const STEPS: &[(&str, &str, ErrorCode)] = &[
     (ADMIN, "create m mirror.name=a.b", InvalidConfig),
     (ADMIN, "create m mirror.sealed=dr", InvalidConfig),
     ("copier", "create m mirror.name=dr mirror.source=c/", DONE),
+    ("copier", "create late mirror.name=deleted", PolicyViolation),
     ("alice", "create own", DONE),
     ("alice", "set own mirror.name=dr", Denied),
     ("alice", "set m mirror.name", Denied),
@@ -60,6 +61,7 @@ const STEPS: &[(&str, &str, ErrorCode)] = &[
     ("impostor", "commit m __corelog_mirrors", GroupAuthorizationFailed),
     (ADMIN, "heartbeat __corelog_mirrors", GroupAuthorizationFailed),
     (ADMIN, "delete __corelog_mirrors", GroupAuthorizationFailed),
+    (ADMIN, "set __consumer_offsets mirror.name=dr", PolicyViolation),
     ("alice", "look missing", UnknownTopicOrPartition),
     ("alice", "look automatic", DONE),
     ("alice", "create missing", DONE),
@@ -218,7 +220,8 @@ pub(super) fn check_steps(connect: impl Fn(&str) -> Stream, node: i32, source: &
         let line = line.replace("SOURCE", source).replace("NODE", &node.to_string());
         let stream = &mut streams[users.iter().position(|one| one == user).expect(user)];
         let is_final = |code: &ErrorCode| {
-            let is_early = code.name().contains("COORDINATOR") || *code == UnknownTopicOrPartition;
+            let is_early = code.name().contains("COORDINATOR")
+                || matches!(code, UnknownTopicOrPartition | ErrorCode::LeaderNotAvailable);
             code == expected || !is_early
         };
         let found = until(&line, || Some(send(stream, &line)).filter(is_final));
@@ -276,6 +279,12 @@ fn a_single_node_guards_mirrors_and_shows_no_credentials() {
     check_steps(|user| node.stream(user), 1, &source.local_addr().expect("bound").to_string());
     let set = node.ask(ADMIN, &["config", "set", "broker", "all", "mirror.n1.credentials=hunter2"]);
     assert!(!printed(set).contains(SECRET));
+    for line in ["config set topic own mirror.name=dr", "topic create new --config mirror.name=dr"]
+    {
+        let denied = node.ask("alice", &Vec::from_iter(line.split(' ')));
+        let text = String::from_utf8_lossy(&denied.stderr);
+        assert!(text.contains("ALTER and ALTER_CONFIGS") && !text.contains("` needs"), "{text}");
+    }
     let (_, log, site) = node.stop();
     check_log(&log);
     for arguments in [&["metadata", "dump"][..], &["log", "dump", "--records"]] {

@@ -100,6 +100,33 @@ async fn a_connection_to_a_source_outlives_its_session() {
     connection.call(&MetadataRequest::default()).await.expect("a new session");
 }
 
+#[test]
+fn a_nodes_allowed_urls_restrict_a_mirrors_token_endpoint() {
+    let closed = TcpSocket::new_v4().expect("a socket");
+    closed.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+    let dead = closed.local_addr().expect("bound").to_string();
+    let [listed, other] = ["listed", "other"].map(|path| format!("http://{dead}/{path}"));
+    let setting = format!("sasl.oauthbearer.allowed.urls={listed}");
+    let node = Site::new().start(&[SaslPlaintext], &[&setting]);
+    let token = format!("file:{}", node.site.write("token", "a.b.c"));
+    for (url, words) in [
+        (other, "not in sasl.oauthbearer.allowed.urls"),
+        (listed, "nothing answers"),
+        (token, "nothing answers"),
+    ] {
+        let login = format!(
+            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n\
+             sasl.oauthbearer.token.endpoint.url={url}\nsasl.oauthbearer.allowed.urls={url}\n\
+             sasl.oauthbearer.client.credentials.client.id=id\n\
+             sasl.oauthbearer.client.credentials.client.secret=secret"
+        );
+        let file = node.site.write("source.properties", &login);
+        let create = ["mirror", "create", "dr", "--from", &dead, "--from-config", &file];
+        let text = String::from_utf8(node.ask(ADMIN, &create).stderr).expect("UTF-8");
+        assert!(text.contains(words), "{url}: {text}");
+    }
+}
+
 /// Responds to one request. Returns the request.
 fn respond(socket: &mut TcpStream, body: &[u8]) -> Vec<u8> {
     let mut size = [0; 4];

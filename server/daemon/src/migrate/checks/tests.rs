@@ -2,6 +2,7 @@
 
 use corelog_core::id::LeaderEpoch;
 use corelog_core::metadata::Record;
+use corelog_core::metadata::record::{ConfigRecord, ConfigResource};
 use corelog_core::quorum::migration::VoterLog;
 use corelog_core::quorum::voters::{ANY_DIRECTORY, Voter, VoterId};
 
@@ -42,6 +43,7 @@ fn an_apache_controllers_file_is_read_or_refused_by_its_cause() {
 
 struct Case {
     level: i16,
+    has_mirror: bool,
     logs: usize,
     founder: i32,
     broker: Result<BrokerView, String>,
@@ -61,6 +63,15 @@ impl Case {
         image
             .replay(&Record::FeatureLevel { name: "metadata.version".into(), level: self.level })
             .unwrap();
+        if self.has_mirror {
+            let config = ConfigRecord {
+                resource: ConfigResource::Broker,
+                resource_name: String::new(),
+                name: "mirror.dr.bootstrap.servers".to_owned(),
+                value: Some("a:1".to_owned()),
+            };
+            image.replay(&Record::Config(config)).unwrap();
+        }
         let ids = [1, 2, 3].map(|id| VoterId { node: BrokerId(id), directory: ANY_DIRECTORY });
         let voters = Vec::from(ids.map(|id| Voter { id, endpoints: target.endpoints.clone() }));
         let log = VoterLog { id: ids[0], voters, last_entry: (1, 1), epoch: LeaderEpoch(1), image };
@@ -89,6 +100,7 @@ fn each_precondition_fails_alone() {
     let rows: &[(Change, &str)] = &[
         (|_| {}, ""),
         (|it| it.level = 21, "features"),
+        (|it| it.has_mirror = true, "features"),
         (|it| it.logs = 1, "majority"),
         (|it| (it.logs, it.founder) = (1, 2), ""),
         (|it| (it.port, it.skipped) = (Port::Open, &[2]), "stopped"),
@@ -110,8 +122,15 @@ fn each_precondition_fails_alone() {
     for (row, (change, expected)) in rows.iter().enumerate() {
         let controllers = vec![(None, "C1:9093".to_owned())];
         let broker = Ok(BrokerView { cluster_id: "id".to_owned(), applied: 1, controllers });
-        let mut case =
-            Case { level: 30, logs: 2, founder: 1, broker, port: Port::Closed, skipped: &[] };
+        let mut case = Case {
+            level: 30,
+            has_mirror: false,
+            logs: 2,
+            founder: 1,
+            broker,
+            port: Port::Closed,
+            skipped: &[],
+        };
         change(&mut case);
         assert_eq!(case.failed(), *expected, "row {row}");
     }
