@@ -25,8 +25,11 @@ impl Log {
     /// Where the log is to start for its retention, if anything is to go. An active segment that is
     /// to go with the others is closed: the log then has something to journal.
     pub fn expire(&mut self, now: impl Into<AgingTime>) -> Option<Offset> {
-        let start = self.expired(self.config.retention, now);
-        let closes = start == Some(self.watermarks.end().offset) && self.close_segment();
+        let end = self.watermarks.end().offset;
+        // A mirrored log has no retention, but frees its last segment once the source has done so.
+        let is_emptied = self.config.is_mirrored && self.watermarks.log_start() == end;
+        let start = if is_emptied { Some(end) } else { self.expired(self.config.retention, now) };
+        let closes = start == Some(end) && self.close_segment();
         // Records of it may have been deleted before.
         start.filter(|start| closes || *start > self.watermarks.log_start())
     }
@@ -148,6 +151,18 @@ mod tests {
             let mut log = log(Retention { deletes, ms, bytes }, times, 0);
             assert_eq!(log.expire(Timestamp(NOW)), start.map(Offset), "{name}");
             assert_eq!(log.has_unjournaled(), start == Some(30), "{name}: a new segment begins");
+        }
+    }
+
+    #[test]
+    fn a_mirrored_log_closes_its_last_segment_once_all_records_are_deleted() {
+        let retention = Retention { deletes: false, ms: None, bytes: None };
+        let rows = [(true, 30, true), (true, 29, false), (false, 30, false)];
+        for (is_mirrored, log_start, closes) in rows {
+            let mut log = log(retention, [(NOW, NOW); 3], log_start);
+            log.set_config(Arc::new(LogConfig { is_mirrored, retention, ..LogConfig::default() }));
+            assert_eq!(log.expire(Timestamp(NOW)), closes.then_some(Offset(30)));
+            assert_eq!((log.has_unjournaled(), log.expire(Timestamp(NOW))), (closes, None));
         }
     }
 
