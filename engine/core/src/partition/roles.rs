@@ -17,6 +17,7 @@ use crate::io::setup::ShardSetup;
 use crate::io::throttle::Throttle;
 use crate::log::{Log, ReadError};
 use crate::metadata::record::{BrokerId, DirectoryId};
+use crate::mirror::mirror_of;
 use crate::partition::{PartitionNews, Partitions};
 use crate::placement::Placement;
 use crate::replica::{IsrReport, Leader, Presence, Replica, Role, View};
@@ -121,6 +122,14 @@ impl Replication {
             cx.notice(Notice::Cluster(ClusterNotice::Replica(notice)));
         }
     }
+}
+
+/// Whether a mirror has adopted the topic, and the log lacks that config: a delta's elections are
+/// applied before its configs. As the leader, such a log would abort the source's transactions.
+fn awaits_mirror_config(log: &Log, placement: &Placement) -> bool {
+    let topic = placement.image().topic_by_id(log.partition().topic);
+    !log.config().is_mirrored
+        && topic.is_some_and(|topic| mirror_of(topic).is_some() && !topic.is_internal())
 }
 
 impl Partitions {
@@ -266,7 +275,8 @@ impl Partitions {
         // An epoch starts at the log end, which must not move for an earlier role any more.
         let must_wait = match (before, role) {
             (Role::None | Role::Follower { .. }, Role::Leader { .. }) => {
-                !held.cuts.is_empty() || !held.parked.is_empty()
+                let is_busy = !held.cuts.is_empty() || !held.parked.is_empty();
+                is_busy || awaits_mirror_config(log, &self.placement)
             }
             (Role::None, Role::Follower { .. }) => !held.cuts.is_empty(),
             _ => false,

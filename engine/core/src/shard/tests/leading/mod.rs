@@ -2,6 +2,7 @@
 //! controller and the followers.
 
 mod acks;
+mod adoption;
 mod caching;
 mod mirrored;
 mod parking;
