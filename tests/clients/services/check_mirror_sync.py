@@ -179,7 +179,10 @@ def check_a_recreated_topic_changes_nothing(site):
         source.cli("topic", "delete", "again")
         topic(source, "again", 5, "retention.ms=99999999")
         commit(source, "again", "again", 4)
-        mirror.reports("topic_recreated", "again")
+        mirror.reports("topic_recreated", "again-0")
+        mirror.sync()
+        kinds = [it["kind"] for it in mirror.status()["problems"]]
+        expect(kinds.count("topic_recreated"), 1, "reports of one cause")
         expect(offsets(target, "again", "again"), [2], "the offset")
         expect(config(target, "again", "retention.ms"), "-1", "the retention")
 
@@ -216,7 +219,7 @@ def check_local_members_keep_only_their_topics(site):
     names = ("trial-read", "trial-other")
     for name in names:
         topic(source, name, 9)
-    groups = ("classic", "consumer")
+    groups, clients = ("classic", "consumer"), []
 
     def found():
         return [offsets(target, name, *groups) for name in names]
@@ -226,12 +229,17 @@ def check_local_members_keep_only_their_topics(site):
             for group in groups:
                 client = members.enter_context(consumer(target, group, protocol=group))
                 join(client, names[0])
-                client.commit(offsets=[TopicPartition(names[0], 0, 8)], asynchronous=False)
+                client.commit(offsets=[TopicPartition(names[0], 0, 2)], asynchronous=False)
+                clients.append(client)
                 for name in names:
                     commit(source, group, name, 4)
-            mirror.follows(found, [[8, 8], [4, 4]], "with members")
+            mirror.follows(found, [[2, 2], [4, 4]], "with members")
             mirror.reports("group_skipped", "`trial-read`")
-        mirror.follows(found, [[4, 4], [4, 4]], "after the members have left")
+            clients[0].commit(offsets=[TopicPartition(names[0], 0, 8)], asynchronous=False)
+        mirror.follows(found, [[8, 4], [4, 4]], "after the members have left")
+        mirror.reports("group_ahead", "`classic`")
+        commit(source, "classic", names[0], 5)
+        mirror.follows(found, [[5, 4], [4, 4]], "after a commit at the source")
 
 
 def check_queues(site):
@@ -295,7 +303,7 @@ def check_obstacles_to_a_promotion(site):
 def check_adoption(site):
     only_in_full()
     source, target, mirror = tapped(site, "back")
-    for name in ("back", "back-forked"):
+    for name in ("back", "back-forked", "back-purged"):
         topic(target, name, 5)
     with Mirror(source, "back", target.bootstrap) as there:
         there.follows(lambda: there.status()["lag_records"], 0, "the lag")
@@ -303,12 +311,17 @@ def check_adoption(site):
     fill(source, "back", ["new"])
     fill(source, "back-forked", ["new"])
     fill(target, "back-forked", ["unmirrored"])
+    fill(source, "back-purged", ["new"])
+    for node in (source, target):
+        node.cli("topic", "delete-records", "back-purged", "--before", "end")
     refuses(target, mirror.create, "already exist", "`back`", "--adopt")
     adopt = (*mirror.create, "--adopt")
     error = refuses(target, adopt, "cannot be adopted: `back-forked`")
     export, delete = map(shlex.split, re.findall(r"`corelog ([^`>]*)", error))
     assert "unmirrored" in target.cli(*export)
     target.cli(*delete)
+    refuses(target, adopt, "`back-purged`", "needs no export", "for each, delete")
+    target.cli("topic", "delete", "back-purged")
     expect(ask(target, *adopt)["adopted"], ["back"], "the adopted topics")
     with mirror:
         for name in ("back", "back-forked"):
@@ -412,6 +425,13 @@ def check_rights_and_acls(site):
         if IS_FULL:
             source.cli("acl", "remove", "--principal", "alice", "--cluster", "--yes")
             mirror.reports("denied", "the cluster")
+            source.allow("alice", "--operation", "describe", "--cluster")
+            topic(source, "shop-moved")
+            mirror.follows(lambda: len(mirror.status()["topics"]), 2, "the topics")
+            target.cli("mirror", "failover", "shop", "--topics", "shop-moved")
+            target.allow("erin", "--operation", "read", "--topic", "shop-moved")
+            target.cli(*mirror.create)
+            assert "erin" in listed(), "an update after a seal has deleted an ACL"
         target.cli("mirror", "failover", "shop")
     target.cli("produce", "shop", input="written\n", user="bob")
     back = ("--from-config", target.command()[-1], "--acls", "--adopt")

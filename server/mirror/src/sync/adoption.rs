@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use corelog_client::nonblocking::{LATEST, Target};
+use corelog_client::nonblocking::{EARLIEST, LATEST, Target};
 use corelog_client::shell;
 use corelog_core::mirror::{SEALED_ENDS, SOURCE};
 use corelog_wire::error_code::ErrorCode;
@@ -17,7 +17,10 @@ use super::problems::{quoted, some_of};
 use crate::copy;
 use crate::report::Problem;
 
+const READ_UNCOMMITTED: i8 = 0;
 const READ_COMMITTED: i8 = 1;
+/// As for a repartition topic, which Kafka Streams purges as it reads.
+const PURGED: &str = "the source now starts after its end, but it needs no export";
 
 pub(super) struct Adoption<'a> {
     pub(super) local: &'a Peer,
@@ -48,7 +51,10 @@ impl Adoption<'_> {
                 }
             }
             for refusal in concurrently(each).await {
-                refused.extend(refusal?);
+                let Some((name, why)) = refusal? else { continue };
+                if why != PURGED || !refused.contains_key(name) {
+                    refused.insert(name, why);
+                }
             }
         }
         let source = self.source_cluster;
@@ -56,11 +62,14 @@ impl Adoption<'_> {
         let Some(first) = refused.keys().next() else { return Ok(origins.collect()) };
         let reasons = refused.iter().map(|(name, why)| format!("{} ({why})", quoted(name)));
         let text = format!("local topics cannot be adopted: {}", some_of(reasons, "; "));
+        let read = shell::command("consume", first, "--isolation-level read_committed -o json");
+        let export = match refused.values().all(|why| why == PURGED) {
+            true => String::new(),
+            false => format!("export the unmirrored records (`{read} > {first}.jsonl`) and "),
+        };
         let remedy = format!(
-            "for each, export the unmirrored records (`{} > {first}.jsonl`) and delete the topic \
-             (`{}`), with --bootstrap of this cluster and not of the source; then run this \
-             command again, which copies the topic anew",
-            shell::command("consume", first, "--isolation-level read_committed -o json"),
+            "for each, {export}delete the topic (`{}`), with --bootstrap of this cluster and not \
+             of the source; then run this command again, which copies the topic anew",
             shell::command("topic delete", first, ""),
         );
         Err(Problem::fault("diverged", text, remedy))
@@ -76,12 +85,22 @@ impl Adoption<'_> {
         let (local, source) = (self.local.client(), self.source.client());
         let verified = match Box::pin(copy::verify(local, source, topic, partition)).await {
             Ok(verified) => verified,
-            Err(problem) if is_about_records(&problem) => {
+            Err(problem) if problem.kind == "records_missed" => {
+                let start =
+                    Box::pin(self.offset(topic, partition, EARLIEST, READ_UNCOMMITTED)).await?;
+                let end = Box::pin(self.offset(topic, partition, LATEST, READ_UNCOMMITTED)).await?;
+                let is_spare = start == end || promoted_end == Some(end);
+                return Ok(Some((
+                    topic,
+                    if is_spare { PURGED.to_owned() } else { problem.problem },
+                )));
+            }
+            Err(problem) if matches!(problem.kind.as_str(), "diverged" | "source_truncated") => {
                 return Ok(Some((topic, problem.problem)));
             }
             Err(problem) => return Err(problem),
         };
-        if Box::pin(self.stable_offset(topic, partition)).await? < verified.end {
+        if Box::pin(self.offset(topic, partition, LATEST, READ_COMMITTED)).await? < verified.end {
             let text =
                 format!("partition {partition} of {} has an open transaction", quoted(topic));
             let remedy = "stop its producer, and wait until the transaction ends or times out";
@@ -92,12 +111,18 @@ impl Adoption<'_> {
         Ok((!passes).then_some((topic, why)))
     }
 
-    async fn stable_offset(&self, topic: &str, partition_index: i32) -> Result<i64, Problem> {
+    async fn offset(
+        &self,
+        topic: &str,
+        partition_index: i32,
+        timestamp: i64,
+        isolation_level: i8,
+    ) -> Result<i64, Problem> {
         let partitions =
-            vec![ListOffsetsPartition { partition_index, timestamp: LATEST, ..Default::default() }];
+            vec![ListOffsetsPartition { partition_index, timestamp, ..Default::default() }];
         let request = ListOffsetsRequest {
             replica_id: -1,
-            isolation_level: READ_COMMITTED,
+            isolation_level,
             topics: vec![ListOffsetsTopic { name: topic.into(), partitions }],
             ..Default::default()
         };
@@ -107,10 +132,6 @@ impl Adoption<'_> {
         self.local.check(code, None, &format!("list the offsets of {}", quoted(topic)))?;
         Ok(offset)
     }
-}
-
-fn is_about_records(problem: &Problem) -> bool {
-    matches!(problem.kind.as_str(), "diverged" | "source_truncated" | "records_missed")
 }
 
 fn only(response: &ListOffsetsResponse) -> (ErrorCode, i64) {

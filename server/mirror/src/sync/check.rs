@@ -42,7 +42,7 @@ pub async fn check(
     selected.retain(|name| adopts || stored.is_none_or(|it| !it.sealed.contains_key(*name)));
     notes.extend(Box::pin(rights(source, cluster, &selected)).await?);
     other_mirrors(local, cluster, proposed, &selected).await?;
-    let users = acl_users(source, local, proposed, stored).await?;
+    let users = acl_users(source, local, proposed, stored, adopts).await?;
     notes.extend(acls::missing_users(source, local, users).await);
 
     let existing = existing(local, &proposed.name, &selected).await?;
@@ -196,14 +196,17 @@ async fn acl_users(
     local: &Peer,
     proposed: &Mirror,
     stored: Option<&Assignment>,
+    adopts: bool,
 ) -> Result<BTreeSet<String>, Problem> {
     if !proposed.has_acls {
         return Ok(BTreeSet::new());
     }
     let (originals, copies) = acls::both(source, local).await?;
     let surplus = plan::acls::compare(&originals, &copies).surplus;
-    let follows_already = stored.is_some_and(|it| it.mirror.has_acls && it.sealed.is_empty());
-    if follows_already || surplus.is_empty() {
+    // ACLs stop at the first seal, and an adoption may start them again.
+    let is_unchanged =
+        stored.is_some_and(|it| it.mirror.has_acls && (it.sealed.is_empty() || !adopts));
+    if is_unchanged || surplus.is_empty() {
         return Ok(plan::acls::users(&originals));
     }
     Err(Problem::fault(

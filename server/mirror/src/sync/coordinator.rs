@@ -58,6 +58,8 @@ impl<'a> Wanted<'a> {
 pub(super) struct Offsets<'a> {
     pub(super) positions: BTreeMap<Key<'a>, Position>,
     pub(super) errors: BTreeMap<Key<'a>, ErrorCode>,
+    /// The commits that name a leader epoch.
+    pub(super) with_epoch: BTreeSet<Key<'a>>,
     /// Also those in which a queue has not started.
     pub(super) topics: BTreeSet<&'a str>,
     /// A queue's topics that are not wanted.
@@ -148,6 +150,7 @@ impl Coordinator<'_> {
                 let Some(name) = wanted.find(&topic.name, topic.topic_id) else { continue };
                 for one in topic.partitions {
                     let key = (name, one.partition_index);
+                    offsets.with_epoch.extend((one.committed_leader_epoch >= 0).then_some(key));
                     offsets.add(key, one.error_code, one.committed_offset, one.metadata);
                 }
             }

@@ -1,8 +1,9 @@
 //! Has the offsets of groups and queues follow, one batch of each source broker at a time. Both
-//! sides are read anew in each round, so nothing is stale after a restart or an election.
+//! sides are read anew in each round.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::mem::discriminant;
+use std::sync::Mutex;
 
 use corelog_client::nonblocking::Broker;
 use corelog_wire::error_code::ErrorCode;
@@ -18,7 +19,8 @@ use super::configs::BATCH;
 use super::context::Context;
 use super::coordinator::{Coordinator, Kind, Offsets, Wanted};
 use super::members::{self, Reading};
-use super::peer::concurrently;
+use super::peer::{concurrently, lock};
+use super::plan::baselines::{Baselines, Place};
 use super::plan::offsets::{Key, Limits, Obstacle, follow};
 use super::plan::topics::broker;
 use super::problems::quoted;
@@ -32,13 +34,19 @@ struct Groups<'a> {
     context: &'a Context<'a>,
     source_topics: Wanted<'a>,
     local_topics: Wanted<'a>,
+    baselines: &'a Mutex<Baselines>,
     renews: bool,
     /// Asked for at the first offset that differs.
     limits: OnceCell<Limits>,
 }
 
 /// Returns the number of groups with offsets in mirrored topics. `renews` commits all offsets.
-pub(super) async fn sync(context: &Context<'_>, renews: bool) -> usize {
+pub(super) async fn sync(
+    context: &Context<'_>,
+    baselines: &Mutex<Baselines>,
+    renews: bool,
+) -> usize {
+    lock(baselines).next_round();
     if context.followed.is_empty() {
         return 0;
     }
@@ -51,7 +59,8 @@ pub(super) async fn sync(context: &Context<'_>, renews: bool) -> usize {
         source_topics.add(name, context.source_cluster.topics[name].id);
         local_topics.add(name, Uuid(context.work.topics[name].id));
     }
-    let groups = Groups { context, source_topics, local_topics, renews, limits: OnceCell::new() };
+    let groups =
+        Groups { context, source_topics, local_topics, baselines, renews, limits: OnceCell::new() };
     let each = Vec::from_iter(context.source_cluster.brokers.iter().map(|it| groups.of_broker(it)));
     concurrently(each).await.into_iter().sum()
 }
@@ -165,6 +174,28 @@ impl<'a> Groups<'a> {
         concurrently(each).await.into_iter().collect()
     }
 
+    fn place(&self, key: Key<'_>) -> Place {
+        (self.context.work.topics[key.0].id, key.1)
+    }
+
+    /// The partitions in which the group has read on in this cluster.
+    fn ahead(&self, group: &str, original: &Offsets<'a>, copy: &Offsets<'a>) -> BTreeSet<Key<'a>> {
+        let mut baselines = lock(self.baselines);
+        let (baseline, mut ahead) = (baselines.of(group), BTreeSet::new());
+        for (&key, source) in &original.positions {
+            // An offset that cannot be read may still have to be rewound.
+            if copy.errors.contains_key(&key) {
+                continue;
+            }
+            let local = copy.positions.get(&key).map_or(-1, |it| it.offset);
+            let has_epoch = copy.with_epoch.contains(&key);
+            if baseline.keeps(self.place(key), source.offset, local, has_epoch) {
+                ahead.insert(key);
+            }
+        }
+        ahead
+    }
+
     async fn write_group(
         &self,
         at: Coordinator<'_>,
@@ -175,20 +206,33 @@ impl<'a> Groups<'a> {
     ) -> Result<(), Problem> {
         // A queue's offsets never expire.
         let (context, renews) = (self.context, self.renews && kind == Kind::Group);
+        let ahead = self.ahead(group, original, copy);
         if !renews && original.positions == copy.positions {
             return Ok(());
         }
         let limits = self.limits.get_or_init(|| Box::pin(limits(context))).await;
         let (mut commits, mut obstacles) = (Vec::new(), Vec::new());
         for (&key, source) in &original.positions {
+            if ahead.contains(&key) {
+                obstacles.push((key, Obstacle::Ahead, false));
+                continue;
+            }
             let (wanted, obstacle) =
                 follow(source, copy.positions.get(&key), limits.get(key), renews);
             let topic_id = Uuid(context.work.topics[key.0].id);
             commits.extend(wanted.map(|position| Commit { key, topic_id, position }));
             obstacles.extend(obstacle.map(|obstacle| (key, obstacle, true)));
         }
-        for (key, code) in commits::send(at, kind, group, &commits, &self.local_topics).await? {
-            if matches!(code, ErrorCode::GroupSubscribedToTopic | ErrorCode::NonEmptyGroup) {
+        let refused = commits::send(at, kind, group, &commits, &self.local_topics).await?;
+        for Commit { key, position, .. } in commits {
+            if position == original.positions[&key]
+                && refused.get(&key).copied().is_none_or(has_members)
+            {
+                lock(self.baselines).of(group).settle(self.place(key), position.offset);
+            }
+        }
+        for (key, code) in refused {
+            if has_members(code) {
                 // A group that has moved here before the promotion is ahead, and loses nothing.
                 let offset = |side: &Offsets<'a>| side.positions.get(&key).map(|it| it.offset);
                 obstacles.push((key, Obstacle::Skipped, offset(copy) < offset(original)));
@@ -207,6 +251,10 @@ impl<'a> Groups<'a> {
     }
 }
 
+fn has_members(code: ErrorCode) -> bool {
+    matches!(code, ErrorCode::GroupSubscribedToTopic | ErrorCode::NonEmptyGroup)
+}
+
 fn uncommitted(at: Coordinator<'_>, group: &str, code: ErrorCode) -> Problem {
     let problem = at.peer.refused(code, None, &format!("set offsets of group {}", quoted(group)));
     let remedy = match code {
@@ -218,7 +266,7 @@ fn uncommitted(at: Coordinator<'_>, group: &str, code: ErrorCode) -> Problem {
 }
 
 /// Only the copiers know whether their partitions still continue the source's.
-async fn limits(context: &Context<'_>) -> Limits {
+pub(super) async fn limits(context: &Context<'_>) -> Limits {
     let query = Query::Status(Some(context.work.mirror.name.clone()));
     let mirrors = Some(serde_json::to_vec(&query).expect("a query is JSON").into());
     let request =

@@ -8,6 +8,8 @@ use tokio::time::Instant;
 
 use super::context::{Context, DEFAULT_REPLICAS, OFFSETS_RETENTION};
 use super::peer::{Peer, lock};
+use super::plan::baselines::Baselines;
+use super::plan::offsets::Obstacle;
 use super::problems::{FAILED, Problems, quoted};
 use super::topics::Topics;
 use super::{acls, configs, groups};
@@ -39,6 +41,7 @@ impl Rounds {
     pub(super) async fn run(
         &mut self,
         local: &Peer,
+        baselines: &Mutex<Baselines>,
         work: &Assignment,
         promoted: &[String],
     ) -> Result<Outcome, Problem> {
@@ -49,7 +52,7 @@ impl Rounds {
         let renews = self.renewed_at.is_none_or(|at| at.elapsed() >= renewal.min(RENEWAL_MAX));
         let (has_new_topics, groups, acls) = tokio::join!(
             Box::pin(self.topics.sync(&context)),
-            Box::pin(groups::sync(&context, renews)),
+            Box::pin(groups::sync(&context, baselines, renews)),
             Box::pin(acls::sync(&context)),
         );
         if renews {
@@ -86,10 +89,22 @@ async fn survey<'a>(
         promoted: promoted.iter().map(String::as_str).collect(),
         problems: Mutex::default(),
     };
+    let mut orphans = Vec::new();
     for (name, copy) in &work.topics {
         match context.source_cluster.has_original(name, copy) {
             Ok(()) => context.followed.extend([name.as_str()]),
-            Err(problem) => context.report_topic(name, problem),
+            Err(problem) => orphans.push((name.as_str(), problem)),
+        }
+    }
+    if !orphans.is_empty() {
+        // Once the copiers have stopped a topic, they report the cause.
+        let limits = Box::pin(groups::limits(&context)).await;
+        for (name, problem) in orphans {
+            let is_stopped = (0..work.topics[name].partitions.cast_signed())
+                .all(|index| limits.get((name, index)) == Err(Obstacle::Stopped));
+            if !is_stopped || context.promoted.contains(name) {
+                context.report_topic(name, problem);
+            }
         }
     }
     for name in promoted {

@@ -10,6 +10,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 
 use super::peer::{Peer, lock};
+use super::plan::baselines::Baselines;
 use super::problems::{History, Problems};
 use super::round::{Outcome, Rounds};
 use crate::assignment::Assignment;
@@ -52,6 +53,7 @@ impl Syncer {
             order: None,
             latest: latest.clone(),
             history: History::default(),
+            baselines: Mutex::default(),
         };
         Syncer { work, orders, latest, task: tokio::spawn(task.run()) }
     }
@@ -87,6 +89,8 @@ struct Task {
     order: Option<Order>,
     latest: Arc<Mutex<Latest>>,
     history: History,
+    /// Outlast a pause, new settings and the promotion of other topics.
+    baselines: Mutex<Baselines>,
 }
 
 impl Task {
@@ -127,7 +131,7 @@ impl Task {
             }
             let (work, began) = (self.work.borrow().clone(), Instant::now());
             let promoted = self.order.as_ref().map_or(&[][..], |(round, _)| &round.promoted);
-            let result = rounds.run(&self.local, &work, promoted).await;
+            let result = rounds.run(&self.local, &self.baselines, &work, promoted).await;
             // What hinders a promotion is no fault of the mirror.
             if promoted.is_empty() {
                 self.publish(&work.mirror.name, began, &result);
@@ -145,6 +149,10 @@ impl Task {
 
     async fn rest(&mut self, is_syncing: bool) {
         lock(&self.latest).report.problems.clear();
+        if !is_syncing {
+            // Another node's commits would look like a local client's.
+            self.baselines = Mutex::default();
+        }
         loop {
             if let Some((round, reply)) = self.order.take() {
                 let (text, remedy) = ("the mirror is not active", "run `corelog mirror resume`");

@@ -1,6 +1,7 @@
 //! The decisions of the sync and of the check. No I/O.
 
 pub(super) mod acls;
+pub(super) mod baselines;
 pub(super) mod configs;
 pub(super) mod offsets;
 pub(super) mod topics;

@@ -28,6 +28,8 @@ pub(crate) enum Obstacle {
     Unstable,
     /// Local members use the offset.
     Skipped,
+    /// A local client has committed beyond the source's unchanged offset.
+    Ahead,
     /// Members at the source may commit again.
     Active,
 }
@@ -111,8 +113,15 @@ impl Obstacle {
             Obstacle::Skipped => (
                 "group_skipped",
                 format!("has members here, so its offsets in {topic} do not follow"),
-                "it gets the source's offsets when those members leave; if the group has moved \
-                 for good, delete it at the source",
+                "stop those members, unless the group has moved here",
+            ),
+            Obstacle::Ahead => (
+                "group_ahead",
+                format!(
+                    "keeps its offset in {place}, where it has read further than at the source"
+                ),
+                "if that was a trial, run `corelog group delete` in this cluster; if the group \
+                 has moved for good, delete it at the source",
             ),
             Obstacle::Active => (
                 "group_active",
