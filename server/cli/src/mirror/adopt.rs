@@ -25,13 +25,10 @@ pub(super) enum Verdict {
 }
 
 pub(super) fn judge(before: &TopicLogs, after: Option<&TopicLogs>) -> Verdict {
-    let Some(after) = after else { return Verdict::Pending };
-    if after.marks.iter().any(|marks| marks.mirror.is_none()) || after.ends.contains(&None) {
-        Verdict::Pending
-    } else if after.ends == before.ends && after.open.is_empty() {
-        Verdict::Unchanged
-    } else {
-        Verdict::Written
+    match after.filter(|after| !after.ends.contains(&None)) {
+        Some(after) if after.ends != before.ends || !after.open.is_empty() => Verdict::Written,
+        Some(after) if after.marks.iter().all(|marks| marks.mirror.is_some()) => Verdict::Unchanged,
+        _ => Verdict::Pending,
     }
 }
 
@@ -68,6 +65,8 @@ impl Adoption {
     pub(super) fn run(&self, cluster: &mut Cluster) -> Result<(), Failure> {
         progress::set(format_args!("adopting {}", some("topic", self.marked.keys())));
         topics::write(cluster, &self.marked, true)?;
+        // Even a brief adoption fails producers, and drops the markers of their transactions.
+        self.refuse_written(cluster)?;
         let done = topics::write(cluster, &self.marked, false).and_then(|()| self.confirm(cluster));
         if done.is_err() {
             let former = self.before.iter().map(|(name, log)| (name.clone(), log.marks[0].clone()));
@@ -76,22 +75,28 @@ impl Adoption {
         done
     }
 
+    /// Returns the topics whose verdict is pending.
+    fn refuse_written(&self, cluster: &mut Cluster) -> Result<Vec<&String>, Failure> {
+        let after = logs::read(cluster, |topic, _| self.marked.contains_key(topic))?;
+        let [written, pending] = [Verdict::Written, Verdict::Pending].map(|verdict| {
+            let all = self.before.iter();
+            let found = all.filter(|(topic, log)| judge(log, after.get(*topic)) == verdict);
+            Vec::from_iter(found.map(|(topic, _)| topic))
+        });
+        if !written.is_empty() {
+            return Err(Failure::Declined(format!(
+                "nothing was adopted: producers still write to {}; stop them, and see \
+                 `corelog transaction find-hanging` if they use transactions",
+                some("local topic", written)
+            )));
+        }
+        Ok(pending)
+    }
+
     fn confirm(&self, cluster: &mut Cluster) -> Result<(), Failure> {
         let began = Instant::now();
         loop {
-            let after = logs::read(cluster, |topic, _| self.marked.contains_key(topic))?;
-            let [written, pending] = [Verdict::Written, Verdict::Pending].map(|verdict| {
-                let all = self.before.iter();
-                let found = all.filter(|(topic, log)| judge(log, after.get(*topic)) == verdict);
-                Vec::from_iter(found.map(|(topic, _)| topic))
-            });
-            if !written.is_empty() {
-                return Err(Failure::Declined(format!(
-                    "nothing was adopted: producers still write to {}; stop them, and see \
-                     `corelog transaction find-hanging` if they use transactions",
-                    some("local topic", written)
-                )));
-            }
+            let pending = self.refuse_written(cluster)?;
             if pending.is_empty() {
                 return Ok(());
             }

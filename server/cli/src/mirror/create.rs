@@ -135,11 +135,7 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<ExitCode, Failure> {
     }
     stored::write(&mut cluster, &changes, target.dry_run)?;
     if adopts_now && let Err(failure) = adoption.run(&mut cluster) {
-        let undo = match is_new {
-            true => changes.into_iter().map(|(key, _)| (key, None)).collect(),
-            false => vec![stored::state(name, mirror.state)],
-        };
-        if let Err(why) = stored::write(&mut cluster, &undo, false) {
+        if let Err(why) = stored::write(&mut cluster, &undo(name, &stored, &changes), false) {
             progress::warn(format_args!("mirror `{name}` stays paused: {why}"));
         }
         return Err(failure);
@@ -159,6 +155,13 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<ExitCode, Failure> {
     }
     tidy(&mut created.problems);
     target.common.print(&created, !has_fault(&created.problems))
+}
+
+/// Takes the changes back. An update keeps its address and login: the former login cannot be read.
+pub(super) fn undo(name: &str, before: &Stored, changes: &[Change]) -> Vec<Change> {
+    let (is_new, address) = (!before.has(name), key(name, BOOTSTRAP));
+    let undone = changes.iter().filter(|(one, _)| is_new || (*one != address && !is_secret(one)));
+    undone.map(|(one, _)| (one.clone(), before.0.get(one).cloned().flatten())).collect()
 }
 
 fn check(

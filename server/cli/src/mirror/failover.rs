@@ -15,15 +15,22 @@ pub(super) fn run(arguments: &Sealing) -> Result<ExitCode, Failure> {
     let mut sealer = Sealer::open(arguments)?;
     // First, so that the copy of all topics ends at about the same time.
     sealer.stop_mirror()?;
+    if let Err(failure) = seal_topics(&mut sealer) {
+        sealer.outcome.interrupt(failure)?;
+    }
+    sealer.print()
+}
+
+fn seal_topics(sealer: &mut Sealer<'_>) -> Result<(), Failure> {
     let topics = sealer.unsealed();
     if !topics.is_empty() {
         sealer.outcome.problems = notes(&sealer.view);
         sealer.fail_over(&topics)?;
     }
-    if !arguments.target.dry_run {
+    if !sealer.outcome.dry_run {
         sealer.settle(&Ends::new())?;
     }
-    sealer.print()
+    Ok(())
 }
 
 /// What did not follow the source, such as capped groups. None of it fails a failover.

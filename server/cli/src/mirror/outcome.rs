@@ -10,6 +10,7 @@ use super::logs::{Logs, Open};
 use super::readiness::Ends;
 use super::view::{Lag, View};
 use super::words::{self, number, some, time};
+use crate::failure::Failure;
 
 /// The text has every partition that lacks records, and others up to this many rows.
 const ROWS: usize = 20;
@@ -43,12 +44,14 @@ pub(super) struct Loss {
 }
 
 /// Compares the logs with the last that the copiers knew of the source.
-pub(super) fn losses(view: &View, logs: &Logs) -> Vec<Loss> {
+pub(super) fn losses(view: &View, logs: &Logs, topics: &[String]) -> Vec<Loss> {
     let known = view.partitions().map(|(topic, one)| ((topic, one.partition), one));
     let known = BTreeMap::from_iter(known);
     let mut losses = Vec::new();
-    for (topic, log) in logs {
-        for (partition, end) in (0..).zip(&log.ends) {
+    for topic in topics {
+        let reported = known.range((topic.as_str(), 0)..=(topic.as_str(), i32::MAX)).count();
+        let ends = logs.get(topic).map_or_else(|| vec![None; reported], |log| log.ends.clone());
+        for (partition, end) in (0..).zip(ends) {
             let report = known.get(&(topic.as_str(), partition));
             let end = end.or(report.and_then(|one| one.end));
             let source_end = report.and_then(|one| one.source_end);
@@ -129,6 +132,17 @@ impl fmt::Display for Outcome {
 }
 
 impl Outcome {
+    /// Turns a failure into a fault if there are losses to print, which no later run knows.
+    pub(super) fn interrupt(&mut self, failure: Failure) -> Result<(), Failure> {
+        if self.dry_run || self.losses.is_empty() {
+            return Err(failure);
+        }
+        let problem = format!("topics may still be read-only: {failure}");
+        let remedy = "keep this output, and run the command again";
+        self.problems.push(Problem::fault("unfinished", problem, remedy));
+        Ok(())
+    }
+
     fn write_losses(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let total = Lag::total(self.losses.iter().map(|loss| loss.lag)).records;
         write!(

@@ -90,6 +90,9 @@ impl<'a> Sealer<'a> {
         let names = Vec::from_iter(ends.keys().map(String::as_str));
         let mut marked = topics::read(&mut self.cluster, &names)?;
         let name = &self.target.name;
+        self.marked = refreshed(&self.marked, &marked, name);
+        let sealed = self.marked.iter().filter(|(_, marks)| marks.is_sealed_by(name));
+        self.outcome.sealed_before = sealed.map(|(topic, _)| topic.clone()).collect();
         marked.retain(|topic, marks| ends.contains_key(topic) && marks.is_written_by(name));
         for (topic, marks) in &mut marked {
             *marks = marks.after_seal(name, ends.get(topic));
@@ -103,12 +106,13 @@ impl<'a> Sealer<'a> {
         assert!(names.is_sorted(), "the names come from a map");
         let has = |topic: &str| names.binary_search_by(|name| name.as_str().cmp(topic)).is_ok();
         let logs = logs::read(&mut self.cluster, |topic, _| has(topic))?;
-        self.outcome.losses.extend(outcome::losses(&self.view, &logs));
+        self.outcome.losses.extend(outcome::losses(&self.view, &logs, names));
         self.outcome.aborted_transactions.extend(logs.into_values().flat_map(|log| log.open));
-        self.outcome.failed_over.extend_from_slice(names);
         let sealed = |topic: &String| self.marked[topic].after_seal(&self.target.name, None);
         let marked = names.iter().map(|topic| (topic.clone(), sealed(topic))).collect();
-        self.write(marked)
+        self.write(marked)?;
+        self.outcome.failed_over.extend_from_slice(names);
+        Ok(())
     }
 
     fn write(&mut self, marked: Marked) -> Result<(), Failure> {
@@ -169,6 +173,14 @@ impl<'a> Sealer<'a> {
         let is_good = self.target.dry_run || !has_fault(&self.outcome.problems);
         self.target.common.print(&self.outcome, is_good)
     }
+}
+
+/// The current marks of the known topics. While a promotion waits, others may seal or delete some.
+pub(super) fn refreshed(known: &Marked, current: &Marked, mirror: &str) -> Marked {
+    let own = current.iter().filter(|(topic, marks)| {
+        known.contains_key(*topic) && (marks.is_written_by(mirror) || marks.is_sealed_by(mirror))
+    });
+    own.map(|(topic, marks)| (topic.clone(), marks.clone())).collect()
 }
 
 /// Whether all brokers have applied the seal, and have aborted the copied transactions.

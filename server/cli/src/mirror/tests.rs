@@ -10,15 +10,16 @@ use corelog_mirror::report::{
 
 use super::adopt::{Verdict, judge};
 use super::arguments::{Limit, Scope};
-use super::create::{Given, plan};
+use super::create::{Given, plan, undo};
 use super::logs::{Logs, Open, TopicLogs};
-use super::outcome::{losses, verify};
+use super::outcome::{Outcome, losses, verify};
 use super::readiness::{Ends, Readiness, Step, absent};
-use super::seal::is_writable;
+use super::seal::{is_writable, refreshed};
 use super::status::Page;
 use super::stored::Stored;
-use super::topics::Marks;
+use super::topics::{Marked, Marks};
 use super::view::View;
+use crate::failure::Failure;
 
 /// Partition 0, just after a contact with the source.
 fn at(end: i64, source: i64) -> PartitionReport {
@@ -207,7 +208,7 @@ fn ends_are_recorded_if_they_fit() {
 #[test]
 fn a_loss_counts_from_the_logs_end_and_is_unknown_without_a_report() {
     let logs = Logs::from([("t".to_owned(), log(true, &[Some(4), Some(4)], &[]))]);
-    let found = losses(&view(State::Active, 2, vec![at(2, 9)]), &logs);
+    let found = losses(&view(State::Active, 2, vec![at(2, 9)]), &logs, &["t".to_owned()]);
     assert_eq!(Vec::from_iter(found.iter().map(|loss| loss.lag.records)), [None, Some(5)]);
 }
 
@@ -232,6 +233,7 @@ fn an_adopted_log_must_be_as_it_was_compared() {
         (log(true, &[Some(5)], &[]), Verdict::Unchanged),
         (log(false, &[Some(5)], &[]), Verdict::Pending),
         (log(true, &[None], &[]), Verdict::Pending),
+        (log(false, &[Some(6)], &[]), Verdict::Written),
         (log(true, &[Some(6)], &[]), Verdict::Written),
         (log(true, &[Some(5), Some(0)], &[]), Verdict::Written),
         (log(true, &[Some(5)], &[Some(7)]), Verdict::Written),
@@ -270,4 +272,48 @@ fn an_update_changes_only_what_is_given() {
             (found, _) => panic!("{given:?}: {found:?}"),
         }
     }
+}
+
+#[test]
+fn a_failed_adoption_takes_its_settings_back() {
+    let all = ["bootstrap.servers", "credentials", "topics", "acls"];
+    let changes = all.map(|name| (key("m", name), Some("new".to_owned())));
+    for (known, expected) in [
+        (&all[..0], "bootstrap.servers= credentials= topics= acls="),
+        (&all[..3], "topics=old acls="),
+    ] {
+        let stored = known.iter().map(|name| (key("m", name), Some("old".to_owned())));
+        let undone = undo("m", &Stored(stored.collect()), &changes).into_iter();
+        let undone = Vec::from_iter(undone.map(|(key, to)| key + "=" + &to.unwrap_or_default()));
+        assert_eq!(undone.join(" ").replace("mirror.m.", ""), expected);
+    }
+}
+
+#[test]
+fn a_promotion_sees_what_others_did_while_it_waited() {
+    let mirrored = Marks { mirror: Some("m".to_owned()), ..Marks::default() };
+    let known = Marked::from([("t".to_owned(), mirrored.clone())]);
+    for (topic, marks, is_kept) in [
+        ("t", mirrored.clone(), true),
+        ("t", mirrored.after_seal("m", Some(&vec![5])), true),
+        ("t", Marks::default(), false),
+        ("new", mirrored, false),
+    ] {
+        let current = Marked::from([(topic.to_owned(), marks)]);
+        let found = refreshed(&known, &current, "m");
+        assert_eq!(found, if is_kept { current } else { Marked::new() });
+    }
+}
+
+#[test]
+fn a_failover_prints_its_losses_although_the_brokers_fail() {
+    let failure = || Failure::Declined("no controller".to_owned());
+    let mut outcome = Outcome::default();
+    assert!(outcome.interrupt(failure()).is_err());
+    let view = view(State::Active, 1, vec![at(2, 9)]);
+    outcome.losses = losses(&view, &Logs::new(), &["t".to_owned()]);
+    outcome.interrupt(failure()).expect("there are losses to print");
+    assert_eq!(faults(&outcome.problems), "unfinished");
+    let text = outcome.to_string();
+    assert!(text.contains("(7 in all)") && text.contains("no controller"), "{text}");
 }
