@@ -24,7 +24,7 @@ pub(super) fn run(arguments: &Sealing) -> Result<ExitCode, Failure> {
 fn seal_topics(sealer: &mut Sealer<'_>) -> Result<(), Failure> {
     let topics = sealer.unsealed();
     if !topics.is_empty() {
-        sealer.outcome.problems = notes(&sealer.view);
+        sealer.outcome.problems.extend(notes(&sealer.view));
         sealer.fail_over(&topics)?;
     }
     if !sealer.outcome.dry_run {

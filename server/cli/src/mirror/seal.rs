@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use corelog_config::mirror::{Mirror, State};
+use corelog_config::mirror::{Mirror, State, key};
 use corelog_core::id::ProducerId;
 use corelog_mirror::report::Problem;
 
@@ -33,6 +33,7 @@ pub(super) struct Sealer<'a> {
     target: &'a Target,
     /// False for topics whose mirror has no usable settings.
     has_settings: bool,
+    has_acls: bool,
     /// The mirror's topics in the scope, with the changes of this run.
     marked: Marked,
 }
@@ -60,6 +61,7 @@ impl<'a> Sealer<'a> {
             }
         }
         let has_settings = mirror.is_ok();
+        let has_acls = mirror.as_ref().is_ok_and(|mirror| mirror.has_acls);
         if planned.is_empty() {
             mirror?;
         }
@@ -71,7 +73,7 @@ impl<'a> Sealer<'a> {
         topics::write(&mut cluster, &planned, true)?;
         let (name, dry_run, is_whole) = (name.clone(), target.dry_run, scope.is_whole());
         let outcome = Outcome { name, dry_run, is_whole, sealed_before, ..Outcome::default() };
-        Ok(Sealer { cluster, scope, view, outcome, target, has_settings, marked })
+        Ok(Sealer { cluster, scope, view, outcome, target, has_settings, has_acls, marked })
     }
 
     /// The topics that are left to seal.
@@ -115,7 +117,20 @@ impl<'a> Sealer<'a> {
         Ok(())
     }
 
+    /// From the first seal on, applications run here, and the sync must not delete their ACLs.
+    fn stop_acls(&mut self) -> Result<(), Failure> {
+        let change = (key(&self.target.name, "acls"), None);
+        stored::write(&mut self.cluster, &[change], self.target.dry_run)?;
+        let problem = "ACLs stop following the source at the first seal, revocations too";
+        let remedy = "change them in both clusters with `corelog acl`";
+        self.outcome.problems.push(Problem::note("acls_stopped", problem, remedy));
+        Ok(())
+    }
+
     fn write(&mut self, marked: Marked) -> Result<(), Failure> {
+        if !self.scope.is_whole() && std::mem::take(&mut self.has_acls) {
+            self.stop_acls()?;
+        }
         progress::set(format_args!("sealing {}", some("topic", marked.keys())));
         topics::write(&mut self.cluster, &marked, self.target.dry_run)?;
         self.marked.extend(marked);

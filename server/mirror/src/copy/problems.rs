@@ -75,7 +75,9 @@ pub(super) fn records_missed(end: i64, start: i64) -> Problem {
 }
 
 pub(super) fn topic_missing() -> Problem {
-    Problem::fault("topic_missing", "the partition was deleted at the source", COPY_AGAIN)
+    let remedy = "this may be the last copy: keep it with `corelog mirror failover NAME --topics \
+        TOPIC`, or delete the local topic if its records are not needed";
+    Problem::fault("topic_missing", "the partition was deleted at the source", remedy)
 }
 
 pub(super) fn topic_recreated() -> Problem {

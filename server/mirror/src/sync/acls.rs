@@ -37,6 +37,11 @@ pub(super) async fn sync(context: &Context<'_>) -> usize {
         }
         apply(context, &difference.missing, &difference.surplus).await;
     }
+    if context.work.mirror.has_acls && !context.work.sealed.is_empty() {
+        let text = "ACLs do not follow, since a topic of this mirror is sealed";
+        let remedy = "change them in both clusters with `corelog acl`";
+        context.report("ACLs", Problem::note("acls_stopped", text, remedy));
+    }
     if let Some(note) = missing_users(source, local, named).await {
         context.report("users", note);
     }

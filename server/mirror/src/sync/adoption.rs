@@ -69,7 +69,8 @@ impl Adoption<'_> {
         };
         let remedy = format!(
             "for each, {export}delete the topic (`{}`), with --bootstrap of this cluster and not \
-             of the source; then run this command again, which copies the topic anew",
+             of the source; then run this command again, which copies the topic anew. A topic \
+             that applications use here must be left out with --topics instead",
             shell::command("topic delete", first, ""),
         );
         Err(Problem::fault("diverged", text, remedy))

@@ -84,7 +84,8 @@ fn no_topics(proposed: &Mirror) -> Result<Problem, Problem> {
         return Ok(Problem::note("no_topics", "the source shows no topic yet", hidden));
     };
     let text = format!("the source shows no topic that matches {}", quoted(pattern));
-    Err(Problem::fault("no_topics", text, format!("--topics must match whole names; {hidden}")))
+    let remedy = format!("--topics must match whole names, as 'orders|payments' does; {hidden}");
+    Err(Problem::fault("no_topics", text, remedy))
 }
 
 /// Names all missing rights at once. Returns the notes on omitted configs.
