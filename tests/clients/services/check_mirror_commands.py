@@ -152,7 +152,7 @@ def check_a_topic_whose_mirror_is_missing_is_shown_and_fails_over(site):
     shown = node.attempt("mirror", "status")
     expect(mirror(node, "failover gone")["failed_over"], ["orphan"], "the failover")
     assert is_writable(node, "orphan")
-    assert shown.returncode == 1 and "corelog mirror failover gone" in shown.stdout, shown
+    assert shown.returncode == 10 and "corelog mirror failover gone" in shown.stdout, shown
 
 
 @long
@@ -202,7 +202,7 @@ def check_a_timeout_names_partitions_and_groups(site):
             source.cli("topic", "delete", "gone")
             source.cli("topic", "create", "gone", "--partitions=2")
             eventually(lambda: states(copy)["gone"], "stopped", "a topic that was created again")
-            mirror(copy, "status", code=1)
+            mirror(copy, "status", code=10)
             refused(copy, "promote m --wait=1h", "the copy has stopped", "gone-")
             mirror(copy, "promote m --topics=t --ignore-groups")
         with contextlib.closing(Consumer(copy.kafka_config() | group)) as consumer:
@@ -312,7 +312,7 @@ def check_a_failover_with_a_frozen_local_node(site):
         for topic in "tuv":
             await_copy(source, nodes[0], topic)
     nodes[2].broker.process.send_signal(signal.SIGSTOP)
-    kinds = [one["kind"] for one in mirror(nodes[0], "status", code=1)["mirrors"][0]["problems"]]
+    kinds = [one["kind"] for one in mirror(nodes[0], "status", code=10)["mirrors"][0]["problems"]]
     assert "no_report" in kinds, kinds
     expect(mirror(nodes[0], "failover m")["failed_over"], ["t", "u", "v"], "the topics")
     assert all(is_writable(nodes[1], topic) for topic in "tuv")

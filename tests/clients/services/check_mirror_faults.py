@@ -238,7 +238,7 @@ def a_source_that_has_lost_records(site):
         produce(source, "sound", b"later")
         await_copy(copy, "sound", b"first", b"later")
         expect(partitions_in(copy, "stopped"), len(faults), "stopped partitions")
-        expect(copy.attempt("mirror", "status").returncode, 1, "the exit code of the status")
+        expect(copy.attempt("mirror", "status").returncode, 10, "the exit code of the status")
         for topic in faults:
             expect(values(copy, topic), [b"first", b"second"], f"the copy of {topic}")
         copy.cli("topic", "delete", "rewritten")

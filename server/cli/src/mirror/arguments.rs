@@ -12,6 +12,7 @@ use crate::client::{ClientArguments, Cluster, connect};
 use crate::cluster::moves::rate;
 use crate::failure::Failure;
 use crate::output::{OutputFormat, print};
+use crate::status::UNHEALTHY;
 
 #[derive(Debug, Args)]
 pub(super) struct Common {
@@ -79,7 +80,7 @@ impl Common {
     ) -> Result<ExitCode, Failure> {
         match print(if self.json { OutputFormat::Json } else { self.client.output }, result) {
             Err(failure) if !failure.is_closed_pipe() => Err(failure),
-            _ => Ok(if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE }),
+            _ => Ok(if is_good { ExitCode::SUCCESS } else { UNHEALTHY.into() }),
         }
     }
 }

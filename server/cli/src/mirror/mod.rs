@@ -40,7 +40,7 @@ use arguments::{Limit, Sealing, Target};
 pub(super) enum MirrorCommand {
     /// Follow another cluster's topics and groups, with the same offsets; or update a mirror.
     Create(create::CreateArguments),
-    /// Show the lag of mirrors, and what to do; exit code 1 if something does not follow.
+    /// Show the lag of mirrors, and what to do; exit code 10 if something does not follow.
     #[command(alias = "list")]
     Status(status::StatusArguments),
     /// Wait until the copy is complete, and make its topics writable.

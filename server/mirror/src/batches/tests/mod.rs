@@ -1,3 +1,5 @@
+//! Tests of preparing and comparing batches.
+
 mod properties;
 
 use std::io::Write;

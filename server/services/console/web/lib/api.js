@@ -68,9 +68,7 @@ export async function run(args, options = {}) {
     }
   }
   const { exit, error, kind, value, notes } = outcome;
-  // `mirror` gives its verdicts with exit code 1.
-  const isVerdict = exit === VERDICT || (args[0] === "mirror" && exit === 1 && !error);
-  if (exit === 0 || (isVerdict && value !== undefined)) return outcome;
+  if (exit === 0 || (exit === VERDICT && value !== undefined)) return outcome;
   if (exit < 0) throw new CommandError("The answer ended before the command did.", { status: 0 });
   const message = error ?? notes.at(-1)?.text ?? `The command ended with exit code ${exit}.`;
   throw new CommandError(message, { exit, value, kind });
