@@ -11,7 +11,6 @@ from ..admin import EARLIEST, require, until
 from ..client import INDEXES, SPREAD_REPLICAS
 from ..migration.applications import COUNTS, WORDS, Transactions
 from ..nodes import LAUNCHED, NEWEST_KAFKA, java
-from ..operating import corelog
 from ..stage import Stage
 from . import logs
 from .applications import COMPACTED
@@ -74,14 +73,10 @@ def await_purge(stage: Stage) -> None:
 
 
 def miss_purge(mirror: Mirror) -> None:
-    """Streams deletes records that the copy lacks. The remedy is a new copy of that topic."""
-    for node in mirror.target.cluster.nodes:
-        mirror.target.expect_errors(node, f"stopped copying {REPARTITION}")
+    """Streams deletes records that the copy lacks, and the copy passes over their offsets."""
     mirror.ask("pause")
     await_purge(mirror.source)
     mirror.run("resume")
-    mirror.await_problem("records_missed")
-    corelog(mirror.target, f"topic delete {REPARTITION}")
 
 
 def run(protocol: str, mirror: Mirror) -> None:
