@@ -428,10 +428,16 @@ def check_rights_and_acls(site):
             source.allow("alice", "--operation", "describe", "--cluster")
             topic(source, "shop-moved")
             mirror.follows(lambda: len(mirror.status()["topics"]), 2, "the topics")
-            target.cli("mirror", "failover", "shop", "--topics", "shop-moved")
+            said = target.cli("mirror", "failover", "shop", "--topics", "shop-moved")
+            assert "ACLs stop following" in said, said
             target.allow("erin", "--operation", "read", "--topic", "shop-moved")
-            target.cli(*mirror.create)
+            refuses(target, mirror.create, "leave out --acls")
+            renewal = [word for word in mirror.create if word != "--acls"]
+            target.cli(*renewal)
             assert "erin" in listed(), "an update after a seal has deleted an ACL"
+            target.cli("topic", "delete", "shop-moved")
+            target.cli(*renewal)
+            assert "erin" in listed(), "a round without sealed topics has deleted an ACL"
         target.cli("mirror", "failover", "shop")
     target.cli("produce", "shop", input="written\n", user="bob")
     back = ("--from-config", target.command()[-1], "--acls", "--adopt")
