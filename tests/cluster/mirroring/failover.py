@@ -78,7 +78,7 @@ def expect_refusal(mirror: Mirror, *parts: str) -> None:
 
 
 def go_back(mirror: Mirror) -> None:
-    """The topics that have diverged are copied anew, and the others adopted."""
+    """The topics that have diverged are copied again, and the others adopted."""
     fail_over(mirror)
     home = mirror.source
     home.cluster.start_all(home.cluster.nodes)

@@ -69,14 +69,14 @@ impl Adoption<'_> {
         };
         let remedy = format!(
             "for each, {export}delete the topic (`{}`), with --bootstrap of this cluster and not \
-             of the source; then run this command again, which copies the topic anew. A topic \
+             of the source; then run this command again, which copies the topic again. A topic \
              that applications use here must be left out with --topics instead",
             shell::command("topic delete", first, ""),
         );
         Err(Problem::fault("diverged", text, remedy))
     }
 
-    /// The topic, and why it has to be copied anew. An error says nothing about the records.
+    /// The topic, and why it has to be copied again. An error says nothing about the records.
     async fn refusal<'t>(
         &self,
         topic: &'t str,

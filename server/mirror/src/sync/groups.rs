@@ -1,5 +1,5 @@
 //! Has the offsets of groups and queues follow, one batch of each source broker at a time. Both
-//! sides are read anew in each round.
+//! sides are read again in each round.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::mem::discriminant;
