@@ -32,4 +32,5 @@ mod storage;
 use corelog_base::{big_endian, invariant, little_endian};
 pub use corelog_base::{file, id, limits, position, producer, record};
 pub use corelog_coordinator::{group, share, transaction};
-pub use corelog_metadata::{acl, balance, metadata, mirror, placement};
+pub use corelog_metadata::{acl, balance, metadata, mirror, placement, tiered};
+pub use corelog_remote as remote;
