@@ -17,7 +17,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from replicated.common import CORES
 from replicated.usage import machine_ticks
 
-from .loads import Sample
+from .loads import Sample, process_seconds, steal_since
 from .servers import Corelog
 
 ROOT = CLIENTS.parents[1]
@@ -72,15 +72,6 @@ def ends(node: Node, topic: str) -> list[int]:
     return until(lambda: list_offsets(node, topic, range(PARTITIONS), LATEST))
 
 
-def cpu_seconds(process: int) -> float:
-    return time.clock_gettime(~process << 3 | 2)
-
-
-def steal_since(before: list[int]) -> float:
-    ticks = [now - then for now, then in zip(machine_ticks(), before, strict=True)]
-    return 100 * ticks[-1] / max(sum(ticks), 1)
-
-
 def produce(bench: Path, source: Node, topic: str, mib: int) -> None:
     done = subprocess.run(
         [bench, "produce", f"--bootstrap={source.address}", f"--topic={topic}", "--idempotent",
@@ -124,12 +115,12 @@ class Flow:
             produce(bench, self.source, self.topic, mib)
             # Both clusters have the same disk.
             os.sync()
-            cpu = {one: cpu_seconds(one) for one in processes}
+            cpu = {one: process_seconds(one) for one in processes}
             ticks, started = machine_ticks(), time.monotonic()
         finally:
             os.kill(self.copier, signal.SIGCONT)
         records = self.await_copy() - before
-        copier, broker = (cpu_seconds(one) - then for one, then in cpu.items())
+        copier, broker = (process_seconds(one) - then for one, then in cpu.items())
         return CatchUp(records, time.monotonic() - started, copier, broker, steal_since(ticks))
 
     def send_paced(self, records: int) -> None:

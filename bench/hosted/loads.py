@@ -29,9 +29,18 @@ class Sample:
     steal_percent: float | None = None
 
 
+def process_seconds(process: int) -> float:
+    # The clock id that clock_getcpuclockid(3) returns.
+    return time.clock_gettime(~process << 3 | 2)
+
+
 def cpu_seconds(server: Registry) -> float:
-    # The clock ids that clock_getcpuclockid(3) returns.
-    return sum(time.clock_gettime(~process << 3 | 2) for process in server.pids())
+    return sum(map(process_seconds, server.pids()))
+
+
+def steal_since(before: list[int]) -> float:
+    ticks = [now - then for now, then in zip(machine_ticks(), before, strict=True)]
+    return 100 * ticks[-1] / max(sum(ticks), 1)
 
 
 def settle(server: Registry) -> None:
@@ -51,9 +60,8 @@ class Meter:
         self.started = time.monotonic()
 
     def sample(self, value: float, requests: int) -> Sample:
-        ticks = [now - then for now, then in zip(machine_ticks(), self.ticks, strict=True)]
         cpu_us = 1e6 * (cpu_seconds(self.server) - self.cpu) / requests
-        return Sample(value, cpu_us, 100 * ticks[-1] / max(sum(ticks), 1))
+        return Sample(value, cpu_us, steal_since(self.ticks))
 
     def milliseconds(self, requests: int) -> Sample:
         """The mean time of requests that ran one after the other."""

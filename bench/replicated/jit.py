@@ -3,12 +3,12 @@
 import contextlib
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from cluster.nodes import Node
 
-from .common import CORES
+from .common import CORES, log
 from .usage import cpu_seconds, pid
 
 HIGH_PRIORITY = -15
@@ -45,3 +45,17 @@ def compilers_first(nodes: list[Node]) -> Iterator[None]:
     renice(HIGH_PRIORITY)
     yield
     renice(os.getpriority(os.PRIO_PROCESS, 0))
+
+
+def warm(name: str, nodes: list[Node], rate_of_pass: Callable[[], float], limit_s: int) -> bool:
+    """Whether two passes in a row gained at most 3 %, with little compilation, within the limit."""
+    deadline, best, level_passes = time.monotonic() + limit_s, 0.0, 0
+    while level_passes < 2 and time.monotonic() < deadline:
+        meter = CompilerMeter(nodes)
+        with compilers_first(nodes):
+            rate = rate_of_pass()
+        jit = meter.percent_of_cores()
+        log(f"{name}'s warm-up: {rate:,.0f} a second, JIT {jit:.0f} % of the cores")
+        level_passes = level_passes + 1 if rate <= 1.03 * best and jit <= 10 else 0
+        best = max(best, rate)
+    return level_passes == 2
