@@ -32,7 +32,7 @@ use crate::share::queues;
 use crate::{activity, findings, mirror_query, topics, verification};
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
-const PARTITION: u64 = 896;
+const PARTITION: u64 = 1280;
 
 /// The logs that are described.
 struct Chosen {
@@ -248,6 +248,7 @@ fn row(
             false => LogRetention::default(),
         },
         core: if include_cores { described.core.into() } else { -1 },
+        remote: None,
     }
 }
 
