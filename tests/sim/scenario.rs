@@ -285,6 +285,7 @@ impl Geometry {
             if sizes.outgrow_journal { &[1, 1, 4096][..] } else { &[1, 4096, 16_384, u64::MAX] };
         let limits = ShardLimits {
             cluster: None,
+            remote: None,
             groups: groups(rng),
             transactions: TransactionSettings::default(),
             journal_file_bytes,

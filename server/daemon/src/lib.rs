@@ -42,6 +42,7 @@ mod probe;
 mod ready;
 mod recorder;
 mod reload;
+mod remote_notice;
 mod repair_notice;
 mod run_settings;
 mod schema_index;

@@ -243,6 +243,7 @@ fn limits(config: &Config) -> ShardLimits {
         groups: config.groups.coordinator.clone(),
         transactions: config.transactions.coordinator.clone(),
         cluster: cluster(config),
+        remote: None,
     }
 }
 

@@ -252,7 +252,7 @@ impl World {
                 self.workload.queue(key.partition).reuses_offsets
             }
             Notice::Rebalanced(..) | Notice::Expired(_) | Notice::MoreExpired { .. } => true,
-            Notice::LimitReached(..) | Notice::Pin(_) => true,
+            Notice::LimitReached(..) | Notice::Pin(_) | Notice::Remote(..) => true,
             Notice::Moved(partition, _) => {
                 self.moves += 1;
                 self.model.was_moving(*partition, self.model.wall)

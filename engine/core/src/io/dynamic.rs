@@ -89,6 +89,23 @@ impl DynamicConfigs {
         if let Some(rate) = rate("replica.alter.log.dirs.io.max.bytes.per.second") {
             limits.move_bytes_per_second = rate;
         }
+        if let Some(remote) = &mut limits.remote {
+            if let Some(rate) = rate("remote.log.manager.copy.max.bytes.per.second") {
+                remote.copy_bytes_per_second = rate;
+            }
+            if let Some(rate) = rate("remote.log.manager.fetch.max.bytes.per.second") {
+                remote.fetch_bytes_per_second = rate;
+            }
+            if let Some(ms) = self.get("remote.fetch.max.wait.ms") {
+                remote.fetch_wait_ms = ms;
+            }
+            if let Some(ms) = self.get("remote.list.offsets.request.timeout.ms") {
+                remote.list_offsets_timeout_ms = ms;
+            }
+            if let Some(text) = self.get::<String>("follower.fetch.last.tiered.offset.enable") {
+                remote.follows_from_last_tiered = text.eq_ignore_ascii_case("true");
+            }
+        }
         limits
     }
 

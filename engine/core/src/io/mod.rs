@@ -24,6 +24,7 @@ pub mod moving;
 pub mod notice;
 pub mod peer;
 pub mod precondition;
+pub mod remote;
 pub mod request;
 pub mod role;
 pub mod setup;

@@ -15,6 +15,7 @@ use crate::io::disk::Health;
 use crate::io::followers::ClusterFacts;
 use crate::io::peer::{Envelope, OffsetQuestion, PeerError, PeerFailure};
 use crate::io::precondition::Precondition;
+use crate::io::remote::RemoteFacts;
 use crate::io::role::{ReplicaCounts, Role};
 use crate::io::share::{ShareCall, ShareReply};
 use crate::io::share_state::{StateCall, StateResult};
@@ -166,6 +167,8 @@ pub struct Surveyed {
     pub replicas: ReplicaCounts,
     /// The work of its owner.
     pub traffic: LogTraffic,
+    /// Its objects, if it is tiered or backed up.
+    pub remote: Option<RemoteFacts>,
 }
 
 /// One validated batch for one partition, or a few [mirrored](Precondition::Mirrored) ones.
@@ -434,6 +437,8 @@ pub struct Described {
     pub cleaned_ms_ago: Option<u64>,
     /// Why it could not be compacted since.
     pub uncleanable: Option<Arc<str>>,
+    /// Its objects, if it is tiered or backed up.
+    pub remote: Option<RemoteFacts>,
 }
 
 /// What a lookup found.

@@ -48,6 +48,7 @@ impl Shard {
             Event::Message(_, message) => message.label(),
             Event::Done(id, _) | Event::Finished(id, _) => self.label_of_effect(*id),
             Event::Peer(..) => Label::of("a peer's response"),
+            Event::Stored(..) => Label::of("the store's response"),
             Event::Cancel(_) => Label::of("a cancelled request"),
             Event::Expire(_) => Label::of("a produce that has timed out"),
             Event::DiskFree(_) => Label::of("the disk's free space"),

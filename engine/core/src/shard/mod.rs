@@ -201,6 +201,8 @@ impl Shard {
             Event::Done(id, outcome) => shard.on_done(id, outcome, cx),
             Event::Finished(id, finished) => shard.on_finished(id, finished, cx),
             Event::Peer(id, result) => shard.on_peer(id, result, cx),
+            // Its machine waits no more.
+            Event::Stored(..) => {}
             Event::DiskFree(bytes) => shard.partitions.storage_mut().on_disk_free(bytes, cx),
             Event::MemoryFree(bytes) => shard.partitions.storage_mut().on_memory_free(bytes),
             Event::Spare(offer) => {

@@ -36,6 +36,7 @@ impl Storage {
                     traffic: stored.traffic,
                     is_uncleanable: self.cleaner.has_failed(*slot),
                     backlog_bytes: self.cleaner.backlog_bytes(*slot),
+                    remote: None,
                 });
             }
         }
@@ -65,6 +66,7 @@ impl Storage {
             future: self.departures.future(slot, log),
             cleaned_ms_ago: runs.cleaned.map(|at| now.instant.ms_since(at)),
             uncleanable: runs.failure,
+            remote: None,
         })
     }
 }

@@ -377,6 +377,7 @@ impl Node {
             Event::Done(id, _) => ("done", [shard, id.0]),
             Event::Finished(id, _) => ("finished", [shard, id.0]),
             Event::Peer(id, _) => ("peer", [shard, id.0]),
+            Event::Stored(id, _) => ("stored", [shard, id.0]),
             Event::DiskFree(bytes) => ("free", [shard, *bytes]),
             Event::MemoryFree(bytes) => ("memory", [shard, bytes.unsigned_abs()]),
             Event::Spare(offer) => ("offer", [shard, offer.len]),
