@@ -34,9 +34,16 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("engine/base", &["corelog-mem"], IMPURE_CRATES),
     ("engine/metadata", &["corelog-base"], IMPURE_CRATES),
     ("engine/coordinator", &["corelog-base", "corelog-metadata"], IMPURE_CRATES),
+    ("engine/remote", &["corelog-base", "corelog-metadata"], IMPURE_CRATES),
     (
         "engine/core",
-        &["corelog-base", "corelog-coordinator", "corelog-mem", "corelog-metadata"],
+        &[
+            "corelog-base",
+            "corelog-coordinator",
+            "corelog-mem",
+            "corelog-metadata",
+            "corelog-remote",
+        ],
         IMPURE_CRATES,
     ),
     ("engine/sys/crc", &[], &["libc", "rustix"]),
@@ -237,6 +244,7 @@ const BANNED: &[(&str, &[&str])] = &[
     ("engine/base/src", IMPURE_WORDS),
     ("engine/metadata/src", IMPURE_WORDS),
     ("engine/coordinator/src", IMPURE_WORDS),
+    ("engine/remote/src", IMPURE_WORDS),
     ("engine/core/src", IMPURE_WORDS),
     // What must hold must hold in release builds.
     ("engine", &["debug_assert", "debug_assert_eq", "debug_assert_ne"]),
@@ -378,6 +386,7 @@ const WITHOUT_CIRCLES: &[&str] = &[
     "engine/base/src/",
     "engine/metadata/src/",
     "engine/coordinator/src/",
+    "engine/remote/src/",
     "engine/core/src/",
     "engine/sys/mem/src/",
     "engine/sys/os/src/",

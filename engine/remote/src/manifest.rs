@@ -1,6 +1,15 @@
 //! A partition's remote manifest: the only object of a partition that changes.
 
+mod codec;
+mod log;
+
+use std::fmt;
+use std::ops::Range;
+
 use corelog_base::id::{LeaderEpoch, Offset, Timestamp};
+
+pub(crate) use self::codec::{get_object, put_object};
+pub use self::log::{Located, Trimmed};
 
 /// The objects of one partition, and who may add to them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,4 +110,50 @@ pub struct PageRef {
     pub bytes: u64,
     /// Their greatest timestamp.
     pub max_timestamp: Timestamp,
+}
+
+impl fmt::Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:020}-{}-{:016x}", self.base.0, self.epoch.0, self.nonce)
+    }
+}
+
+impl Name {
+    pub(crate) fn binding(self) -> Vec<u8> {
+        self.to_string().into_bytes()
+    }
+}
+
+impl ObjectRef {
+    /// The bytes of the index.
+    #[must_use]
+    pub fn index_range(&self) -> Range<u64> {
+        u64::from(self.bytes)..u64::from(self.bytes) + u64::from(self.index_bytes)
+    }
+
+    /// The bytes of the producer state.
+    #[must_use]
+    pub fn state_range(&self) -> Range<u64> {
+        self.index_range().end..self.total_len()
+    }
+
+    /// The object's length in the store.
+    #[must_use]
+    pub fn total_len(&self) -> u64 {
+        self.index_range().end + u64::from(self.state_bytes)
+    }
+}
+
+impl PageRef {
+    /// `None` unless there are objects, and they are consecutive.
+    pub(crate) fn of(objects: &[ObjectRef], epoch: LeaderEpoch, nonce: u64) -> Option<PageRef> {
+        let page = PageRef {
+            name: Name { base: objects.first()?.name.base, epoch, nonce },
+            end: objects.last()?.end,
+            objects: u32::try_from(objects.len()).ok()?,
+            bytes: objects.iter().map(|one| u64::from(one.bytes)).sum(),
+            max_timestamp: objects.iter().map(|one| one.max_timestamp).max()?,
+        };
+        objects.windows(2).all(|pair| pair[0].end == pair[1].name.base).then_some(page)
+    }
 }
