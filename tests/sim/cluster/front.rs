@@ -464,7 +464,8 @@ fn read_error(error: ReadError) -> PeerError {
         ReadError::OutOfRange { .. } => PeerError::OffsetOutOfRange,
         ReadError::FencedEpoch => PeerError::FencedLeaderEpoch,
         ReadError::UnknownEpoch => PeerError::UnknownLeaderEpoch,
-        ReadError::OffsetNotAvailable => PeerError::OffsetNotAvailable,
+        ReadError::OffsetNotAvailable | ReadError::Remote => PeerError::OffsetNotAvailable,
+        ReadError::MovedToRemote => PeerError::OffsetMovedToTieredStorage,
         ReadError::Offline => PeerError::KafkaStorageError,
         ReadError::Damaged => PeerError::Other("CORRUPT_MESSAGE"),
     }

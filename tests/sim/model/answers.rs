@@ -236,6 +236,7 @@ impl Model {
             ReadError::Offline => self.excuses.offline(part.partition) || gone,
             ReadError::Damaged => self.excuses.lost,
             ReadError::NotLeader | ReadError::OffsetNotAvailable | ReadError::Immovable => false,
+            ReadError::Remote | ReadError::MovedToRemote => false,
             ReadError::Moved => self.was_moving(part.partition, known.wall),
         };
         if excused { Ok(()) } else { Err(format!("{error:?}, {known:?}")) }

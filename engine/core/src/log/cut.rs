@@ -7,7 +7,7 @@
 use crate::file::{SegmentGeneration, SegmentId};
 use crate::id::{Offset, Timestamp};
 use crate::log::{
-    Epochs, FileLease, Index, Log, LogImage, ManifestEntry, ReadError, Segment, Window,
+    Epochs, FileLease, Index, Log, LogImage, ManifestEntry, ReadError, Segment, Tiers, Window,
 };
 use crate::position::{Boundary, LogVersion, Position, SegmentEnd};
 use crate::producer::{Producers, Rewind};
@@ -117,6 +117,9 @@ impl CutSearch {
                     self.stage = Stage::Back(back);
                     CutStep::Look(window)
                 }
+                Ok(None) if back.needs_store(log) => {
+                    CutStep::Found(Box::new(log.starting_at(Tiers(log).log_start())), None)
+                }
                 Ok(None) => CutStep::Found(Box::new(log.ending_at(back.ending)), Some(back.rewind)),
                 Err(segment) => {
                     self.stage = Stage::Back(back);
@@ -131,7 +134,9 @@ impl CutSearch {
             return CutStep::Nothing;
         }
         if self.to < log.watermarks.log_start() {
-            return CutStep::Found(Box::new(log.starting_at(self.to)), None);
+            // Only the store has the producers below the local start.
+            let start = self.to.min(Tiers(log).log_start());
+            return CutStep::Found(Box::new(log.starting_at(start)), None);
         }
         let segment = log.segment_of(self.to);
         // One further back: only the batch before tells where the log ends if there is a gap.
@@ -208,6 +213,15 @@ impl Back {
             next = log.end_of_segment(position);
         }
         self.truncated = log.first_batch_from(next);
+    }
+
+    /// Whether the truncation may reopen a transaction that began below the local start. Uploads
+    /// end at the last stable offset, so the marker of such a transaction was committed.
+    fn needs_store(&self, log: &Log) -> bool {
+        Tiers(log).has_remote()
+            && log.is_replicated()
+            && self.ending.at.offset < log.high_watermark_offset()
+            && self.rewind.seeks_transaction(self.from.offset)
     }
 
     /// What is to be read next, if anything is.
@@ -335,8 +349,10 @@ impl Log {
     fn ending_at(&self, ending: Ending) -> LogImage {
         let Boundary { offset, position: Position { segment, at } } = ending.at;
         let log_start = self.watermarks.log_start();
+        let (tiered_start, mut epochs) = (self.tiered_start, self.epochs.clone());
+        epochs.end_at(offset.max(log_start));
         if offset <= log_start {
-            return self.starting_at(log_start);
+            return LogImage { tiered_start, epochs, ..self.starting_at(log_start) };
         }
         let is_kept = |one: &&Segment| one.base < segment || (one.base == segment && at > 0);
         let mut segments: Vec<_> = self.segments.iter().take_while(is_kept).cloned().collect();
@@ -347,13 +363,12 @@ impl Log {
             last.index = Index::in_file(at);
             last.damage.end_at(at);
         }
-        let mut epochs = self.epochs.clone();
-        epochs.end_at(offset);
         let mut aborted = self.aborted.clone();
         aborted.end_at(offset);
         let [cleaned, purged] =
             [self.cleaning.cleaned, self.cleaning.purged].map(|at| at.min(offset));
-        LogImage { log_start, cleaned, purged, epochs, aborted, ..self.next_life(segments, offset) }
+        let next = self.next_life(segments, offset);
+        LogImage { log_start, tiered_start, cleaned, purged, epochs, aborted, ..next }
     }
 
     /// This log without a record, and with the next one at this offset.

@@ -25,12 +25,15 @@ pub use super::committed::Committed;
 /// does not say when segments were appended to, nor does it know of cleaned ones; format 2 knows no
 /// generations of segments and no versions of producers' entries; format 1, besides, does not say
 /// which other files there are, and has all points of the active segment and no word of its index
-/// file. Formats up to 6 have no purged offsets.
-pub const FORMAT: u32 = 7;
+/// file. Formats up to 6 have no purged offsets, and those up to 7 no tiered starts.
+pub const FORMAT: u32 = 8;
 
 /// Only an append with a purged offset needs format 7, and begins with this mark, at which earlier
 /// releases report a newer format. They can still open every other manifest.
 const FORMAT_7_MARK: &[u8] = &[1, 7, 0, 0, 0];
+
+/// The same for an append with a tiered start. It replaces the mark of format 7.
+const FORMAT_8_MARK: &[u8] = &[1, 8, 0, 0, 0];
 const HEADER_FORMAT: u32 = 6;
 
 /// The oldest format that this broker reads.
@@ -94,6 +97,8 @@ pub enum Record {
     Committed(TopicPartition, Committed),
     /// Kind 20, since format 7. Tombstones and markers below this offset may have been removed.
     Purged(TopicPartition, Offset),
+    /// Kind 21, since format 8. The log start offset; the other records give the local start.
+    Tiered(TopicPartition, Offset),
     /// Kind 8. How far the partition is has been lost: only its segments can tell.
     Lost(TopicPartition),
     /// Kind 9. The shard has this journal file, with zeros or commits in all its length. Durable
@@ -162,9 +167,14 @@ impl Append {
     /// Adds records.
     pub fn extend(&mut self, records: &[Record]) {
         let (head, body) = self.0.split_at(APPEND_HEADER);
-        let has_purged = records.iter().any(|record| matches!(record, Record::Purged(..)));
-        if has_purged && !body.starts_with(FORMAT_7_MARK) {
-            self.0 = BytesMut::from(&[head, FORMAT_7_MARK, body].concat()[..]);
+        let (mark, body) = split_mark(body);
+        let needed = records.iter().filter_map(|record| match record {
+            Record::Purged(..) => Some(FORMAT_7_MARK),
+            Record::Tiered(..) => Some(FORMAT_8_MARK),
+            _ => None,
+        });
+        if let Some(needed) = needed.max().filter(|needed| *needed > mark) {
+            self.0 = BytesMut::from(&[head, needed, body].concat()[..]);
         }
         records.iter().for_each(|record| put_record(&mut self.0, record));
     }
@@ -268,12 +278,18 @@ fn newer_producers(record: &Record) -> Option<Newer> {
 /// The records of one append.
 #[must_use]
 pub fn decode_body(body: &[u8]) -> Option<Vec<Record>> {
-    let mut fields = Fields::new(body.strip_prefix(FORMAT_7_MARK).unwrap_or(body));
+    let mut fields = Fields::new(split_mark(body).1);
     let mut records = Vec::new();
     while !fields.rest().is_empty() {
         records.push(get_record(&mut fields)?);
     }
     Some(records)
+}
+
+/// An append's format mark, which may be empty, and its records.
+fn split_mark(body: &[u8]) -> (&[u8], &[u8]) {
+    let mark = [FORMAT_7_MARK, FORMAT_8_MARK].into_iter().find(|mark| body.starts_with(mark));
+    body.split_at(mark.map_or(0, <[u8]>::len))
 }
 
 fn put_record(out: &mut BytesMut, record: &Record) {
@@ -309,8 +325,9 @@ fn put_record(out: &mut BytesMut, record: &Record) {
             put_partition(out, 19, *partition);
             committed.put(out);
         }
-        Record::Purged(partition, offset) => {
-            put_partition(out, 20, *partition);
+        Record::Purged(partition, offset) | Record::Tiered(partition, offset) => {
+            let kind = if matches!(record, Record::Purged(..)) { 20 } else { 21 };
+            put_partition(out, kind, *partition);
             out.put_i64_le(offset.0);
         }
         Record::Lost(partition) => put_partition(out, 8, *partition),
@@ -372,6 +389,7 @@ fn get_record(fields: &mut Fields<'_>) -> Option<Record> {
         18 => Record::Synced(get_synced(fields, 5)?),
         19 => Record::Committed(get_partition(fields)?, Committed::get(fields)?),
         20 => Record::Purged(get_partition(fields)?, get_offset(fields)?),
+        21 => Record::Tiered(get_partition(fields)?, get_offset(fields)?),
         _ => return None,
     })
 }

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use crate::id::{LeaderEpoch, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::Adopted;
-use crate::log::{Epochs, Log, LogConfig};
+use crate::log::{Epochs, Log, LogConfig, Tiers};
 use crate::partition::Partitions;
 
 /// The facts of a log that the follower rules need.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FollowerLog<'a> {
+    /// The log start offset, never the local start of a tiered log.
     pub(crate) start: Offset,
     pub(crate) high_watermark: Offset,
     /// The durable log end offset.
@@ -46,7 +47,7 @@ impl Partitions {
         let is_quiet =
             waiting.parked.is_empty() && waiting.cuts.is_empty() && self.storage.is_open(slot);
         Some(FollowerLog {
-            start: watermarks.log_start(),
+            start: Tiers(log).log_start(),
             high_watermark: log.high_watermark_offset(),
             end,
             is_durable: is_quiet && end == watermarks.end().offset,

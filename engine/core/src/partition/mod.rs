@@ -8,7 +8,7 @@
 //! - `delete`: records that go from the start of a log; `cut`: from its end
 //! - `roles`: leader or follower, by the metadata
 //! - `isr`: the high watermark and ISR changes; `replica_read`: reads of replicated logs
-//! - `moving`: to another directory
+//! - `moving`: to another directory; `tiers`: the starts of tiered logs, and their restarts
 //! - `holdings`: all that waits, counted
 
 mod append;
@@ -28,6 +28,7 @@ mod replica_read;
 mod returns;
 mod roles;
 mod search;
+mod tiers;
 mod write_throttle;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -63,6 +64,7 @@ use write_throttle::WriteThrottle;
 pub(crate) use follow::FollowerLog;
 pub(crate) use roles::lost_replicas;
 pub(crate) use search::Search;
+pub(crate) use tiers::TierView;
 
 /// What waits for an index.
 #[derive(Debug)]

@@ -7,6 +7,7 @@ use std::ops::Bound;
 use crate::id::{AgingTime, Instant, Now, Offset};
 use crate::io::context::Context;
 use crate::io::event::Health;
+use crate::log::TiersMut;
 use crate::storage::late::OpenTransactions;
 use crate::storage::retention_report::RetentionReport;
 use crate::storage::steady_time::SteadyTime;
@@ -132,5 +133,6 @@ fn delete_expired(
     }
     // An active segment may have been closed.
     storage.has_more(slot, cx.now);
+    TiersMut(storage.any_log_mut(slot)).raise_start(start);
     storage.delete_before(slot, start);
 }
