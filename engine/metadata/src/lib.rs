@@ -5,6 +5,6 @@ pub mod balance;
 pub mod metadata;
 pub mod mirror;
 pub mod placement;
-pub mod tiered;
 
 use corelog_base::{big_endian, file, id, record, sorted};
+pub use metadata::image::tiered;

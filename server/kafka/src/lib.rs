@@ -65,6 +65,7 @@ mod share_sessions;
 mod share_state;
 mod streams;
 mod telemetry;
+mod tiering_commands;
 mod topic_creation;
 mod topics;
 mod transactions;

@@ -10,7 +10,7 @@ use crate::io::context::Context;
 use crate::io::message::CallPart;
 use crate::io::share::ShareCall;
 use crate::log::{Isolation, ReadError};
-use crate::partition::Partitions;
+use crate::partition::{Partitions, recovery};
 use crate::replica::Role;
 use crate::share::ShareKey;
 use crate::share::partition::SharePartition;
@@ -120,8 +120,8 @@ pub(super) fn lead(
     let slot = partitions.slot(partition).ok_or_else(|| partitions.why_missing(partition))?;
     partitions.storage().log(slot)?;
     match partitions.role(partition) {
-        Role::Leader { epoch } => Ok((slot, epoch)),
-        Role::None | Role::Follower { .. } => Err(ReadError::NotLeader),
+        Role::Leader { epoch } if !recovery::is_held(partitions, partition) => Ok((slot, epoch)),
+        _ => Err(ReadError::NotLeader),
     }
 }
 

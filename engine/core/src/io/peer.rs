@@ -20,6 +20,7 @@ use crate::log::EpochEnd;
 use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
 use crate::metadata::registration::Registration;
+use crate::metadata::tiering::TieringCommand;
 use crate::share::state;
 use crate::transaction::state::PartitionName;
 
@@ -47,7 +48,7 @@ pub enum Channel {
     Observer,
     /// Registration and heartbeats.
     Heartbeat,
-    /// ISR changes and producer id blocks.
+    /// ISR changes, producer id blocks and commands for tiered storage.
     Controller,
     /// Directory assignments.
     Directories,
@@ -116,6 +117,8 @@ pub enum PeerRequest {
     Heartbeat(Heartbeat),
     /// AlterPartition.
     AlterPartition(BrokerEpoch, Vec<IsrChange>),
+    /// AlterPartition with a command in Corelog's tagged field.
+    Tiering(BrokerEpoch, TieringCommand),
     /// AllocateProducerIds.
     AllocateProducerIds(BrokerEpoch),
     /// AssignReplicasToDirs.
@@ -151,6 +154,8 @@ pub enum PeerResponse {
     Heartbeat(HeartbeatReply),
     /// The committed state of each partition.
     AlterPartition(Vec<(TopicPartition, Result<CommittedIsr, PeerError>)>),
+    /// The reason of a refusal.
+    Tiering(Result<(), String>),
     /// The first id of the block, and its length.
     AllocateProducerIds(ProducerId, u32),
     /// The result of each partition.

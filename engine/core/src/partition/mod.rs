@@ -6,7 +6,7 @@
 //! - `read`: what memory and indexes tell at once, else after a look at stored bytes
 //! - `lookup`, `search`: offsets by position, epoch and time
 //! - `delete`: records that go from the start of a log; `cut`: from its end
-//! - `roles`: leader or follower, by the metadata
+//! - `roles`: leader or follower, by the metadata; `recovery`: leaders that wait for the store
 //! - `isr`: the high watermark and ISR changes; `replica_read`: reads of replicated logs
 //! - `moving`: to another directory; `tiers`: the starts of tiered logs, and their restarts
 //! - `holdings`: all that waits, counted
@@ -24,6 +24,7 @@ mod moving;
 mod pieces;
 pub(crate) mod presence;
 mod read;
+pub(crate) mod recovery;
 mod replica_read;
 mod returns;
 mod roles;
@@ -256,6 +257,7 @@ impl Partitions {
         self.fail_deletes(slot, read_error, cx);
         self.decided.push_back(PartitionNews::Role(partition));
         self.all.remove(&slot);
+        self.replication.held.remove(&partition);
         self.storage.remove(slot, cx);
         Some(slot)
     }

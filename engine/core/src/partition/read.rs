@@ -150,6 +150,7 @@ impl Partitions {
         match epoch {
             Some(known) if known < log.leader_epoch() => Err(ReadError::FencedEpoch),
             Some(known) if known > log.leader_epoch() => Err(ReadError::UnknownEpoch),
+            _ if self.replication.held.contains(&partition) => Err(ReadError::NotLeader),
             _ => Ok((slot, log)),
         }
     }

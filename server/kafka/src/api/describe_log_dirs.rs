@@ -29,7 +29,7 @@ use crate::broker::Directory;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
 use crate::share::queues;
-use crate::{activity, findings, mirror_query, topics, verification};
+use crate::{activity, findings, mirror_query, tiering_commands, topics, verification};
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
 const PARTITION: u64 = 1280;
@@ -59,6 +59,9 @@ impl Handler for DescribeLogDirsRequest {
         if let Some(query) = self.queues.take_if(|_| !wants_logs) {
             let queues = Some(queues::report(&mut call, query).await);
             return call.respond(DescribeLogDirsResponse { queues, ..Default::default() }).await;
+        }
+        if let Some(command) = self.tiering.take_if(|_| !wants_logs) {
+            return Box::pin(tiering_commands::answer(call, command)).await;
         }
         if !call.access().allows_cluster(Operation::Describe) {
             let refuse = move || {

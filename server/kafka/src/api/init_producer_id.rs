@@ -7,6 +7,7 @@ use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::command::PRODUCER_ID_BLOCK;
 use corelog_core::metadata::{Command, Outcome};
+use corelog_core::tiered;
 use corelog_core::transaction::request::{
     InitRequest, Reply as Given, Request as Question, TransactionError,
 };
@@ -76,6 +77,7 @@ async fn begin(
 
 /// Takes an id from this shard's block, or from a new one.
 async fn allocate(broker: &Broker) -> InitProducerIdResponse {
+    broker.producer_ids.borrow_mut().skip_to(tiered::first_producer_id(&broker.image()));
     if let Some(id) = broker.producer_ids.borrow_mut().take() {
         return given(id, ProducerEpoch(0));
     }

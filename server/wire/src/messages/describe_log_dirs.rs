@@ -24,6 +24,8 @@ messages! {
         10_008 => include_remote: bool [2..],
         // With `verify`: the offsets are read from the object store.
         10_009 => verify_remote: bool [2..],
+        // A command for tiered storage, which the broker passes to its controller.
+        10_020 => tiering: Option<Bytes> [2..],
     }
 
     /// Corelog's own: offsets of a replica that the broker is to read from the device.
@@ -66,6 +68,8 @@ messages! {
         10_005 => queues: Option<QueueReport> [2..],
         10_006 => mirrors: Option<Bytes> [2..],
         10_007 => restore: Option<Bytes> [2..],
+        // Why the command was refused; empty if it is done.
+        10_020 => tiering: Option<Str> [2..],
     }
 
     /// A directory, and the logs in it.
