@@ -392,11 +392,15 @@ fn lookup(question: &OffsetQuestion, image: &Image) -> Lookup {
     Lookup {
         partition: named(image, &question.partition),
         epoch: Some(question.epoch),
-        target: if question.bound == LogBound::Start { Target::Earliest } else { Target::Latest },
+        target: match question.bound {
+            LogBound::Start => Target::Earliest,
+            LogBound::LocalStart => Target::EarliestLocal,
+            LogBound::End | LogBound::HighWatermark => Target::Latest,
+        },
         isolation: Isolation::ReadUncommitted,
         reader: match question.bound {
             LogBound::HighWatermark => LookupReader::Consumer,
-            LogBound::Start | LogBound::End => LookupReader::Follower,
+            LogBound::Start | LogBound::LocalStart | LogBound::End => LookupReader::Follower,
         },
     }
 }

@@ -484,6 +484,8 @@ pub struct OffsetQuestion {
 pub enum LogBound {
     /// The log start offset.
     Start,
+    /// The first offset on the leader's disk.
+    LocalStart,
     /// The log end offset.
     End,
     /// The high watermark. A request that asks for one is sent as a consumer's.

@@ -440,7 +440,7 @@ mod tests {
     use crate::limits::DirectLimits;
     use crate::log::{
         Finish, Found, Isolation, LogConfig, ManifestUpdate, Offsets, Oversize, Piece, Plan,
-        Points, PreparedAppend, Want,
+        Points, PreparedAppend, Seed, TiersMut, Want,
     };
     use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd};
 
@@ -605,6 +605,55 @@ mod tests {
                 [(PRODUCER, Offset(2))],
                 "{case}"
             );
+        }
+    }
+
+    /// A replica that has restarted at offset 3, within a transaction that began at offset 2.
+    fn seeded() -> Stored {
+        let (mut leader, mut stored) = (Stored::new(), Stored::new());
+        leader.append(2, &[1; 100]);
+        leader.push_transactional(0);
+        let (epochs, producers) = (vec![(LeaderEpoch(0), Offset::ZERO)], leader.log.producers);
+        let seed =
+            Seed { start: Offset(1), end: Offset(3), epochs, producers, keeps_records: false };
+        let (image, _) = Tiers(&stored.log).seeded(&seed);
+        stored.log.resume_replicated();
+        stored.log.begin_anew(image, None);
+        stored
+    }
+
+    #[test]
+    fn a_seeded_log_ends_a_transaction_that_began_in_the_store() {
+        let mut stored = seeded();
+        stored.push_transactional(1);
+        stored.push_marker(TransactionEnd::Aborted);
+        stored.append(1, &[1; 100]);
+        for (high, stable) in [(4, 3), (6, 6)] {
+            stored.log.raise_high_watermark(Offset(high));
+            assert_eq!(stored.log.last_stable().offset, Offset(stable));
+        }
+        assert_eq!(stored.log.aborted(Offset(3), Offset(6)), [(PRODUCER, Offset(2))]);
+        TiersMut(&mut stored.log).raise_start(Offset(2));
+        assert!(stored.log.has_next_start(), "only the tiered start moves");
+    }
+
+    #[test]
+    fn a_truncation_that_needs_the_store_restarts_at_the_log_start() {
+        // Whether a committed marker is at offset 4, the truncation, and the log end after it.
+        for (has_marker, to, end) in [(false, 4, 4), (false, 3, 3), (false, 2, 1), (true, 4, 1)] {
+            let mut stored = seeded();
+            stored.push_transactional(1);
+            if has_marker {
+                stored.push_marker(TransactionEnd::Aborted);
+            }
+            stored.append(1, &[1; 100]);
+            stored.log.raise_high_watermark(Offset(if has_marker { 5 } else { 3 }));
+            stored.cut(to);
+            let log = &stored.log;
+            assert_eq!((Tiers(log).log_start().0, log.watermarks.end().offset.0), (1, end), "{to}");
+            let open = log.producers.oldest_open().map(|(first, _)| first.0);
+            assert_eq!(open, (end > 1).then_some(2), "{to}");
+            assert_eq!(log.epochs.at(Offset(2)) == Some(LeaderEpoch(0)), end > 1, "{to}");
         }
     }
 

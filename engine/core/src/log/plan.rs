@@ -7,10 +7,9 @@ use std::sync::Arc;
 
 use crate::file::SegmentId;
 use crate::id::{LeaderEpoch, Offset, ProducerId, Timestamp};
-use crate::log::Tiers;
 use crate::log::offset_check::{lacks_index, verifiable_end};
 use crate::log::{
-    EpochEnd, Expected, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment,
+    EpochEnd, Expected, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment, Tiers,
 };
 use crate::position::{Boundary, Layout, Position};
 use crate::record::BatchHeader;

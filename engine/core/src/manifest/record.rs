@@ -19,6 +19,7 @@ use crate::position::{get_length, get_offset, get_point, get_position, put_point
 use crate::producer::{self, AbortedTransaction};
 
 pub use super::committed::Committed;
+use super::mark::{FORMAT_7_MARK, FORMAT_8_MARK, split_mark};
 
 /// The latest format of this broker. It reads earlier ones too, which have other kinds of some
 /// records: format 5 has no high watermarks; format 4 knows of no aborted transactions; format 3
@@ -28,12 +29,6 @@ pub use super::committed::Committed;
 /// file. Formats up to 6 have no purged offsets, and those up to 7 no tiered starts.
 pub const FORMAT: u32 = 8;
 
-/// Only an append with a purged offset needs format 7, and begins with this mark, at which earlier
-/// releases report a newer format. They can still open every other manifest.
-const FORMAT_7_MARK: &[u8] = &[1, 7, 0, 0, 0];
-
-/// The same for an append with a tiered start. It replaces the mark of format 7.
-const FORMAT_8_MARK: &[u8] = &[1, 8, 0, 0, 0];
 const HEADER_FORMAT: u32 = 6;
 
 /// The oldest format that this broker reads.
@@ -284,12 +279,6 @@ pub fn decode_body(body: &[u8]) -> Option<Vec<Record>> {
         records.push(get_record(&mut fields)?);
     }
     Some(records)
-}
-
-/// An append's format mark, which may be empty, and its records.
-fn split_mark(body: &[u8]) -> (&[u8], &[u8]) {
-    let mark = [FORMAT_7_MARK, FORMAT_8_MARK].into_iter().find(|mark| body.starts_with(mark));
-    body.split_at(mark.map_or(0, <[u8]>::len))
 }
 
 fn put_record(out: &mut BytesMut, record: &Record) {
@@ -676,6 +665,23 @@ mod tests {
             }
             let old = relabelled(&old.finish(), format);
             assert_eq!(decode(&old), Ok(expected), "format {format}");
+        }
+    }
+
+    #[test]
+    fn an_append_names_the_latest_format_that_its_records_need() {
+        let [purged, tiered] =
+            [Record::Purged, Record::Tiered].map(|kind| kind(TopicPartition::METADATA, Offset(3)));
+        for (records, mark) in [
+            (vec![Record::Needed(Seq(1))], &[][..]),
+            (vec![purged.clone()], FORMAT_7_MARK),
+            (vec![purged.clone(), tiered.clone()], FORMAT_8_MARK),
+            (vec![tiered, purged], FORMAT_8_MARK),
+        ] {
+            let mut append = Append::default();
+            records.chunks(1).for_each(|record| append.extend(record));
+            let body = append.finish().slice(APPEND_HEADER..);
+            assert_eq!((split_mark(&body).0, decode_body(&body)), (mark, Some(records)));
         }
     }
 

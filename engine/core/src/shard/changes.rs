@@ -54,6 +54,7 @@ impl Shard {
         let (limits, storage) = (self.applying.limits(), self.partitions.storage_mut());
         storage.set_cleaner_limits(limits.cleaner, cx.now.instant);
         storage.set_move_rate(limits.move_bytes_per_second, cx.now.instant);
+        self.lanes.set_remote_limits(limits.remote);
     }
 
     pub(super) fn apply(&mut self, change: Change, cx: &mut Context<'_>) {

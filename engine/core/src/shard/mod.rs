@@ -201,6 +201,9 @@ impl Shard {
             Event::Done(id, outcome) => shard.on_done(id, outcome, cx),
             Event::Finished(id, finished) => shard.on_finished(id, finished, cx),
             Event::Peer(id, result) => shard.on_peer(id, result, cx),
+            Event::Stored(id, result) if shard.lanes.awaits_store(id) => {
+                shard.lanes.on_stored(id, result, &mut shard.partitions, cx);
+            }
             // Its machine waits no more.
             Event::Stored(..) => {}
             Event::DiskFree(bytes) => shard.partitions.storage_mut().on_disk_free(bytes, cx),
