@@ -354,10 +354,7 @@ fn get_record(fields: &mut Fields<'_>) -> Option<Record> {
         3 => get_log(fields, 3)?,
         4 => get_closed(fields, 2)?,
         5 => Record::Synced(get_synced(fields, 1)?),
-        6 => {
-            let partition = get_partition(fields)?;
-            Record::LogStart { partition, offset: get_offset(fields)? }
-        }
+        6 => Record::LogStart { partition: get_partition(fields)?, offset: get_offset(fields)? },
         8 => Record::Lost(get_partition(fields)?),
         9 => {
             let slot = fields.array().map(u16::from_le_bytes)?;
