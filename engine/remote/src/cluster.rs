@@ -23,7 +23,7 @@ pub struct Revision {
 /// Names the store's owner and the metadata snapshot. It changes only by conditional PUT.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterObject {
-    /// The cluster's `remote.log.storage.owner`; empty while a new store has no other object.
+    /// The cluster's `remote.log.storage.owner`.
     pub owner: String,
     /// The owner's cluster id.
     pub cluster_id: String,
@@ -35,8 +35,6 @@ pub struct ClusterObject {
     pub renew_ms: u64,
     /// The newest metadata of any writer.
     pub revision: Revision,
-    /// The digest of the topics when all `topic` objects were up to date, or 0.
-    pub topics: u64,
     /// The latest snapshot.
     pub snapshot: Option<SnapshotRef>,
     /// The one before, in case the latest is damaged.
@@ -88,7 +86,6 @@ impl ClusterObject {
                 generation: self.revision.generation.saturating_add(1),
                 offset: 0,
             },
-            topics: 0,
             ..*self
         }
     }
@@ -109,7 +106,6 @@ impl ClusterObject {
             out.put_i64_le(self.renewed.0);
             out.put_u64_le(self.renew_ms);
             self.revision.put(out);
-            out.put_u64_le(self.topics);
             for snapshot in [self.snapshot, self.previous] {
                 out.put_u8(u8::from(snapshot.is_some()));
                 snapshot.into_iter().for_each(|snapshot| snapshot.put(out));
@@ -127,7 +123,6 @@ impl ClusterObject {
                 renewed: Timestamp(f.i64()?),
                 renew_ms: f.u64()?,
                 revision: Revision::get(f)?,
-                topics: f.u64()?,
                 snapshot: if flag(f)? { Some(SnapshotRef::get(f)?) } else { None },
                 previous: if flag(f)? { Some(SnapshotRef::get(f)?) } else { None },
             })

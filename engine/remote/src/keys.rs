@@ -11,6 +11,8 @@ pub const CLUSTER: &str = "cluster";
 pub const SNAPSHOTS: &str = "metadata";
 /// The folder of the flags of deleted topics.
 pub const DELETED: &str = "deleted";
+/// The folder of the objects with which brokers test conditional writes.
+pub const PROBES: &str = "probe";
 
 /// The meaning of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,6 +46,12 @@ pub fn deleted(topic: TopicId, owner: &str) -> String {
     format!("{DELETED}/{topic}.{owner}")
 }
 
+/// The object with which an operator tells this owner to use the store as it is.
+#[must_use]
+pub fn adoption(owner: &str) -> String {
+    format!("adopt-{owner}")
+}
+
 /// A topic's name, partition count and configs.
 #[must_use]
 pub fn topic(topic: TopicId) -> String {
@@ -74,7 +82,7 @@ pub fn page(partition: TopicPartition, name: Name) -> String {
     format!("{}/{name}.page", folder(partition))
 }
 
-/// `None` for a key that no function of this module returns.
+/// `None` for any other key.
 #[must_use]
 pub fn parse(key: &str) -> Option<Key<'_>> {
     match key.split_once('/') {

@@ -1,5 +1,6 @@
 //! The objects of tiered storage and backups, and their catalog. No I/O, no clock.
 
+pub mod catalog;
 pub mod cluster;
 mod frame;
 pub mod keys;

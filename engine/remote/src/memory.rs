@@ -81,7 +81,7 @@ impl MemoryStore {
 /// Not a CRC: that is the same for all bytes that end with their own CRC.
 fn version(bytes: &[u8]) -> Version {
     Version {
-        tag: Some(format!("{:016x}", twox_hash::XxHash64::oneshot(0, bytes))),
+        tag: Some(format!("{:016x}", twox_hash::XxHash3_64::oneshot(bytes))),
         generation: None,
     }
 }

@@ -1,0 +1,1 @@
+//! Catalogs against a faulty store.
