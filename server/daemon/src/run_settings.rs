@@ -297,6 +297,7 @@ fn log_defaults(config: &Config) -> LogConfig {
             expiration_ms: i64::try_from(config.producers.expiration_ms).unwrap_or(i64::MAX),
         },
         caching: topic.caching,
+        tiering: topic.tiering,
         ..LogConfig::default()
     }
 }

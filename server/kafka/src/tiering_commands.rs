@@ -61,9 +61,15 @@ async fn perform(call: &Call, command: TieringCommand) -> Result<Str, ErrorCode>
     if !call.access().allows_cluster(right) {
         return Err(ErrorCode::ClusterAuthorizationFailed);
     }
-    let is_unused = reclaimed > 0 && tiered::owner(&call.broker.image()).is_none();
+    let image = call.broker.image();
+    let is_unused = reclaimed > 0 && tiered::owner(&image).is_none();
     if is_unused || call.broker.config.remote.store.is_none() {
         return Ok("this broker uses no remote store; see `corelog cluster status`".into());
+    }
+    if let TieringCommand::Hold(all) = &command
+        && all.first().is_some_and(|one| !tiered::has_remote_log(&image, one.partition.topic))
+    {
+        return Ok("the topic is not tiered".into());
     }
     let verdict = match call.change_metadata(Command::Tiering(command)).await {
         Reply::Metadata(Ok(outcome)) => verdict(Ok(outcome)),

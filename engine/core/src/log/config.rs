@@ -237,6 +237,8 @@ impl LogConfig {
         let has_mirror = configs.get(mirror::NAME).is_some_and(|name| !name.is_empty());
         config.is_mirrored = has_mirror && !is_internal;
         config.tiering.is_enabled &= !is_internal;
+        // The broker's default may change after a tiered topic was validated.
+        config.compaction.compacts &= !config.tiering.is_enabled;
         config.retention.deletes &= !config.is_mirrored;
         if is_internal || config.is_mirrored {
             config.caching = Caching::OFF;

@@ -44,8 +44,8 @@ pub fn decide(
             }
         }
         if let Configured::Topic(name) = &alteration.of
-            && tiered::is_true(alteration.to.get(tiered::ENABLE))
-            && let Some(topic) = image.topic(name).filter(|topic| !tiered::is_tiered(topic))
+            && let Some(topic) = image.topic(name)
+            && tiered::is_tiered(topic) != tiered::is_true(alteration.to.get(tiered::ENABLE))
         {
             records.extend(holds::clear_marks(topic));
         }

@@ -54,12 +54,16 @@ fn next_epoch(
     })
 }
 
-/// The marks of unclean elections must not hold the leaders of a topic that becomes tiered later.
+/// For a topic whose tiering is turned on or off. Earlier unclean elections then hold no leader,
+/// and a hold ends with a new epoch.
 pub(super) fn clear_marks(topic: &Topic) -> impl Iterator<Item = Record> {
     topic.partitions_from(0).filter_map(|partition| {
-        topic.partition(partition.index).filter(|it| it.recovery == LeaderRecovery::Recovering)?;
+        let state = topic
+            .partition(partition.index)
+            .filter(|it| it.recovery == LeaderRecovery::Recovering)?;
         let mut change = PartitionChange::of(topic.id, partition.index);
         change.replicas.get_or_insert_default().recovery = Some(LeaderRecovery::Recovered);
+        change.leader = tiered::is_tiered(topic).then_some(state.leader);
         Some(Record::PartitionChange(change))
     })
 }
