@@ -11,3 +11,6 @@ pub mod page;
 pub mod store;
 
 pub use frame::Malformed;
+
+#[cfg(test)]
+mod tests;
