@@ -59,7 +59,7 @@ impl RemoteLog {
         (self.start..self.end).contains(&offset).then_some(self.epochs[at].0)
     }
 
-    /// Appends an object, and those of the ascending `epochs` that are new and begin before its end.
+    /// Appends an object, and the ascending `epochs` that are new and begin before its end.
     ///
     /// # Panics
     /// If the object does not begin at the log's end.
