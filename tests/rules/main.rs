@@ -329,6 +329,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "scrub",
             "sealing",
             "partition",
+            "remote_reads",
             "storage",
             "replica",
             "io",

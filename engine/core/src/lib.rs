@@ -21,6 +21,7 @@ mod partition;
 mod publisher;
 mod queue;
 pub mod quorum;
+mod remote_reads;
 mod repair;
 pub mod replica;
 pub mod rewrite;

@@ -20,6 +20,11 @@ pub(crate) fn words(
             format!("cannot use remote storage: {stall}"),
             stall.remedy(&topic, index),
         ),
+        RemoteNotice::ReadFailed(stall) => (
+            if matches!(stall, Stall::Store(..)) { Severity::Warn } else { Severity::Error },
+            format!("cannot read remote records: {stall}"),
+            stall.remedy(&topic, index),
+        ),
         RemoteNotice::Resumed => {
             (Severity::Info, "uses remote storage again".to_owned(), "nothing to do".to_owned())
         }

@@ -266,7 +266,7 @@ impl Model {
         let high = known.high;
         self.in_epoch(partition, lookup.epoch)?;
         let right = match lookup.target {
-            Target::Earliest => {
+            Target::Earliest | Target::EarliestLocal => {
                 self.starts(partition, known.start, offset.unwrap_or(-1))?;
                 let first = self.first_epoch(partition);
                 let unsure = knowledge == Knowledge::Partial || self.is_copied(partition);
@@ -278,7 +278,7 @@ impl Model {
                 let end = offset.map(|end| EpochEnd { epoch: found.epoch, end: Offset(end) });
                 self.may_end(partition, asked, end, known, knowledge)
             }
-            Target::Remote => offset.is_none(),
+            Target::LatestTiered | Target::PendingUpload => offset.is_none(),
             Target::Latest => {
                 let current = found.epoch.0 == self.epoch(partition);
                 let log = self.logs.entry(partition).or_default();

@@ -257,7 +257,7 @@ impl Workload {
                     1 => Target::Latest,
                     2 => Target::MaxTimestamp,
                     3 => Target::EpochEnd(LeaderEpoch(asked)),
-                    4 if self.rng.one_in(8) => Target::Remote,
+                    4 if self.rng.one_in(8) => Target::LatestTiered,
                     _ => Target::At(self.sizes.time(setting.wall, &mut self.rng)),
                 };
                 let epoch = self.rng.one_in(8).then_some(LeaderEpoch(asked));

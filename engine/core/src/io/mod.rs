@@ -7,6 +7,7 @@ pub mod cluster;
 pub(crate) mod context;
 pub mod dead_letters;
 pub mod disk;
+pub mod download;
 pub mod dynamic;
 pub mod effect;
 pub mod event;

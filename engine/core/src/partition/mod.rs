@@ -5,6 +5,7 @@
 //! - `write_throttle`: the rate of acknowledgements from memory
 //! - `read`: what memory and indexes tell at once, else after a look at stored bytes
 //! - `lookup`, `search`: offsets by position, epoch and time
+//! - `remote`: reads and searches below the local start
 //! - `delete`: records that go from the start of a log; `cut`: from its end
 //! - `roles`: leader or follower, by the metadata; `recovery`: leaders that wait for the store
 //! - `isr`: the high watermark and ISR changes; `replica_read`: reads of replicated logs
@@ -25,6 +26,7 @@ mod pieces;
 pub(crate) mod presence;
 mod read;
 pub(crate) mod recovery;
+mod remote;
 mod replica_read;
 mod returns;
 mod roles;
@@ -63,6 +65,7 @@ use search::Searches;
 use write_throttle::WriteThrottle;
 
 pub(crate) use follow::FollowerLog;
+pub(crate) use remote::{RemoteState, RemoteView};
 pub(crate) use roles::lost_replicas;
 pub(crate) use search::Search;
 pub(crate) use tiers::TierView;
@@ -181,6 +184,8 @@ pub(crate) struct Partitions {
     /// Who waits for an index.
     interrupted: BTreeMap<CallPart, Interrupted>,
     searches: Searches,
+    /// If the broker has an object store.
+    remote: Option<Box<remote::Remote>>,
     pieces: Pieces,
     write_throttle: WriteThrottle,
     returns: returns::Returns,
@@ -209,6 +214,7 @@ impl Partitions {
             finds: Map::default(),
             interrupted: BTreeMap::new(),
             searches: Searches::default(),
+            remote: setup.limits.remote.map(remote::Remote::new),
             pieces: Pieces::default(),
             write_throttle: WriteThrottle::new(caching_step(&setup.limits)),
             returns: returns::Returns::default(),
@@ -257,6 +263,7 @@ impl Partitions {
         self.fail_deletes(slot, read_error, cx);
         self.decided.push_back(PartitionNews::Role(partition));
         self.all.remove(&slot);
+        RemoteView(self).forget(partition);
         self.replication.held.remove(&partition);
         self.storage.remove(slot, cx);
         Some(slot)
@@ -280,6 +287,7 @@ impl Partitions {
             .chain([self.storage.next_deadline(), self.replication.next_deadline()])
             .flatten()
             .chain(self.write_throttle.next_deadline())
+            .chain(self.remote.as_ref().and_then(|remote| remote.next_deadline()))
             .min()
     }
 
@@ -407,6 +415,7 @@ impl Partitions {
     /// Time has passed: what was left goes on.
     pub(crate) fn on_tick(&mut self, cx: &mut Context<'_>) {
         self.storage.on_tick(cx);
+        RemoteView(self).on_tick(cx);
         self.go_on_searching(cx);
         self.go_on_with_pieces(cx);
         self.on_replication_tick(cx);

@@ -199,7 +199,11 @@ impl Partitions {
         match self.storage.log(slot) {
             Ok(log) if log.leader_epoch() != epoch => Err(ReadError::FencedEpoch),
             Err(ReadError::UnknownPartition) => Err(ReadError::NotLeader),
-            _ => result.map(|fetched| Fetched { preferred_replica, is_urgent, ..fetched }),
+            _ => result.map(|fetched| Fetched {
+                preferred_replica,
+                is_urgent: is_urgent || fetched.is_urgent,
+                ..fetched
+            }),
         }
     }
 }

@@ -47,7 +47,7 @@ use crate::io::setup::ShardSetup;
 use crate::lanes::Lanes;
 use crate::lifecycle::{Lifecycle, Watch};
 use crate::observer::Observer;
-use crate::partition::{Partitions, presence};
+use crate::partition::{Partitions, RemoteState, RemoteView, presence};
 use crate::publisher::Publisher;
 use crate::repair::Repairs;
 use crate::scrub::Scrubber;
@@ -182,6 +182,9 @@ impl Shard {
         self.within(now, effects, |shard, cx| match event {
             event if shard.repairs.awaits(&event) => {
                 shard.repairs.on_event(event, &mut shard.partitions, cx)
+            }
+            event if RemoteState(&shard.partitions).awaits(&event) => {
+                RemoteView(&mut shard.partitions).on_event(event, cx)
             }
             Event::Request(ticket, Request::ClusterFacts) => shard.report_facts(ticket, cx),
             Event::Request(ticket, Request::HighWatermarks(leader, questions)) => {

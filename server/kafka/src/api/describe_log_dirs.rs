@@ -91,7 +91,9 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
     let mut verified = None;
     if let Some(range) = &request.verify {
         let failed = |error_code| VerifiedRange { error_code, ..VerifiedRange::default() };
-        verified = Some(verification::verify(&call, range).await.unwrap_or_else(failed));
+        verified = Some(
+            verification::verify(&call, range, request.verify_remote).await.unwrap_or_else(failed),
+        );
     }
     let mut found = ShardFindings::default();
     if request.include_findings {

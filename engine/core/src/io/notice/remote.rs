@@ -14,6 +14,8 @@ pub enum RemoteNotice {
     Stalled(Stall),
     /// They continue.
     Resumed,
+    /// A read has failed, and its client retries.
+    ReadFailed(Stall),
     /// The leader's log was shorter than the store's, or differed. It restarts at this offset.
     Restarted(Offset),
     /// Retention deletes these offsets from both tiers.
