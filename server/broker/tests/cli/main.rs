@@ -47,6 +47,7 @@ mod share_group_requests;
 mod share_state_requests;
 mod streams_group_requests;
 mod systemd;
+mod tiered_topics;
 mod timeouts;
 mod transaction_errors;
 mod transaction_requests;
