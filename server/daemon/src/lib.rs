@@ -56,6 +56,7 @@ mod lines;
 mod logging;
 mod panic_hook;
 mod signals;
+mod store;
 mod systemd;
 
 mod cluster_notice;

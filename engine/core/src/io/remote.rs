@@ -70,6 +70,14 @@ impl RemoteLimits {
             follows_from_last_tiered: false,
         }
     }
+
+    /// Divides so many bytes between uploads and downloads. Objects shrink until two fit.
+    #[must_use]
+    pub fn with_memory(self, bytes: u64) -> RemoteLimits {
+        let upload_bytes = bytes / 3;
+        let object_bytes = (upload_bytes / 2).max(1 << 20).min(self.object_bytes.into()) as u32;
+        RemoteLimits { upload_bytes, read_bytes: bytes - upload_bytes, object_bytes, ..self }
+    }
 }
 
 /// What a replica knows of its partition's objects. A follower's knowledge may be old.

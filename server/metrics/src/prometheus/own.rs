@@ -11,6 +11,7 @@ use crate::audit::{DENIALS, SUPPRESSED};
 use crate::collect::{NodeScrape, Scrape};
 use crate::monitor::DAMAGE_AT_START;
 use crate::report::{Check, Summary};
+use crate::store;
 use crate::services::{COPIER, SERVICES};
 use crate::shares::{ACKNOWLEDGE_TYPES, SESSION_PARTITIONS, SESSIONS, ShareTotals};
 use crate::version::VERSION;
@@ -267,6 +268,24 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_tls_refused_listeners", &[])
         .help("Listeners that keep old certificates, because the current files are refused.")
         .of_node(|n, out| out.add(&[], n.certificates.refused)),
+    counter("corelog_store_requests_total", &["operation"])
+        .help("Requests to the object store: get, put, list, delete, and an upload's read_back.")
+        .of(|_, out| store::counts().iter().for_each(|(name, it)| out.add(&[name], it.requests))),
+    counter("corelog_store_bytes_total", &["operation"])
+        .help("Bytes that successful requests have moved to or from the object store.")
+        .of(|_, out| store::counts().iter().for_each(|(name, it)| out.add(&[name], it.bytes))),
+    counter("corelog_store_request_seconds_total", &["operation"])
+        .help("The time of requests to the object store, with their time in its queues.")
+        .of(|_, out| {
+            store::counts().iter().for_each(|(name, it)| out.add(&[name], it.time.as_secs_f64()));
+        }),
+    counter("corelog_store_errors_total", &["operation", "cause"])
+        .help("Failed requests: unreachable, slow, denied, no_bucket, full or corrupt.")
+        .of(|_, out| {
+            for (name, counts) in store::counts().iter() {
+                counts.errors.iter().for_each(|(cause, count)| out.add(&[name, cause], count));
+            }
+        }),
     gauge("corelog_services_running", &[])
         .help("1 while the process of the registry and the proxy serves; it starts at first use.")
         .of(|_, out| out.add(&[], u8::from(SERVICES.is_running.load(Ordering::Relaxed)))),
