@@ -92,6 +92,11 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         ],
         &["glommio", "io-uring", "tokio"],
     ),
+    (
+        "server/store",
+        &["corelog-config", "corelog-core", "corelog-drive", "corelog-metrics", "corelog-security"],
+        &["glommio", "io-uring"],
+    ),
     ("server/host", &[], &["glommio", "io-uring", "libc", "tokio"]),
     ("server/quorum", &["corelog-core", "corelog-security"], &["glommio", "io-uring", "serde"]),
     (
@@ -163,6 +168,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-registry",
             "corelog-rest",
             "corelog-security",
+            "corelog-store",
             "corelog-wire",
         ],
         &["glommio", "io-uring"],

@@ -2,14 +2,14 @@
 
 use std::path::PathBuf;
 
+use super::form;
 use super::notice::Notice;
 use super::origin::Origin;
 use super::roles::is_in_cluster;
-use super::setting::Form;
 use super::settings::{Assigned, Settings};
 use super::value::Value;
 
-pub const URL: &str = "remote.log.storage.url";
+const URL: &str = "remote.log.storage.url";
 const ENABLE: &str = "remote.log.storage.system.enable";
 const ENDPOINT: &str = "remote.log.storage.endpoint";
 const BACKUP: &str = "remote.log.backup.interval.ms";
@@ -240,7 +240,7 @@ fn bucket(
 
 fn endpoint(s: &Settings, setting: &'static str) -> Result<Option<String>, StoreFault> {
     let Some(url) = text(s, setting) else { return Ok(None) };
-    if url.contains('@') || !Form::Url.accepts(&url) {
+    if form::url(&url).is_none() {
         let remedy = "write http://HOST:PORT or https://HOST:PORT, without keys or a query";
         return Err(StoreFault { setting, fault: "is not the URL of a server", remedy });
     }

@@ -1,6 +1,7 @@
 //! The counters of the object store, which its threads share.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -8,6 +9,9 @@ use corelog_core::remote::store::{Outage, StoreError};
 
 /// By operation. Empty without a store.
 static COUNTS: Mutex<BTreeMap<&'static str, Counts>> = Mutex::new(BTreeMap::new());
+
+/// The age of the oldest admin change that no backup has.
+pub static UNSAVED_METADATA_MS: AtomicU64 = AtomicU64::new(0);
 
 /// The finished requests of one operation.
 #[derive(Default)]

@@ -149,12 +149,12 @@ impl BucketStore {
             let Some(object) = self.timeout.limit(0, all.next()).await? else { break };
             let object = object.map_err(of_bucket)?;
             let key = object.location.as_ref().strip_prefix(self.bucket.prefix.as_str());
-            // Other tools store a folder as an empty object.
-            if let Some(key) = key.filter(|_| object.size > 0 && key > after.as_deref()) {
+            if let Some(key) = key.filter(|_| key > after.as_deref()) {
                 found.push((key.to_owned(), object.size));
             }
         }
-        if !found.is_sorted() {
+        // Other tools store a folder as an empty object, whose key loses its slash here.
+        if !found.iter().filter(|(_, bytes)| *bytes > 0).is_sorted() {
             return Err(outage(Outage::Unreachable, "the store does not list its keys in order"));
         }
         Ok(Response::Objects(found))

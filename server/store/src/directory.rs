@@ -168,7 +168,8 @@ impl DirectoryStore {
     /// Polls, because a frozen process may hold the lock for any time.
     fn lock(&self, key: &str) -> io::Result<File> {
         let name = format!("{}.lock", XxHash3_64::oneshot(key.as_bytes()) % LOCKS);
-        let file = File::options().append(true).create(true).open(self.work_folder()?.join(name))?;
+        let file =
+            File::options().append(true).create(true).open(self.work_folder()?.join(name))?;
         let began = Instant::now();
         loop {
             match file.try_lock() {

@@ -8,10 +8,15 @@ mod clients;
 mod directory;
 mod environment;
 mod failure;
+mod gate;
+mod host;
 mod limits;
 mod read_back;
 mod store;
+#[cfg(test)]
+mod tests;
 mod transport;
 
 pub use environment::hide_keys;
+pub use host::host_catalog;
 pub use store::Store;

@@ -11,9 +11,9 @@ use crate::audit::{DENIALS, SUPPRESSED};
 use crate::collect::{NodeScrape, Scrape};
 use crate::monitor::DAMAGE_AT_START;
 use crate::report::{Check, Summary};
-use crate::store;
 use crate::services::{COPIER, SERVICES};
 use crate::shares::{ACKNOWLEDGE_TYPES, SESSION_PARTITIONS, SESSIONS, ShareTotals};
+use crate::store;
 use crate::version::VERSION;
 
 const COMMIT: Labels = &["group", "topic", "partition"];
