@@ -27,6 +27,8 @@ pub struct Workloads {
     pub has_queues: bool,
     /// Mirrored topics, which are sealed during the run.
     pub has_mirrors: bool,
+    /// Tiered topics and backups, in an object store with faults.
+    pub has_tiers: bool,
 }
 
 /// A kind of run.

@@ -161,6 +161,7 @@ impl Cluster {
         self.env.trace.note(self.env.now, "heal", &[], &());
         (self.is_healed, self.network.weather) = (true, Weather::CALM);
         self.network.half_broken.clear();
+        self.env.tiering.iter_mut().for_each(|tiering| tiering.heal());
         self.restore(None);
         if let Some(quorum) = self.controller.quorum() {
             quorum.heal(&mut self.env);

@@ -20,6 +20,7 @@ use super::{controller, quorum};
 use crate::sim::mirror::draw_configs;
 use crate::sim::rng::Rng;
 use crate::sim::scenario::{BatchSizes, Geometry};
+use crate::sim::tiers::plan as tiers;
 
 pub(super) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 /// Keeps all its records.
@@ -79,6 +80,11 @@ impl Plan {
         if seed.is_multiple_of(3) {
             return Plan::draw_with(&[101, 103, 103], rng);
         }
+        Plan::draw_own(rng)
+    }
+
+    /// A run under Corelog's controllers.
+    pub(super) fn draw_own(rng: &mut Rng) -> Plan {
         let mut plan = Plan::draw_with(&[101, 103, 103, 103, 105], rng);
         let quorum = plan.draw_quorum(rng);
         let voters = &mut Arc::make_mut(&mut plan.settings).voters;
@@ -172,6 +178,23 @@ impl Plan {
         }
         self.faults.extend(rng.one_in(2).then_some(Fault::Kill));
         Plan { heal_at: self.heal_at + 1_000_000, ..self }
+    }
+
+    /// Tiers most topics that allow it, and adds time for their uploads. Pauses make zombies.
+    pub(super) fn with_tiers(mut self, seed: u64) -> Plan {
+        let rng = &mut Rng::stream(seed, "tiers");
+        let name = rng.pick(&[COMPACTED, EXPIRING, UNCLEAN, TRANSIENT]);
+        if self.topic(name).is_none() && self.share.is_none() {
+            self.topics.push(TopicPlan::draw(name, rng));
+        }
+        for topic in self.topics.iter_mut().filter(|it| !it.is_internal() && !it.is_compacted()) {
+            let may_drop = matches!(topic.name, EXPIRING | UNCLEAN | TRANSIENT) && rng.one_in(3);
+            if topic.name == PLAIN || !rng.one_in(5) {
+                topic.configs.extend(tiers::draw_configs(may_drop, rng));
+            }
+        }
+        self.faults.push(rng.pick(&[Fault::Kill, Fault::Pause, Fault::Isolation]));
+        Plan { heal_at: self.heal_at + 2_000_000, ..self }
     }
 
     /// Whether a controller is on this host.
@@ -279,7 +302,12 @@ impl TopicPlan {
 
     /// Whether the log start offset may move.
     pub(super) fn expires(&self) -> bool {
-        self.name == EXPIRING || self.is_mirrored()
+        self.name == EXPIRING || self.is_mirrored() || tiers::may_drop(&self.configs)
+    }
+
+    /// Whether the store may have batches that no replica has.
+    pub(super) fn may_tier(&self) -> bool {
+        tiers::may_tier(&self.configs)
     }
 
     /// Whether only brokers write to the topic.

@@ -8,8 +8,8 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::record::{BatchHeader, Sequence};
 use corelog_core::replica::Role;
 
-use super::batch::{Batch, resolve};
 use super::replica::{Replica, View};
+use crate::sim::batch::{Batch, resolve};
 use crate::sim::cluster::controller::{Partition, Source};
 use crate::sim::cluster::ensure;
 use crate::sim::cluster::plan::{PLAIN, TopicPlan};
@@ -48,10 +48,10 @@ pub(crate) struct Ledger {
     sufficient_epoch: i32,
     written: BTreeMap<(LeaderEpoch, Offset), Written>,
     /// The batches below the highest high watermark, which is `end`.
-    pub(super) committed: Vec<Rc<Batch>>,
+    pub(crate) committed: Vec<Rc<Batch>>,
     pub(crate) end: Offset,
     /// The highest log start offset that any replica has had.
-    highest_start: Offset,
+    pub(crate) highest_start: Offset,
     sequences: BTreeMap<ProducerId, (ProducerEpoch, Sequence)>,
     /// The epoch of the last election that was allowed to lose records. The committed batches are
     /// those of the history that begins there.
@@ -252,13 +252,15 @@ impl Ledger {
         partition_epoch: i32,
     ) -> Step<()> {
         let replica = &self.replicas[&broker];
-        let View { role, log_start, high_watermark: high, durable, .. } = replica.view;
-        self.highest_start = self.highest_start.max(log_start);
+        let View { role, log_start, start, high_watermark: high, durable, version, .. } =
+            replica.view;
+        self.highest_start = self.highest_start.max(start);
+        let is_restarted = self.topic.may_tier() && version != old.version && high == log_start;
         ensure!(log_start <= high, "K4: log start offset {log_start} is above the high watermark");
-        ensure!(log_start.0 == 0 || self.topic.expires(), "K1: the log start has moved");
+        ensure!(start.0 == 0 || self.topic.expires(), "K1: the log start has moved");
         if matches!(role, Role::Leader { .. }) {
             ensure!(high <= durable, "K8: the high watermark is above the durable end");
-            if role == old.role {
+            if role == old.role && !is_restarted {
                 ensure!(high >= old.high_watermark, "K4: the high watermark fell from {old:?}");
                 let may_move = self.sufficient_epoch >= partition_epoch;
                 ensure!(may_move || high == old.high_watermark, "K8: too few replicas are in sync");
@@ -267,6 +269,10 @@ impl Ledger {
         let is_current = |since| matches!(role, Role::Leader { epoch } if epoch >= since);
         if !self.unclean_epoch.is_none_or(is_current) {
             return Ok(());
+        }
+        if is_restarted && !self.is_clean() && role == old.role {
+            // The store's history replaces that of the elected leader.
+            (self.committed, self.end) = (Vec::new(), Offset::ZERO);
         }
         if let Some(batch) = replica.last_below(high.min(self.end)) {
             ensure!(self.has(batch), "K4: {:?} is below the high watermark", batch.header);
@@ -324,7 +330,8 @@ impl Ledger {
     pub(crate) fn has(&self, batch: &Batch) -> bool {
         match self.committed_at(batch.base()) {
             Some(committed) => committed.id() == batch.id(),
-            None => !self.is_clean() && (self.topic.is_compacted() || self.topic.expires()),
+            None if self.is_clean() => false,
+            None => self.topic.is_compacted() || self.topic.expires() || self.topic.may_tier(),
         }
     }
 
@@ -371,11 +378,11 @@ impl Ledger {
         if let Some((id, _)) = hosted.find(|(id, _)| !state.replicas.contains(id)) {
             return Some(format!("{id:?} keeps a replica that it has lost"));
         }
-        let start = self.replicas[&state.leader].view.log_start;
+        let start = self.replicas[&state.leader].view.start;
         for id in &state.replicas {
             let view = self.replicas.get(id).map(|replica| replica.view).unwrap_or_default();
             let is_level = view.end.offset == self.end && view.high_watermark == self.end;
-            if !is_level || view.log_start < start || view.role == Role::None {
+            if !is_level || view.start < start || view.role == Role::None {
                 return Some(format!("{id:?} is at {view:?}, the leader at {start}..{}", self.end));
             }
         }
