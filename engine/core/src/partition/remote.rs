@@ -14,7 +14,7 @@ use crate::io::message::{Answer, CallPart, Message, OwnerCall};
 use crate::io::remote::RemoteLimits;
 use crate::io::request::Fetched;
 use crate::io::verify::Verify;
-use crate::log::{Found, Oversize, ReadError, Tiers, Want};
+use crate::log::{Found, Log, Oversize, ReadError, Tiers, Want};
 use crate::partition::read::fetched;
 use crate::partition::{Partitions, Search};
 use crate::remote::manifest::Manifest;
@@ -95,6 +95,15 @@ impl<'a> RemoteState<'a> {
     /// `None` without a store.
     pub(crate) fn reads(self) -> Option<&'a RemoteReads> {
         self.0.remote.as_ref().map(|remote| &remote.reads)
+    }
+
+    /// Whether the store may have batches of a log.
+    pub(crate) fn may_have(self, log: &Log) -> bool {
+        self.reads().is_some_and(|reads| {
+            Tiers(log).is_tiered()
+                || reads.limits().backup_interval_ms.is_some()
+                || reads.manifest(log.partition()).is_some()
+        })
     }
 
     /// Whether the last known manifest, of either purpose, has an offset.
