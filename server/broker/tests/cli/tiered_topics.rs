@@ -8,9 +8,9 @@ use std::{fs, thread};
 use crate::broker::{BrokerProcess, Directory};
 use crate::{printed, text};
 
-const CREATE: &str = "topic create t --config remote.storage.enable=true";
+pub(crate) const CREATE: &str = "topic create t --config remote.storage.enable=true";
 
-fn start(data: &Directory, store: &Directory) -> BrokerProcess {
+pub(crate) fn start(data: &Directory, store: &Directory) -> BrokerProcess {
     let settings = [
         &*format!("remote.log.storage.url=file://{}", store.0.display()),
         "remote.log.storage.system.enable=true",
@@ -20,7 +20,7 @@ fn start(data: &Directory, store: &Directory) -> BrokerProcess {
     BrokerProcess::start_with(data, &settings)
 }
 
-fn ask(broker: &BrokerProcess, line: &str) -> Output {
+pub(crate) fn ask(broker: &BrokerProcess, line: &str) -> Output {
     broker.ask(&Vec::from_iter(line.split(' ')))
 }
 
@@ -33,7 +33,7 @@ fn has(topics: &Path, value: &str) -> bool {
 }
 
 /// Produces a record, and waits until only the store has it.
-fn upload(broker: &BrokerProcess, [data, store]: [&Directory; 2], value: &str) {
+pub(crate) fn upload(broker: &BrokerProcess, [data, store]: [&Directory; 2], value: &str) {
     printed(broker.feed(&["produce", "t"], value.as_bytes()));
     let deadline = Instant::now() + Duration::from_secs(30);
     while !has(&store.0, value) || has(&data.0.join("topics"), value) {
