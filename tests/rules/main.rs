@@ -151,6 +151,11 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &["glommio", "io-uring"],
     ),
     (
+        "server/restore",
+        &["corelog-client", "corelog-config", "corelog-core", "corelog-mirror", "corelog-wire"],
+        &["glommio", "io-uring"],
+    ),
+    (
         "server/daemon",
         &[
             "corelog-client",
@@ -167,6 +172,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-quorum",
             "corelog-registry",
             "corelog-rest",
+            "corelog-restore",
             "corelog-security",
             "corelog-store",
             "corelog-wire",
@@ -187,6 +193,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-measure",
             "corelog-metrics",
             "corelog-mirror",
+            "corelog-restore",
             "corelog-schema",
             "corelog-security",
             "corelog-wire",
@@ -281,6 +288,7 @@ const CLOCKS: &[&str] = &[
     "server/client/src/stream.rs",
     "server/client/src/nonblocking/",
     "server/mirror/src/",
+    "server/restore/src/run/context.rs",
     "server/services/listener/src/",
     "server/services/registry/src/",
     "server/services/rest/src/",

@@ -44,6 +44,7 @@ mod recorder;
 mod reload;
 mod remote_notice;
 mod repair_notice;
+mod restore;
 mod run_settings;
 mod schema_index;
 mod storage;

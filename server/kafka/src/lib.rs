@@ -56,6 +56,7 @@ mod quotas;
 mod remedy;
 mod replica_id;
 mod response;
+mod restore;
 mod schema_index;
 mod security_changes;
 mod security_upkeep;

@@ -29,7 +29,7 @@ use crate::broker::Directory;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
 use crate::share::queues;
-use crate::{activity, findings, mirror_query, tiering_commands, topics, verification};
+use crate::{activity, findings, mirror_query, restore, tiering_commands, topics, verification};
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
 const PARTITION: u64 = 1280;
@@ -74,6 +74,9 @@ impl Handler for DescribeLogDirsRequest {
         if let Some(query) = self.mirrors.take_if(|_| !wants_logs) {
             return Box::pin(mirror_query::answer(call, query)).await;
         }
+        if let Some(order) = self.restore.take_if(|_| !wants_logs) {
+            return Box::pin(restore::answer(call, order)).await;
+        }
         describe(self, call).await
     }
 }
@@ -101,6 +104,7 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
         found = monitor.shard_findings().await;
         let mut of_shards = found.findings;
         of_shards.merge(monitor.survey_mirrors().await.findings);
+        of_shards.add_all(restore::finding(&broker).into_iter());
         broker.creations.add_findings(broker.shard.instant(), &broker.image(), &mut of_shards);
         found.findings = broker.shard.offload(move || monitor.with_file_findings(of_shards)).await;
     }

@@ -36,6 +36,9 @@ const MAX_COUNTED_IDLE: usize = 16;
 /// Changes of parked partitions after which a fetch is answered, so that they cannot starve it.
 const MAX_RESTARTS: u8 = 2;
 
+/// The longest delay of a fetch that a restore shuts out.
+const SHUT_OUT_MS: u64 = 500;
+
 /// A response that waits for the engine's results.
 struct FetchDraft {
     response: FetchResponse,
@@ -77,6 +80,11 @@ impl Handler for FetchRequest {
         };
         let reader = fetch_reader(call.broker.is_clustered(), call.header.version, &self);
         let deadline = call.broker.shard.now().instant.plus_ms(self.max_wait_ms.max(0) as u64);
+        if call.is_shut_out() {
+            // A consumer repeats a refused fetch at once.
+            let pause = call.broker.shard.instant().plus_ms(SHUT_OUT_MS);
+            call.broker.shard.sleep_until(deadline.min(pause)).await;
+        }
         let mut restarts = 0;
         let (mut draft, fetch, (results, mut records_charge)) = loop {
             let (shard, (draft, parts)) = (&call.broker.shard, draft(&call, &self, &reader).await);

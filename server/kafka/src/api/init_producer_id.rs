@@ -36,6 +36,7 @@ impl Handler for InitProducerIdRequest {
         let (id, epoch) = (self.producer_id, self.producer_epoch);
         let response = match self.transactional_id.as_deref() {
             _ if (id == NONE) != (i64::from(epoch) == NONE) => failed(ErrorCode::InvalidRequest),
+            _ if call.broker.is_restoring() => failed(ErrorCode::CoordinatorLoadInProgress),
             Some("") => failed(ErrorCode::InvalidRequest),
             Some(name) => {
                 let knows_fenced = call.header.version >= FENCED_FROM;
