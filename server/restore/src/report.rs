@@ -51,7 +51,7 @@ pub struct Report {
     pub dry_run: bool,
     /// An earlier command has completed the restore.
     pub was_complete: bool,
-    /// When the previous owner last renewed its ownership.
+    /// When the previous owner last renewed its ownership; -1 if that is unknown.
     pub last_seen_ms: i64,
     /// When the metadata snapshot was taken.
     pub metadata_ms: Option<i64>,

@@ -145,8 +145,11 @@ impl fmt::Display for Restored {
         if report.metadata_ms.is_some() {
             writeln!(f, "lost: any admin changes after {}", time(report.metadata_ms))?;
         }
-        let seen = time(Some(report.last_seen_ms));
-        writeln!(f, "lost: any records from each end on; the cluster was last seen at {seen}")?;
+        write!(f, "lost: any records from each end on")?;
+        match report.last_seen_ms {
+            ..0 => writeln!(f)?,
+            ms => writeln!(f, "; the cluster was last seen at {}", time(Some(ms)))?,
+        }
         write!(f, "lost: unsaved offset commits, group members and transactional ids")
     }
 }

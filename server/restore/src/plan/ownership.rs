@@ -57,6 +57,9 @@ pub(crate) fn not_empty(content: &str) -> String {
 
 /// Why the store may be taken only with `--take-over`.
 pub(crate) fn live_owner(cluster: &ClusterObject, now: Timestamp) -> Option<String> {
+    if cluster.renewed == Timestamp::NONE {
+        return Some("the store's owner may still run; stop it, and pass --take-over".to_owned());
+    }
     let seconds = |ms: i64| ms.max(0).unsigned_abs().div_ceil(1000);
     (now < cluster.expires()).then(|| {
         format!(

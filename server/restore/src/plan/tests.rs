@@ -126,7 +126,7 @@ fn configs_fit_the_new_cluster() {
     for (name, before, purpose, after, is_loaded) in [
         ("t", "min.insync.replicas=3 pinned.cores=9", Backup, "min.insync.replicas=2", true),
         ("t", tiered, Tiered, tiered, false),
-        ("t", tiered, Backup, tiered, true),
+        ("t", tiered, Backup, tiered, false),
         ("t", "", Tiered, "", true),
         ("_schemas", "mirror.failovers=1", Backup, "mirror.failovers=3", true),
         ("_schemas", "mirror.name=m", Backup, "mirror.name=m", true),

@@ -9,7 +9,7 @@ use corelog_core::metadata::image::PINNED_CORES;
 use corelog_core::metadata::name::{TRANSACTION_STATE, is_internal};
 use corelog_core::mirror::{NAME, RESTORE};
 use corelog_core::remote::cluster::{Revision, TopicObject};
-use corelog_core::remote::manifest::{Manifest, Purpose, RemoteLog};
+use corelog_core::remote::manifest::{Manifest, RemoteLog};
 use corelog_core::tiered::{self, ENABLE};
 
 use super::{SCHEMAS, some};
@@ -106,11 +106,8 @@ impl Planned {
         manifests: Vec<Option<Manifest>>,
         to: Destination,
     ) -> Planned {
-        let known = || manifests.iter().flatten();
-        // Just after tiering is turned on, some partitions still have backups.
-        let is_tiered = saved.configs.get(ENABLE).is_some_and(|value| is_true(value))
-            && known().all(|manifest| manifest.purpose == Purpose::Tiered);
-        let claimed = known().map(|manifest| manifest.claim.epoch.0).max().unwrap_or(0);
+        let is_tiered = tiered::is_true(saved.configs.get(ENABLE));
+        let claimed = manifests.iter().flatten().map(|one| one.claim.epoch.0).max().unwrap_or(0);
         let restores = to.generation.saturating_sub(saved.revision.generation).max(1);
         let restores = i32::try_from(restores).unwrap_or(i32::MAX);
         let is_own = is_internal(&saved.name) || saved.name == SCHEMAS;
@@ -150,7 +147,6 @@ impl Planned {
     pub(crate) fn first_configs(&self) -> BTreeMap<String, String> {
         let mut configs = self.configs.clone();
         if self.is_loaded() {
-            configs.remove(ENABLE);
             configs.insert(NAME.to_owned(), RESTORE.to_owned());
         }
         configs
@@ -177,10 +173,6 @@ impl Planned {
 
 fn former_replicas(saved: &TopicObject) -> u16 {
     u16::try_from(saved.replicas).unwrap_or(u16::MAX).max(1)
-}
-
-fn is_true(value: &str) -> bool {
-    value.trim().eq_ignore_ascii_case("true")
 }
 
 /// Lowers a number to `most`. Returns whether it was higher.

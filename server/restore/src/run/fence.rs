@@ -2,23 +2,25 @@
 
 use bytes::Bytes;
 use corelog_core::id::{LeaderEpoch, TopicPartition};
+use corelog_core::remote::cluster::ClusterObject;
 use corelog_core::remote::keys;
 use corelog_core::remote::manifest::{Claim, Manifest, Purpose, RemoteLog};
 
 use super::bucket::Bucket;
 use super::context::{Context, all};
 use super::objects::Source;
-use super::survey::decode_cluster;
+use super::survey;
 use crate::error::{Error, Result};
 use crate::plan::ownership::{Stage, stage};
 use crate::plan::topics::Planned;
 
 /// Fails if a third cluster has taken the store.
 pub(super) async fn take_cluster(cx: &Context, owner: &str) -> Result<()> {
-    let image = cx.image().await?;
+    let (image, known) = (cx.image().await?, survey::cluster(cx).await?);
     let change = |bytes: Option<Bytes>| {
-        let cluster = decode_cluster(cx, bytes.as_deref())?;
-        let is_due = stage(&image, &cluster).map_err(Error::Final)? == Stage::Closed;
+        let found = bytes.and_then(|bytes| ClusterObject::decode(&bytes).ok());
+        let cluster = found.as_ref().unwrap_or(&known);
+        let is_due = stage(&image, cluster).map_err(Error::Final)? == Stage::Closed;
         Ok(is_due
             .then(|| cluster.taken_over(owner, &cx.host.node().cluster_id, cx.host.now()).encode()))
     };

@@ -5,7 +5,7 @@ use corelog_core::metadata::record::ConfigResource;
 use corelog_core::metadata::tiering::{RestoredTopic, TieringCommand};
 use corelog_core::metadata::{Image, Record, Topic};
 use corelog_core::mirror::{NAME, RESTORE, mirror_of};
-use corelog_core::tiered::{self, ENABLE, RESTORING};
+use corelog_core::tiered::{self, RESTORING};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
 use corelog_wire::uuid::Uuid;
@@ -117,12 +117,8 @@ pub(super) async fn open(cx: &Context, topics: &[Planned], mirrors: &[Record]) -
     let (image, mut records) = (cx.image().await?, Vec::new());
     for own in image.topics().filter(|topic| mirror_of(topic) == Some(RESTORE)) {
         let at = topics.binary_search_by(|topic| topic.name().cmp(&own.name)).ok();
-        for name in [ENABLE, NAME] {
-            let value = at.and_then(|at| topics[at].configs.get(name));
-            if value != own.configs.get(name) {
-                records.push(config(ConfigResource::Topic, &own.name, name, value));
-            }
-        }
+        let mirror = at.and_then(|at| topics[at].configs.get(NAME));
+        records.push(config(ConfigResource::Topic, &own.name, NAME, mirror));
     }
     write(cx, &records).await?;
     write(cx, mirrors).await?;

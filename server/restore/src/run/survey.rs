@@ -1,11 +1,13 @@
 //! Reads the metadata and the manifests in the store.
 
-use corelog_core::id::{PartitionIndex, TopicId, TopicPartition};
+use corelog_core::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
 use corelog_core::metadata::snapshot;
+use corelog_core::record::BatchHeader;
 use corelog_core::remote::Malformed;
-use corelog_core::remote::cluster::{ClusterObject, TopicObject};
+use corelog_core::remote::cluster::{ClusterObject, Revision, SnapshotRef, TopicObject};
 use corelog_core::remote::keys::{self, Key};
 use corelog_core::remote::manifest::{Manifest, RemoteLog};
+use corelog_core::tiered;
 
 use super::bucket::Bucket;
 use super::context::{Context, all};
@@ -14,18 +16,45 @@ use crate::error::{Error, Result};
 use crate::plan::topics::{Destination, Planned, Saved};
 
 pub(super) async fn cluster(cx: &Context) -> Result<ClusterObject> {
-    decode_cluster(cx, Bucket(cx).get(keys::CLUSTER, None).await?.unzip().0.as_deref())
+    let bucket = Bucket(cx);
+    let found = bucket.get(keys::CLUSTER, None).await?;
+    let fault = match found.map(|(bytes, _)| ClusterObject::decode(&bytes)) {
+        Some(Ok(cluster)) => return Ok(cluster),
+        failed => failed.and_then(Result::err),
+    };
+    let snapshots = bucket.list(keys::SNAPSHOTS).await?;
+    let newest = snapshots.keys().filter_map(|key| snapshot_name(key)).max();
+    let has_topics = bucket.folders("").await?.iter().any(|name| TopicId::parse(name).is_some());
+    if newest.is_none() && !has_topics {
+        return Err(nothing_to_restore(cx));
+    }
+    bucket.damaged(keys::CLUSTER, fault, "the time when the cluster was last seen")?;
+    rebuild_cluster(cx, newest).await
 }
 
-pub(super) fn decode_cluster(cx: &Context, bytes: Option<&[u8]>) -> Result<ClusterObject> {
-    match bytes.map(ClusterObject::decode) {
-        Some(Ok(cluster)) => Ok(cluster),
-        Some(Err(fault)) => Err(Error::Final(format!(
-            "the object `cluster` in {} cannot be read: {fault}; put back a sound version",
-            cx.node.url
-        ))),
-        None => Err(nothing_to_restore(cx)),
+/// The revision and the nonce in a snapshot's key.
+fn snapshot_name(key: &str) -> Option<(Revision, u64)> {
+    let Key::Snapshot(revision) = keys::parse(key)? else { return None };
+    let nonce = key.rsplit(['-', '.']).nth(1)?;
+    Some((revision, u64::from_str_radix(nonce, 16).ok()?))
+}
+
+/// What the other objects say of the owner, which counts as running.
+async fn rebuild_cluster(cx: &Context, newest: Option<(Revision, u64)>) -> Result<ClusterObject> {
+    let (cluster_id, renewed) = ("(unknown)".to_owned(), Timestamp::NONE);
+    let mut cluster = ClusterObject { cluster_id, renewed, renew_ms: 60_000, ..Default::default() };
+    if let Some((revision, nonce)) = newest {
+        let named = SnapshotRef { revision, nonce, taken: renewed, bytes: 0, checksum: 0 };
+        let bytes = Bucket(cx).get(&keys::snapshot(&named), None).await?.unwrap_or_default().0;
+        let taken = BatchHeader::parse(&bytes).map_or(renewed, |first| first.max_timestamp);
+        let (checksum, bytes) = (crc32c::crc32c(&bytes), bytes.len() as u64);
+        cluster.snapshot = Some(SnapshotRef { taken, bytes, checksum, ..named });
     }
+    let saved = metadata(cx, &cluster).await?;
+    let writers = saved.objects.values().map(|object| (object.revision, &*object.owner));
+    let latest = writers.chain(tiered::owner(&saved.snapshot).map(|it| (saved.revision, it))).max();
+    let (revision, owner) = latest.ok_or_else(|| nothing_to_restore(cx))?;
+    Ok(ClusterObject { revision, owner: owner.to_owned(), ..cluster })
 }
 
 pub(super) fn nothing_to_restore(cx: &Context) -> Error {
