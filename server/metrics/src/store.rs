@@ -1,11 +1,13 @@
 //! The counters of the object store, which its threads share.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use corelog_core::remote::store::{Outage, StoreError};
+
+use crate::report::RemoteLogs;
 
 /// By operation. Empty without a store.
 static COUNTS: Mutex<BTreeMap<&'static str, Counts>> = Mutex::new(BTreeMap::new());
@@ -41,6 +43,12 @@ pub fn count(operation: &'static str, time: Duration, result: Result<u64, &Store
 
 pub(crate) fn counts() -> MutexGuard<'static, BTreeMap<&'static str, Counts>> {
     COUNTS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A broker's figures before its logs are added; `None` if it has never asked a store.
+pub(crate) fn without_logs() -> Option<RemoteLogs> {
+    let unsaved_ms = UNSAVED_METADATA_MS.load(Ordering::Relaxed);
+    (!counts().is_empty()).then_some(RemoteLogs { unsaved_ms, ..RemoteLogs::EMPTY })
 }
 
 fn cause(outage: Outage) -> &'static str {

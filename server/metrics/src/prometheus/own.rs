@@ -286,6 +286,27 @@ pub(super) const FAMILIES: &[Family] = &[
                 counts.errors.iter().for_each(|(cause, count)| out.add(&[name, cause], count));
             }
         }),
+    gauge("corelog_remote_size_bytes", &[])
+        .help("Bytes in the store of the partitions led here; absent while a manifest is unread.")
+        .of(|s, out| out.remote(s, |it| it.bytes)),
+    gauge("corelog_remote_objects", &[])
+        .help("The objects that hold those bytes.")
+        .of(|s, out| out.remote(s, |it| it.objects)),
+    gauge("corelog_upload_lag_bytes", &[])
+        .help("Bytes of those partitions that are due for upload.")
+        .of(|s, out| out.remote(s, |it| it.lag_bytes)),
+    gauge("corelog_upload_lag_seconds", &[])
+        .help("The longest wait of bytes that are due; it grows during an outage of the store.")
+        .of(|s, out| out.remote(s, |it| Some(it.lag_ms as f64 / 1e3))),
+    gauge("corelog_backup_unsaved_seconds", &[])
+        .help("Age of the oldest record or admin change that the backup lacks; 0 without backups.")
+        .of(|s, out| out.remote(s, |it| Some(it.unsaved_ms as f64 / 1e3))),
+    gauge("corelog_topic_remote_size_bytes", &["topic"])
+        .help("Bytes in the store of the topic's partitions that are led here.")
+        .of(|s, out| out.remote_topics(s, |it| it.bytes)),
+    gauge("corelog_topic_upload_lag_bytes", &["topic"])
+        .help("Bytes of those partitions that are due for upload.")
+        .of(|s, out| out.remote_topics(s, |it| it.lag_bytes)),
     gauge("corelog_services_running", &[])
         .help("1 while the process of the registry and the proxy serves; it starts at first use.")
         .of(|_, out| out.add(&[], u8::from(SERVICES.is_running.load(Ordering::Relaxed)))),

@@ -107,11 +107,17 @@ messages! {
     struct RemoteLogFacts {
         /// The objects are a backup of an untiered log.
         is_backup: bool,
+        /// A follower's figures may be old.
+        is_leader: bool,
+        /// The leader serves nobody until it has compared its log with the store.
+        is_held: bool,
         log_start_offset: i64 = -1,
         local_start_offset: i64 = -1,
         /// The first offset that is not uploaded.
         remote_end_offset: i64 = -1,
         remote_bytes: i64 = -1,
+        /// Of both tiers, each byte counted once.
+        total_bytes: i64 = -1,
         objects: i64 = -1,
         /// What is due for an upload, and for how long.
         lag_bytes: i64 = -1,
