@@ -342,6 +342,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "coordinate",
             "scrub",
             "sealing",
+            "tiering",
             "partition",
             "remote_reads",
             "storage",

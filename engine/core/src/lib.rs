@@ -29,6 +29,7 @@ pub mod scrub;
 mod sealing;
 pub mod shard;
 mod storage;
+mod tiering;
 
 use corelog_base::{big_endian, invariant, little_endian};
 pub use corelog_base::{file, id, limits, position, producer, record};

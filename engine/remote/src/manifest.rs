@@ -57,6 +57,10 @@ pub struct RemoteLog {
     pub bytes: u64,
     /// When the last upload was planned.
     pub saved: Timestamp,
+    /// The leader's log end when tiering began. A local start up to here may date from before.
+    pub tiered_since: Offset,
+    /// Batches below this offset may have been compacted, and so differ between replicas.
+    pub compacted: Offset,
     /// The first offset of each leader epoch with a record in `start..end`.
     pub epochs: Vec<(LeaderEpoch, Offset)>,
     /// The older objects.

@@ -65,6 +65,8 @@ fn version_1_of_a_partition_is_stable() {
         end: Offset(30),
         bytes: 200,
         saved: Timestamp(99),
+        tiered_since: Offset(13),
+        compacted: Offset(14),
         epochs: vec![(EPOCH, Offset(12))],
         pages: vec![first_page()],
         objects: vec![entry(20)],

@@ -33,11 +33,6 @@ pub(crate) fn words(
             format!("continues at offset {offset}, where its records in remote storage end"),
             "local records that differed, if any, are in truncated/".to_owned(),
         ),
-        RemoteNotice::Expired(offsets) => (
-            Severity::Info,
-            format!("deletes offsets {} to {} from both tiers", offsets.start, offsets.end.0 - 1),
-            "to keep more, raise retention.ms and retention.bytes".to_owned(),
-        ),
     };
     (severity, Refusal::new(format!("partition {topic}-{index} {what}"), remedy))
 }

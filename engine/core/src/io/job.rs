@@ -12,6 +12,7 @@ use crate::group::{AssignTasks, AssignedTasks};
 use crate::id::{EffectId, Offset, Timestamp, TopicPartition};
 use crate::io::dead_letters::{BuildLetters, LetterBatch};
 use crate::io::download::{Download, Downloaded};
+use crate::io::packing::{Pack, Packed};
 use crate::log::{CopiedBatch, CopyBatch};
 use crate::metadata::job::{Decided, Undecidable, Undecided};
 use crate::metadata::replay::{Replay, Replayed};
@@ -68,6 +69,8 @@ pub enum Job {
     Compare(Arc<Image>, Arc<Image>),
     /// A batch for a dead-letter topic.
     DeadLetters(BuildLetters),
+    /// Batches for an object of the store.
+    Pack(Box<Pack>),
     /// Bytes from the object store, to be verified.
     Download(TopicPartition, Box<Download>, Bytes),
 }
@@ -97,6 +100,8 @@ pub enum Finished {
     Compared(Arc<Delta>),
     /// To [`Job::DeadLetters`].
     DeadLetters(LetterBatch),
+    /// To [`Job::Pack`]; `None` if a batch is damaged.
+    Packed(Option<Packed>),
     /// To [`Job::Download`].
     Downloaded(Box<Result<Downloaded, Malformed>>),
 }
@@ -120,6 +125,7 @@ impl Job {
             Job::Download(partition, download, bytes) => {
                 Finished::Downloaded(Box::new(download.verify(partition, bytes)))
             }
+            Job::Pack(pack) => Finished::Packed(pack.run()),
             Job::Replay(replay) => Finished::Replayed(replay.run()),
             Job::Compare(old, new) => Finished::Compared(Delta::from_snapshot(&old, &new).into()),
         }

@@ -23,6 +23,7 @@ pub mod message;
 pub mod mirrored;
 pub mod moving;
 pub mod notice;
+pub mod packing;
 pub mod peer;
 pub mod precondition;
 pub mod remote;

@@ -301,7 +301,7 @@ impl Partitions {
             }
             Call::Lookup(parts) => self.lookup_call(call, &parts, cx),
             Call::Delete(parts) => self.delete_call(call, &parts, cx),
-            Call::Describe(parts) => self.describe_call(call, &parts, cx),
+            Call::Describe(parts) => self.describe_call(call, &parts, |_| None, cx),
             Call::Move(parts) => self.move_call(call, &parts, cx),
             Call::Producers(partition) => self.producers_call(call, partition, cx),
             Call::Verify(_) => unreachable!("the scrubber verifies"),

@@ -67,7 +67,8 @@ impl TierView<'_> {
         call.id
     }
 
-    fn is_open(&self, slot: LogSlot) -> bool {
+    /// Whether the log takes changes now.
+    pub(crate) fn is_open(&self, slot: LogSlot) -> bool {
         let storage = &self.0.storage;
         storage.is_working()
             && storage.log(slot).is_ok()

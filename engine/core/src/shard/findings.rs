@@ -20,6 +20,7 @@ impl Shard {
         self.share_states.add_findings(&mut findings);
         self.dead_letters.add_findings(&mut findings, cx);
         self.repairs.add_findings(&mut findings, cx);
+        self.tierer.add_findings(&mut findings, cx);
         RemoteState(&self.partitions).add_findings(&mut findings, cx);
         self.lanes.revival().add_findings(&mut findings);
         self.lanes.add_findings(&mut findings, cx.shard);

@@ -45,6 +45,7 @@ impl Shard {
     pub fn label(&self, event: &Event) -> Label {
         match event {
             _ if self.repairs.awaits(event) => Label::of("a step of a repair"),
+            _ if self.tierer.awaits(event) => Label::of("a step of tiering"),
             _ if RemoteState(&self.partitions).awaits(event) => Label::of("a remote read"),
             Event::Request(_, request) => request.label(),
             Event::Message(_, message) => message.label(),
@@ -166,6 +167,7 @@ impl Message {
             Message::Pressure(_) => Label::of("another shard's pressure"),
             Message::Disk(_) => Label::of("another shard's room on the disk"),
             Message::FollowerThrottle(_) => Label::of("the followers' throttle"),
+            Message::Uploaded(_) => Label::of("the copy rate"),
             Message::Weigh => Label::of("the largest topics"),
             Message::Weighed(_) => Label::of("another shard's largest topics"),
             Message::Command(..) => Label::of("a command to the metadata"),

@@ -35,6 +35,10 @@ impl Shard {
                 false => self.scrubber.on_call(call, verify, &self.partitions, cx),
             };
         }
+        if let Call::Describe(parts) = &asked {
+            let (tierer, now) = (&self.tierer, cx.now.instant);
+            return self.partitions.describe_call(call, parts, |log| tierer.facts(log, now), cx);
+        }
         if let Call::Delete(parts) = &asked
             && let [Deletion { partition, range: DeletedRange::Damaged }] = parts[..]
         {

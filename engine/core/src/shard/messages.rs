@@ -35,6 +35,7 @@ impl Shard {
             Message::Download(Spent(bytes)) => RemoteView(&mut self.partitions).on_spent(bytes, cx),
             Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
             Message::Disk(intake) => self.on_intake(from, intake, cx),
+            Message::Uploaded(bytes) => self.tierer.on_uploaded(bytes, cx.now.instant),
             Message::Weigh => disk_reports::weigh(from, storage, cx),
             Message::Weighed(topics) => self.disk_reports.on_weighed(topics, storage, cx),
             Message::Command(id, command) => self.on_command(OwnerCall { from, id }, command, cx),
@@ -110,6 +111,8 @@ impl Shard {
             self.dead_letters.on_answer(id, answer, cx);
         } else if self.sealer.awaits(id) {
             self.sealer.on_answer(id, &answer, cx.now.instant);
+        } else if self.tierer.awaits_call(id) {
+            self.tierer.on_answer(id, answer, cx);
         } else if self.lanes.awaits(id) {
             self.lanes.on_answer(id, answer, partitions, cx);
         } else if let Some(observer) = self.observer.as_mut().filter(|one| one.awaits(id)) {
@@ -117,6 +120,7 @@ impl Shard {
         } else if partitions.storage().awaits(id) {
             if let Some(stays) = partitions.storage_mut().on_assigned(&answer, cx) {
                 self.sealer.consider(stays, &self.partitions, cx.now.instant);
+                self.tierer.consider(stays, &self.partitions, cx);
                 self.take_over(stays, cx);
             }
         } else if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.awaits(id)) {

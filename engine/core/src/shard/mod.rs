@@ -60,6 +60,7 @@ use crate::shard::registration::Registering;
 use crate::shard::takeover::Takeovers;
 use crate::share::state::StateCoordinator;
 use crate::storage::room;
+use crate::tiering::Tierer;
 use crate::transaction::TransactionCoordinator;
 
 /// One core's share of the broker.
@@ -79,6 +80,7 @@ pub struct Shard {
     dead_letters: DeadLetterWriter,
     scrubber: Scrubber,
     sealer: Sealer,
+    tierer: Tierer,
     /// On shard 0.
     controller: Option<ActiveController>,
     /// On shard 0.
@@ -139,6 +141,7 @@ impl Shard {
             verifier: Verifier::new(cluster),
             scrubber: Scrubber::default(),
             sealer: Sealer::default(),
+            tierer: Tierer::new(setup.limits.remote),
             controller,
             publisher,
             lanes,
@@ -185,6 +188,12 @@ impl Shard {
             }
             event if RemoteState(&shard.partitions).awaits(&event) => {
                 RemoteView(&mut shard.partitions).on_event(event, cx)
+            }
+            event if shard.tierer.awaits(&event) => {
+                shard.tierer.on_event(event, &mut shard.partitions, cx);
+            }
+            Event::Request(ticket, Request::Survey(from)) if !shard.tierer.is_idle() => {
+                cx.reply(ticket, shard.tierer.survey(from, &shard.partitions, cx));
             }
             Event::Request(ticket, Request::ClusterFacts) => shard.report_facts(ticket, cx),
             Event::Request(ticket, Request::HighWatermarks(leader, questions)) => {
@@ -239,6 +248,7 @@ impl Shard {
             shard.full_shards.end_of_turn(shard.partitions.storage(), cx);
             shard.disk_reports.end_of_turn(shard.partitions.storage(), cx);
         });
+        self.tierer.end_of_turn(&self.partitions, now.instant);
         self.end_handover_turn(now, effects);
         if self.is_clustered {
             // Apart, so that these see the messages that the partitions have just sent.

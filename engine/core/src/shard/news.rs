@@ -43,6 +43,7 @@ impl Shard {
             PartitionNews::Role(partition) => {
                 self.lanes.on_role(partition, &mut self.partitions, cx);
                 self.sealer.consider(partition, &self.partitions, cx.now.instant);
+                self.tierer.consider(partition, &self.partitions, cx);
                 self.follow_leadership(partition, cx);
                 self.delivery.follow_role(partition, &self.partitions, cx);
                 if let Some(watch) = &mut self.watch

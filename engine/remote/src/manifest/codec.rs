@@ -56,6 +56,8 @@ fn put_log(out: &mut BytesMut, log: &RemoteLog) {
     out.put_i64_le(log.end.0);
     out.put_u64_le(log.bytes);
     out.put_i64_le(log.saved.0);
+    out.put_i64_le(log.tiered_since.0);
+    out.put_i64_le(log.compacted.0);
     put_list(out, &log.epochs, |out, (epoch, first)| {
         out.put_i32_le(epoch.0);
         out.put_i64_le(first.0);
@@ -76,6 +78,8 @@ fn get_log(f: &mut Fields<'_>) -> Option<RemoteLog> {
         end: Offset(f.i64()?),
         bytes: u64::try_from(f.i64()?).ok()?,
         saved: Timestamp(f.i64()?),
+        tiered_since: Offset(f.i64()?),
+        compacted: Offset(f.i64()?),
         epochs: f.list(|f| Some((LeaderEpoch(f.i32()?), Offset(f.i64()?))))?,
         pages: f.list(|f| {
             Some(PageRef {

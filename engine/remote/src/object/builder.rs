@@ -30,7 +30,7 @@ pub struct Settings {
 }
 
 /// An unfinished object. It must be dropped after an error.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Builder {
     name: Name,
     settings: Settings,

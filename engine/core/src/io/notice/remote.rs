@@ -18,8 +18,6 @@ pub enum RemoteNotice {
     ReadFailed(Stall),
     /// The leader's log was shorter than the store's, or differed. It restarts at this offset.
     Restarted(Offset),
-    /// Retention deletes these offsets from both tiers.
-    Expired(Range<Offset>),
 }
 
 /// Why a partition's uploads and deletions wait.
