@@ -38,7 +38,7 @@ struct TopicRow {
     records_in_per_second: Option<f64>,
     /// With a leader, and with a replica that is not in sync.
     under_replicated_partitions: usize,
-    /// Without a leader.
+    /// Without a leader that serves.
     offline_partitions: usize,
     /// The mirror that writes the topic.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -98,7 +98,8 @@ fn records(at: usize, topic: &Topic, earliest: &Offsets, latest: &Offsets) -> Op
 impl TopicRow {
     fn new(topic: &Topic, records: Option<i64>, sizes: &Sizes) -> TopicRow {
         let partitions = topic.partitions.iter();
-        let led = partitions.clone().filter(|partition| partition.leader.is_some());
+        let is_held = |index| sizes.of(&topic.name, index).remote.is_some_and(|it| it.held);
+        let led = partitions.clone().filter(|one| one.leader.is_some() && !is_held(one.index));
         TopicRow {
             listing: TopicListing::new(topic),
             records,
