@@ -33,6 +33,7 @@ pub(crate) fn limits(config: &Config) -> Option<RemoteLimits> {
     let remote = &config.remote;
     remote.store.as_ref()?;
     let limits = RemoteLimits {
+        object_bytes: remote.object_bytes,
         task_interval_ms: remote.task_interval_ms,
         backup_interval_ms: remote.backup_interval_ms,
         copy_bytes_per_second: rate_limit(remote.copy_bytes_per_second),

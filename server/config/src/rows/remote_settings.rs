@@ -35,6 +35,9 @@ pub(crate) const REMOTE: &[Setting] = &[
             "The memory of each shard for a store: a third for uploads, the rest for downloads. \
              It comes out of `memory.share.tail`, and is at most half of that share.",
         ),
+    row("remote.log.storage.object.bytes", int(1024, 8 * MIB).of(Unit::Bytes))
+        .default("8MiB")
+        .doc("The most bytes of batches in a new object, unless one batch is larger."),
     row("remote.log.backup.interval.ms", int(100, INT_MAX).or(-1).of(Unit::Millis))
         .default("-1")
         .doc(
