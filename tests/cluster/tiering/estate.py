@@ -132,7 +132,7 @@ class Estate:
         checks.expect(register(stage, "after") > self.schema_id + 1, checks.REUSED_IDS, "no leap")
 
     def check_ledger(self, stage: Stage, report: Any) -> None:
-        """It has all that was saved, at the acknowledged offsets, and ends where the report says."""
+        """It has all that was saved, at the acknowledged offsets, and ends as reported."""
         reported, = (one["partitions"] for one in report["topics"] if one["name"] == LEDGER)
         for index, records in enumerate(committed(stage, LEDGER)):
             name, acknowledged = f"{LEDGER}-{index}", self.workload.ledger.acknowledged[index]

@@ -29,7 +29,7 @@ LOGINS = {
         "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,LOGIN:SASL_PLAINTEXT",
     "inter.broker.listener.name": "PLAINTEXT", "sasl.enabled.mechanisms": "SCRAM-SHA-512",
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    "super.users": "User:ANONYMOUS"}
+    "super.users": "User:ANONYMOUS", "schema.registry.security.protocol": "PLAINTEXT"}
 
 
 class Site(Cluster):
