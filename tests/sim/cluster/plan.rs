@@ -180,13 +180,16 @@ impl Plan {
         Plan { heal_at: self.heal_at + 1_000_000, ..self }
     }
 
-    /// Tiers most topics that allow it, and adds time for their uploads. Pauses make zombies.
+    /// Tiers most topics that allow it. The run has fewer partitions, and more time for uploads.
+    /// Pauses make zombies, and wipes make replicas that need the store.
     pub(super) fn with_tiers(mut self, seed: u64) -> Plan {
         let rng = &mut Rng::stream(seed, "tiers");
-        let name = rng.pick(&[COMPACTED, EXPIRING, UNCLEAN, TRANSIENT]);
-        if self.topic(name).is_none() && self.share.is_none() {
-            self.topics.push(TopicPlan::draw(name, rng));
+        let optional = [COMPACTED, EXPIRING, UNCLEAN, TRANSIENT];
+        if self.share.is_none() {
+            self.topics.retain(|topic| !optional.contains(&topic.name));
+            self.topics.insert(0, TopicPlan::draw(rng.pick(&optional), rng));
         }
+        self.topics.iter_mut().for_each(|topic| topic.partitions = 1);
         for topic in self.topics.iter_mut().filter(|it| !it.is_internal() && !it.is_compacted()) {
             let may_drop = matches!(topic.name, EXPIRING | UNCLEAN | TRANSIENT) && rng.one_in(3);
             if topic.name == PLAIN || !rng.one_in(5) {
@@ -194,7 +197,13 @@ impl Plan {
             }
         }
         self.faults.push(rng.pick(&[Fault::Kill, Fault::Pause, Fault::Isolation]));
-        Plan { heal_at: self.heal_at + 2_000_000, ..self }
+        let may_wipe = !self.faults.iter().any(|fault| matches!(fault, Fault::Rollback(_)));
+        self.faults.extend(may_wipe.then_some(Fault::Wipe));
+        Plan { heal_at: self.heal_at + 1_000_000, ..self }
+    }
+
+    pub(super) fn has_tiers(&self) -> bool {
+        self.topics.iter().any(TopicPlan::may_tier)
     }
 
     /// Whether a controller is on this host.

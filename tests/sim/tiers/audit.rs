@@ -190,8 +190,8 @@ impl Audit {
         effects.published.iter().for_each(|image| self.follow(image));
         self.reached.extend(effects.notices.iter().filter_map(|notice| match notice {
             Notice::Remote(_, RemoteNotice::Restarted(_)) => Some(TierPath::LeaderRestart),
-            Notice::Expired(one) if self.histories.contains_key(&one.partition) => {
-                Some(TierPath::Expired)
+            Notice::Expired(one) => {
+                self.histories.get(&one.partition)?.tiered().map(|_| TierPath::Expired)
             }
             Notice::Remote(_, RemoteNotice::Stalled(Stall::Fenced(_))) => Some(TierPath::Fenced),
             _ => None,

@@ -85,6 +85,9 @@ pub fn run_with(
     world.workload.tiers = workloads.has_tiers.then(|| Rng::stream(seed, "tiers"));
     world.env.tiering = workloads.has_tiers.then(|| Tiering::new(seed, PACE_MS));
     world.model.has_tiers = workloads.has_tiers;
+    if workloads.has_tiers {
+        world.plan.steps = world.plan.steps.clamp(100, 400);
+    }
     match world.live() {
         Ok(()) => Ok(Summary {
             hash: world.env.trace.hash(),

@@ -104,11 +104,10 @@ impl Operator {
 
 impl Client for Operator {
     fn next(&mut self, cx: &mut Context<'_>) -> Option<(BrokerId, Ask)> {
-        let has_tiers = cx.plan.topics.iter().any(|topic| topic.may_tier());
         let request = match Operator::create_missing(cx) {
             Some(request) => request,
             None if cx.is_healed => Admin::Configure(None, "num.io.threads", None),
-            None if has_tiers && cx.rng.one_in(4) => Operator::change_tiers(cx)?,
+            None if cx.plan.has_tiers() && cx.rng.one_in(4) => Operator::change_tiers(cx)?,
             None if cx.rng.one_in(self.pin_odds) => Operator::pin(cx)?,
             None => cx.rng.one_in(self.odds).then(|| Operator::change(cx))??,
         };

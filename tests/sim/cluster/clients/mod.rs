@@ -110,7 +110,11 @@ impl Clients {
         let slots = all.into_iter().map(|client| Slot {
             client,
             image: Arc::default(),
-            pause_us: rng.pick(&[50_000, 300_000, 300_000]),
+            pause_us: rng.pick(&[
+                if plan.has_tiers() { 150_000 } else { 50_000 },
+                300_000,
+                300_000,
+            ]),
             timeout_ms: rng.pick(&[300, 1_500]),
             is_finishing: false,
             is_finished: false,
