@@ -122,7 +122,9 @@ pub(super) fn lead(
     let slot = partitions.slot(partition).ok_or_else(|| partitions.why_missing(partition))?;
     partitions.storage().log(slot)?;
     match partitions.role(partition) {
-        Role::Leader { epoch } if !recovery::is_held(partitions, partition) => Ok((slot, epoch)),
+        Role::Leader { epoch } if !recovery::Holds(partitions).is_held(partition) => {
+            Ok((slot, epoch))
+        }
         _ => Err(ReadError::NotLeader),
     }
 }

@@ -12,43 +12,44 @@ use crate::metadata::tiering::{Hold, TieringCommand};
 use crate::partition::Partitions;
 use crate::replica::Role;
 
-/// Whether this shard's replica is a held leader.
-pub(crate) fn is_held(partitions: &Partitions, partition: TopicPartition) -> bool {
-    partitions.replication.held.contains(&partition)
-}
+/// The held leaders of a shard.
+pub(crate) struct Holds<'a>(pub(crate) &'a Partitions);
 
-/// Asks the controller to release a held leader, which then gets a new epoch. The request may be
-/// lost, so the caller repeats it.
-pub(crate) fn release(
-    partitions: &mut Partitions,
-    partition: TopicPartition,
-    cx: &mut Context<'_>,
-) {
-    let Role::Leader { epoch } = partitions.role(partition) else { return };
-    let state = partitions.placement.image().partition(partition);
-    let Some(state) = state.filter(|_| is_held(partitions, partition)) else { return };
-    if !partitions.replication.is_clustered() {
-        return send(TieringCommand::Release(partition, epoch), cx);
+impl Holds<'_> {
+    /// Whether this shard's replica is a held leader.
+    pub(crate) fn is_held(&self, partition: TopicPartition) -> bool {
+        self.0.replication.held.contains(&partition)
     }
-    let change = IsrChange {
-        partition,
-        leader_epoch: epoch,
-        partition_epoch: state.epochs.partition,
-        isr: vec![(partitions.placement.broker(), cx.broker_epoch)],
-        recovery: LeaderRecovery::Recovered,
-    };
-    cx.send(METADATA_SHARD, Message::AlterIsr(vec![change]));
-}
 
-/// Asks likewise for an epoch of at least `least`, in which the leader stays held.
-pub(crate) fn raise_epoch(
-    partitions: &Partitions,
-    partition: TopicPartition,
-    least: LeaderEpoch,
-    cx: &mut Context<'_>,
-) {
-    if let Role::Leader { epoch } = partitions.role(partition) {
-        send(TieringCommand::Hold(vec![Hold { partition, epoch, least }]), cx);
+    /// Asks the controller to release a held leader, which then gets a new epoch. The request may be
+    /// lost, so the caller repeats it.
+    pub(crate) fn release(&self, partition: TopicPartition, cx: &mut Context<'_>) {
+        let Role::Leader { epoch } = self.0.role(partition) else { return };
+        let state = self.0.placement.image().partition(partition);
+        let Some(state) = state.filter(|_| self.is_held(partition)) else { return };
+        if !self.0.replication.is_clustered() {
+            return send(TieringCommand::Release(partition, epoch), cx);
+        }
+        let change = IsrChange {
+            partition,
+            leader_epoch: epoch,
+            partition_epoch: state.epochs.partition,
+            isr: vec![(self.0.placement.broker(), cx.broker_epoch)],
+            recovery: LeaderRecovery::Recovered,
+        };
+        cx.send(METADATA_SHARD, Message::AlterIsr(vec![change]));
+    }
+
+    /// Asks likewise for an epoch of at least `least`, in which the leader stays held.
+    pub(crate) fn raise_epoch(
+        &self,
+        partition: TopicPartition,
+        least: LeaderEpoch,
+        cx: &mut Context<'_>,
+    ) {
+        if let Role::Leader { epoch } = self.0.role(partition) {
+            send(TieringCommand::Hold(vec![Hold { partition, epoch, least }]), cx);
+        }
     }
 }
 

@@ -173,7 +173,7 @@ fn claimed(found: &Manifest, v: &mut Visit<'_, '_>) -> Step<Manifest> {
     let claim = own_claim(v);
     if found.claim != claim && found.claim.epoch >= claim.epoch {
         if v.is_held() {
-            recovery::raise_epoch(v.partitions, v.partition, found.claim.epoch.next(), v.cx);
+            recovery::Holds(v.partitions).raise_epoch(v.partition, found.claim.epoch.next(), v.cx);
         }
         return Err(Halt::Stall(Stall::Fenced(found.claim.epoch)));
     }

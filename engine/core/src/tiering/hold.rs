@@ -81,7 +81,7 @@ impl Hold {
     pub(super) fn release(&mut self, v: &mut Visit<'_, '_>) {
         if self.next_release <= v.now() {
             self.next_release = v.now().plus_ms(RELEASE_MS);
-            recovery::release(v.partitions, v.partition, v.cx);
+            recovery::Holds(v.partitions).release(v.partition, v.cx);
         }
         v.wake_at(self.next_release);
     }

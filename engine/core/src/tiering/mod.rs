@@ -109,7 +109,7 @@ impl Tierer {
             Role::Follower { .. } => Tiers(log).is_tiered(),
             Role::None => false,
         };
-        let (version, is_held) = (log.version(), recovery::is_held(all, of));
+        let (version, is_held) = (log.version(), recovery::Holds(all).is_held(of));
         has_duties.then_some(Tenure { slot, version, role, is_held, policy })
     }
 

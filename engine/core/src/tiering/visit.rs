@@ -92,7 +92,7 @@ impl Visit<'_, '_> {
     }
 
     pub(super) fn is_held(&self) -> bool {
-        recovery::is_held(self.partitions, self.partition)
+        recovery::Holds(self.partitions).is_held(self.partition)
     }
 
     pub(super) fn wake_at(&mut self, at: Instant) {
