@@ -302,6 +302,7 @@ const CLOCKS: &[&str] = &[
     // The quorum's threads.
     "server/quorum/src/host/",
     "bench/",
+    "server/store/",
 ];
 
 /// The modules of a crate from top to bottom. Each uses only those below it.

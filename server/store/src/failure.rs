@@ -40,7 +40,7 @@ impl Rejection {
                 return StoreError::Conflict;
             }
             (416, _) => return StoreError::TooShort,
-            (300..400, _) | (_, "AuthorizationHeaderMalformed") => (Outage::NoBucket, REGION),
+            (300..=399, _) | (_, "AuthorizationHeaderMalformed") => (Outage::NoBucket, REGION),
             (404, _) | (_, "InvalidBucketName") => (Outage::NoBucket, ""),
             (status, code) if status == 507 || code.contains("Quota") => (Outage::Full, ""),
             (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken") => (Outage::Denied, ""),
