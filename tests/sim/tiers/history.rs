@@ -50,7 +50,7 @@ impl History {
         self.listing.as_ref().filter(|listing| listing.is_tiered())
     }
 
-    /// A log has `batch` after `previous`. T4: no leader reuses a tiered offset, unless it is fenced.
+    /// A log has `batch` after `previous`. T4: only a fenced leader reuses a tiered offset.
     pub(super) fn add(&mut self, batch: &Rc<Batch>, previous: Option<&Batch>, wall: i64) -> Check {
         if self.written.contains_key(&batch.id()) {
             return Ok(());

@@ -1,6 +1,7 @@
 //! Requests that a shard sends to other brokers and to controllers, and their responses: Kafka's
 //! APIs without their versions. Retries and backoffs are the sender's, so the simulator runs them.
 
+mod offsets;
 mod transactions;
 
 use core::net::IpAddr;
@@ -22,8 +23,8 @@ use crate::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
 use crate::metadata::registration::Registration;
 use crate::metadata::tiering::TieringCommand;
 use crate::share::state;
-use crate::transaction::state::PartitionName;
 
+pub use offsets::{LogBound, OffsetQuestion};
 pub use transactions::{RemoteAdd, RemoteMarker};
 
 /// Sends one request. Answered with exactly one [`Event::Peer`](crate::io::event::Event::Peer).
@@ -466,30 +467,6 @@ pub struct ReplicaFetched {
     pub diverging: Option<EpochEnd>,
     /// Batches, unchecked. The last may be incomplete.
     pub records: Bytes,
-}
-
-/// One partition of [`PeerRequest::ListOffsets`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OffsetQuestion {
-    /// The partition.
-    pub partition: PartitionName,
-    /// The current leader epoch.
-    pub epoch: LeaderEpoch,
-    /// The offset that is asked for.
-    pub bound: LogBound,
-}
-
-/// An end of a log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LogBound {
-    /// The log start offset.
-    Start,
-    /// The first offset on the leader's disk.
-    LocalStart,
-    /// The log end offset.
-    End,
-    /// The high watermark. A request that asks for one is sent as a consumer's.
-    HighWatermark,
 }
 
 impl fmt::Display for PeerFailure {

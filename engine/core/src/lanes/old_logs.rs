@@ -181,9 +181,13 @@ impl OldLogs {
         let segment = log.segment_of(log.high_watermark_offset()).base;
         if is_complete {
             self.remove(partition);
-            request(Quarantine::Conclude(partition, Outline::rebuilt(log).into()), partitions, cx);
+            request(
+                Quarantine::Conclude(partition, Outline::rebuilt(tiers).into()),
+                partitions,
+                cx,
+            );
         } else if std::mem::replace(&mut progress.segment, segment) != segment {
-            request(Quarantine::Trim(partition, Outline::rebuilt(log).into()), partitions, cx);
+            request(Quarantine::Trim(partition, Outline::rebuilt(tiers).into()), partitions, cx);
         }
     }
 }

@@ -117,7 +117,7 @@ impl CutSearch {
                     self.stage = Stage::Back(back);
                     CutStep::Look(window)
                 }
-                Ok(None) if back.needs_store(log) => {
+                Ok(None) if back.needs_store(Tiers(log)) => {
                     CutStep::Found(Box::new(log.starting_at(Tiers(log).log_start())), None)
                 }
                 Ok(None) => CutStep::Found(Box::new(log.ending_at(back.ending)), Some(back.rewind)),
@@ -217,8 +217,8 @@ impl Back {
 
     /// Whether the truncation may reopen a transaction that began below the local start. Uploads
     /// end at the last stable offset, so the marker of such a transaction was committed.
-    fn needs_store(&self, log: &Log) -> bool {
-        Tiers(log).has_remote()
+    fn needs_store(&self, tiers @ Tiers(log): Tiers<'_>) -> bool {
+        tiers.has_remote()
             && log.is_replicated()
             && self.ending.at.offset < log.high_watermark_offset()
             && self.rewind.seeks_transaction(self.from.offset)

@@ -45,8 +45,8 @@ impl Outline {
 
     /// The outline of a rebuilt log with both tiers, once its objects are verified.
     #[must_use]
-    pub fn rebuilt(log: &Log) -> Outline {
-        Outline { start: Tiers(log).log_start(), ..Outline::of(log) }
+    pub fn rebuilt(tiers: Tiers<'_>) -> Outline {
+        Outline { start: tiers.log_start(), ..Outline::of(tiers.0) }
     }
 
     /// The outline of a log that differs from its leader's from `offset` on. No later comparison

@@ -68,7 +68,8 @@ impl Partitions {
             let (image, keeps) = Tiers(log).seeded(seed);
             let local = Tiers(log).local_start()..log.watermarks().end().offset;
             if keeps && !local.is_empty() {
-                let pieces = cut.to_keep.get_or_insert_with(|| KeptRecords::all(log, &image));
+                let pieces =
+                    cut.to_keep.get_or_insert_with(|| KeptRecords::all(Tiers(log), &image));
                 if let Some(piece) = pieces.pop_front() {
                     let id = cx.next_effect();
                     self.keeping.insert(id, slot);

@@ -65,7 +65,6 @@ use search::Searches;
 use write_throttle::WriteThrottle;
 
 pub(crate) use follow::FollowerLog;
-pub(crate) use remote::{RemoteState, RemoteView};
 pub(crate) use roles::lost_replicas;
 pub(crate) use search::Search;
 pub(crate) use tiers::TierView;
@@ -193,6 +192,14 @@ pub(crate) struct Partitions {
     /// Appends of this shard's own, decided, and markers that are durable.
     decided: VecDeque<PartitionNews>,
 }
+
+/// The partitions, for questions about their remote reads.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RemoteState<'a>(pub(crate) &'a Partitions);
+
+/// The partitions, as remote reads change them.
+#[derive(Debug)]
+pub(crate) struct RemoteView<'a>(pub(crate) &'a mut Partitions);
 
 impl Partitions {
     pub(crate) fn new(setup: &ShardSetup) -> Partitions {

@@ -21,8 +21,8 @@ impl Holds<'_> {
         self.0.replication.held.contains(&partition)
     }
 
-    /// Asks the controller to release a held leader, which then gets a new epoch. The request may be
-    /// lost, so the caller repeats it.
+    /// Asks the controller to release a held leader, which then gets a new epoch. The request may
+    /// be lost, so the caller repeats it.
     pub(crate) fn release(&self, partition: TopicPartition, cx: &mut Context<'_>) {
         let Role::Leader { epoch } = self.0.role(partition) else { return };
         let state = self.0.placement.image().partition(partition);

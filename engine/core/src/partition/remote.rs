@@ -16,7 +16,7 @@ use crate::io::request::Fetched;
 use crate::io::verify::Verify;
 use crate::log::{Found, Log, Oversize, ReadError, Tiers, Want};
 use crate::partition::read::fetched;
-use crate::partition::{Partitions, Search};
+use crate::partition::{RemoteState, RemoteView, Search};
 use crate::remote::manifest::Manifest;
 use crate::remote_reads::{Miss, RemoteReads, RemoteSearch, RemoteVerify, RemoteWant};
 use crate::storage::LogSlot;
@@ -87,10 +87,6 @@ impl Remote {
     }
 }
 
-/// The partitions, for questions about their remote reads.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct RemoteState<'a>(pub(crate) &'a Partitions);
-
 impl<'a> RemoteState<'a> {
     /// `None` without a store.
     pub(crate) fn reads(self) -> Option<&'a RemoteReads> {
@@ -129,10 +125,6 @@ impl<'a> RemoteState<'a> {
         self.0.storage.log(slot).map(Tiers)
     }
 }
-
-/// The partitions, as remote reads change them.
-#[derive(Debug)]
-pub(crate) struct RemoteView<'a>(pub(crate) &'a mut Partitions);
 
 impl RemoteView<'_> {
     /// `None` without a store.

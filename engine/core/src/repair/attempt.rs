@@ -249,7 +249,10 @@ impl Attempt {
     }
 
     fn may_drop(&self) -> bool {
-        matches!(&self.rewrite, Some(Rewrite { recipe: Recipe::Patch(patch), .. }) if patch.may_drop())
+        let Some(Rewrite { recipe: Recipe::Patch(patch), .. }) = &self.rewrite else {
+            return false;
+        };
+        patch.may_drop()
     }
 
     /// Takes the result of a poll for [`Progress::Downloads`].

@@ -289,16 +289,4 @@ impl Shard {
         (self.own, self.detours) = (mem::take(&mut cx.own), mem::take(&mut cx.detours));
         self.names = cx.names;
     }
-
-    /// Takes in the next thing that one part of the shard has for another; whether there was any.
-    fn route_next(&mut self, cx: &mut Context<'_>) -> bool {
-        if let Some(news) = self.partitions.next_news(cx) {
-            self.on_news(news, cx);
-        } else if let Some(message) = cx.own.pop_front() {
-            self.on_message(self.id, message, cx);
-        } else {
-            return false;
-        }
-        true
-    }
 }

@@ -20,10 +20,8 @@ fn every_reader_gets_remote_records_and_a_lost_object_is_named() {
 
     // The queue comes first, since it must find the cache empty.
     run("topic create dlq.t --partitions 1 --config errors.deadletterqueue.group.enable=true");
-    run(
-        "config set group g share.auto.offset.reset=earliest errors.deadletterqueue.topic.name=dlq.t \
-         errors.deadletterqueue.copy.record.enable=true",
-    );
+    run("config set group g share.auto.offset.reset=earliest \
+         errors.deadletterqueue.topic.name=dlq.t errors.deadletterqueue.copy.record.enable=true");
     let worker = ["consume", "t", "--share-group", "g", "-n", "2", "--exec", "exit 65"];
     assert!(broker.ask(&worker).status.success());
     for line in

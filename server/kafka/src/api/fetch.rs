@@ -54,6 +54,16 @@ struct FetchDraft {
     aborted: usize,
 }
 
+/// The deadline of a fetch. One that is shut out pauses, since its consumer repeats it at once.
+async fn begin_wait(call: &Call, max_wait_ms: i32) -> Instant {
+    let shard = &call.broker.shard;
+    let deadline = shard.now().instant.plus_ms(max_wait_ms.max(0) as u64);
+    if call.is_shut_out() {
+        shard.sleep_until(deadline.min(shard.instant().plus_ms(SHUT_OUT_MS))).await;
+    }
+    deadline
+}
+
 impl Handler for FetchRequest {
     const COST: Cost<Self> = Cost { per_element: 640, ..Cost::DEFAULT };
 
@@ -79,12 +89,7 @@ impl Handler for FetchRequest {
             return Box::pin(unread(&call, self.topics, response)).await;
         };
         let reader = fetch_reader(call.broker.is_clustered(), call.header.version, &self);
-        let deadline = call.broker.shard.now().instant.plus_ms(self.max_wait_ms.max(0) as u64);
-        if call.is_shut_out() {
-            // A consumer repeats a refused fetch at once.
-            let pause = call.broker.shard.instant().plus_ms(SHUT_OUT_MS);
-            call.broker.shard.sleep_until(deadline.min(pause)).await;
-        }
+        let deadline = begin_wait(&call, self.max_wait_ms).await;
         let mut restarts = 0;
         let (mut draft, fetch, (results, mut records_charge)) = loop {
             let (shard, (draft, parts)) = (&call.broker.shard, draft(&call, &self, &reader).await);

@@ -1,3 +1,5 @@
+//! The plan of a restore.
+
 use std::collections::BTreeMap;
 
 use bytes::Bytes;

@@ -60,8 +60,8 @@ impl Replica {
         below.last().filter(|batch| batch.end() > self.view.log_start)
     }
 
-    /// K9: the epoch table and the producers are those that a scan of the log finds. `whole` has the
-    /// committed batches, if none of them is ever removed from both tiers.
+    /// K9: the epoch table and the producers are those that a scan of the log finds. `whole` has
+    /// the committed batches, if none of them is ever removed from both tiers.
     pub(super) fn check_derived_state(&self, log: &Log, whole: Option<&[Rc<Batch>]>) -> Step<()> {
         let local = self.batches.first().map_or(self.view.log_start, |first| first.base());
         let remote = whole.unwrap_or_default().iter().take_while(|batch| batch.base() < local);

@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use crate::id::{LeaderEpoch, Offset, TopicPartition};
+use crate::io::append_error::AppendError;
 use crate::io::failure::Failure;
 use crate::io::notice::remote::Stall;
 use crate::io::peer::{PeerError, PeerFailure};
-use crate::io::request::AppendError;
 use crate::log::ReadError;
 use crate::metadata::image::Address;
 use crate::metadata::record::BrokerId;

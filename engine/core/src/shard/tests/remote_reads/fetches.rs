@@ -1,3 +1,5 @@
+//! Fetches below the local start.
+
 use super::*;
 use crate::io::effect::Notice;
 use crate::io::notice::remote::RemoteNotice;

@@ -51,7 +51,6 @@ fn readers_share_downloads_and_memory_without_thrashing_or_starving() {
         let mut tiered = Tiered::new(10, starts[starts.len() - 1].1 + batches);
         let (trips, wait) = consume(&mut tiered, &starts, batches);
         let seen = (tiered.downloaded / u64::from(BATCH), trips, wait);
-        println!("{} readers: {seen:?}, {} requests", starts.len(), tiered.requests);
         assert!(seen.0 <= most.0 && seen.1 <= most.1 && seen.2 <= most.2, "{seen:?} {most:?}");
     }
 }

@@ -1,3 +1,5 @@
+//! Lookups in both tiers.
+
 use super::*;
 use crate::id::{CallId, ShardId};
 use crate::io::download::DownloadMessage;

@@ -1,3 +1,5 @@
+//! Repairs from the store.
+
 use super::*;
 use crate::io::request::{Delete, DeletedRange, Deletion};
 use crate::io::verify::{Verified, Verify};
