@@ -211,6 +211,9 @@ impl Workload {
         if self.mirrors.as_mut().is_some_and(Mirrors::has_turn) {
             return self.work_on_mirror(model, setting);
         }
+        if self.tiers.is_some() && model.topics.is_empty() {
+            return self.change_topics(model, setting);
+        }
         if self.tiers.as_mut().is_some_and(|rng| rng.one_in(30)) {
             return self.change_tiers(model, setting);
         }

@@ -86,7 +86,8 @@ pub fn run_with(
     world.env.tiering = workloads.has_tiers.then(|| Tiering::new(seed, PACE_MS));
     world.model.has_tiers = workloads.has_tiers;
     if workloads.has_tiers {
-        world.plan.steps = world.plan.steps.clamp(100, 400);
+        // Segments roll by time, and uploads must meet the faults of a life.
+        (world.plan.steps, world.pace) = (world.plan.steps.clamp(100, 400), 200_000);
     }
     match world.live() {
         Ok(()) => Ok(Summary {
