@@ -10,13 +10,16 @@ use crate::io::effect::Notice;
 use crate::io::notice::remote::{RemoteNotice, Stall};
 
 /// Milliseconds for which an outage is reported after the last failed read, and between two lines
-/// of the log. An unusable object is reported until it is read or its offsets are deleted.
+/// of the log.
 const OUTAGE_MS: u64 = 30_000;
+
+/// The same for an unusable object. Its readers may have gone on to another replica.
+const OBJECT_MS: u64 = 600_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Faults {
-    /// The last unusable object of each partition.
-    objects: BTreeMap<TopicPartition, (Stall, Range<Offset>)>,
+    /// The last unusable object of each partition, and when a read has last met it.
+    objects: BTreeMap<TopicPartition, (Stall, Range<Offset>, Instant)>,
     outage: Option<(TopicPartition, Stall, Instant)>,
     next_notice: Instant,
 }
@@ -38,7 +41,7 @@ impl Faults {
         }
         match is_outage {
             true => self.outage = Some((partition, stall, until)),
-            false => drop(self.objects.insert(partition, (stall, offsets))),
+            false => drop(self.objects.insert(partition, (stall, offsets, cx.now.instant))),
         }
     }
 
@@ -49,7 +52,7 @@ impl Faults {
 
     /// These offsets were read, or are gone.
     pub(super) fn clear(&mut self, partition: TopicPartition, offsets: Range<Offset>) {
-        let failed = self.objects.get(&partition).map(|(_, failed)| failed);
+        let failed = self.objects.get(&partition).map(|(_, failed, _)| failed);
         if failed.is_some_and(|failed| failed.start < offsets.end && offsets.start < failed.end) {
             self.objects.remove(&partition);
         }
@@ -62,8 +65,9 @@ impl Faults {
         findings: &mut Findings,
         cx: &Context<'_>,
     ) {
-        let objects = self.objects.iter().filter_map(|(partition, (stall, offsets))| {
-            (log_start(*partition)? < offsets.end).then_some((*partition, stall))
+        let objects = self.objects.iter().filter_map(|(partition, (stall, offsets, at))| {
+            let is_recent = cx.now.instant.ms_since(*at) < OBJECT_MS;
+            (is_recent && log_start(*partition)? < offsets.end).then_some((*partition, stall))
         });
         let outage = self.outage.iter().filter(|(.., until)| cx.now.instant < *until);
         let all = outage.map(|(partition, stall, _)| (*partition, stall)).chain(objects);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::id::{CallId, ShardId};
 use crate::io::context::Context;
 use crate::io::download::DownloadMessage::{Deferred, Spent};
-use crate::io::message::{Answer, Call, Message, OwnerCall};
+use crate::io::message::{Answer, Message, OwnerCall};
 use crate::metadata::{Command, Delta};
 use crate::partition::{RemoteView, presence};
 use crate::shard::{Shard, disk_reports};
