@@ -79,7 +79,7 @@ def contents(node):
 
 def await_backup(node, spare):
     """Until the dry run of an empty node shows a quota and a group that are made last."""
-    topics = [row["name"] for row in ask(node, "topic", "list") if row["name"][:2] != "__"]
+    topics = [name for name in ask(node, "topic", "list") if name[:2] != "__"]
     mark = f"mark-{spare.name}"
     node.cli("quota", "set", "--user", mark, "producer_byte_rate=1000000")
     node.cli("group", "reset", mark, "--topic", "plain", "--to", "earliest")
@@ -224,7 +224,7 @@ def closed_errors(node):
 
 def each_damage(site):
     """Three objects in each topic, and a mirror that must continue."""
-    store, old = site.directory / "sound", site.node("sound", settings(site, "sound"))
+    store, old = site.directory / "sound", site.node("restore-sound", settings(site, "sound"))
     site.plain.cli("topic", "create", "upstream", "--partitions", "1")
     fill(site.plain, "upstream", "a")
     old.cli("mirror", "create", "m", "--from", site.plain.bootstrap, "--topics", "upstream")
