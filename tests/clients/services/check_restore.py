@@ -79,24 +79,25 @@ def contents(node):
 
 def await_backup(node, spare):
     """Until the dry run of an empty node shows a quota and a group that are made last."""
-    topics = [name for name in ask(node, "topic", "list") if name[:2] != "__"]
+    topics = [row["name"] for row in ask(node, "topic", "list")["topics"] if not row["internal"]]
     mark = f"mark-{spare.name}"
     node.cli("quota", "set", "--user", mark, "producer_byte_rate=1000000")
     node.cli("group", "reset", mark, "--topic", "plain", "--to", "earliest")
 
-    def ends(topics):
-        return {one["name"]: [it["end_offset"] for it in one["partitions"]] for one in topics}
+    def ends(topics, field):
+        return {one["name"]: [it[field] for it in one["partitions"]] for one in topics}
 
     def saved():
         done = spare.attempt(*RESTORE, "--dry-run", "-o", "json")
         if done.returncode:
             return done.stderr
         report = json.loads(done.stdout)
-        return ends(report["topics"]), report["quotas"], report["groups"] + report["queues"]
+        groups = report["groups"] + report["queues"]
+        return ends(report["topics"], "end_offset"), report["quotas"], groups
 
     described = [ask(node, "topic", "describe", topic) for topic in topics]
-    counts = [len(ask(node, kind, "list")) for kind in ("quota", "group")]
-    eventually(saved, (ends(described), *counts), "the backup")
+    counts = [len(ask(node, kind, "list")[f"{kind}s"]) for kind in ("quota", "group")]
+    eventually(saved, (ends(described, "latest"), *counts), "the backup")
 
 
 def refused(node, *arguments, user="admin"):

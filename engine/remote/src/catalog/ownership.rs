@@ -1,7 +1,7 @@
 //! Reads `cluster`, and on the keeper creates and renews it. A read precedes every write, so a
 //! failed write needs no verdict.
 
-use corelog_base::id::{EffectId, Instant};
+use corelog_base::id::{EffectId, Instant, TopicId};
 use corelog_metadata::tiered;
 
 use super::context::{CLAIMED, Context, Output, Task};
@@ -9,7 +9,7 @@ use super::problem::Problem;
 use crate::cluster::{ClusterObject, Revision, SnapshotRef};
 use crate::frame::Malformed;
 use crate::keys;
-use crate::store::{PutMode, Response, StoreError, StoreResult};
+use crate::store::{Operation, PutMode, Response, StoreError, StoreResult};
 
 /// The ticks for which an image or a keeper may lag before that is reported.
 const GRACE_TICKS: u64 = 60;
@@ -37,6 +37,7 @@ enum Seen {
 #[derive(Debug)]
 enum Step {
     Read,
+    ListFolders,
     ReadAdoption(PutMode),
     Write(Box<ClusterObject>),
     Configure,
@@ -136,7 +137,17 @@ impl Ownership {
             }
             // The keeper may have created the object since this read began.
             (Step::Read, Err(StoreError::NotFound)) if self.is_outdated => {}
-            (Step::Read, Err(StoreError::NotFound)) => {
+            (Step::Read, Err(StoreError::NotFound)) if cx.owner().is_empty() => {
+                let id = cx.request(|id| Output::Store(id, Operation::Folders(String::new())));
+                self.task.wait(id, Step::ListFolders);
+            }
+            (Step::ListFolders, Ok(_)) if self.is_outdated => {}
+            // A claim would delete the snapshots of a cluster that has lost only this object.
+            (Step::ListFolders, Ok(Response::Folders(names))) if has_cluster(names) => {
+                self.seen = Seen::Unreadable(Malformed::Invalid);
+                self.on_read(PutMode::Create, progress, cx);
+            }
+            (Step::Read, Err(StoreError::NotFound)) | (Step::ListFolders, Ok(_)) => {
                 self.seen = Seen::Missing;
                 self.on_read(PutMode::Create, progress, cx);
             }
@@ -254,6 +265,10 @@ impl Ownership {
         let id = cx.put(keys::CLUSTER.to_owned(), cluster.encode(), mode);
         self.task.wait(id, Step::Write(Box::new(cluster)));
     }
+}
+
+fn has_cluster(folders: &[String]) -> bool {
+    folders.iter().any(|name| name == keys::SNAPSHOTS || TopicId::parse(name).is_some())
 }
 
 fn publishable(cluster: &ClusterObject, progress: Progress) -> Option<SnapshotRef> {

@@ -20,6 +20,9 @@ pub(crate) const MIN_ISR: &str = "min.insync.replicas";
 /// Above the elections that the store has missed: clients ignore a leader of a lower epoch.
 const EPOCH_LEAP: i32 = 100_000;
 
+/// An adoption of the store raises its generation by millions.
+const MAX_LEAPS: u32 = 20;
+
 /// These name cores and brokers of the lost cluster.
 const NODE_CONFIGS: [&str; 3] = [
     PINNED_CORES,
@@ -108,8 +111,8 @@ impl Planned {
     ) -> Planned {
         let is_tiered = tiered::is_true(saved.configs.get(ENABLE));
         let claimed = manifests.iter().flatten().map(|one| one.claim.epoch.0).max().unwrap_or(0);
-        let restores = to.generation.saturating_sub(saved.revision.generation).max(1);
-        let restores = i32::try_from(restores).unwrap_or(i32::MAX);
+        let restores = to.generation.saturating_sub(saved.revision.generation);
+        let restores = restores.clamp(1, MAX_LEAPS).cast_signed();
         let is_own = is_internal(&saved.name) || saved.name == SCHEMAS;
         let least = if is_own { to.internal_replicas } else { 1 };
         let replicas = former_replicas(&saved).max(least).min(to.brokers);
