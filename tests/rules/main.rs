@@ -299,10 +299,11 @@ const CLOCKS: &[&str] = &[
     "server/security/src/sasl/oauth/http.rs",
     // The audit log's rate limit, which shards, work threads and the controller share.
     "server/kafka/src/authorization/audit.rs",
+    // The store's threads.
+    "server/store/src/",
     // The quorum's threads.
     "server/quorum/src/host/",
     "bench/",
-    "server/store/",
 ];
 
 /// The modules of a crate from top to bottom. Each uses only those below it.

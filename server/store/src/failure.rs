@@ -45,6 +45,7 @@ impl Rejection {
             (status, code) if status == 507 || code.contains("Quota") => (Outage::Full, ""),
             (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken") => (Outage::Denied, ""),
             (408 | 429, _) | (_, "SlowDown" | "ServerBusy") => (Outage::Slow, ""),
+            (400, "") => (Outage::Unreachable, " (the endpoint may need https, or another port)"),
             _ => (Outage::Unreachable, ""),
         };
         let words = [&self.code, &self.message].into_iter().filter(|text| !text.is_empty());

@@ -270,8 +270,28 @@ async fn responses_are_classified_without_keys() {
             let case = format!("{cloud:?} {operation:?} {status} {text}: {result:?}");
             assert!(shown(result) == expected && !case.contains(SECRET), "{case}");
         }
+    }
+}
+
+#[tokio::test]
+async fn a_closed_connection_is_retried_and_a_silent_one_times_out() {
+    if !is_isolated("tests::a_closed_connection_is_retried_and_a_silent_one_times_out") {
+        return;
+    }
+    for cloud in Cloud::ALL {
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let store = with_keys(cloud, &server, LONG);
+        let closes_once = async {
+            drop(server.accept().await);
+            serve(&server, 200, "").await
+        };
+        let result = tokio::select! {
+            result = store.perform(put("a", "x", PutMode::Create)) => result,
+            result = closes_once => result,
+        };
+        assert_eq!(shown(result), "Written", "{cloud:?}");
         let impatient = with_keys(cloud, &server, Timeout(Duration::from_millis(10)));
-        assert_eq!(shown(impatient.perform(read.clone()).await), "Slow");
+        assert_eq!(shown(impatient.perform(get("a", None)).await), "Slow");
     }
 }
 

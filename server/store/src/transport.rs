@@ -64,7 +64,7 @@ impl HttpConnector for Transport {
 impl HttpService for Transport {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let request = reqwest::Request::try_from(request.map(reqwest::Body::wrap));
-        let response = self.0.execute(request.map_err(interrupted)?).await.map_err(interrupted)?;
+        let response = self.0.execute(request.map_err(unanswered)?).await.map_err(unanswered)?;
         let response = http::Response::<reqwest::Body>::from(response);
         let status = response.status();
         if status.is_success() {
@@ -78,6 +78,12 @@ impl HttpService for Transport {
         let body = body.map(|all| all.to_bytes()).unwrap_or_default();
         Err(HttpError::new(kind, Rejection::new(status, &String::from_utf8_lossy(&body))))
     }
+}
+
+/// `object_store` repeats even a conditional write then, which at worst ends in a conflict.
+/// A server may close a pooled connection without notice, as after a refused write.
+fn unanswered(error: reqwest::Error) -> HttpError {
+    HttpError::new(HttpErrorKind::Request, error.without_url())
 }
 
 /// After an error of this kind `object_store` repeats only an idempotent request.
