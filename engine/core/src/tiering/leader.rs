@@ -186,7 +186,13 @@ impl Leader {
         if is_claimed {
             uploader.aim_at(self.schedule.target());
         }
-        uploader.poll(v)?;
+        let step = uploader.poll(v);
+        let is_backup = self.writer.manifest().is_some_and(|one| one.purpose == Purpose::Backup);
+        if is_claimed && is_backup && matches!(step, Err(Halt::Stall(Stall::Object(..)))) {
+            // The copy has lost its last object, and the log has all that a new copy needs.
+            self.verdict = Some(Verdict::Differs);
+        }
+        step?;
         if let Some(base) = uploader.take_litter() {
             self.sweeper.request(base..EVERYTHING.end);
         }

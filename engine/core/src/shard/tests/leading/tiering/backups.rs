@@ -73,6 +73,18 @@ fn a_backup_and_a_tiered_log_share_their_objects() {
     assert_eq!(node.puts(".log"), 0);
 }
 
+#[test]
+fn a_copy_without_its_last_object_is_replaced() {
+    let mut node = Node::with(with_backups(), &[]);
+    node.write(3);
+    node.run(BACKUP_MS + 1_000);
+    node.store.objects.remove(&keys::object(own(), node.manifest().log.objects[1].name));
+    node.write(1);
+    node.elect(1, LeaderRecovery::Recovered);
+    node.run(1_000);
+    assert_eq!(node.uploaded(), [0, 1, 2, 3]);
+}
+
 /// Writes a record for each key.
 fn write_keys(node: &mut Node, keys: impl IntoIterator<Item = u8>) {
     for key in keys {

@@ -42,7 +42,8 @@ fn a_disabled_copy_keeps_both_tiers_as_they_are() {
 #[test]
 fn any_request_may_fail_or_take_effect_despite_its_error() {
     let run = |faults| {
-        let mut node = Node::new(&[ON, EVICT]);
+        let mut node =
+            Node::with(RemoteLimits { sweep_interval_ms: 7_000, ..limits() }, &[ON, EVICT]);
         node.run(0);
         (node.requests, node.faults) = (Vec::new(), faults);
         node.write(13);
@@ -53,7 +54,11 @@ fn any_request_may_fail_or_take_effect_despite_its_error() {
     };
     for number in 0..run((0..0, Fault::Refused)).requests.len() {
         for fault in [Fault::Refused, Fault::Unconfirmed, Fault::Late(1), Fault::Late(2)] {
-            let node = run((number..number + 1, fault));
+            let mut node = run((number..number + 1, fault));
+            if matches!(fault, Fault::Late(_)) {
+                // An upload that arrives after its sweep waits for the daily one.
+                node.run(3_000);
+            }
             node.assert_stored(3..12, (number, fault));
             assert_eq!(node.starts(), (3, 12), "{number}, {fault:?}");
         }
