@@ -76,7 +76,7 @@ fn hold(cluster: &mut Cluster, topic: &Topic, epochs: &[(i32, i32)]) -> Result<(
     let request =
         DescribeLogDirsRequest { topics: Some(Vec::new()), tiering, ..Default::default() };
     let response = cluster.controller()?.call(&request)?;
-    let what = || format!("topic {} was not reclaimed", topic.name);
+    let what = || format!("topic `{}` was not reclaimed", topic.name);
     check(response.error_code, None, what)?;
     match response.tiering.as_deref().unwrap_or("the broker lacks Corelog's tiered storage") {
         "" => Ok(()),
@@ -121,8 +121,9 @@ fn await_release(
 
 impl fmt::Display for Reclaimed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.partitions.iter().try_for_each(|Served { partition, end_offset }| {
-            writeln!(f, "reclaimed {}-{partition}; its log ends at offset {end_offset}", self.name)
-        })
+        let lines = self.partitions.iter().map(|Served { partition, end_offset }| {
+            format!("reclaimed {}-{partition}; its log ends at offset {end_offset}", self.name)
+        });
+        f.write_str(&Vec::from_iter(lines).join("\n"))
     }
 }
