@@ -138,7 +138,10 @@ impl Replica {
             true => "the leader serves no client until it has compared its log with the store",
             false => "uploads or deletions wait",
         };
-        let remedy = stall.remedy(topic, partition.index.0);
+        let mut remedy = stall.remedy(topic, partition.index.0);
+        if self.tenure.is_held {
+            remedy += "; turning the topic's tiering off ends the wait, and deletes its history";
+        }
         Some(Finding::fault(kind, format!("{effect}: {stall}"), remedy).of(partition))
     }
 }

@@ -53,6 +53,11 @@ impl Stall {
                  {topic} --partition {index}`, which moves the differing local records to \
                  truncated/"
             ),
+            Stall::Object(key, _) if key.ends_with("/manifest") => {
+                "restore that object from a copy; or delete it, and give up the offsets below the \
+                 local start with DeleteRecords"
+                    .to_owned()
+            }
             Stall::Uncovered(_) | Stall::Object(..) => {
                 "check remote.log.storage.url and the bucket's lifecycle rules, and restore the \
                  objects that `corelog cluster verify --remote` names; or give up their offsets \
