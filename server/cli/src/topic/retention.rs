@@ -154,7 +154,7 @@ impl LogRow {
         let has_limit = oldest.expires_in_ms.or(oldest.bytes_until_too_large).is_some();
         let waits = self.remote.is_some_and(|it| it.tiered && !it.has(oldest.first_offset));
         match waits && has_limit && oldest.bytes > 0 {
-            true => format!("once uploaded, {}", oldest.goes()),
+            true => format!("{}, once uploaded", oldest.goes()),
             false => oldest.goes(),
         }
     }
