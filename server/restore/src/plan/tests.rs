@@ -105,7 +105,6 @@ fn the_newest_description_of_a_name_wins_unless_its_owner_has_deleted_it() {
         ("u", 11, "fenced", vec![1, 7], 0),
         ("u", 9, "", vec![1], 1),
         ("u", 9, "old", vec![1], 0),
-        ("__transaction_state", 11, "", vec![1], 0),
     ] {
         let (owner, name) = ("old".to_owned(), name.to_owned());
         let object = TopicObject { owner, name, revision: revision(offset), ..Default::default() };

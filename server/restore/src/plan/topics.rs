@@ -6,7 +6,7 @@ use corelog_config::mirror::FAILOVERS;
 use corelog_core::id::{LeaderEpoch, PartitionIndex, TopicId, TopicPartition};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::PINNED_CORES;
-use corelog_core::metadata::name::{TRANSACTION_STATE, is_internal};
+use corelog_core::metadata::name::is_internal;
 use corelog_core::mirror::{NAME, RESTORE};
 use corelog_core::remote::cluster::{Revision, TopicObject};
 use corelog_core::remote::manifest::{Manifest, RemoteLog};
@@ -94,7 +94,7 @@ impl Saved {
                 ));
             }
         }
-        all.retain(|id, object| object.name != TRANSACTION_STATE && !is_deleted(*id, object));
+        all.retain(|id, object| !is_deleted(*id, object));
         let mut all = Vec::from_iter(all);
         all.sort_by(|(_, a), (_, b)| a.name.cmp(&b.name).then(b.revision.cmp(&a.revision)));
         all.dedup_by(|(_, a), (_, b)| a.name == b.name);
