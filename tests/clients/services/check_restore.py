@@ -156,6 +156,7 @@ def check_a_node_through_damage_and_a_kill(site):
     transact(new, "commit")
     for topic in TOPICS:
         expect(records(new, topic)[:-1], before[topic], f"{topic} with a new record")
+    assert "unknown topics" not in new.logged(), "the restore has left a folder behind"
     new.kill()
 
 
@@ -176,8 +177,20 @@ def kill_at_each_step(nodes):
         node.start()
 
 
+def kill_the_runner(nodes):
+    """The command goes on with the next broker."""
+    command = nodes[-1].command(*RESTORE)
+    with subprocess.Popen(command, text=True, stdout=subprocess.PIPE) as process:
+        nodes[0].await_log("restore: loading the records")
+        nodes[0].kill()
+        text = process.communicate()[0]
+    expect(process.returncode, 0, "the exit code")
+    nodes[0].start()
+    return text
+
+
 def between_sizes(site):
-    """From three nodes to one and back, and then past a half-restored node."""
+    """From three nodes to three, to one, and past a half-restored node to three."""
     own = settings(site, "sizes")
     old = site.new_cluster("sizes-a", own)
     populate(old[0])
@@ -194,7 +207,7 @@ def between_sizes(site):
             list(map(flip, objects))
             has(refused(half, *RESTORE), "stays closed")
             list(map(flip, objects))
-        text = kill_at_each_step(new)
+        text = kill_the_runner(new) if count == 1 else kill_at_each_step(new)
         expect("the replication factor is lowered to 1" in text, count == 2, text)
         expect(contents(new[0]), before, f"the contents of {name}")
         expect(work(new[0], "jobs", "-n", "1"), [str(count + 1)], "the next job")
@@ -246,7 +259,7 @@ def each_damage(site):
         flip(path, -2)
 
     rows = [
-        ("{plain}/0/*.log", 1, spoil, "ac abc"),
+        ("{plain}/0/*.log", 1, spoil, "ac abcd"),
         ("{plain}/0/*.log", 2, os.unlink, "ab abc"),
         ("{tiered}/0/*.log", 2, spoil, "abc ab"),
         ("{plain}/0/manifest", 0, os.unlink, " abc"),
@@ -262,12 +275,71 @@ def each_damage(site):
         has(refused(new, *RESTORE), path.name, "--skip-damaged")
         if at == 0:
             expect(closed_errors(new), [NOT_LEADER] * 3 + [LOADING] * 3 + [TIMED_OUT], "errors")
+            waiting = Producer(new.kafka_config() | {"enable.idempotence": True, "log_level": 0})
+            waiting.produce("tiered", "d")
+            expect(waiting.flush(2), 1, "the records that wait for the restore")
         has(" ".join(ask(new, *RESTORE, "--skip-damaged")["lost"]), path.name)
+        waiting.flush(30)
         found = ("".join(one[-1] for one in records(new, topic)) for topic in ids)
         expect(" ".join(found), left, f"the records without {pattern}")
         eventually(lambda new=new: len(records(new, "upstream")), 2, "the mirrored records")
         new.kill()
 
 
+def open_ends(site):
+    """The backup ends within transactions, since a later one is open. `table` has gaps."""
+    own = settings(site, "ends")
+    old = site.node("ends-old", own | {"remote.log.backup.interval.ms": None})
+    for topic, config in TOPICS.items():
+        old.cli("topic", "create", topic, "--partitions", "1", "--config", config)
+    old.cli("config", "set", "topic", "table", "segment.ms=1", "min.cleanable.dirty.ratio=0")
+
+    def is_compacted():
+        fill(old, "table", "abc", "--key", "k")
+        return records(old, "table")[0][1] > 5
+
+    eventually(is_compacted, True, "the compaction")
+    old.cli("config", "set", "topic", "table", "min.compaction.lag.ms=3600000")
+    fill(old, queue(old, "jobs"), range(3))
+    work(old, "jobs", "-n", "2", "--exec", "[ $RECORD_OFFSET = 0 ] || exit 75")
+    consumer, producers = Consumer(old.kafka_config() | {"group.id": "readers"}), []
+    for at, name in enumerate(("committed", "aborted", "open"), 1):
+        producers.append(producer := Producer(old.kafka_config() | {"transactional.id": name}))
+        producer.init_transactions(30)
+        producer.begin_transaction()
+        for topic in TOPICS:
+            producer.produce(topic, name, name)
+        offsets = [TopicPartition("plain", 0, at)]
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 30)
+        producer.flush(30)
+    producers[0].commit_transaction(30)
+    producers[1].abort_transaction(30)
+    consumer.close()
+    del producer, producers
+    before = {topic: records(old, topic) for topic in TOPICS}
+    old.kill()
+    old.configure(own)
+    old.start()
+    new = site.node("ends-new", own)
+
+    def saved():
+        report = ask(new, *RESTORE, "--dry-run")
+        ends = [topic["partitions"][0]["end_offset"] for topic in report["topics"]]
+        return [*ends, report["groups"], report["queues"]]
+
+    eventually(saved, [3, 2, before["table"][-1][1] + 2, 2, 1, 1], "the backup")
+    old.kill()
+    new.cli(*RESTORE)
+    for topic in TOPICS:
+        fill(new, topic, "z", "--key", "z")
+        expect(records(new, topic)[:-1], before[topic], f"{topic} with a new record")
+    consumer = Consumer(new.kafka_config() | {"group.id": "readers"})
+    expect(consumer.committed([TopicPartition("plain", 0)], 30)[0].offset, 1, "the offset")
+    consumer.close()
+    counts = work(new, "jobs", "-n", "1", "--exec", "echo $RECORD_OFFSET $RECORD_DELIVERY_COUNT")
+    expect(counts, ["1 2"], "the released job and its delivery count")
+    new.kill()
+
+
 if os.environ.get("RESTORE_FULL"):
-    check_each_damage, check_between_sizes = each_damage, between_sizes
+    check_open_ends, check_each_damage, check_between_sizes = open_ends, each_damage, between_sizes
