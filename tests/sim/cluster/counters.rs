@@ -137,6 +137,8 @@ pub enum Path {
     RemoteAborts,
     /// A search by time has found such a record.
     RemoteSearch,
+    /// The operator has reclaimed a partition.
+    Reclaim,
     /// A path of tiered storage.
     Tier(TierPath),
 }

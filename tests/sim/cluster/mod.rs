@@ -5,6 +5,7 @@
 //! - `plan`, `share`: the choices of a seed; `faults`, `rollback`, `salvage`: their execution
 //! - `broker`: a process and its machine; `front`, `sessions`, `errors`: its request handlers
 //! - `controllers`: either `quorum`, which runs Corelog's, or `controller`, a model of Kafka's
+//! - `reclaims`: the operator's remedy for a leader that differs from the object store
 //! - `network`, with its half-broken `links`; `clients`
 //! - `audit`: the checks; `run`: the phases of a run; `counters`: the paths that it has reached
 
@@ -22,6 +23,7 @@ mod links;
 mod network;
 mod plan;
 mod quorum;
+mod reclaims;
 mod rollback;
 mod run;
 mod salvage;

@@ -126,6 +126,7 @@ impl Cluster {
             return Some("a topic is missing".to_owned());
         }
         self.elect_where_records_are_lost();
+        self.reclaim_diverged();
         let is_safe = self.audit.are_transactions_safe();
         let mut ledgers = self.audit.ledgers.iter();
         let partition =

@@ -91,13 +91,20 @@ pub(super) struct Audit {
     pub(super) reached: Vec<TierPath>,
     /// The newest that any shard has published.
     image: Arc<Image>,
-    histories: BTreeMap<TopicPartition, History>,
+    pub(super) histories: BTreeMap<TopicPartition, History>,
     replicas: BTreeMap<(BrokerId, ShardId, TopicPartition), Replica>,
     parsed: Parsed,
 }
 
 fn wall(env: &Env) -> i64 {
     WALL + (env.now / 1_000) as i64
+}
+
+fn diverged(notice: &Notice) -> Option<TopicPartition> {
+    match notice {
+        Notice::Remote(partition, RemoteNotice::Stalled(Stall::Diverged(_))) => Some(*partition),
+        _ => None,
+    }
 }
 
 impl View {
@@ -202,6 +209,9 @@ impl Audit {
                 self.replicas.remove(&(node.id, shard, *partition));
                 continue;
             };
+            if effects.notices.iter().any(|notice| diverged(notice) == Some(*partition)) {
+                history.diverged_in = history.diverged_in.max(Some(log.leader_epoch()));
+            }
             let replica = self.replicas.entry((node.id, shard, *partition)).or_default();
             let (view, place) =
                 (View::of(log), |why| format!("{why}; {partition:?} on {:?}", node.id));

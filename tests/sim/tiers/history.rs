@@ -34,6 +34,10 @@ pub(super) struct History {
     pub(super) listing: Option<Listing>,
     /// The log start offset may rise to here.
     pub(super) deletable: Offset,
+    /// Whether a rollback of a disk has lost committed records.
+    pub(super) was_rolled_back: bool,
+    /// The last epoch in which a replica has reported that it differs from the store.
+    pub(super) diverged_in: Option<LeaderEpoch>,
     written: BTreeMap<(LeaderEpoch, Offset), Written>,
     committed_end: Offset,
     /// Whether two batches were committed at one offset.
@@ -43,6 +47,11 @@ pub(super) struct History {
 impl History {
     pub(super) fn is_compacted(&self) -> bool {
         self.configs.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+    }
+
+    /// Whether a leader that lacks uploaded records may have served without a hold.
+    pub(super) fn may_diverge(&self) -> bool {
+        self.was_rolled_back || may_drop(&self.configs)
     }
 
     /// The listing, if its objects are part of the log.
@@ -55,7 +64,7 @@ impl History {
         if self.written.contains_key(&batch.id()) {
             return Ok(());
         }
-        if let Some(Listing { manifest, .. }) = self.tiered().filter(|_| !may_drop(&self.configs))
+        if let Some(Listing { manifest, .. }) = self.tiered().filter(|_| !self.may_diverge())
             && batch.base() < manifest.log.end
             && batch.id().0 >= manifest.claim.epoch
         {

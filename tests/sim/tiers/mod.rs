@@ -14,7 +14,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use corelog_core::id::{EffectId, Instant, ShardId, Ticket};
+use corelog_core::id::{EffectId, Instant, LeaderEpoch, ShardId, Ticket, TopicPartition};
 use corelog_core::io::effect::Effects;
 use corelog_core::io::event::Event;
 use corelog_core::io::remote::{RemoteLimits, StoreRequest};
@@ -133,6 +133,17 @@ impl Tiering {
     pub(crate) fn end(&mut self, broker: BrokerId) {
         self.hosts.remove(&broker);
         self.audit.on_end(broker);
+    }
+
+    /// A leader of this partition may lack uploaded records without being held.
+    pub(crate) fn excuse_divergence(&mut self, partition: TopicPartition) {
+        self.audit.histories.entry(partition).and_modify(|one| one.was_rolled_back = true);
+    }
+
+    /// Whether a replica has reported an excused divergence from the store in this epoch.
+    pub(crate) fn needs_reclaim(&self, partition: TopicPartition, epoch: LeaderEpoch) -> bool {
+        let history = self.audit.histories.get(&partition);
+        history.is_some_and(|one| one.may_diverge() && one.diverged_in == Some(epoch))
     }
 
     /// A shard is about to take this event.

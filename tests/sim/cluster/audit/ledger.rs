@@ -61,6 +61,8 @@ pub(crate) struct Ledger {
     /// The replica whose disk was rolled back, until it leads or is in sync again.
     pub(crate) stale: Option<BrokerId>,
     excuse: Excuse,
+    /// Whether a rollback has ever excused an election, which may have looked clean.
+    pub(crate) was_rolled_back: bool,
     /// The checksum of the batch for which each offset was acknowledged with `acks=all`.
     acknowledged: BTreeMap<Offset, u32>,
 }
@@ -83,6 +85,7 @@ impl Ledger {
             wiped,
             stale: None,
             excuse: Excuse::None,
+            was_rolled_back: false,
             acknowledged: BTreeMap::new(),
         }
     }
@@ -118,6 +121,7 @@ impl Ledger {
         if state.leader != self.state.leader && is_unclean {
             (self.unclean_epoch, self.end) = (Some(state.leader_epoch), Offset::ZERO);
             self.committed.clear();
+            self.was_rolled_back |= self.is_excused(state);
             self.wiped.retain(|id| *id != state.leader || !is_empty);
         }
         // Kafka keeps a replica eligible that a reassignment removes, although its log is deleted.
