@@ -51,10 +51,11 @@ fn one_fetch_reads_many_partitions_within_its_limits() {
     let mut tiered = Tiered::new(4, 8);
     let parts = [(0, 0), (1, 0), (2, 0), (3, 0)];
     tiered.fetch(tiered.request(&parts, 8 * BATCH));
+    tiered.pass(LATENCY_MS);
     assert_eq!(tiered.requests, 8);
     // The batches that fit into the response and into a partition, and those that come.
     for (total, each, expected) in
-        [(99, 8, [8, 8, 8, 8]), (7, 3, [3, 3, 1, 0]), (0, 8, [1, 0, 0, 0]), (99, 0, [1, 0, 0, 0])]
+        [(99, 8, [8, 8, 8, 8]), (5, 3, [3, 2, 0, 0]), (0, 8, [1, 0, 0, 0]), (99, 0, [1, 0, 0, 0])]
     {
         let fetch = Fetch { max_bytes: total * BATCH, ..tiered.request(&parts, each * BATCH) };
         let results = tiered.fetch(fetch);

@@ -41,6 +41,7 @@ fn consume(tiered: &mut Tiered, starts: &[(u32, i64)], batches: i64) -> (u64, u6
 fn readers_share_downloads_and_memory_without_thrashing_or_starving() {
     let apart =
         |readers: i64| Vec::from_iter((0..readers).map(|one| (one as u32 % 10, one / 10 * 64)));
+    let mut exceeded = Vec::new();
     // The readers, their batches, and the most batches downloaded, round trips, and wait.
     for (starts, batches, most) in [
         (vec![(0, 0)], 4_096, (4_110, 20, 3)),
@@ -51,8 +52,9 @@ fn readers_share_downloads_and_memory_without_thrashing_or_starving() {
         let mut tiered = Tiered::new(10, starts[starts.len() - 1].1 + batches);
         let (trips, wait) = consume(&mut tiered, &starts, batches);
         let seen = (tiered.downloaded / u64::from(BATCH), trips, wait);
-        assert!(seen.0 <= most.0 && seen.1 <= most.1 && seen.2 <= most.2, "{seen:?} {most:?}");
+        exceeded.extend((seen.0 > most.0 || seen.1 > most.1 || seen.2 > most.2).then_some(seen));
     }
+    assert_eq!(exceeded, []);
 }
 
 #[test]

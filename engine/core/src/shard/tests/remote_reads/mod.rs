@@ -29,7 +29,7 @@ use crate::remote::{keys, page};
 const LATENCY_MS: u64 = 50;
 /// The length of a batch, which has one record.
 const BATCH: u32 = 4 << 10;
-/// The batches of an object. An interval has 4, and a page has 2 objects.
+/// The batches of an object. An interval has 4.
 const OBJECT: i64 = 128;
 const READ_BYTES: u64 = 4 << 20;
 
@@ -125,6 +125,7 @@ impl Tiered {
         let (mut log, all) = (RemoteLog::default(), || (0..partitions).map(partition));
         let settings =
             Settings { interval_bytes: 4 * BATCH, max_producers: 10, producer_expiration_ms: 1 };
+        let page_entries = if end < 1_000 { 2 } else { 16 };
         while log.end.0 < end {
             let name = name(log.end.0 / OBJECT);
             let mut builder =
@@ -136,7 +137,7 @@ impl Tiered {
             let bytes = Bytes::from(built.parts.concat());
             self.store.objects.extend(all().map(|one| (keys::object(one, name), bytes.clone())));
             log.push(built.object, &built.epochs);
-            if let Some((listed, objects)) = log.spill(2, LeaderEpoch(0), 1) {
+            if let Some((listed, objects)) = log.spill(page_entries, LeaderEpoch(0), 1) {
                 let entry = |one| (keys::page(one, listed.name), page::encode(&listed, &objects));
                 self.store.objects.extend(all().map(entry));
             }
