@@ -182,7 +182,12 @@ impl History {
         let mut branch = Vec::from_iter(branch.map(|one| one.batch.clone()));
         branch.reverse();
         let start = listing.manifest.log.start.max(branch[0].base());
-        let (found, expected) = (replay(&listing.batches, start), replay(&branch, start));
+        // A restore ends the open transactions as their later markers have.
+        let later = self.written.range(last.id()..).skip(1).map(|(_, one)| one);
+        let markers = later.filter(|one| one.is_committed && one.batch.header.is_control());
+        let markers = Vec::from_iter(markers.map(|one| one.batch.clone()));
+        let state = |log: &[Rc<Batch>]| replay(&[log, &markers[..]].concat(), start);
+        let (found, expected) = (state(&listing.batches), state(&branch));
         let keys = expected.keys().chain(found.keys());
         match keys.map(|key| (found.get(key), expected.get(key))).find(|(a, b)| a != b) {
             Some((found, expected)) => {
