@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from protocol import Unsupported
-from report import Report
+from report import Report, side_by_side
 
 from .. import upgrading
 from ..stage import Options, Stage
@@ -41,8 +41,8 @@ def prepared(test: Test, stage: Stage) -> None:
 
 
 def run_quick(report: Report, options: Options) -> None:
-    play(report, options, "directory", directory.TESTS, **SINGLE)
-    play(report, options, "s3", s3.TESTS, **SINGLE, has_minio=True)
+    side_by_side([lambda: play(report, options, "directory", directory.TESTS, **SINGLE),
+                  lambda: play(report, options, "s3", s3.TESTS, **SINGLE, has_minio=True)])
 
 
 def run(report: Report, options: Options) -> None:

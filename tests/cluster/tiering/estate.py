@@ -25,7 +25,8 @@ from .sites import await_offload, tier, topic_id
 TIERED = (LEDGER, "rdkafka-copy", Crossing.topic)
 COPIES = ("rdkafka-copy", "java-copy")
 LISTINGS = ("user list", "acl list", "quota list", "config get group queue",
-            "config get broker all", "config get topic table cleanup.policy segment.ms",
+            "config get broker all log.retention.ms",
+            "config get topic table cleanup.policy segment.ms",
             f"config get topic {LEDGER} remote.storage.enable local.retention.ms")
 UNSAVED = "corelog_backup_unsaved_seconds"
 # A change begins to age at the next check of its partition.
