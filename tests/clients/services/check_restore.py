@@ -166,7 +166,7 @@ def kill_at_each_step(nodes):
     while True:
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
         with subprocess.Popen(nodes[-1].command(*RESTORE), text=True, **pipes) as process:
-            steps = (line.split(":")[0].strip() for line in process.stderr)
+            steps = (line.split(":")[1].strip() for line in process.stderr)
             step = next((step for step in steps if step not in seen), None)
             if step is None:
                 return nodes[-1].cli(*RESTORE)

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use corelog_client::failure::refusal;
 use corelog_client::nonblocking::{LATEST, Target};
 use corelog_core::id::Offset;
+use corelog_core::metadata::record::BrokerId;
 use corelog_core::mirror::{NAME, RESTORE, mirror_of};
 use corelog_core::remote::object::Outcome;
 use corelog_mirror::batches::{Run, fill};
@@ -11,6 +12,7 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
+use corelog_wire::messages::elect_leaders::{ElectLeadersRequest, TopicPartitions};
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use corelog_wire::uuid::Uuid;
 
@@ -20,6 +22,9 @@ use super::objects::{Object, Source};
 use crate::error::{Error, Result, check};
 use crate::plan::batches::{markers, next_run};
 use crate::plan::topics::Planned;
+
+/// An election type of ElectLeaders.
+const UNCLEAN: i8 = 1;
 
 /// Loads the untiered topics, and waits for the leaders of the tiered ones.
 pub(super) async fn records(cx: &Context, topics: &[Planned]) -> Result<()> {
@@ -36,11 +41,30 @@ pub(super) async fn records(cx: &Context, topics: &[Planned]) -> Result<()> {
 }
 
 async fn await_leader(source: Source<'_>) -> Result<()> {
-    let attempt = async || match log_end(source).await? {
-        end if end >= source.log.end => Ok(()),
-        end => Err(Error::Transient(format!("{} still ends at offset {end}", source.name()))),
+    let attempt = async || {
+        elect(source).await?;
+        match log_end(source).await? {
+            end if end >= source.log.end => Ok(()),
+            end => Err(Error::Transient(format!("{} still ends at offset {end}", source.name()))),
+        }
     };
     source.cx.retry(attempt).await.inspect(|()| source.cx.advance(1))
+}
+
+/// A held leader is alone in its ISR. If it dies, any replica may lead: the store has all records.
+async fn elect(Source { cx, topic, partition, .. }: Source<'_>) -> Result<()> {
+    if cx.image().await?.partition(partition).is_some_and(|state| state.leader == BrokerId::NONE) {
+        let partitions = vec![partition.index.0.cast_signed()];
+        let topic_partitions =
+            Some(vec![TopicPartitions { topic: topic.name().into(), partitions }]);
+        let request = ElectLeadersRequest {
+            election_type: UNCLEAN,
+            topic_partitions,
+            timeout_ms: TIMEOUT_MS,
+        };
+        cx.client.call(Target::Controller, &request).await?;
+    }
+    Ok(())
 }
 
 async fn log_end(source: Source<'_>) -> Result<Offset> {
