@@ -143,7 +143,7 @@ impl Ownership {
             }
             (Step::ListFolders, Ok(_)) if self.is_outdated => {}
             // A claim would delete the snapshots of a cluster that has lost only this object.
-            (Step::ListFolders, Ok(Response::Folders(names))) if has_cluster(names) => {
+            (Step::ListFolders, Ok(Response::Folders(names))) if is_foreign(names, cx) => {
                 self.seen = Seen::Unreadable(Malformed::Invalid);
                 self.on_read(PutMode::Create, progress, cx);
             }
@@ -267,8 +267,9 @@ impl Ownership {
     }
 }
 
-fn has_cluster(folders: &[String]) -> bool {
-    folders.iter().any(|name| name == keys::SNAPSHOTS || TopicId::parse(name).is_some())
+fn is_foreign(folders: &[String], cx: &Context) -> bool {
+    let is_new = |id| cx.image.topic_by_id(id).is_none() && !cx.image.was_removed(id);
+    folders.iter().any(|name| name == keys::SNAPSHOTS || TopicId::parse(name).is_some_and(is_new))
 }
 
 fn publishable(cluster: &ClusterObject, progress: Progress) -> Option<SnapshotRef> {
