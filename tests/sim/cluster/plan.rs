@@ -184,10 +184,13 @@ impl Plan {
     /// Pauses make zombies, and wipes make replicas that need the store.
     pub(super) fn with_tiers(mut self, seed: u64) -> Plan {
         let rng = &mut Rng::stream(seed, "tiers");
-        let optional = [COMPACTED, EXPIRING, UNCLEAN, TRANSIENT];
+        let optional = [UNCLEAN, COMPACTED, EXPIRING, TRANSIENT, UNCLEAN];
         if self.share.is_none() {
             self.topics.retain(|topic| !optional.contains(&topic.name));
-            self.topics.insert(0, TopicPlan::draw(rng.pick(&optional), rng));
+            self.topics.insert(0, TopicPlan::draw(optional[(seed % 5) as usize], rng));
+            if seed.is_multiple_of(5) {
+                self.aim_at_stale_leaders();
+            }
         }
         self.topics.iter_mut().for_each(|topic| topic.partitions = 1);
         for topic in self.topics.iter_mut().filter(|it| !it.is_internal() && !it.is_compacted()) {
@@ -200,6 +203,16 @@ impl Plan {
         let may_wipe = !self.faults.iter().any(|fault| matches!(fault, Fault::Rollback(_)));
         self.faults.extend(may_wipe.then_some(Fault::Wipe));
         Plan { heal_at: self.heal_at + 1_000_000, ..self }
+    }
+
+    /// Chance alone rarely elects a replica that lacks uploaded records.
+    fn aim_at_stale_leaders(&mut self) {
+        self.topics.retain(|topic| !topic.is_internal());
+        let topic = &mut self.topics[0];
+        (topic.replicas, topic.min_isr) = (2, 1);
+        topic.configs.insert("min.insync.replicas".to_owned(), "1".to_owned());
+        self.faults.extend(vec![Fault::StaleLeader; 3 * self.faults.len() + 6]);
+        (self.fault_gap_us, self.heal_at) = (400_000, self.heal_at.max(4_000_000));
     }
 
     pub(super) fn has_tiers(&self) -> bool {

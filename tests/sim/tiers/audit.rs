@@ -16,6 +16,7 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::position::{Boundary, Layout, LogVersion, Position};
 use corelog_core::remote::cluster::ClusterObject;
 use corelog_core::remote::keys::{self, Key};
+use corelog_core::remote::manifest::Manifest;
 use corelog_core::remote::memory::MemoryStore;
 use corelog_core::remote::store::Operation;
 use corelog_core::replica::Role;
@@ -41,7 +42,7 @@ pub enum TierPath {
     WriteAfterCrash,
     /// The condition of a manifest's write has failed.
     Conflict,
-    /// A deposed leader has found the claim of its successor.
+    /// The same after the claim of a later leader.
     Fenced,
     /// A page was uploaded.
     Page,
@@ -200,7 +201,6 @@ impl Audit {
             Notice::Expired(one) => {
                 self.histories.get(&one.partition)?.tiered().map(|_| TierPath::Expired)
             }
-            Notice::Remote(_, RemoteNotice::Stalled(Stall::Fenced(_))) => Some(TierPath::Fenced),
             _ => None,
         }));
         let core = &node.hosts[usize::from(shard.0)].shard;
@@ -270,6 +270,14 @@ impl Audit {
             _ => {}
         }
         Ok(())
+    }
+
+    /// The path of a conditional write that has failed.
+    pub(super) fn conflict(&self, key: &str, bytes: &[u8]) -> Option<TierPath> {
+        let Key::Manifest(partition) = keys::parse(key)? else { return None };
+        let claimed = self.histories.get(&partition)?.listing.as_ref()?.manifest.claim.epoch;
+        let is_deposed = Manifest::decode(partition, bytes).ok()?.claim.epoch < claimed;
+        Some(if is_deposed { TierPath::Fenced } else { TierPath::Conflict })
     }
 
     fn relist(&mut self, partition: TopicPartition, store: &MemoryStore, env: &mut Env) -> Check {

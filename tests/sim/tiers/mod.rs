@@ -261,8 +261,9 @@ impl Tiering {
             (Ok(_), Operation::Put { .. }) if self.host_of(*sender).is_none() => {
                 self.audit.reached.push(TierPath::WriteAfterCrash);
             }
-            (Err(StoreError::Conflict), _) if sender.shard.is_some() => {
-                self.audit.reached.push(TierPath::Conflict);
+            (Err(StoreError::Conflict), Operation::Put { key, parts, .. }) => {
+                let path = self.audit.conflict(key, &parts.concat());
+                self.audit.reached.extend(path);
             }
             _ => {}
         }
