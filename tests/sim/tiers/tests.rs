@@ -12,7 +12,7 @@ fn run(seed: u64) -> Summary {
 
 #[test]
 fn a_seed_repeats() {
-    assert_eq!(run(0), run(0));
+    assert_eq!(run(35), run(35));
 }
 
 #[test]
@@ -26,10 +26,12 @@ fn a_few_seeds_reach_the_rare_paths() {
         TierPath::RangeRead,
         TierPath::LocalDeletion,
         TierPath::FollowerRestart,
-        TierPath::Expired,
+        TierPath::LeaderRestart,
+        TierPath::Fenced,
         TierPath::Orphan,
     ];
-    for seed in 0..100 {
+    // These seeds aim at stale leaders.
+    for seed in (25..500).step_by(5) {
         let counters = run(seed).counters;
         missing.retain(|path| counters.get(Path::Tier(*path)) == 0);
         if missing.is_empty() {
