@@ -77,7 +77,9 @@ def load(site: Site, node: Node, words: str, topic: str = TOPIC) -> dict[str, fl
     path.unlink(missing_ok=True)
     run(site.options.bench, *words.split(), f"--bootstrap={node.address}", f"--topic={topic}",
         "--existing", "--no-errors", "--quiet", f"--json={path}")
-    return {one["name"]: one["value"] for one in json.loads(path.read_text())["readings"]}
+    report = json.loads(path.read_text())
+    return ({one["name"]: one["value"] for one in report["readings"]}
+            | {f"{name} p99": one["p99_us"] for name, one in report["latencies"]})
 
 
 def write(node: Node, records: int, record_bytes: int) -> None:

@@ -35,7 +35,7 @@ NOTICE_S = 3
 
 def tier_workload(stage: Stage) -> None:
     for topic in TIERED:
-        tier(stage, topic, local_ms=5000, segment_ms=2000)
+        tier(stage, topic, local_ms=5000, segment_ms=10_000)
     await_offload(stage, *TIERED)
 
 

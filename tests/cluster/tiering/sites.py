@@ -19,7 +19,8 @@ from .stores import ENVIRONMENT, Minio
 SETTINGS = sites.SETTINGS | {
     "remote.log.storage.system.enable": "true", "remote.log.manager.task.interval.ms": 200,
     "remote.log.storage.request.timeout.ms": 4000, "remote.log.storage.object.bytes": "32KiB"}
-BACKUPS: Settings = {"remote.log.backup.interval.ms": 3000}
+BACKUPS: Settings = {"remote.log.backup.interval.ms": 10_000,
+                     "remote.log.manager.task.interval.ms": 1000}
 ALONE = ONE_REPLICA | {
     "default.replication.factor": 1, "min.insync.replicas": 1,
     "share.coordinator.state.topic.replication.factor": 1,
