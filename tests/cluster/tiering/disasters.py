@@ -80,7 +80,7 @@ def check_heir(heir: Stage, estate: Estate, report: Any) -> None:
     for words in ("cluster verify", "cluster verify --remote"):
         corelog(heir, words)
     await_health(heir)
-    heir.check()
+    heir.check_logs()
 
 
 def restore(stage: Stage) -> None:

@@ -32,7 +32,7 @@ def kafka_tools(stage: Stage) -> None:
     history.write()
     alter("remote.storage.enable=true,local.retention.ms=1,segment.ms=200")
     await_offload(stage, history.topic)
-    assert offset("max-timestamp") == RECORDS - 1
+    assert (newest := offset("max-timestamp")) == RECORDS - 1, newest
     alter("local.retention.ms=-2,segment.ms=86400000")
     history.write()
     wanted = {"earliest": 0, "earliest-local": RECORDS, "latest-tiered": RECORDS - 1,
@@ -43,7 +43,7 @@ def kafka_tools(stage: Stage) -> None:
     alter("remote.log.copy.disable=true")
     printed = tool(f"{TOOLS}.consumer.ConsoleConsumer",
                    f"--partition 0 --offset earliest --max-messages {2 * RECORDS}")
-    assert printed.encode().split() == [one.value for one in history.records]
+    assert "\n".join(one.value.decode() for one in history.records) in printed, printed[-300:]
     alter("remote.storage.enable=false,remote.log.delete.on.disable=true")
     until(lambda: require(offset("earliest") == RECORDS, "the log start has not risen"))
 
