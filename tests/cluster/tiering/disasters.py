@@ -1,5 +1,6 @@
 """The workload on three nodes with MinIO: faults, the loss of all disks, and restores."""
 
+import re
 import signal
 import subprocess
 from typing import Any
@@ -12,7 +13,6 @@ from ..nodes import kill_together
 from ..operating import ask, command, corelog
 from ..quorum import await_health
 from ..remedies import await_finding, printed_command
-from ..replica_remedies import segments
 from ..stage import Stage
 from ..upgrading import expect_refusal
 from .estate import TIERED, Estate, tier_workload
@@ -52,7 +52,7 @@ def wipe_leader(stage: Stage) -> None:
     node = stage.cluster.broker(1)
     faults.wipe(stage, node)
     stage.admin.settle()
-    assert not segments(stage, node, LEDGER)[0].name.startswith(f"{0:020}")
+    assert re.search(f"{LEDGER}-0.* restarts at [1-9]", node.output()), f"{node} copies history"
 
 
 def open_heir(stage: Stage, arguments: dict[str, Any], proxy: Proxy | None = None) -> Stage:

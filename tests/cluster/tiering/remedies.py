@@ -8,7 +8,6 @@ from ..mirroring.logs import ends
 from ..operating import corelog
 from ..quorum import await_health
 from ..remedies import await_finding, printed_command
-from ..replica_remedies import segments
 from ..stage import Stage
 from .history import RECORDS, History
 from .sites import await_offload, expect_store_errors, minio, restart, tier
@@ -47,7 +46,7 @@ def waiting_replica(stage: Stage) -> None:
         await_finding(stage, "replica_awaits_store", "joined-0", "check the store")
         history.write()
     stage.admin.settle()
-    assert segments(stage, node, history.topic)[0].name.startswith(f"{RECORDS:020}")
+    assert re.search(f"joined-0.* restarts at {RECORDS};", node.output()), f"{node} copies history"
     stage.admin.reassign(history.topic, [(3, 1, 2)])
     stage.admin.settle()
     expect_service(history)
