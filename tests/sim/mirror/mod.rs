@@ -93,8 +93,6 @@ pub(crate) struct Mirror {
     /// The local batch that is retried until it is acknowledged.
     unacknowledged: Option<Append>,
     is_scanning: bool,
-    /// The purged offset at the first read of a scan.
-    purged: Option<Offset>,
 }
 
 impl fmt::Debug for Mirror {
@@ -123,7 +121,6 @@ impl Mirror {
             position: Offset::ZERO,
             unacknowledged: None,
             is_scanning: false,
-            purged: None,
         }
     }
 
@@ -154,7 +151,7 @@ impl Mirror {
             return self.write(wall);
         }
         if !std::mem::replace(&mut self.is_scanning, true) {
-            (self.position, self.purged) = (Offset::ZERO, None);
+            self.position = Offset::ZERO;
             self.ledger.scanned.clear();
         }
         self.read(deadline)
@@ -279,10 +276,6 @@ impl Mirror {
 
     fn on_read(&mut self, read: &Read) -> Result<Option<MirrorPath>, String> {
         self.check_start(Offset(read.start))?;
-        // A reader that compaction overtakes can miss an expired tombstone, so the scan restarts.
-        if read.purged > self.position.max(*self.purged.get_or_insert(read.purged)) {
-            self.is_scanning = false;
-        }
         self.position = self.ledger.read(read, &self.source)?.unwrap_or(self.position);
         self.end = self.end.max(Offset(read.high));
         if !self.is_scanning || self.position < self.end {
