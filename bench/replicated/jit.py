@@ -12,6 +12,9 @@ from .common import CORES, log
 from .usage import cpu_seconds, pid
 
 HIGH_PRIORITY = -15
+# Kafka is warm after two passes over the rows that beat no earlier one by more than this factor, if
+# its compilers took at most this percentage of the cores in the last.
+WARM_RISE, WARM_COMPILING = 1.03, 10
 
 
 def compilers(nodes: list[Node]) -> dict[int, float]:
@@ -56,6 +59,6 @@ def warm(name: str, nodes: list[Node], rate_of_pass: Callable[[], float], limit_
             rate = rate_of_pass()
         jit = meter.percent_of_cores()
         log(f"{name}'s warm-up: {rate:,.0f} a second, JIT {jit:.0f} % of the cores")
-        level_passes = level_passes + 1 if rate <= 1.03 * best and jit <= 10 else 0
+        level_passes = level_passes + 1 if rate <= WARM_RISE * best and jit <= WARM_COMPILING else 0
         best = max(best, rate)
     return level_passes == 2

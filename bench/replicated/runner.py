@@ -15,7 +15,7 @@ from cluster.admin import NotYet
 
 from .common import OUT, log, lto_build, pgo_build
 from .goals import MATRIX, PRODUCTION
-from .jit import CompilerMeter, compilers_first
+from .jit import WARM_COMPILING, WARM_RISE, CompilerMeter, compilers_first
 from .matrix import (
     BASELINE,
     COMPILING,
@@ -34,9 +34,6 @@ from .table import Result
 
 # The launcher reports a node that does not start as an AssertionError.
 FAILURES = (AssertionError, NotYet, OSError, subprocess.CalledProcessError)
-# Kafka is warm after two passes over the rows that beat no earlier one by more than this factor, if
-# its compilers took at most this percentage of the cores in the last.
-WARM_RISE, WARM_COMPILING = 1.03, 10
 
 
 class Runner:
