@@ -15,9 +15,9 @@ from cluster.admin import NotYet, list_offsets, partitions, until
 from cluster.nodes import Node
 from confluent_kafka import Consumer, Producer, TopicPartition
 from replicated.common import CORES
-from replicated.usage import machine_ticks
+from replicated.usage import machine_ticks, steal_since
 
-from .loads import Sample, process_seconds, steal_since
+from .loads import Sample, process_seconds
 from .servers import Corelog
 
 ROOT = CLIENTS.parents[1]

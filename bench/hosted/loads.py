@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from replicated.common import log
-from replicated.usage import machine_ticks
+from replicated.usage import machine_ticks, steal_since
 
 from .servers import Apicurio, Corelog
 
@@ -36,11 +36,6 @@ def process_seconds(process: int) -> float:
 
 def cpu_seconds(server: Registry) -> float:
     return sum(map(process_seconds, server.pids()))
-
-
-def steal_since(before: list[int]) -> float:
-    ticks = [now - then for now, then in zip(machine_ticks(), before, strict=True)]
-    return 100 * ticks[-1] / max(sum(ticks), 1)
 
 
 def settle(server: Registry) -> None:

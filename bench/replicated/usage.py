@@ -9,6 +9,9 @@ from pathlib import Path
 
 from cluster.nodes import Node
 
+# Positions in `machine_ticks`. Idle time includes iowait.
+IDLE, STEAL = slice(3, 5), slice(7, 8)
+
 
 def pid(node: Node) -> int:
     if node.process is None or not node.is_running:
@@ -46,6 +49,16 @@ def machine_ticks() -> list[int]:
     return [int(field) for field in Path("/proc/stat").read_text().split()[1:9]]
 
 
+def percent_since(before: list[int], kinds: slice) -> float:
+    """The share of some kinds of ticks in all that have passed."""
+    ticks = [now - then for now, then in zip(machine_ticks(), before, strict=True)]
+    return 100 * sum(ticks[kinds]) / max(sum(ticks), 1)
+
+
+def steal_since(before: list[int]) -> float:
+    return percent_since(before, STEAL)
+
+
 def device_bytes() -> tuple[int, int]:
     """Read and written. Stacked devices and NVMe's hidden paths would count twice."""
     stats = [(disk / "stat").read_text().split() for disk in Path("/sys/block").iterdir()
@@ -74,8 +87,7 @@ class Meter:
 
     def read(self) -> Usage:
         cpu = [cpu_seconds(node) - then for node, then in zip(self.nodes, self.cpu, strict=True)]
-        ticks = [now - then for now, then in zip(machine_ticks(), self.ticks, strict=True)]
+        steal, idle = steal_since(self.ticks), percent_since(self.ticks, IDLE)
         read, written = (now - then for now, then in zip(device_bytes(), self.device, strict=True))
-        return Usage(time.monotonic() - self.started, cpu, 100 * ticks[-1] / max(sum(ticks), 1),
-                     context_switches(self.nodes) - self.switches,
-                     100 * sum(ticks[3:5]) / max(sum(ticks), 1), read, written)
+        return Usage(time.monotonic() - self.started, cpu, steal,
+                     context_switches(self.nodes) - self.switches, idle, read, written)
