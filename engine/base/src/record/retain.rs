@@ -15,15 +15,15 @@ use crate::id::Timestamp;
 pub enum Retained {
     /// It is as it was.
     All,
-    /// It has fewer records, or says for the first time when its tombstones may go.
+    /// It has fewer records, or a new delete horizon.
     Some,
     /// No record is left, and nothing was appended.
     None,
 }
 
 /// Appends to `out` what is left of `batch`, which is exactly one whose checksum is right, without
-/// the records that `keep` refuses. If tombstones are left that nothing says the end of, or a
-/// marker, that is `horizon`, if one is given.
+/// the records that `keep` refuses. If tombstones or a marker are left, their delete horizon
+/// becomes at least `horizon`, if one is given.
 ///
 /// # Errors
 /// [`RecordsError`] when the records cannot be read; nothing is appended then.
@@ -47,7 +47,8 @@ pub fn retain(
     if kept.is_empty() {
         return Ok(Retained::None);
     }
-    let horizon = horizon.into().filter(|_| has_tombstones && header.delete_horizon().is_none());
+    let horizon = horizon.into().filter(|_| has_tombstones);
+    let horizon = horizon.filter(|new| header.delete_horizon().is_none_or(|old| old < *new));
     if kept.len() == header.count() as usize && horizon.is_none() {
         out.extend_from_slice(batch);
         return Ok(Retained::All);

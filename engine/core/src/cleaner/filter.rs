@@ -24,6 +24,9 @@ pub struct Rules {
     pub now: Timestamp,
     /// When tombstones that are seen for the first time may go.
     pub horizon: Timestamp,
+    /// The log's cleaned offset. From there on, a batch's delete horizon was copied from another
+    /// log, and begins again: this log may still have served the records that the batch deletes.
+    pub cleaned: Offset,
     /// Expired tombstones and markers go below this offset; `None` while a replica may lack them.
     pub purges_below: Option<Offset>,
     /// Whether an earlier segment was left uncompacted. It may hold the records that a tombstone or
@@ -177,11 +180,12 @@ impl Rules {
         out: &mut Vec<u8>,
     ) -> Result<Retained, Uncleanable> {
         let is_aborted = is_aborted(&self.aborted, header);
-        let tombstones_go = header.delete_horizon().is_some_and(|horizon| horizon <= self.now);
+        let own_horizon = self.own_horizon(header);
+        let tombstones_go = own_horizon.is_some_and(|horizon| horizon <= self.now);
         let how = retain(
             header,
             batch,
-            (!self.has_skipped).then_some(self.horizon),
+            (own_horizon.is_none() && !self.has_skipped).then_some(self.horizon),
             |record| {
                 let is_latest = record.key.is_some_and(|key| !map.supersedes(key, record.offset));
                 let is_expired = record.value.is_none() && tombstones_go && !self.has_skipped;
@@ -197,6 +201,11 @@ impl Rules {
         put_empty(header, out);
         let was_empty = header.count() == 0;
         Ok(if was_empty { Retained::All } else { Retained::Some })
+    }
+
+    /// The delete horizon of a batch that this log has cleaned before.
+    fn own_horizon(&self, header: &BatchHeader) -> Option<Timestamp> {
+        header.delete_horizon().filter(|_| header.last_offset() < self.cleaned)
     }
 
     /// Decides whether the expired tombstone or marker at `offset` goes, and notes the result.
@@ -224,13 +233,14 @@ impl Rules {
     ) -> Result<Retained, Uncleanable> {
         let has_records = transactions.end(header.producer_id);
         let may_go = !has_records && !self.is_last(header) && !self.has_skipped;
-        let horizon = header.delete_horizon();
+        let horizon = self.own_horizon(header);
         let is_over = header.count() == 0 || horizon.is_some_and(|horizon| horizon <= self.now);
         if may_go && is_over && self.purge(header.base_offset, transactions) {
             transactions.markers_gone.push(header.base_offset);
             return Ok(Retained::None);
         }
-        if !may_go || is_over || horizon.is_some() {
+        let ages = may_go || (header.delete_horizon().is_some() && !self.has_skipped);
+        if !ages || is_over || horizon.is_some() {
             out.extend_from_slice(batch);
             return Ok(Retained::All);
         }

@@ -76,6 +76,7 @@ fn clean(map: &Arc<OffsetMap>, segment: &Bytes, piece: usize, now: Timestamp) ->
     let rules = Rules {
         now,
         horizon: HORIZON,
+        cleaned: Offset(i64::MAX),
         purges_below: Some(Offset(i64::MAX)),
         has_skipped: false,
         producers: Arc::default(),
@@ -157,6 +158,7 @@ fn the_last_batch_of_a_producer_leaves_its_header() {
     let rules = Rules {
         now: NOW,
         horizon: HORIZON,
+        cleaned: Offset(i64::MAX),
         purges_below: Some(Offset(i64::MAX)),
         has_skipped: false,
         producers,
@@ -201,6 +203,25 @@ fn a_marker_goes_after_its_records_and_its_retention() {
 }
 
 #[test]
+fn a_copied_delete_horizon_begins_again() {
+    let later = Timestamp(HORIZON.0 + 500);
+    for original in [segment(&[vec![(1, Some(1))], vec![(1, None)]]), transaction_before(1)] {
+        let map = gather(Arc::new(OffsetMap::new(SECRET, 1 << 10)), &original, 1 << 10);
+        let piece = clean(&map, &original, 100, NOW);
+        for (cleaned, expected) in [(0, &[later][..]), (1, &[later]), (2, &[])] {
+            let (cleaned, purges_below) = (Offset(cleaned), Some(Offset(i64::MAX)));
+            let rules =
+                Rules { now: HORIZON, horizon: later, cleaned, purges_below, ..Rules::default() };
+            let file = CleanedFile::new(64, Left::default());
+            let filter = Filter { map: map.clone(), rules, file, piece: piece.clone() };
+            let left = Bytes::from(filter.run().expect("clean").file.partial);
+            let horizons = split(&left).flatten().filter_map(|(header, _)| header.delete_horizon());
+            assert_eq!(Vec::from_iter(horizons), expected, "cleaned to {cleaned}");
+        }
+    }
+}
+
+#[test]
 fn what_cannot_be_cleaned_is_told() {
     let one = segment(&[vec![(1, Some(1))]]);
     let mut damaged = [&one[..], &one[..]].concat();
@@ -234,8 +255,8 @@ fn after_a_skipped_segment_no_tombstone_ages_or_expires() {
         [(&fresh, true), (&fresh, false), (&expired, true), (&expired, false)]
     {
         let purges_below = Some(Offset(i64::MAX));
-        let rules =
-            Rules { now: HORIZON, horizon: HORIZON, purges_below, has_skipped, ..Rules::default() };
+        let rules = Rules { now: HORIZON, horizon: HORIZON, purges_below, ..Rules::default() };
+        let rules = Rules { cleaned: Offset(1), has_skipped, ..rules };
         let file = CleanedFile::new(64, Left::default());
         let filter = Filter { map: map.clone(), rules, file, piece: piece.clone() };
         assert_eq!(filter.run().expect("clean").file.partial == piece[..], has_skipped);

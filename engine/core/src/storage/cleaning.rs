@@ -89,7 +89,7 @@ impl Cleaning {
             layout: log.layout(),
             from: dirt.from,
             until: dirt.until,
-            rules: Rules { now, horizon, ..Rules::default() },
+            rules: Rules { now, horizon, cleaned: dirt.from, ..Rules::default() },
             map: Arc::new(map),
             may_grow,
             earlier_copy_bytes: 0,
