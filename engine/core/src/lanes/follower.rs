@@ -27,6 +27,8 @@ pub(super) struct Follower {
     leader: Option<LeaderLog>,
     /// The leader's log start offset in the last response of this epoch that has diverged.
     leader_start: Offset,
+    /// The leader's purged offset in the last response that was taken in.
+    leader_purged: Offset,
 }
 
 /// The offsets of the leader's log.
@@ -89,8 +91,8 @@ pub(super) enum Step {
 
 impl Follower {
     pub(super) fn new(epoch: LeaderEpoch) -> Follower {
-        let leader_start = Offset::ZERO;
-        Follower { epoch, state: State::Idle, calls: 0, failures: 0, leader: None, leader_start }
+        let (state, leader_start, leader_purged) = (State::Idle, Offset::ZERO, Offset::ZERO);
+        Follower { epoch, state, calls: 0, failures: 0, leader: None, leader_start, leader_purged }
     }
 
     pub(super) fn epoch(&self) -> LeaderEpoch {
@@ -103,6 +105,11 @@ impl Follower {
 
     pub(super) fn leader_start(&self) -> Offset {
         self.leader_start
+    }
+
+    /// The purged offset of the log that the batches of a [`Step::Append`] come from.
+    pub(super) fn leader_purged(&self) -> Offset {
+        self.leader_purged
     }
 
     /// Whether [`take_batches`](Self::take_batches) has any.
@@ -192,7 +199,7 @@ impl Follower {
                 self.truncate(DeletedRange::All(start), None, log)
             }
             Ok(fetched) => {
-                self.leader = Some(LeaderLog::of(&fetched));
+                (self.leader, self.leader_purged) = (Some(LeaderLog::of(&fetched)), fetched.purged);
                 self.on_records(fetched.records, log)
             }
         }

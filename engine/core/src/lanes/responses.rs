@@ -179,15 +179,11 @@ impl Lanes {
         };
         let before = member.follower.leader();
         let told = result.as_ref().ok().map(LeaderLog::of);
-        let purged = result.as_ref().ok().map(|fetched| fetched.purged);
+        let result = result.map(|fetched| cap_purged(fetched, partition, log.end, cx));
         let step = member.follower.on_fetched(result, &log);
         let has_news = step != Step::Continue || member.follower.leader() != before;
         if told.is_some() && member.follower.leader() != told {
             self.lane(key).roster.note_ignored(partition, true);
-        }
-        if let Some(purged) = purged.filter(|_| step == Step::Append) {
-            let slot = partitions.slot(partition).expect("the follower has a log");
-            partitions.storage_mut().any_log_mut(slot).inherit_purged(purged);
         }
         if !matches!(step, Step::Truncate(_)) {
             self.follow_leader(partition, partitions, cx);
@@ -226,5 +222,24 @@ impl Lanes {
         let taken = (appends.len(), appends.iter().map(|append| append.batch.len()).sum());
         self.call(partition, Call::Append(appends), cx);
         taken
+    }
+}
+
+/// A leader that has lost its manifest infers its purged offset from gaps, which a mirror also
+/// copies into uncommitted batches. Only committed records are purged, so a candidate for leadership
+/// keeps its log unless the high watermark proves that the log lacks some of those.
+fn cap_purged(
+    fetched: ReplicaFetched,
+    partition: TopicPartition,
+    end: Offset,
+    cx: &Context<'_>,
+) -> ReplicaFetched {
+    let is_candidate = || {
+        let (state, own) = (cx.placement.image().partition(partition), cx.placement.broker());
+        state.is_some_and(|state| state.isr.contains(&own) || state.eligible_leaders.contains(&own))
+    };
+    match (fetched.high_watermark..fetched.purged).contains(&end) && is_candidate() {
+        true => ReplicaFetched { purged: end, ..fetched },
+        false => fetched,
     }
 }

@@ -6,10 +6,10 @@ use crate::io::effect::Quarantine::{Conclude, Dropped, Release, Replica, Skipped
 use crate::io::event::Failure;
 use crate::io::peer::PeerError;
 use crate::metadata::Record;
-use crate::metadata::record::{ConfigResource, LeaderRecovery};
+use crate::metadata::record::{BrokerId, ConfigResource, LeaderRecovery};
 use crate::placement::offline_id;
-use crate::record::BatchHeader;
 use crate::record::retain::put_empty;
+use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord};
 use crate::shard::tests::Disk;
 
 impl Pair {
@@ -107,6 +107,49 @@ fn a_log_below_the_purged_offset_is_kept_while_it_is_copied_again() {
     };
     assert!(old.is_segment_replaced_by(Offset::ZERO, part) && old.is_replaced_by(new));
     pair.assert_equal("copied again");
+}
+
+#[test]
+fn a_candidate_keeps_its_log_unless_the_purged_records_are_known_to_be_committed() {
+    // The follower ends at 4, and the purged offset is 5.
+    for (name, isr, is_eligible, high_watermark, is_dropped) in [
+        ("in sync", &[2, 1][..], false, 0, false),
+        ("eligible", &[2], true, 4, false),
+        ("eligible, and rolled back", &[2], true, 5, true),
+        ("no candidate", &[2], false, 0, true),
+    ] {
+        let mut pair = Pair::new(1);
+        pair.produce(0, 4, 10);
+        pair.run(10);
+        let mut state = pair.state(0, 2, &[2, 1], isr);
+        state.eligible_leaders = is_eligible.then(|| vec![BrokerId(1)]);
+        pair.publish(&[Record::Partition(state)]);
+        pair.produce(0, 1, 10);
+        let leader = pair.theirs(0);
+        (leader.purged, leader.high_watermark) = (Offset(5), Some(Offset(high_watermark)));
+        pair.run(1_000);
+        assert_eq!(matches!(pair.world.quarantine[..], [Dropped(..), ..]), is_dropped, "{name}");
+        pair.assert_equal(name);
+    }
+}
+
+#[test]
+fn a_purged_log_that_starts_within_a_batch_is_copied_once() {
+    let mut pair = Pair::unassigned(1, |_| {});
+    let mut first = BatchBuilder::new(Codec::None);
+    (0..3).for_each(|_| _ = first.append(NewRecord::default()));
+    pair.theirs(0).push(&first.build().expect("a small batch"));
+    pair.produce(0, 3, 10);
+    // The damage ends the first response below the purged offset.
+    let leader = pair.theirs(0);
+    (leader.start, leader.purged, leader.damaged) = (Offset(1), Offset(6), [4].into());
+    pair.assign(0, 2, &[2, 1], &[2]);
+    pair.run(100);
+    assert_eq!((pair.end(0), pair.ours(0).purged_offset()), (4, Offset(6)));
+    pair.theirs(0).damaged.clear();
+    pair.run(5_000);
+    assert!(pair.world.quarantine.is_empty(), "{:?}", pair.world.quarantine);
+    pair.assert_equal("copied once");
 }
 
 #[test]
