@@ -16,7 +16,8 @@ pub struct LogEnd {
     pub end: Offset,
     /// The high watermark. After a crash it may be far behind.
     pub high_watermark: Offset,
-    /// The last leader epochs that have records, each with its first offset, ascending.
+    /// The last leader epochs that have records, each with its first offset, ascending. A log whose
+    /// records are all deleted has its last epoch at `end`, if that epoch is known.
     pub epochs: Vec<(LeaderEpoch, Offset)>,
     /// Of an eligible replica: whether its process has run since it was last in the ISR.
     pub has_stayed_up: bool,
@@ -39,7 +40,8 @@ impl LogEnd {
         // No later leader can have replaced the records of the last one.
         let is_final = ours > theirs && ours.map(LeaderEpoch::next) == Some(self.leader_epoch);
         // An unclean election may have given up the committed records of an earlier epoch.
-        ours >= theirs && self.evidence(eligible).unwrap_or(is_final)
+        let is_current = self.epochs.last().map(|(epoch, _)| *epoch) >= theirs;
+        is_current && self.evidence(eligible).unwrap_or(is_final)
     }
 
     /// Whether `other` ends before records that this replica knows to be committed.
@@ -120,6 +122,21 @@ mod tests {
             assert!(better.outranks(&other) && !other.outranks(&better), "{name}");
             assert_eq!(better.supersedes(&other), is_proven, "{name}");
             assert!(!other.supersedes(&better) && !better.outranks(&better), "{name}");
+        }
+    }
+
+    #[test]
+    fn an_emptied_log_supersedes_by_the_epoch_of_its_last_record() {
+        for (epoch, eligible, is_proven) in
+            [(2, "12", true), (3, "12", true), (1, "12", false), (3, "122", false)]
+        {
+            let epochs = vec![(LeaderEpoch(epoch), Offset(3))];
+            let emptied = LogEnd { epochs, ..LogEnd::parse("...|") };
+            assert_eq!(
+                emptied.supersedes(&LogEnd::parse(eligible)),
+                is_proven,
+                "{epoch} {eligible}"
+            );
         }
     }
 }

@@ -199,7 +199,8 @@ pub(crate) fn find_log_ends(
 ) -> Vec<LogEnd> {
     let find = |&(partition, leader_epoch): &(TopicPartition, LeaderEpoch)| {
         let log = partitions.follower_log(partition)?;
-        let written = log.epochs.all().partition_point(|(_, start)| *start < log.end);
+        let is_reported = |start: Offset| start < log.end || start == log.start;
+        let written = log.epochs.all().partition_point(|(_, start)| is_reported(*start));
         Some(LogEnd {
             partition,
             leader_epoch,

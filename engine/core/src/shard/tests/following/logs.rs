@@ -351,3 +351,17 @@ fn an_offline_replica_is_fetched_again_only_if_others_have_its_records() {
         }
     }
 }
+
+#[test]
+fn an_emptied_log_reports_its_last_epoch() {
+    let mut pair = Pair::new(1);
+    pair.produce(0, 4, 10);
+    pair.run(10);
+    pair.theirs(0).start = Offset(4);
+    pair.run(2_000);
+    pair.elect(0, 4);
+    pair.run(10);
+    let wanted = [(pair.own[0], LeaderEpoch(2))];
+    let reports = crate::lifecycle::find_log_ends(&wanted, &pair.world.shard.partitions);
+    assert_eq!(reports[0].epochs, [(LeaderEpoch(0), Offset(4))]);
+}
