@@ -25,6 +25,7 @@ impl Log {
     /// Where the log is to start for its retention, if anything is to go. An active segment that is
     /// to go with the others is closed: the log then has something to journal.
     pub fn expire(&mut self, now: impl Into<AgingTime>) -> Option<Offset> {
+        self.producers.forget_deleted_mirrored(self.watermarks.log_start());
         let end = self.watermarks.end().offset;
         // A mirrored log has no retention, but frees its last segment once the source has done so.
         let is_emptied = self.config.is_mirrored && self.watermarks.log_start() == end;
