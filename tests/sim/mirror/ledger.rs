@@ -22,6 +22,8 @@ pub(super) struct Ledger {
     pub(super) copied: Offset,
     /// The highest log start offset that the copier has requested.
     pub(super) deleted: Offset,
+    /// The highest log start offset that a fetch has returned.
+    pub(super) highest_start: Offset,
     /// The acknowledged batches of the local producer, with their offsets.
     pub(super) written: Vec<Bytes>,
     /// The seal's abort markers and the other local batches that were read.
@@ -52,6 +54,7 @@ impl Ledger {
     /// Checks a `read_committed` fetch. Returns the offset after its batches.
     pub(super) fn read(&mut self, read: &Read, source: &Source) -> Result<Option<Offset>, String> {
         let (mut aborted, mut skipped, mut next) = (read.aborted.clone(), BTreeSet::new(), None);
+        self.highest_start = self.highest_start.max(Offset(read.start));
         for frame in split(&read.bytes) {
             let (header, batch) = frame.map_err(|error| format!("M1: {error}"))?;
             self.check_batch(&header, source)?;
@@ -78,6 +81,7 @@ impl Ledger {
         } else {
             require(self.may_be_sealed, || format!("M3: {header:?} precedes the seal"))?;
             match header.producer_id.is_mirrored() {
+                true if self.aborts_deleted(header, source) => true,
                 true => self.aborts.insert(header.base_offset),
                 false => self.others.insert(header.base_offset),
             };
@@ -92,12 +96,20 @@ impl Ledger {
         })
     }
 
+    /// Whether a marker follows a local batch, and aborts only deleted records. An earlier leader
+    /// may have forgotten that transaction before this one.
+    fn aborts_deleted(&self, marker: &BatchHeader, source: &Source) -> bool {
+        let is_late = self.others.first().is_some_and(|other| *other < marker.base_offset);
+        let end = source.end_of(marker.producer_id, self.seal().unwrap_or_default());
+        is_late && end.is_some_and(|end| end <= self.deleted.max(self.highest_start))
+    }
+
     /// After a scan from `start`: the committed records are those of the source's prefix, and then
     /// the local producer's.
     pub(super) fn check_scan(&self, start: Offset, source: &Source) -> Check {
         let seal = self.seal().ok_or("M5: the log has no local batch")?;
         let mut expected = Contents::new();
-        let batches = source.resolve(seal).0.into_iter().chain(&self.written);
+        let batches = source.committed(seal).into_iter().chain(&self.written);
         batches.for_each(|batch| add_records(&mut expected, batch));
         let [expected, found] = [&expected, &self.scanned].map(|all| self.lasting(all, start));
         let differs = |at: &&Offset| expected.get(*at) != found.get(*at);

@@ -37,6 +37,7 @@ pub(crate) fn draw_configs(is_compacted: bool, rng: &mut Rng) -> BTreeMap<String
         ("min.cleanable.dirty.ratio", "0.1"),
         ("retention.ms", rng.pick(&["-1", "-1", "86400000"])),
         ("segment.ms", rng.pick(&["20", "2000"])),
+        ("delete.retention.ms", rng.pick(&["0", "86400000"])),
     ];
     configs.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
 }
@@ -84,6 +85,8 @@ pub(crate) struct Mirror {
     source: Source,
     ledger: Ledger,
     may_expire: bool,
+    /// Whether `delete.retention.ms` gives a reader no time for its scan.
+    may_overtake: bool,
     rng: Rng,
     sent: Sent,
     /// The log end offset as the copier knows it.
@@ -93,6 +96,8 @@ pub(crate) struct Mirror {
     /// The local batch that is retried until it is acknowledged.
     unacknowledged: Option<Append>,
     is_scanning: bool,
+    /// The purged offset at the first read of a scan.
+    purged: Option<Offset>,
 }
 
 impl fmt::Debug for Mirror {
@@ -115,12 +120,14 @@ impl Mirror {
             source: Source::draw(&mut rng),
             ledger: Ledger { is_compacted, ..Ledger::default() },
             may_expire: !is_compacted && configs["retention.ms"] != "-1",
+            may_overtake: is_compacted && configs["delete.retention.ms"] == "0",
             rng,
             sent: Sent::Other,
             end: Offset::ZERO,
             position: Offset::ZERO,
             unacknowledged: None,
             is_scanning: false,
+            purged: None,
         }
     }
 
@@ -151,7 +158,7 @@ impl Mirror {
             return self.write(wall);
         }
         if !std::mem::replace(&mut self.is_scanning, true) {
-            self.position = Offset::ZERO;
+            (self.position, self.purged) = (Offset::ZERO, None);
             self.ledger.scanned.clear();
         }
         self.read(deadline)
@@ -168,10 +175,9 @@ impl Mirror {
         Some(Request::Produce(copy.appends))
     }
 
-    /// Also into a batch. A new replica would not know an open transaction without records.
+    /// Also into a batch, and past an open transaction.
     fn delete(&mut self, deadline: Instant) -> Request {
-        let (_, stable) = self.source.resolve(self.ledger.copied);
-        let before = Offset((stable.0 - self.rng.below(100) as i64).max(0));
+        let before = Offset((self.ledger.copied.0 - self.rng.below(100) as i64).max(0));
         self.ledger.deleted = self.ledger.deleted.max(before);
         let range = DeletedRange::Before(Some(before));
         let parts = vec![Deletion { partition: self.partition, range }];
@@ -276,6 +282,8 @@ impl Mirror {
 
     fn on_read(&mut self, read: &Read) -> Result<Option<MirrorPath>, String> {
         self.check_start(Offset(read.start))?;
+        let is_overtaken = read.purged > self.position.max(*self.purged.get_or_insert(read.purged));
+        self.is_scanning &= !(is_overtaken && self.may_overtake);
         self.position = self.ledger.read(read, &self.source)?.unwrap_or(self.position);
         self.end = self.end.max(Offset(read.high));
         if !self.is_scanning || self.position < self.end {

@@ -66,22 +66,28 @@ impl Source {
         self.0.contains_key(&base).then(|| Vec::from_iter(batches).concat())
     }
 
-    /// The committed batches of the prefix below `end`, and the prefix's last stable offset.
-    pub(super) fn resolve(&self, end: Offset) -> (Vec<&Bytes>, Offset) {
-        let (mut committed, mut open) = (Vec::new(), BTreeMap::<_, (Offset, Vec<_>)>::new());
-        for (base, (header, batch)) in self.0.range(..end) {
+    /// The committed batches of the prefix below `end`.
+    pub(super) fn committed(&self, end: Offset) -> Vec<&Bytes> {
+        let (mut committed, mut open) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        for (_, (header, batch)) in self.0.range(..end) {
             if let Some(marker) = Marker::of(header, batch) {
-                let (_, ended) = open.remove(&header.producer_id).unwrap_or_default();
+                let ended = open.remove(&header.producer_id).unwrap_or_default();
                 if marker.end == TransactionEnd::Committed {
                     committed.extend(ended);
                 }
             } else if header.is_transactional() {
-                open.entry(header.producer_id).or_insert((*base, Vec::new())).1.push(batch);
+                open.entry(header.producer_id).or_default().push(batch);
             } else {
                 committed.push(batch);
             }
         }
-        (committed, open.values().map(|(first, _)| *first).min().unwrap_or(end))
+        committed
+    }
+
+    /// The end of a producer's last batch below `end`.
+    pub(super) fn end_of(&self, producer: ProducerId, end: Offset) -> Option<Offset> {
+        let mut headers = self.0.range(..end).map(|(_, (header, _))| header);
+        headers.rfind(|header| header.producer_id == producer).map(BatchHeader::next_offset)
     }
 }
 

@@ -19,6 +19,8 @@ pub struct Read {
     pub start: i64,
     /// The last stable offset that it told.
     pub last_stable: i64,
+    /// The purged offset of the log.
+    pub purged: Offset,
     /// Producers of aborted transactions, and where those begin.
     pub aborted: Vec<(ProducerId, Offset)>,
     /// Where the reader was told to have parted from the log.

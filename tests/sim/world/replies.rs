@@ -24,6 +24,7 @@ struct Planned {
     high: i64,
     start: i64,
     last_stable: i64,
+    purged: Offset,
     aborted: Vec<(ProducerId, Offset)>,
     diverging: Option<EpochEnd>,
     pieces: Vec<Held>,
@@ -108,6 +109,7 @@ impl World {
             high,
             start,
             last_stable,
+            purged: fetched.purged,
             aborted,
             diverging: fetched.diverging,
             pieces,
@@ -152,8 +154,8 @@ impl World {
         if planned.check.clone().is_some_and(|mut check| !check.passes(&bytes)) {
             return Err(ReadError::Damaged);
         }
-        let Planned { high, start, last_stable, diverging, .. } = *planned;
+        let Planned { high, start, last_stable, purged, diverging, .. } = *planned;
         let aborted = planned.aborted.clone();
-        Ok(Read { high, start, last_stable, aborted, diverging, bytes: bytes.freeze() })
+        Ok(Read { high, start, last_stable, purged, aborted, diverging, bytes: bytes.freeze() })
     }
 }

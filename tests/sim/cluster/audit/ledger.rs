@@ -56,6 +56,8 @@ pub(crate) struct Ledger {
     /// The epoch of the last election that was allowed to lose records. The committed batches are
     /// those of the history that begins there.
     pub(crate) unclean_epoch: Option<LeaderEpoch>,
+    /// Replicas that have stayed eligible through that election, with the earlier history.
+    forked: BTreeSet<BrokerId>,
     /// Candidates for leadership whose logs are gone.
     pub(crate) wiped: BTreeSet<BrokerId>,
     /// The replica whose disk was rolled back, until it leads or is in sync again.
@@ -81,6 +83,7 @@ impl Ledger {
             sequences,
             unclean_epoch: None,
             wiped,
+            forked: BTreeSet::new(),
             stale: None,
             excuse: Excuse::None,
             acknowledged: BTreeMap::new(),
@@ -115,11 +118,14 @@ impl Ledger {
     ) {
         let is_empty = self.wiped.contains(&state.leader) && is_registered(&state.leader);
         let is_unclean = state.source == Source::AnyReplica || is_empty || self.is_excused(state);
-        if state.leader != self.state.leader && is_unclean {
+        if state.leader != self.state.leader && (is_unclean || self.forked.contains(&state.leader))
+        {
+            self.forked = state.eligible.iter().copied().collect();
             (self.unclean_epoch, self.end) = (Some(state.leader_epoch), Offset::ZERO);
             self.committed.clear();
             self.wiped.retain(|id| *id != state.leader || !is_empty);
         }
+        self.forked.retain(|id| state.eligible.contains(id));
         // Kafka keeps a replica eligible that a reassignment removes, although its log is deleted.
         self.wiped.extend(state.eligible.iter().filter(|id| !state.replicas.contains(id)));
         self.wiped.retain(|id| {
@@ -191,7 +197,8 @@ impl Ledger {
     /// K2 and K3: a batch comes from the leader of its epoch, and follows the same batches in every
     /// log.
     pub(super) fn append(&mut self, broker: BrokerId, batch: Batch) -> Step<()> {
-        let (batch, is_compacted) = (Rc::new(batch), self.topic.is_compacted());
+        let (batch, is_compacted) =
+            (self.with_true_epoch(broker, batch), self.topic.is_compacted());
         self.check_first_of_epoch(&batch)?;
         let replica = self.replicas.entry(broker).or_default();
         let previous = replica.batches.last().cloned();
@@ -222,6 +229,16 @@ impl Ledger {
         }
         replica.batches.push(batch);
         Ok(())
+    }
+
+    /// A log has no epochs below its start, so a repair copies a deleted batch with a wrong one.
+    fn with_true_epoch(&self, broker: BrokerId, mut batch: Batch) -> Rc<Batch> {
+        let is_deleted = batch.end() <= self.replicas[&broker].view.log_start;
+        let committed = self.committed_at(batch.base()).filter(|_| is_deleted);
+        if let Some(original) = committed.filter(|one| one.header.crc == batch.header.crc) {
+            batch.header.leader_epoch = original.header.leader_epoch;
+        }
+        Rc::new(batch)
     }
 
     /// K18: when an `acks=all` batch begins an epoch, no candidate has an earlier epoch's record in
@@ -349,7 +366,7 @@ impl Ledger {
     pub(super) fn check_candidates(&self) -> Step<()> {
         let Partition { isr, eligible, leader, .. } = &self.state;
         let candidates = isr.iter().chain(eligible).filter(|id| self.stale != Some(**id));
-        for id in candidates.filter(|id| !self.wiped.contains(id)) {
+        for id in candidates.filter(|id| !self.wiped.contains(id) && !self.forked.contains(id)) {
             let (check, replica) = (if id == leader { "K1" } else { "K6" }, self.replicas.get(id));
             let (durable, end) = (replica.map_or(Offset::ZERO, |one| one.view.durable), self.end);
             let state = &self.state;
@@ -375,11 +392,14 @@ impl Ledger {
         for id in &state.replicas {
             let view = self.replicas.get(id).map(|replica| replica.view).unwrap_or_default();
             let is_level = view.end.offset == self.end && view.high_watermark == self.end;
-            if !is_level || view.log_start < start || view.role == Role::None {
+            let is_open = ends_transactions && view.has_mirrored_open;
+            if !is_level || is_open || view.log_start < start || view.role == Role::None {
                 return Some(format!("{id:?} is at {view:?}, the leader at {start}..{}", self.end));
             }
         }
-        let (_, open) = resolve(&self.committed);
+        // A mirrored transaction whose records are all deleted gets no marker.
+        let is_over = |batch: &Rc<Batch>| self.topic.is_mirrored() && batch.end() <= start;
+        let (_, open) = resolve(&self.committed[self.committed.partition_point(is_over)..]);
         (ends_transactions && !open.is_empty()).then(|| format!("open transactions: {open:?}"))
     }
 

@@ -21,6 +21,7 @@ pub(crate) struct View {
     pub(crate) high_watermark: Offset,
     pub(crate) durable: Offset,
     pub(crate) end: Boundary,
+    pub(super) has_mirrored_open: bool,
     /// Positions keep their meaning while these two stay the same.
     pub(super) version: LogVersion,
     pub(super) layout: Layout,
@@ -43,6 +44,7 @@ impl View {
             high_watermark: log.high_watermark_offset(),
             durable: log.watermarks().durable().offset,
             end: log.watermarks().end(),
+            has_mirrored_open: log.producers().has_mirrored_open(),
             version: log.version(),
             layout: log.layout(),
         }

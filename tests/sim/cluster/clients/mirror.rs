@@ -83,6 +83,7 @@ fn modelled(Read { fetched, records }: Read) -> model::Read {
         high: fetched.high_watermark.0,
         start: fetched.log_start.0,
         last_stable: fetched.last_stable.0,
+        purged: fetched.purged,
         aborted: fetched.aborted,
         diverging: fetched.diverging,
         bytes: records,
