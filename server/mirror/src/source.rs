@@ -14,6 +14,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
 
+use crate::batches::{BATCH_MAX, HEAP_PER_BYTE, limits};
 use crate::credentials;
 use crate::report::Problem;
 
@@ -46,7 +47,7 @@ pub struct Source {
 impl Source {
     /// Loads the mirror's credentials.
     pub fn new(mirror: &Mirror) -> Result<Source, Problem> {
-        let mut options = Options::new(CLIENT_ID, TIMEOUT);
+        let mut options = options(TIMEOUT);
         if let Some(stored) = &mirror.credentials {
             options.security = credentials::load(stored, &mirror.bootstrap).map_err(|why| {
                 let problem = format!("the stored credentials cannot be used: {}", Escaped(why));
@@ -123,6 +124,15 @@ impl Source {
                 };
                 Problem::fault("unreachable", text, CHECK_ADDRESS)
             }
+            E::NotKafka { address, why } if lacks_memory(why) => {
+                let problem =
+                    format!("a response of {} is too large: {}", Escaped(address), Escaped(why));
+                let remedy = format!(
+                    "set services.memory.bytes to {HEAP_PER_BYTE} times that size, and see that \
+                     memory.per.core admits a batch of that size"
+                );
+                Problem::fault("unreachable", problem, remedy)
+            }
             E::Unknown { address, .. }
             | E::Unreachable { address, .. }
             | E::Silent { address, .. }
@@ -190,6 +200,16 @@ impl Source {
     }
 }
 
+fn options(timeout: Duration) -> Options {
+    Options { response_max: limits().response, ..Options::new(CLIENT_ID, timeout) }
+}
+
+/// Whether this cause of [`ClientError::NotKafka`] is a size that a larger node would accept.
+pub(crate) fn lacks_memory(why: &str) -> bool {
+    let size = why.strip_prefix("a frame of ").and_then(|rest| rest.split_once(" bytes, "));
+    size.and_then(|(size, _)| size.parse().ok()).is_some_and(|size: usize| size <= BATCH_MAX)
+}
+
 /// Turns a failure to connect into one of TLS, if that is its cause.
 async fn as_tls_mismatch(error: ClientError) -> ClientError {
     let (address, why) = match &error {
@@ -201,7 +221,7 @@ async fn as_tls_mismatch(error: ClientError) -> ClientError {
         }
         ClientError::Handshake { address, why } if why.contains("TLS handshake") => {
             // This connection sends only ApiVersions, and no credentials.
-            if Connection::open(address, Options::new(CLIENT_ID, TIMEOUT / 10)).await.is_err() {
+            if Connection::open(address, options(TIMEOUT / 10)).await.is_err() {
                 return error;
             }
             (address, "the listener has no TLS; use another, or PLAINTEXT or SASL_PLAINTEXT")
@@ -228,7 +248,43 @@ impl Connector for Source {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+
     use super::*;
+
+    #[test]
+    fn a_response_above_the_limit_is_refused_by_its_prefix() {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let most = limits().response as i32;
+        for (size, expected) in [
+            (most, None),
+            (most + 1, Some(true)),
+            (256 << 20, Some(true)),
+            (i32::MAX, Some(false)),
+            (-1, Some(false)),
+        ] {
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let bootstrap = listener.local_addr().unwrap().to_string();
+            let server = std::thread::spawn(move || {
+                let mut socket = listener.accept().unwrap().0;
+                socket.read_exact(&mut [0; 4]).unwrap();
+                socket.write_all(&size.to_be_bytes()).unwrap();
+                socket.shutdown(std::net::Shutdown::Write).unwrap();
+                _ = socket.read_to_end(&mut Vec::new());
+            });
+            let source = Source::new(&Mirror { bootstrap, ..Mirror::default() }).unwrap();
+            let error = runtime.block_on(source.open_any()).unwrap_err();
+            server.join().unwrap();
+            let found = match &error {
+                ClientError::NotKafka { why, .. } => Some(lacks_memory(why)),
+                _ => None,
+            };
+            assert_eq!(found, expected, "{size}: {error}");
+            let remedy = source.connection_problem(&error).remedy;
+            assert_eq!(remedy.contains("services.memory.bytes"), expected == Some(true));
+        }
+    }
 
     #[test]
     fn a_protocol_that_has_worked_is_not_blamed_for_an_outage() {

@@ -29,6 +29,8 @@ pub(super) struct Setup {
     pub(super) heap_bytes: u64,
     /// Whether the machine or cgroup has no memory to spare beyond `heap_bytes`.
     pub(super) is_confined: bool,
+    /// The largest batch that the broker appends.
+    pub(super) batch_bytes: u64,
     /// `None` without an authorizer.
     pub(super) super_users: Option<Vec<String>>,
     pub(super) failure_delay_ms: u64,

@@ -72,6 +72,7 @@ impl SetupSource {
             memory_bytes: memory.setting,
             heap_bytes: memory.heap,
             is_confined: memory.is_confined,
+            batch_bytes: config.batch_limit.bytes,
             super_users: policy.map(|policy| policy.super_users.iter().cloned().collect()),
             failure_delay_ms: security.failed_authentication_delay_ms,
             listeners: self.ports.iter().map(|port| self.listener(port, &settings)).collect(),

@@ -4,10 +4,10 @@ use bytes::Bytes;
 use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use corelog_core::record::batch::{Attributes, HEADER_LEN};
 use corelog_core::record::retain::put_empty;
-use corelog_core::record::{BatchHeader, Codec, Records, Sequence, recompress};
+use corelog_core::record::{BatchHeader, Codec, Sequence, recompress};
 
-/// The most that a batch may expand to where it must be converted, trimmed or compared.
-pub(super) const INFLATED_BYTES: u64 = 64 << 20;
+use super::expansion::{Expanded, Turn, expand};
+use super::limits::CONVERTED_MAX;
 
 /// The bits of the attributes, in all formats.
 pub(super) const CODEC_BITS: u8 = 0x07;
@@ -20,11 +20,13 @@ pub struct Malformed {
     pub offset: i64,
     /// What is wrong.
     pub why: String,
+    /// Whether the batch may be sound, and a node with more memory could take it.
+    pub lacks_memory: bool,
 }
 
 impl Malformed {
-    pub(super) fn at(offset: i64, why: impl ToString) -> Malformed {
-        Malformed { offset, why: why.to_string() }
+    pub(crate) fn at(offset: i64, why: impl ToString) -> Malformed {
+        Malformed { offset, why: why.to_string(), lacks_memory: false }
     }
 }
 
@@ -66,8 +68,8 @@ impl Batch {
         Malformed::at(self.base(), why)
     }
 
-    pub(super) fn records(&self) -> Result<Records<'_>, Malformed> {
-        Records::open(&self.header, &self.bytes, INFLATED_BYTES).map_err(|why| self.fault(why))
+    pub(super) fn records(&self) -> Result<Expanded<'_>, Malformed> {
+        expand(&self.header, &self.bytes, CONVERTED_MAX)
     }
 
     /// The part from an offset inside the batch, with the same producer, sequences and codec.
@@ -81,6 +83,7 @@ impl Batch {
             base_sequence: if first.0 < 0 { first } else { first.plus(cut) },
             ..self.header
         });
+        let _turn = Turn::take();
         let records = self.records()?;
         for record in records.iter() {
             let record = record.map_err(|why| self.fault(why))?;
@@ -174,7 +177,7 @@ impl Encoder {
         let codec: Codec = self.header.codec().expect("the codec was checked");
         let attributes = Attributes(self.header.attributes.0 & !i16::from(CODEC_BITS));
         let plain = BatchHeader { attributes, ..self.header };
-        let bytes = recompress(&plain, &self.bytes, codec.into(), INFLATED_BYTES);
+        let bytes = recompress(&plain, &self.bytes, codec.into(), 0);
         Batch::made(bytes.expect("nothing is decompressed"), self.bytes.len())
     }
 }

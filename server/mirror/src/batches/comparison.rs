@@ -1,9 +1,11 @@
 //! Compares two logs by their records, however each is batched, compressed or compacted.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
+
 use bytes::Bytes;
-use corelog_core::id::{LeaderEpoch, ProducerId};
+use corelog_core::id::LeaderEpoch;
 use corelog_core::record::batch::HEADER_LEN;
-use corelog_core::record::{BatchHeader, Marker, Record};
+use corelog_core::record::{BatchHeader, Record};
 
 use super::batch::{Batch, Malformed};
 use super::reader::{Reader, is_foreign_control};
@@ -79,14 +81,13 @@ fn first_difference(
     let mut next = || records.next().transpose().map_err(|why| long.fault(why));
     let mut current = next()?;
     while let Some(short) = other.batch.clone().transpose()?.filter(|it| it.base() < long.end()) {
-        let is_same_kind = kind(long) == kind(&short);
         for theirs in short.records()?.iter() {
             let theirs = theirs.map_err(|why| short.fault(why))?;
             while current.is_some_and(|ours| ours.offset < theirs.offset) {
                 current = next()?;
             }
             let Some(ours) = current.filter(|ours| ours.offset == theirs.offset) else { continue };
-            if !is_same_kind || (long.has_data() && !is_same_record(&ours, &theirs)) {
+            if digest(&long.header, ours) != digest(&short.header, theirs) {
                 return Ok(Some(ours.offset.0));
             }
             if long.has_data() {
@@ -103,25 +104,23 @@ fn first_difference(
     Ok(None)
 }
 
-/// The producer, and for a marker the transaction's outcome.
-fn kind(batch: &Batch) -> impl PartialEq + use<> {
-    (producer(batch), Marker::of(&batch.header, &batch.bytes).map(|marker| marker.end))
-}
-
-fn producer(batch: &Batch) -> ProducerId {
-    batch.header.producer_id.mirrored()
-}
-
-fn is_same_record(one: &Record<'_>, other: &Record<'_>) -> bool {
-    (one.timestamp, one.key, one.value) == (other.timestamp, other.key, other.value)
-        && one.headers.eq(other.headers)
+/// What makes two records the same. Of a marker only the key counts, which has the outcome: after
+/// a failover, each cluster writes its own abort.
+pub(crate) fn digest(header: &BatchHeader, record: Record<'_>) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (header.producer_id.mirrored().0, record.key).hash(&mut hasher);
+    if !header.is_control() {
+        (record.timestamp.0, record.value).hash(&mut hasher);
+        record.headers.for_each(|header| header.hash(&mut hasher));
+    }
+    hasher.finish()
 }
 
 fn is_identical(one: &Batch, other: &Batch) -> bool {
     let header = |batch: &Batch| BatchHeader {
         leader_epoch: LeaderEpoch(-1),
         crc: 0,
-        producer_id: producer(batch),
+        producer_id: batch.header.producer_id.mirrored(),
         ..batch.header
     };
     header(one) == header(other) && one.bytes[HEADER_LEN..] == other.bytes[HEADER_LEN..]

@@ -12,11 +12,12 @@ use std::borrow::Cow;
 
 use corelog_core::id::Timestamp;
 use corelog_core::record::batch::Attributes;
-use corelog_core::record::compress::Decoder;
 use corelog_core::record::{BatchHeader, Codec};
 use twox_hash::XxHash32;
 
-use super::batch::{Batch, CODEC_BITS, Encoder, INFLATED_BYTES, LOG_APPEND_BIT, plain_header};
+use super::batch::{Batch, CODEC_BITS, Encoder, LOG_APPEND_BIT, Malformed, plain_header};
+use super::expansion::{Turn, inflate};
+use super::limits::CONVERTED_MAX;
 
 /// Uncompressed messages are joined up to a producer's default `batch.size`.
 const JOINED_BYTES: usize = 16 << 10;
@@ -74,14 +75,18 @@ impl<'a> Message<'a> {
 }
 
 /// Takes a wrapper, or one or more uncompressed messages, and makes one batch of them.
-pub(super) fn convert(rest: &mut &[u8]) -> Result<Batch, String> {
-    let first = Message::take(rest)?;
-    match Codec::from_id(first.attributes & CODEC_BITS).map_err(|why| why.to_string())? {
-        Codec::None => Ok(join(first, rest)?),
-        Codec::Zstd => Err(format!("record format {} cannot have zstd", first.magic)),
+pub(super) fn convert(offset: i64, rest: &mut &[u8]) -> Result<Batch, Malformed> {
+    let fault = |why: &str| Malformed::at(offset, why);
+    let first = Message::take(rest).map_err(fault)?;
+    let codec = Codec::from_id(first.attributes & CODEC_BITS);
+    match codec.map_err(|why| Malformed::at(offset, why))? {
+        Codec::None => join(first, rest).map_err(fault),
+        Codec::Zstd => Err(fault(&format!("record format {} cannot have zstd", first.magic))),
         codec => {
-            let inner = inflate(&first, codec)?;
-            let (encoder, work) = (unwrap(&first, &inner)?, inner.len());
+            let (turn, payload) = (Turn::take(), payload(&first, codec).map_err(fault)?);
+            let inner = inflate(&turn, offset, codec, &payload, CONVERTED_MAX)?;
+            drop(payload);
+            let (encoder, work) = (unwrap(&first, &inner).map_err(fault)?, inner.len());
             drop(inner);
             Ok(Batch { work, ..encoder.finish() })
         }
@@ -107,13 +112,12 @@ fn join(first: Message<'_>, rest: &mut &[u8]) -> Result<Batch, &'static str> {
     Ok(encoder.finish())
 }
 
-fn inflate(wrapper: &Message<'_>, codec: Codec) -> Result<Vec<u8>, String> {
+fn payload<'a>(wrapper: &Message<'a>, codec: Codec) -> Result<Cow<'a, [u8]>, &'static str> {
     let mut payload = Cow::Borrowed(wrapper.value.ok_or("a compressed message has no value")?);
     if (wrapper.magic, codec) == (0, Codec::Lz4) {
         repair_lz4_header(payload.to_mut());
     }
-    let inner = Decoder::new(codec, &payload, INFLATED_BYTES).and_then(Decoder::read_to_end);
-    inner.map_err(|why| why.to_string())
+    Ok(payload)
 }
 
 /// In magic 0, Kafka's checksum of the frame descriptor wrongly covers the magic number (KIP-57).

@@ -2,12 +2,18 @@
 
 mod batch;
 mod comparison;
+mod expansion;
 mod legacy;
+mod limits;
 mod reader;
 mod run;
 
 pub use batch::Malformed;
+pub(crate) use comparison::digest;
 pub use comparison::{Comparison, compare};
+pub(crate) use expansion::expand;
+pub use limits::restrict_memory;
+pub(crate) use limits::{BATCH_MAX, HEAP_PER_BYTE, limits};
 pub use run::{Run, fill, prepare};
 
 #[cfg(test)]

@@ -2,9 +2,10 @@
 
 use bytes::{Buf, Bytes};
 use corelog_core::record::batch::{FRAME_LEN, MAGIC, crc_matches};
-use corelog_core::record::{BatchHeader, FrameError, Marker, Records};
+use corelog_core::record::{BatchHeader, FrameError, Marker};
 
 use super::batch::{Batch, Malformed};
+use super::expansion::expand;
 use super::legacy;
 
 /// All formats have their magic here.
@@ -14,7 +15,7 @@ const MAGIC_AT: usize = 16;
 const LENGTH_MIN: i32 = 14;
 
 /// The most that a control batch may expand to.
-const CONTROL_BYTES: u64 = 1 << 10;
+const CONTROL_BYTES: usize = 1 << 10;
 
 pub(super) struct Reader {
     rest: Bytes,
@@ -59,7 +60,7 @@ impl Reader {
                 self.rest.advance(len);
             } else {
                 let mut rest = self.rest();
-                let batch = legacy::convert(&mut rest).map_err(|why| Malformed::at(offset, why))?;
+                let batch = legacy::convert(offset, &mut rest)?;
                 let taken = self.rest.len() - rest.len();
                 self.rest.advance(taken);
                 return Ok(Some(batch));
@@ -94,7 +95,7 @@ fn verify(bytes: Bytes) -> Result<Batch, String> {
 }
 
 fn verify_control(header: &BatchHeader, bytes: &[u8]) -> Result<(), String> {
-    let records = Records::open(header, bytes, CONTROL_BYTES).map_err(|why| why.to_string())?;
+    let records = expand(header, bytes, CONTROL_BYTES).map_err(|batch| batch.why)?;
     for record in records.iter() {
         // A version and a type.
         if record.map_err(|why| why.to_string())?.key.is_none_or(|key| key.len() < 4) {

@@ -26,6 +26,9 @@ use super::table::{Shared, Slot, Table};
 const BUSY: Millis = 10_000;
 /// How often any other is. No `offsets.retention.minutes` is shorter.
 const IDLE: Millis = 50_000;
+/// A new leader takes the age of a checkpoint for time that the copy was behind. So that age stays
+/// within this part of a compacted topic's [allowance](super::compaction::allowance).
+const ALLOWANCE_PARTS: Millis = 10;
 const INTERVAL: Duration = Duration::from_secs(2);
 const LEAST_PAUSE: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -126,17 +129,29 @@ fn due(table: &mut Table, saved: &mut Saved) -> Vec<(Id, Place, Stored)> {
     let due = table.slots.iter().filter_map(|(id, slot)| {
         let new =
             slot.machine.checkpoint().filter(|new| new.contact.is_some() || new.stop.is_some())?;
+        let is_cut_off = !table.is_active() || slot.machine.is_unserved();
         let is_due = saved.get(id).is_none_or(|(old, at)| {
-            let has_moved = (old.next, old.source_end) != (new.next, new.source_end);
-            // Without the source, this is the last that will be known of it.
-            let is_last = *old != new && (!table.is_active() || slot.machine.is_unserved());
-            let is_first = old.caught_up.is_none() && new.caught_up.is_some();
-            let interval = if has_moved || is_last { BUSY } else { IDLE };
-            old.stop != new.stop || is_first || table.now >= at + interval
+            table.now >= at + interval(old, &new, is_cut_off, slot.machine.allowance())
         });
         is_due.then(|| (*id, slot.local.clone(), Stored { of: binding(slot), checkpoint: new }))
     });
     due.collect()
+}
+
+/// How long after `old` was written `new` is.
+pub(super) fn interval(
+    old: &Checkpoint,
+    new: &Checkpoint,
+    is_cut_off: bool,
+    allowance: Option<Millis>,
+) -> Millis {
+    if old.stop != new.stop || old.caught_up.is_none() && new.caught_up.is_some() {
+        return 0;
+    }
+    let has_moved = (old.next, old.source_end) != (new.next, new.source_end);
+    // Without the source, this is the last that will be known of it.
+    let usual = if has_moved || is_cut_off && old != new { BUSY } else { IDLE };
+    allowance.filter(|_| old != new).map_or(usual, |ms| usual.min(ms / ALLOWANCE_PARTS))
 }
 
 fn commit_request(due: &[(Id, Place, Stored)]) -> OffsetCommitRequest {

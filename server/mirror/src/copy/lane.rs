@@ -21,8 +21,7 @@ use super::place::{self, Id, Place};
 use super::problems;
 use super::session::{Answer, Session, Wanted};
 use super::table::{LaneId, Queued, Shared, Table};
-use super::unreadable::Search;
-use crate::batches::Malformed;
+use super::unreadable::{self, Search};
 use crate::report::Problem;
 use crate::source::Source;
 
@@ -119,7 +118,7 @@ impl Link {
                 Ok((response, _)) => search.read(response),
                 Err(ClientError::NotKafka { why, .. }) => match search.failed() {
                     Some((id, wanted)) => {
-                        let batch = Malformed { offset: wanted.want.offset, why };
+                        let batch = unreadable::batch(wanted.want.offset, why);
                         self.shared
                             .table()
                             .update(id, |slot, now| slot.machine.reject(&batch, now));

@@ -8,6 +8,7 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_producers::{DescribeProducersRequest, TopicRequest};
 use corelog_wire::messages::fetch::{FetchRequest, FetchResponse};
 
+use super::budget;
 use super::partition::Located;
 use super::place::{self, Id, Place, UNANSWERED};
 use super::problems;
@@ -74,8 +75,16 @@ pub(super) async fn locate(
         });
         logs.push(log.map_err(|code| code.name().to_owned()));
     }
+    let mut connection = None;
     while let Some(request) = read_request(places, &logs) {
-        advance(places, &mut logs, &local.call(leader, &request).await?);
+        let connection = match &mut connection {
+            Some(open) => open,
+            unopened => unopened.insert(local.dedicated(leader).await?),
+        };
+        let version = connection.version::<FetchRequest>()?;
+        let charge = |size| budget::of_process().charge(size);
+        let (response, _memory) = connection.call_admitted(&request, version, charge).await?;
+        advance(places, &mut logs, &response);
     }
     let found = |(log, search): (Located, Search)| Located { sample: search.found(), ..log };
     Ok(logs.into_iter().map(|log| log.map(found)).collect())

@@ -6,7 +6,7 @@ use corelog_client::escape::Escaped;
 use corelog_client::shell;
 use corelog_wire::error_code::ErrorCode;
 
-use crate::batches::Malformed;
+use crate::batches::{HEAP_PER_BYTE, Malformed};
 use crate::report::Problem;
 
 const COPY_AGAIN: &str = "keep the copy with `corelog mirror failover NAME --topics TOPIC`, or \
@@ -95,6 +95,14 @@ pub(super) fn other_cluster(expected: &str, found: &str) -> Problem {
 
 pub(super) fn malformed(batch: &Malformed) -> Problem {
     let (offset, why) = (batch.offset, Escaped(&batch.why));
+    if batch.lacks_memory {
+        let problem = format!("the batch at offset {offset} is too large for this node: {why}");
+        let remedy = format!(
+            "set services.memory.bytes to {HEAP_PER_BYTE} times the batch's size, and see that \
+             memory.per.core and journal.file.bytes admit the batch; {RETRY}"
+        );
+        return Problem::fault("batch_too_large", problem, remedy);
+    }
     let problem = format!("the source's batch at offset {offset} is malformed: {why}");
     let remedy = format!(
         "have a sound replica lead the partition at the source; {RETRY}. If none has the \

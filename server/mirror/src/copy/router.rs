@@ -13,7 +13,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::budget::{self, Budget};
+use super::budget::Budget;
 use super::lag::Millis;
 use super::lane::{self, Link};
 use super::place::Id;
@@ -209,7 +209,7 @@ impl Router {
                     id: id.clone(),
                     wake: lane.wake.clone(),
                     cluster_id: self.cluster_id.clone(),
-                    receiving: receiving.or_insert_with(|| Budget::new(budget::PER_BROKER)).clone(),
+                    receiving: receiving.or_insert_with(Budget::of_broker).clone(),
                 }));
             }
         }

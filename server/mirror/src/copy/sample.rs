@@ -5,12 +5,10 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use bytes::Bytes;
 use corelog_core::id::Timestamp;
-use corelog_core::record::{BatchHeader, Record, Records, split};
+use corelog_core::record::batch::HEADER_LEN;
+use corelog_core::record::{BatchHeader, split};
 
-use crate::batches::{self, Comparison, Malformed};
-
-/// A broker's own limit for a decompressed batch.
-const DECOMPRESSED_MAX: u64 = 256 << 20;
+use crate::batches::{self, BATCH_MAX, Comparison, Malformed, digest, expand};
 
 /// Stand for the log's end in a search: for the last record, which may be a marker, and for the
 /// last data record. A search before any other offset finds only data.
@@ -24,6 +22,8 @@ pub(super) struct Sample {
     /// The size of the record's batch.
     pub(super) bytes: usize,
     pub(super) is_marker: bool,
+    /// Whether the batch was too large to expand, so that the digest is of its bytes.
+    is_opaque: bool,
     digest: u64,
 }
 
@@ -33,22 +33,25 @@ impl Sample {
         if header.record_count <= 0 {
             return Ok(None);
         }
-        let malformed = |why: String| Malformed { offset: header.base_offset.0, why };
-        let records = Records::open(header, batch, DECOMPRESSED_MAX);
-        let records = records.map_err(|error| malformed(error.to_string()))?;
+        let (bytes, is_marker) = (batch.len(), header.is_control());
+        let sample =
+            |offset, is_opaque, digest| Sample { offset, bytes, is_marker, is_opaque, digest };
+        let records = match expand(header, batch, BATCH_MAX) {
+            Err(fault) if !fault.lacks_memory => return Err(fault),
+            Err(_) => {
+                let offset = header.next_offset().0.min(below) - 1;
+                return Ok(Some(sample(offset, true, opaque_digest(header, batch))));
+            }
+            Ok(records) => records,
+        };
         let mut last = None;
         for record in records.iter() {
-            let record = record.map_err(|error| malformed(error.to_string()))?;
+            let record = record.map_err(|why| Malformed::at(header.base_offset.0, why))?;
             if record.offset.0 < below {
                 last = Some(record);
             }
         }
-        Ok(last.map(|last| Sample {
-            offset: last.offset.0,
-            bytes: batch.len(),
-            is_marker: header.is_control(),
-            digest: digest(header, last),
-        }))
+        Ok(last.map(|last| sample(last.offset.0, false, digest(header, last))))
     }
 
     /// Compares with what the source has sent for the sample's offset, if that reaches so far.
@@ -60,21 +63,21 @@ impl Sample {
         let theirs = Sample::last(&header, &batch, self.offset + 1)?;
         Ok(Some(match theirs.filter(|theirs| theirs.offset == self.offset) {
             Some(theirs) if theirs.digest == self.digest => Comparison::Same(self.offset),
+            Some(theirs) if self.is_opaque || theirs.is_opaque => {
+                let why = "its bytes differ from the copy's, and its records cannot be expanded";
+                return Err(Malformed { lacks_memory: true, ..Malformed::at(self.offset, why) });
+            }
             None if self.is_marker || !header.is_control() => Comparison::Disjoint,
             _ => Comparison::Different(self.offset),
         }))
     }
 }
 
-/// Covers what [`batches::compare`] does, or an adopted log could stop at once. Of a marker only
-/// the key counts, which has the outcome: after a failover, each cluster writes its own abort.
-fn digest(header: &BatchHeader, record: Record<'_>) -> u64 {
+fn opaque_digest(header: &BatchHeader, batch: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
-    (header.producer_id.mirrored().0, record.key).hash(&mut hasher);
-    if !header.is_control() {
-        (record.timestamp.0, record.value).hash(&mut hasher);
-        record.headers.for_each(|header| header.hash(&mut hasher));
-    }
+    let times = (header.base_timestamp.0, header.max_timestamp.0);
+    (header.base_offset.0, header.producer_id.mirrored().0, times).hash(&mut hasher);
+    batch[HEADER_LEN..].hash(&mut hasher);
     hasher.finish()
 }
 

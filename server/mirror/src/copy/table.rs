@@ -112,7 +112,7 @@ impl Shared {
             signals: table.signals.clone(),
             table: Mutex::new(table),
             local,
-            budget: Budget::new(budget::TOTAL),
+            budget: Budget::of_mirror(budget::of_process()),
             started: (Instant::now(), wall.as_millis() as Millis),
         })
     }

@@ -7,8 +7,15 @@ use corelog_wire::messages::fetch::{FetchRequest, FetchResponse};
 
 use super::place::{self, Id};
 use super::session::{Session, Wanted};
+use crate::batches::Malformed;
+use crate::source::lacks_memory;
 
 const TRIAL_BYTES: usize = 1 << 20;
+
+/// The batch to blame for a response that was unreadable with its partition alone.
+pub(super) fn batch(offset: i64, why: String) -> Malformed {
+    Malformed { offset, lacks_memory: lacks_memory(&why), why }
+}
 
 /// A bisection by fetches whose records are dropped.
 pub(super) struct Search {

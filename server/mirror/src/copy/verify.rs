@@ -8,12 +8,13 @@ use corelog_client::nonblocking::{Client, EARLIEST, Error, LATEST, Target};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::FetchRequest;
 
+use super::budget;
 use super::locator::locate;
 use super::partition::Located;
 use super::place::{self, FETCH_BY_NAME, Place, UNANSWERED};
 use super::problems::{self, Break};
 use super::sample::LAST_DATA;
-use crate::batches::{Comparison, compare};
+use crate::batches::{Comparison, Malformed, compare};
 use crate::report::Problem;
 
 /// For the markers after the last data record, and whatever the source has in their place.
@@ -77,16 +78,22 @@ async fn attempt(
     let Some(sample) = log.sample.filter(|sample| sample.offset >= start) else {
         return Ok(Verified { end: log.end, is_proven: false });
     };
-    let ours = Box::pin(read(local, &place, sample.offset, sample.bytes + TAIL_BYTES)).await;
-    let ours = ours.map_err(|why| problems::blocked("read its copy", why))?;
-    let theirs = Box::pin(read(source, &place, sample.offset, sample.bytes + TAIL_BYTES)).await;
-    let theirs = theirs.map_err(failed)?;
+    // One charge for both, since waiting for a second one could last for ever.
+    let bytes = sample.bytes + TAIL_BYTES;
+    let charge = |size: usize| budget::of_process().charge(size + bytes);
+    let theirs = Box::pin(read(source, &place, sample.offset, bytes, charge)).await;
+    let (theirs, _memory) = theirs.map_err(failed)?;
+    let ours = Box::pin(read(local, &place, sample.offset, bytes, |_| async {})).await;
+    let (ours, ()) = ours.map_err(|why| problems::blocked("read its copy", why))?;
     if !place::has_batch(&ours) || !place::has_batch(&theirs) {
         return Err(problems::stalled(sample.offset, end));
     }
     let remedy = format!("have a sound replica lead {topic}-{index} at the source, and try again");
-    let compared = compare(&ours, &theirs);
-    match compared.map_err(|batch| Problem { remedy, ..problems::malformed(&batch) })? {
+    let fault = |batch: Malformed| match batch.lacks_memory {
+        true => problems::malformed(&batch),
+        false => Problem { remedy, ..problems::malformed(&batch) },
+    };
+    match compare(&ours, &theirs).map_err(fault)? {
         Comparison::Different(offset) => Err(Break::Diverged(offset).problem()),
         result => {
             Ok(Verified { end: log.end, is_proven: result == Comparison::Same(sample.offset) })
@@ -102,16 +109,22 @@ async fn describe(local: &Client, mut place: Place) -> Result<Located, String> {
 }
 
 /// The batches from an offset on, or nothing for now.
-async fn read(client: &Client, place: &Place, offset: i64, bytes: usize) -> Result<Bytes, Error> {
+async fn read<F: Future>(
+    client: &Client,
+    place: &Place,
+    offset: i64,
+    bytes: usize,
+    admit: impl FnOnce(usize) -> F,
+) -> Result<(Bytes, F::Output), Error> {
     let mut connection = client.dedicated(Target::Leader(&place.topic, place.index)).await?;
     let topics = place::fetch_topics([(place, offset, bytes)]);
     let request = FetchRequest { topics, min_bytes: 1, max_wait_ms: 500, ..Default::default() };
     let version = connection.version::<FetchRequest>()?.min(FETCH_BY_NAME);
-    let (response, ()) = connection.call_admitted(&request, version, |_| async {}).await?;
+    let (response, admitted) = connection.call_admitted(&request, version, admit).await?;
     let answer = response.responses.first().and_then(|topic| topic.partitions.first());
     match answer.map_or(UNANSWERED, |answer| answer.error_code) {
         code @ ErrorCode::TopicAuthorizationFailed => Err(Error::Kafka { code, message: None }),
-        _ => Ok(answer.map(place::records).unwrap_or_default()),
+        _ => Ok((answer.map(place::records).unwrap_or_default(), admitted)),
     }
 }
 

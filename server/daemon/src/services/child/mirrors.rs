@@ -46,6 +46,7 @@ async fn serve() -> Result<(), Failure> {
     let _flush = logging::start_in_child(setup.logs_json);
     set_levels(&setup.live.levels);
     corelog_mirror::credentials::restrict_urls(setup.allowed_urls.clone());
+    corelog_mirror::batches::restrict_memory(setup.heap_bytes, setup.batch_bytes);
     let data_limit = process::prepare(c"corelog-mirror", setup.heap_bytes, OTHER_STACK_BYTES)?;
     let stores = decode(std::mem::take(&mut setup.live.stores)).next().flatten();
     let to_brokers = connector::security(&setup.to_brokers, stores.as_ref())?;

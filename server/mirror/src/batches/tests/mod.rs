@@ -14,9 +14,9 @@ use corelog_core::record::{
     BatchBuilder, BatchHeader, Codec, Marker, NewRecord, Sequence, recompress, split,
 };
 
-use super::batch::{Batch, INFLATED_BYTES, plain_header};
+use super::batch::{Batch, plain_header};
 use super::run::{GAP_MAX, WORK_BYTES};
-use super::{Comparison, Malformed, Run, compare, fill, prepare};
+use super::{Comparison, Malformed, Run, compare, fill, limits, prepare};
 use properties::{NOW, checked, renew_crcs};
 
 /// Records that depend only on their offsets. Every third one is a tombstone.
@@ -145,7 +145,7 @@ fn a_run_continues_the_log() {
 #[test]
 fn a_malformed_first_batch_is_refused_by_its_cause() {
     let (good, end) = (data(10..12), marker(10, Committed));
-    let bomb = gzip(&vec![0; 1 << 20]).repeat(1 + (INFLATED_BYTES >> 20) as usize);
+    let bomb = gzip(&vec![0; 1 << 20]).repeat(1 + (limits().expanded >> 20));
     let table = [
         (damaged(good.clone(), 70), "CRC"),
         (damaged(data(9..11), 26), "CRC"),
@@ -172,7 +172,9 @@ fn a_malformed_first_batch_is_refused_by_its_cause() {
         (message(10, 1, 5, &bomb), "decompress to more"),
     ];
     for (response, cause) in table {
-        let why = prepare(response.into(), 10, NOW).expect_err(cause).why;
+        let Malformed { why, lacks_memory, .. } =
+            prepare(response.into(), 10, NOW).expect_err(cause);
+        assert_eq!(lacks_memory, cause == "decompress to more", "{why}");
         assert!(why.contains(cause), "{cause}: {why}");
     }
 }
@@ -218,6 +220,12 @@ fn a_call_converts_a_bounded_part() {
     let large = wrapper(0, &[message(0, 0, 5, &vec![0; WORK_BYTES / 2])]);
     let response = [0, 1, 2].map(|offset| patched(&large, 7, &[offset])).concat();
     assert_eq!(prepare(response.into(), 0, NOW).unwrap().end, 2);
+}
+
+#[test]
+fn the_smallest_process_converts_ten_megabytes() {
+    let large = wrapper(0, &[message(0, 0, 5, &vec![0; 10 << 20])]);
+    assert_eq!(shape(&prepare(large.into(), 0, NOW).unwrap()), "0..1:1");
 }
 
 #[test]

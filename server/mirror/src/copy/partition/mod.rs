@@ -87,6 +87,10 @@ impl Partition {
         (self.allowance, self.is_purged) = (allowance, is_purged);
     }
 
+    pub(super) fn allowance(&self) -> Option<Millis> {
+        self.allowance
+    }
+
     /// Whether the copy may pass over offsets that the source has deleted.
     fn may_skip(&self) -> bool {
         self.is_blank || self.is_purged
@@ -283,7 +287,7 @@ impl Partition {
         }
         if run.end > end {
             let why = format!("it reaches beyond the high watermark, {end}");
-            return Err(Malformed { offset: self.next, why });
+            return Err(Malformed::at(self.next, why));
         }
         if self.is_blank && self.allowance.is_some_and(|most| self.behind(now) > most) {
             // There is nothing that a missed tombstone would leave behind: a first copy begins.
@@ -375,7 +379,7 @@ impl Partition {
         let stop = match code {
             Some(ErrorCode::MessageTooLarge) => Some(problems::too_large(offset)),
             Some(ErrorCode::CorruptMessage | ErrorCode::InvalidRecord) => {
-                Some(problems::malformed(&Malformed { offset, why: why.to_owned() }))
+                Some(problems::malformed(&Malformed::at(offset, why)))
             }
             _ => None,
         };

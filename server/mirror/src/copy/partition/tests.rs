@@ -1,7 +1,10 @@
 //! A partition's machine between two logs, each written as one character for each offset: a letter
 //! is a record, `T` a transaction's, `+` and `-` are markers, `0` is an emptied marker, `?` a
 //! damaged batch, `.` is compacted away, and `_` is before the start. `|` is the high watermark.
-//! `~` is the abort as another cluster writes it, and `!` another producer's.
+//! `~` is the abort as another cluster writes it, and `!` another producer's. `Y` and `Z` are
+//! records that expand beyond the limit.
+
+use std::sync::LazyLock;
 
 use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use corelog_core::record::batch::stamp;
@@ -11,10 +14,19 @@ use corelog_core::record::{
 };
 
 use super::*;
+use crate::batches::limits;
+use crate::copy::checkpoints::interval;
 use crate::copy::compaction::allowance;
 use crate::copy::sample::Search;
+use crate::copy::unreadable;
 
 const HOUR: Millis = 3_600_000;
+
+fn large(symbol: u8) -> Vec<u8> {
+    let (mut builder, value) = (BatchBuilder::new(Codec::Zstd), vec![symbol; limits().expanded]);
+    builder.append(NewRecord { value: Some(&value), ..NewRecord::default() });
+    builder.build().unwrap().to_vec()
+}
 
 fn batch(offset: usize, symbol: u8) -> Vec<u8> {
     let (id, epoch) = (ProducerId(7), ProducerEpoch(0));
@@ -28,6 +40,10 @@ fn batch(offset: usize, symbol: u8) -> Vec<u8> {
         b'~' => bytes.extend(late.batch(id.mirrored(), ProducerEpoch(1), Timestamp(2)).1),
         b'!' => bytes.extend(late.batch(ProducerId(8), epoch, Timestamp(1)).1),
         b'0' => put_empty(&marker(TransactionEnd::Aborted).0, &mut bytes),
+        b'Y' | b'Z' => {
+            static LARGE: LazyLock<[Vec<u8>; 2]> = LazyLock::new(|| [b'Y', b'Z'].map(large));
+            bytes.extend(&LARGE[usize::from(symbol - b'Y')]);
+        }
         _ => {
             let mut builder = BatchBuilder::new(Codec::None);
             if symbol == b'T' {
@@ -156,6 +172,11 @@ fn a_copy_continues_only_the_same_log() {
         ("abc", "abc..", "0..3 Unreachable stalled"),
         ("abc", "abcd?f", "0..4 Stopped malformed_batch"),
         ("aT", "a.0d", "0..2 Stopped compaction_missed"),
+        ("aZ", "aZc", "0..3 Copying"),
+        ("aZ", "a.c", "0..3 Copying"),
+        ("aZ", "aYc", "0..2 Stopped batch_too_large"),
+        ("aZ", "abc", "0..2 Stopped batch_too_large"),
+        ("ab", "aZc", "0..2 Stopped batch_too_large"),
     ] {
         let mut world = World::after(before);
         let events: [fn(&mut World); 3] =
@@ -264,6 +285,49 @@ fn compaction_stops_a_copy_only_at_a_hole_after_a_long_absence() {
         world.follow(after, 10);
         let stopped = format!("0..{} Stopped compaction_missed", before.len());
         assert_eq!(world.outcome(), if is_stopped { &*stopped } else { "0..5 Copying" }, "{after}");
+    }
+}
+
+#[test]
+fn the_age_of_a_checkpoint_is_not_taken_for_an_absence() {
+    for (retention, absence, expected) in [
+        (1, 20_000, "0..5 Copying"),
+        (45_000, 20_000, "0..5 Copying"),
+        (120_000, 100_000, "0..5 Copying"),
+        (1, 31_000, "0..3 Stopped compaction_missed"),
+        (45_000, 46_000, "0..3 Stopped compaction_missed"),
+    ] {
+        let configs =
+            [("cleanup.policy", "compact".into()), ("delete.retention.ms", retention.to_string())];
+        let allowance = allowance(&configs.map(|(key, value)| (key.to_owned(), value)).into());
+        let mut old = World::after("abc");
+        let mut saved = (old.machine.checkpoint().unwrap(), old.now);
+        // The leader may end after any look at its idle partition.
+        for _ in 0..30 {
+            old.follow("abc", 2);
+            let current = old.machine.checkpoint().unwrap();
+            if old.now >= saved.1 + interval(&saved.0, &current, false, allowance) {
+                saved = (current, old.now);
+            }
+            let mut new =
+                World { log: old.log.clone(), now: old.now + absence, ..World::default() };
+            new.machine.load(saved.0);
+            new.machine.allow(allowance, false);
+            new.follow("abc.e", 3);
+            assert_eq!(new.outcome(), expected, "{retention}, {absence}, at {}", old.now);
+        }
+    }
+}
+
+#[test]
+fn an_unreadable_response_stops_its_partition_by_its_cause() {
+    for (size, expected) in [(256 << 20, "batch_too_large"), (1 << 30, "malformed_batch")] {
+        let why = corelog_wire::frame::FrameError::TooLarge { size, max: 1 }.to_string();
+        let mut world = World::after("abc");
+        for _ in 0..MALFORMED_TRIES {
+            world.machine.reject(&unreadable::batch(3, why.clone()), world.now);
+        }
+        assert_eq!(world.outcome(), format!("0..3 Stopped {expected}"));
     }
 }
 
