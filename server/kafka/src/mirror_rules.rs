@@ -196,10 +196,11 @@ pub(crate) fn check_growth(
     }
 }
 
-/// Only copiers change the group that holds their checkpoints.
+/// Only copiers change the groups that hold their checkpoints and the sync's marks.
 pub(crate) fn check_group(sender: &impl Sender, group: &str) -> Result<(), ApiError> {
-    if group == GROUP && !sender.is_copier() {
-        let why = format!("The group {GROUP} is reserved for mirrors; use another group id.");
+    if group.starts_with(GROUP) && !sender.is_copier() {
+        let why =
+            format!("Group ids that begin with {GROUP} are reserved for mirrors; use another.");
         return Err(ApiError::new(ErrorCode::GroupAuthorizationFailed, why));
     }
     Ok(())

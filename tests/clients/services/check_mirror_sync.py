@@ -254,6 +254,44 @@ def check_queues(site):
         expect(work(target, "jobs", "-n", "1"), ["next"], "at the target")
 
 
+def check_moved_groups_and_resets_outlast_a_restart(site):
+    source, target, mirror = tapped(site, "moved")
+    topic(source, "moved", 9)
+    # A local client's offset, the source's while the node is down, and the local one in the end.
+    cases = {"stays": (8, 5, 8), "reset": (5, 2, 2), "both": (8, 2, 2), "on": (5, 7, 7)}
+    groups = {f"moved-{kind}-{name}": case for kind in ("group", "queue")
+              for name, case in cases.items()}
+
+    def reset(node, group, offset, *flags):
+        flags += ("--type", "share") if "queue" in group else ()
+        [row] = ask(node, "group", "reset", group, "--topic", "moved", "--to", str(offset),
+                    *flags)["partitions"]
+        return row["before"]
+
+    def found():
+        return {group: reset(target, group, 0, "--dry-run") for group in groups}
+
+    for group in groups:
+        reset(source, group, 5)
+    with mirror:
+        mirror.follows(found, dict.fromkeys(groups, 5), "the first offsets")
+        for group, (local, _, _) in groups.items():
+            reset(target, group, local)
+        [moved] = positions(target, ["moved-group-stays"], "moved")
+        expect(moved["CommittedLeaderEpoch"], -1, "the local client's leader epoch")
+        target.kill()
+        for group, (_, original, _) in groups.items():
+            reset(source, group, original)
+        target.start()
+        wanted = {group: last for group, (_, _, last) in groups.items()}
+        mirror.follows(found, wanted, "after the restart")
+        mirror.reports("group_ahead", "`moved-queue-stays`")
+        expect(found(), wanted, "after a further round")
+        for group in groups:
+            reset(source, group, 3)
+        mirror.follows(found, dict.fromkeys(groups, 3), "after a later reset")
+
+
 def check_a_source_with_the_versions_of_kafka_2_1(site):
     source, target, mirror = tapped(site, "old")
     tap = pair(site)[2]

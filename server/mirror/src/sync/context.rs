@@ -1,11 +1,17 @@
 //! What the parts of one round share.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Mutex;
 
+use corelog_client::nonblocking::Broker;
+use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
+use corelog_wire::text::Str;
+
 use super::peer::{Peer, lock};
+use super::plan::baselines::Place;
 use super::plan::configs::Described;
-use super::plan::topics::Cluster;
+use super::plan::offsets::Key;
+use super::plan::topics::{Cluster, broker};
 use super::problems::Problems;
 use crate::assignment::Assignment;
 use crate::report::Problem;
@@ -45,5 +51,27 @@ impl Context<'_> {
     /// Reports a failure, and lets the round go on.
     pub(super) fn tolerate<T>(&self, subject: &str, result: Result<T, Problem>) -> Option<T> {
         result.map_err(|problem| self.report(subject, problem)).ok()
+    }
+
+    pub(super) fn place(&self, key: Key<'_>) -> Place {
+        (self.work.topics[key.0].id, key.1)
+    }
+
+    /// Local groups by their coordinators. A group without one is reported, and left out.
+    pub(super) async fn coordinators(&self, groups: Vec<Str>) -> HashMap<Broker, Vec<Str>> {
+        let (local, mut coordinators) = (self.local, HashMap::<_, Vec<_>>::new());
+        if groups.is_empty() {
+            return coordinators;
+        }
+        let request = FindCoordinatorRequest { coordinator_keys: groups, ..Default::default() };
+        let response = self.tolerate("groups", local.call(None, &request).await);
+        for found in response.into_iter().flat_map(|response| response.coordinators) {
+            let result = local.check(found.error_code, None, "find the coordinator of a group");
+            if self.tolerate("groups", result).is_some() {
+                let broker = broker(found.node_id, &found.host, found.port);
+                coordinators.entry(broker).or_default().push(found.key);
+            }
+        }
+        coordinators
     }
 }

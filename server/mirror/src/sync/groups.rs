@@ -1,14 +1,13 @@
 //! Has the offsets of groups and queues follow, one batch of each source broker at a time. Both
 //! sides are read again in each round.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::discriminant;
 use std::sync::Mutex;
 
 use corelog_client::nonblocking::Broker;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
-use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::messages::list_groups::ListedGroup;
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
@@ -18,11 +17,11 @@ use super::commits::{self, Commit};
 use super::configs::BATCH;
 use super::context::Context;
 use super::coordinator::{Coordinator, Kind, Offsets, Wanted};
+use super::marks::Marks;
 use super::members::{self, Reading};
 use super::peer::{concurrently, lock};
-use super::plan::baselines::{Baselines, Place};
+use super::plan::baselines::Baselines;
 use super::plan::offsets::{Key, Limits, Obstacle, follow};
-use super::plan::topics::broker;
 use super::problems::quoted;
 use super::queues;
 use crate::report::{Answer, Problem, Query};
@@ -139,16 +138,8 @@ impl<'a> Groups<'a> {
     }
 
     async fn write(&self, kind: Kind, originals: &Originals<'a>) -> Result<(), Problem> {
-        let (local, coordinator_keys) = (self.context.local, originals.keys().cloned().collect());
-        let request = FindCoordinatorRequest { coordinator_keys, ..Default::default() };
-        let mut coordinators: HashMap<Broker, Vec<Str>> = HashMap::new();
-        for found in local.call(None, &request).await?.coordinators {
-            let result = local.check(found.error_code, None, "find the coordinator of a group");
-            if self.context.tolerate("groups", result).is_some() {
-                let broker = broker(found.node_id, &found.host, found.port);
-                coordinators.entry(broker).or_default().push(found.key);
-            }
-        }
+        let local = self.context.local;
+        let coordinators = self.context.coordinators(originals.keys().cloned().collect()).await;
         let mut each = Vec::new();
         for (broker, groups) in &coordinators {
             each.push(self.write_at(Coordinator { peer: local, broker }, kind, groups, originals));
@@ -163,19 +154,25 @@ impl<'a> Groups<'a> {
         groups: &[Str],
         originals: &Originals<'a>,
     ) -> Result<(), Problem> {
+        let (context, baselines) = (self.context, self.baselines);
+        let marks = Marks { context, topics: &self.local_topics, baselines };
+        let own = Vec::from_iter(groups.iter().map(|group| (group, &originals[group])));
+        Box::pin(marks.load(&own)).await;
         let copies = at.offsets(kind, groups, &self.local_topics, false).await?;
         let mut each = Vec::new();
         for (group, copy) in &copies {
             match copy {
-                Ok(copy) => each.push(self.write_group(at, kind, group, &originals[group], copy)),
-                Err(code) => self.context.report(group, at.unread(group, *code)),
+                Ok(copy) => {
+                    let ahead = self.ahead(group, &originals[group], copy);
+                    each.push(self.write_group(at, kind, group, &originals[group], copy, ahead));
+                }
+                Err(code) => context.report(group, at.unread(group, *code)),
             }
         }
-        concurrently(each).await.into_iter().collect()
-    }
-
-    fn place(&self, key: Key<'_>) -> Place {
-        (self.context.work.topics[key.0].id, key.1)
+        Box::pin(marks.save(&own, false)).await;
+        let written = concurrently(each).await;
+        Box::pin(marks.save(&own, self.renews)).await;
+        written.into_iter().collect()
     }
 
     /// The partitions in which the group has read on in this cluster.
@@ -183,17 +180,22 @@ impl<'a> Groups<'a> {
         let mut baselines = lock(self.baselines);
         let (baseline, mut ahead) = (baselines.of(group), BTreeSet::new());
         for (&key, source) in &original.positions {
-            // An offset that cannot be read may still have to be rewound.
             if copy.errors.contains_key(&key) {
                 continue;
             }
             let local = copy.positions.get(&key).map_or(-1, |it| it.offset);
             let has_epoch = copy.with_epoch.contains(&key);
-            if baseline.keeps(self.place(key), source.offset, local, has_epoch) {
+            if baseline.keeps(self.context.place(key), source.offset, local, has_epoch) {
                 ahead.insert(key);
             }
         }
         ahead
+    }
+
+    /// Whether the local offset was read, and the mark that announces its change is saved.
+    fn may_change(&self, group: &str, key: Key<'a>, copy: &Offsets<'a>) -> bool {
+        !copy.errors.contains_key(&key)
+            && lock(self.baselines).of(group).is_saved(self.context.place(key))
     }
 
     async fn write_group(
@@ -203,10 +205,10 @@ impl<'a> Groups<'a> {
         group: &Str,
         original: &Offsets<'a>,
         copy: &Offsets<'a>,
+        ahead: BTreeSet<Key<'a>>,
     ) -> Result<(), Problem> {
         // A queue's offsets never expire.
         let (context, renews) = (self.context, self.renews && kind == Kind::Group);
-        let ahead = self.ahead(group, original, copy);
         if !renews && original.positions == copy.positions {
             return Ok(());
         }
@@ -217,8 +219,9 @@ impl<'a> Groups<'a> {
                 obstacles.push((key, Obstacle::Ahead, false));
                 continue;
             }
-            let (wanted, obstacle) =
-                follow(source, copy.positions.get(&key), limits.get(key), renews);
+            let may_change = self.may_change(group, key, copy);
+            let limit = if may_change { limits.get(key) } else { Err(Obstacle::Unverified) };
+            let (wanted, obstacle) = follow(source, copy.positions.get(&key), limit, renews);
             let topic_id = Uuid(context.work.topics[key.0].id);
             commits.extend(wanted.map(|position| Commit { key, topic_id, position }));
             obstacles.extend(obstacle.map(|obstacle| (key, obstacle, true)));
@@ -228,7 +231,7 @@ impl<'a> Groups<'a> {
             if position == original.positions[&key]
                 && refused.get(&key).copied().is_none_or(has_members)
             {
-                lock(self.baselines).of(group).settle(self.place(key), position.offset);
+                lock(self.baselines).of(group).settle(context.place(key), position.offset);
             }
         }
         for (key, code) in refused {

@@ -14,6 +14,7 @@ mod peer;
 mod acls;
 mod context;
 mod groups;
+mod marks;
 mod queues;
 mod round;
 mod task;

@@ -150,7 +150,7 @@ impl Task {
     async fn rest(&mut self, is_syncing: bool) {
         lock(&self.latest).report.problems.clear();
         if !is_syncing {
-            // Another node's commits would look like a local client's.
+            // Another node saves newer marks.
             self.baselines = Mutex::default();
         }
         loop {

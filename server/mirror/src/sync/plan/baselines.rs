@@ -1,8 +1,13 @@
 //! Tells a group that has read on in this cluster from one that was rewound at the source.
+//!
+//! A mark is saved before the commit that it announces, so that a crash between the two writes
+//! neither loses a rewind nor causes one.
 
 use std::collections::BTreeMap;
 
-/// An offset that the source no longer shows is forgotten after so many rounds.
+use super::offsets::Position;
+
+/// A mark whose offset the source no longer shows leaves the memory after so many rounds.
 const REMEMBERED_ROUNDS: u8 = 120;
 
 /// A local topic id and a partition.
@@ -14,13 +19,38 @@ pub(crate) struct Baselines(BTreeMap<String, Baseline>);
 
 /// One group's offsets at the source, beyond which only a local client can have committed.
 #[derive(Debug, Default)]
-pub(crate) struct Baseline(BTreeMap<Place, Seen>);
+pub(crate) struct Baseline(BTreeMap<Place, Loaded>);
 
 #[derive(Debug)]
-struct Seen {
-    /// Nothing while a rewind is due.
-    offset: Option<i64>,
+struct Loaded {
+    mark: Option<Mark>,
+    is_saved: bool,
     age: u8,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Mark {
+    source: i64,
+    /// The local offset from which a rewind is due. Any other offset came after that rewind.
+    rewinds: Option<i64>,
+}
+
+impl Mark {
+    fn read(saved: &Position) -> Mark {
+        Mark { source: saved.offset, rewinds: saved.metadata.parse().ok() }
+    }
+
+    fn position(self) -> Position {
+        let metadata = self.rewinds.map(|local| local.to_string()).unwrap_or_default();
+        Position { offset: self.source, metadata }
+    }
+}
+
+impl Loaded {
+    fn set(&mut self, mark: Mark) {
+        self.is_saved &= self.mark == Some(mark);
+        (self.mark, self.age) = (Some(mark), 0);
+    }
 }
 
 impl Baselines {
@@ -30,9 +60,9 @@ impl Baselines {
 
     pub(crate) fn next_round(&mut self) {
         self.0.retain(|_, group| {
-            group.0.retain(|_, seen| {
-                seen.age += 1;
-                seen.age < REMEMBERED_ROUNDS
+            group.0.retain(|_, loaded| {
+                loaded.age += 1;
+                loaded.age < REMEMBERED_ROUNDS
             });
             !group.0.is_empty()
         });
@@ -40,18 +70,47 @@ impl Baselines {
 }
 
 impl Baseline {
-    /// Whether the local offset stays, because it has passed a source that stands still. At the
-    /// first look, only a leader epoch shows that: the sync commits none.
+    pub(crate) fn is_loaded(&self, at: Place) -> bool {
+        self.0.contains_key(&at)
+    }
+
+    /// A mark in memory is at least as new as the saved one.
+    pub(crate) fn load(&mut self, at: Place, saved: Option<&Position>) {
+        let mark = saved.map(Mark::read);
+        self.0.entry(at).or_insert(Loaded { mark, is_saved: mark.is_some(), age: 0 });
+    }
+
+    /// Whether the local offset stays, because it has passed a source that stands still. Without a
+    /// mark, only a leader epoch shows that: the sync commits none.
     pub(crate) fn keeps(&mut self, at: Place, source: i64, local: i64, has_epoch: bool) -> bool {
-        let stands = self.0.get(&at).map_or(has_epoch, |seen| seen.offset == Some(source));
-        let offset = (stands || local <= source).then_some(source);
-        self.0.insert(at, Seen { offset, age: 0 });
-        stands && local > source
+        let Some(loaded) = self.0.get_mut(&at) else { return false };
+        let stands = |mark: Mark| mark.source == source && mark.rewinds != Some(local);
+        let (stands, is_beyond) = (loaded.mark.map_or(has_epoch, stands), local > source);
+        loaded.set(Mark { source, rewinds: (is_beyond && !stands).then_some(local) });
+        is_beyond && stands
+    }
+
+    /// Whether the sync may change the local offset.
+    pub(crate) fn is_saved(&self, at: Place) -> bool {
+        self.0.get(&at).is_some_and(|loaded| loaded.is_saved)
+    }
+
+    /// What to save. `renews` saves an unchanged mark too, against its expiry.
+    pub(crate) fn due(&self, at: Place, renews: bool) -> Option<Position> {
+        self.0.get(&at).filter(|loaded| renews || !loaded.is_saved)?.mark.map(Mark::position)
+    }
+
+    pub(crate) fn saved(&mut self, at: Place, saved: &Position) {
+        if let Some(loaded) = self.0.get_mut(&at) {
+            loaded.is_saved = loaded.mark == Some(Mark::read(saved));
+        }
     }
 
     /// The source's offset was committed here, or local members have overruled it.
     pub(crate) fn settle(&mut self, at: Place, source: i64) {
-        self.0.insert(at, Seen { offset: Some(source), age: 0 });
+        if let Some(loaded) = self.0.get_mut(&at) {
+            loaded.set(Mark { source, rewinds: None });
+        }
     }
 }
 
@@ -60,32 +119,119 @@ mod tests {
     use super::*;
 
     const AT: Place = ([1; 16], 0);
+    /// A round's writes: the mark, the group's offset, and the settled mark.
+    const ALL: usize = 3;
 
-    #[test]
-    fn a_local_offset_stays_until_the_source_commits_another() {
-        // Each round has the source's offset, the local one, and whether the local one stays.
-        for (has_epoch, rounds) in [
-            (false, [(5, 5, false), (5, 8, true), (5, 9, true)]),
-            (false, [(5, -1, false), (5, 8, true), (6, 8, false)]),
-            (false, [(8, 8, false), (5, 8, false), (5, 8, false)]),
-            (false, [(5, 5, false), (8, 5, false), (5, 8, false)]),
-            (false, [(5, 8, false), (5, 8, false), (5, 5, false)]),
-            (true, [(5, 8, true), (4, 8, false), (4, 8, false)]),
-        ] {
-            let mut all = Baselines::default();
-            for (source, local, stays) in rounds {
-                all.next_round();
-                assert_eq!(all.of("g").keeps(AT, source, local, has_epoch), stays, "{rounds:?}");
+    /// One partition of a group in this cluster.
+    #[derive(Default)]
+    struct Site {
+        memory: Baseline,
+        saved: Option<Position>,
+        local: i64,
+        has_epoch: bool,
+        writes: usize,
+    }
+
+    impl Site {
+        /// A round that ends after so many steps.
+        fn round(&mut self, source: i64, steps: usize) {
+            self.memory.load(AT, self.saved.as_ref());
+            let stays = self.memory.keeps(AT, source, self.local, self.has_epoch);
+            for step in 0..steps {
+                if step != 1 {
+                    self.save();
+                } else if !stays && self.local != source {
+                    assert!(self.memory.is_saved(AT));
+                    (self.local, self.has_epoch) = (source, false);
+                    self.memory.settle(AT, source);
+                }
+            }
+        }
+
+        fn save(&mut self) {
+            if let Some(position) = self.memory.due(AT, false) {
+                self.memory.saved(AT, &position);
+                (self.saved, self.writes) = (Some(position), self.writes + 1);
             }
         }
     }
 
     #[test]
-    fn a_group_that_the_source_lacks_is_forgotten() {
+    fn a_local_offset_stays_until_the_source_commits_another() {
+        // Each round has the source's offset, a local client's commit before the round, the steps
+        // that the round completes, and the local offset afterwards.
+        for rounds in [
+            [(5, None, ALL, 5), (5, Some(8), ALL, 8), (5, Some(9), ALL, 9)],
+            [(5, None, ALL, 5), (5, Some(8), ALL, 8), (6, None, ALL, 6)],
+            [(5, None, ALL, 5), (5, Some(2), ALL, 5), (5, Some(8), ALL, 8)],
+            [(5, None, ALL, 5), (8, None, ALL, 8), (5, None, ALL, 5)],
+            [(8, None, ALL, 8), (5, None, ALL, 5), (5, Some(8), ALL, 8)],
+            [(5, Some(8), ALL, 5), (5, None, ALL, 5), (5, Some(8), ALL, 8)],
+            // A step forward is interrupted.
+            [(5, None, ALL, 5), (8, None, 1, 5), (8, None, ALL, 8)],
+            [(5, None, ALL, 5), (8, None, 1, 5), (8, Some(9), ALL, 9)],
+            [(5, None, ALL, 5), (8, None, 2, 8), (8, Some(9), ALL, 9)],
+            [(5, None, ALL, 5), (8, None, 2, 8), (5, None, ALL, 5)],
+            // A rewind is interrupted.
+            [(8, None, ALL, 8), (5, None, 0, 8), (5, None, ALL, 5)],
+            [(8, None, ALL, 8), (5, None, 1, 8), (5, None, ALL, 5)],
+            [(8, None, ALL, 8), (5, None, 1, 8), (4, None, ALL, 4)],
+            [(8, None, ALL, 8), (5, None, 2, 5), (5, Some(7), ALL, 7)],
+            [(8, None, ALL, 8), (5, None, 2, 5), (5, Some(9), ALL, 9)],
+        ] {
+            for restarts in [false, true] {
+                let mut site = Site::default();
+                for (source, commit, steps, expected) in rounds {
+                    if restarts {
+                        site.memory = Baseline::default();
+                    }
+                    site.local = commit.unwrap_or(site.local);
+                    site.round(source, steps);
+                    assert_eq!(site.local, expected, "{rounds:?} {restarts}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn without_a_mark_a_leader_epoch_shows_a_local_client() {
+        let mut site = Site { local: 8, has_epoch: true, ..Site::default() };
+        for (source, expected) in [(5, 8), (4, 4)] {
+            site.round(source, ALL);
+            assert_eq!(site.local, expected);
+        }
+    }
+
+    #[test]
+    fn only_a_change_at_the_source_is_saved() {
+        let mut site = Site::default();
+        for (source, local, writes) in [(5, 0, 1), (5, 5, 0), (6, 5, 1), (6, 9, 0), (4, 9, 2)] {
+            (site.local, site.writes) = (local, 0);
+            site.round(source, ALL);
+            assert_eq!(site.writes, writes, "{source} {local}");
+            assert_eq!(site.memory.due(AT, true), site.saved);
+        }
+    }
+
+    #[test]
+    fn an_offset_waits_until_its_mark_is_loaded_and_saved() {
+        let mut baseline = Baseline::default();
+        assert!(!baseline.keeps(AT, 5, 8, false));
+        assert_eq!((baseline.is_saved(AT), baseline.due(AT, true)), (false, None));
+        baseline.load(AT, None);
+        baseline.keeps(AT, 5, 0, false);
+        let outdated = baseline.due(AT, false).expect("a new mark");
+        baseline.keeps(AT, 6, 0, false);
+        baseline.saved(AT, &outdated);
+        assert!(!baseline.is_saved(AT));
+    }
+
+    #[test]
+    fn a_group_that_the_source_lacks_leaves_the_memory() {
         let mut all = Baselines::default();
-        all.of("g").settle(AT, 5);
-        assert!(all.of("g").keeps(AT, 5, 8, false));
+        all.of("g").load(AT, None);
         for _ in 0..REMEMBERED_ROUNDS {
+            assert!(all.of("g").is_loaded(AT));
             all.next_round();
         }
         assert!(all.0.is_empty());

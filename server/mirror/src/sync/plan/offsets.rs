@@ -120,8 +120,7 @@ impl Obstacle {
                 format!(
                     "keeps its offset in {place}, where it has read further than at the source"
                 ),
-                "if that was a trial, run `corelog group delete` in this cluster; if the group \
-                 has moved for good, delete it at the source",
+                "if that was a trial, run `corelog group delete` in this cluster",
             ),
             Obstacle::Active => (
                 "group_active",
