@@ -17,7 +17,7 @@ pub struct LogEnd {
     /// The high watermark. After a crash it may be far behind.
     pub high_watermark: Offset,
     /// The last leader epochs that have records, each with its first offset, ascending. A log whose
-    /// records are all deleted has its last epoch at `end`, if that epoch is known.
+    /// records are all deleted has the epoch of the last one at `end`, if that epoch is known.
     pub epochs: Vec<(LeaderEpoch, Offset)>,
     /// Of an eligible replica: whether its process has run since it was last in the ISR.
     pub has_stayed_up: bool,

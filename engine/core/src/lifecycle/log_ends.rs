@@ -199,14 +199,17 @@ pub(crate) fn find_log_ends(
 ) -> Vec<LogEnd> {
     let find = |&(partition, leader_epoch): &(TopicPartition, LeaderEpoch)| {
         let log = partitions.follower_log(partition)?;
-        let is_reported = |start: Offset| start < log.end || start == log.start;
-        let written = log.epochs.all().partition_point(|(_, start)| is_reported(*start));
+        let written = log.epochs.all().partition_point(|(_, start)| *start < log.end);
+        let mut epochs =
+            log.epochs.all()[written.saturating_sub(REPORTED_EPOCHS)..written].to_vec();
+        let emptied = log.epochs.last_deleted().filter(|_| log.start == log.end);
+        epochs.extend(emptied.map(|epoch| (epoch, log.end)));
         Some(LogEnd {
             partition,
             leader_epoch,
             end: log.end,
             high_watermark: log.high_watermark.min(log.end),
-            epochs: log.epochs.all()[written.saturating_sub(REPORTED_EPOCHS)..written].to_vec(),
+            epochs,
             has_stayed_up: false,
         })
     };

@@ -296,11 +296,7 @@ impl Log {
 
     /// Drops the epochs that start at the log end offset. They have no records.
     pub fn drop_empty_epochs(&mut self) {
-        let end = self.watermarks.end().offset;
-        // An emptied log keeps its last epoch, for a comparison of logs.
-        if self.watermarks.log_start() < end || end == Offset::ZERO {
-            self.epochs.end_at(end);
-        }
+        self.epochs.end_at(self.watermarks.end().offset);
     }
 
     /// `position` if its segment has a batch there, else the start of the next segment with one.

@@ -16,9 +16,10 @@ pub struct EpochEnd {
     pub end: Offset,
 }
 
-/// Where each leader epoch starts: epochs and offsets both ascend.
+/// Where each leader epoch starts: epochs and offsets both ascend. Also the epoch of the last deleted
+/// record, which no manifest keeps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Epochs(Vec<(LeaderEpoch, Offset)>);
+pub struct Epochs(Vec<(LeaderEpoch, Offset)>, Option<LeaderEpoch>);
 
 impl Epochs {
     /// `epoch` starts at `offset`, the log's end. An epoch that has started there has no record and
@@ -61,11 +62,18 @@ impl Epochs {
     /// The log starts at `offset`: only the epoch of that offset, and later ones, have records
     /// (Kafka's `LeaderEpochFileCache.truncateFromStart`).
     pub fn trim_before(&mut self, offset: Offset) {
+        self.1 = self.at(Offset(offset.0 - 1)).or(self.1);
         let started = self.0.partition_point(|(_, start)| *start <= offset);
         if let Some(ended) = started.checked_sub(1) {
             self.0.drain(..ended);
             self.0[0].1 = offset;
         }
+    }
+
+    /// The epoch of the last record before the log start offset, if that epoch is still known.
+    #[must_use]
+    pub fn last_deleted(&self) -> Option<LeaderEpoch> {
+        self.1
     }
 
     /// The log ends at `offset`: epochs that started there, or behind, have no record.
@@ -175,10 +183,12 @@ mod tests {
         for (offset, left) in rows {
             let mut trimmed = epochs(&[(1, 0), (3, 10), (4, 20)]);
             trimmed.trim_before(Offset(*offset));
-            assert_eq!(trimmed, epochs(left), "before {offset}");
+            assert_eq!(trimmed.all(), epochs(left).all(), "before {offset}");
+            let last_deleted = epochs(&[(1, 0), (3, 10), (4, 20)]).at(Offset(offset - 1));
+            assert_eq!(trimmed.last_deleted(), last_deleted, "before {offset}");
             // What is told of them again adds nothing.
             trimmed.restore(vec![(LeaderEpoch(4), Offset(30))]);
-            assert_eq!(trimmed, epochs(left), "before {offset}");
+            assert_eq!(trimmed.all(), epochs(left).all(), "before {offset}");
         }
     }
 
