@@ -24,7 +24,7 @@ pub struct Rules {
     pub now: Timestamp,
     /// When tombstones that are seen for the first time may go.
     pub horizon: Timestamp,
-    /// The log's cleaned offset. From there on, a batch's delete horizon was copied from another
+    /// The end of this log's earlier compactions. From there on, a batch's delete horizon was copied from another
     /// log, and begins again: this log may still have served the records that the batch deletes.
     pub cleaned: Offset,
     /// Expired tombstones and markers go below this offset; `None` while a replica may lack them.

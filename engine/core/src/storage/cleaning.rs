@@ -89,7 +89,7 @@ impl Cleaning {
             layout: log.layout(),
             from: dirt.from,
             until: dirt.until,
-            rules: Rules { now, horizon, cleaned: dirt.from, ..Rules::default() },
+            rules: Rules { now, horizon, ..Rules::default() },
             map: Arc::new(map),
             may_grow,
             earlier_copy_bytes: 0,
@@ -288,7 +288,11 @@ impl Cleaning {
         let id = self.begin_effect(view, cx)?;
         let work = match &mut self.stage {
             Stage::Writing(merge) => {
-                let (map, rules) = (self.map.clone(), self.rules.clone());
+                // A compaction that has not finished leaves rewritten segments beyond `from`.
+                let source = merge.sources.last().expect("a segment is being read");
+                let is_rewritten = source.segment.generation.cleaning > 0;
+                let cleaned = if is_rewritten { source.end.next_offset } else { self.from };
+                let (map, rules) = (self.map.clone(), Rules { cleaned, ..self.rules.clone() });
                 let empty = CleanedFile::new(merge.file.spacing, Left::default());
                 let file = std::mem::replace(&mut merge.file, empty);
                 Work::Filter(Filter { map, rules, file, piece })
