@@ -22,7 +22,7 @@ pub(super) struct Ledger {
     pub(super) copied: Offset,
     /// The highest log start offset that the copier has requested.
     pub(super) deleted: Offset,
-    /// The highest log start offset that a fetch has returned.
+    /// The highest log start offset that the partition is known to have had.
     pub(super) highest_start: Offset,
     /// The acknowledged batches of the local producer, with their offsets.
     pub(super) written: Vec<Bytes>,
@@ -101,7 +101,7 @@ impl Ledger {
     fn aborts_deleted(&self, marker: &BatchHeader, source: &Source) -> bool {
         let is_late = self.others.first().is_some_and(|other| *other < marker.base_offset);
         let end = source.end_of(marker.producer_id, self.seal().unwrap_or_default());
-        is_late && end.is_some_and(|end| end <= self.deleted.max(self.highest_start))
+        is_late && end.is_some_and(|end| end <= self.highest_start)
     }
 
     /// After a scan from `start`: the committed records are those of the source's prefix, and then

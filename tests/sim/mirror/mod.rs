@@ -87,6 +87,8 @@ pub(crate) struct Mirror {
     may_expire: bool,
     /// Whether `delete.retention.ms` gives a reader no time for its scan.
     may_overtake: bool,
+    /// In other seeds no deletion hides a transaction that the seal has left open.
+    deletes_after_seal: bool,
     rng: Rng,
     sent: Sent,
     /// The log end offset as the copier knows it.
@@ -121,6 +123,7 @@ impl Mirror {
             ledger: Ledger { is_compacted, ..Ledger::default() },
             may_expire: !is_compacted && configs["retention.ms"] != "-1",
             may_overtake: is_compacted && configs["delete.retention.ms"] == "0",
+            deletes_after_seal: seed.is_multiple_of(2),
             rng,
             sent: Sent::Other,
             end: Offset::ZERO,
@@ -142,7 +145,7 @@ impl Mirror {
         match self.rng.below(if self.ledger.may_be_sealed { 24 } else { 16 }) {
             0..9 => self.copy().unwrap_or_else(|| self.read(deadline)),
             9..13 => self.read(deadline),
-            13 => self.delete(deadline),
+            13 if self.deletes_after_seal || !self.ledger.may_be_sealed => self.delete(deadline),
             14 => {
                 let marker = Marker { end: TransactionEnd::Committed, coordinator_epoch: 0 };
                 let (header, batch) = marker.batch(ProducerId(1), ProducerEpoch(0), wall);
@@ -209,6 +212,11 @@ impl Mirror {
         self.sent = Sent::Read;
         let parts = [part].into();
         Request::Fetch(Fetch { max_bytes, min_bytes: 0, deadline, isolation, parts, reader })
+    }
+
+    /// A replica has had this log start offset.
+    pub(crate) fn note_start(&mut self, start: Offset) {
+        self.ledger.highest_start = self.ledger.highest_start.max(start);
     }
 
     /// The end of the copied batches that were acknowledged or read.

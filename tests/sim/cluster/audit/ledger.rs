@@ -51,7 +51,7 @@ pub(crate) struct Ledger {
     pub(super) committed: Vec<Rc<Batch>>,
     pub(crate) end: Offset,
     /// The highest log start offset that any replica has had.
-    highest_start: Offset,
+    pub(crate) highest_start: Offset,
     sequences: BTreeMap<ProducerId, (ProducerEpoch, Sequence)>,
     /// The epoch of the last election that was allowed to lose records. The committed batches are
     /// those of the history that begins there.

@@ -66,6 +66,7 @@ impl Client for MirrorClient {
             Some(Response::Fetch(result)) => Answer::Fetch(vec![result.map(modelled)]),
             _ => return Ok(false),
         };
+        mirror.note_start(ledger.highest_start);
         let path = mirror.on_answer(answer).map_err(Halt::Broken)?;
         // A leader can commit batches and lose its log in one turn, unseen.
         let has_copy =
