@@ -59,6 +59,8 @@ const STEPS: &[(&str, &str, ErrorCode)] = &[
     ("copier", "commit m __corelog_mirrors", DONE),
     (ADMIN, "commit m __corelog_mirrors", GroupAuthorizationFailed),
     ("impostor", "commit m __corelog_mirrors", GroupAuthorizationFailed),
+    ("copier", "commit m __corelog_mirrors:g", DONE),
+    (ADMIN, "commit m __corelog_mirrors:g", GroupAuthorizationFailed),
     (ADMIN, "heartbeat __corelog_mirrors", GroupAuthorizationFailed),
     (ADMIN, "delete __corelog_mirrors", GroupAuthorizationFailed),
     (ADMIN, "set __consumer_offsets mirror.name=dr", PolicyViolation),
