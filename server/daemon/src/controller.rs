@@ -12,7 +12,7 @@ use corelog_config::controller::ControllerConfig;
 use corelog_config::shell;
 use corelog_core::id::{self, Timestamp};
 use corelog_core::metadata::command::Command;
-use corelog_core::metadata::image::Address;
+use corelog_core::metadata::image::{Address, Features};
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Request, Response};
@@ -328,13 +328,19 @@ impl Quorum for LocalQuorum {
         let Request::Admin(command @ Command::UpdateFeatures(..)) = request else {
             return self.handle.call(connection, request);
         };
+        let (handle, reports) = (self.handle.clone(), self.reported_features());
+        Box::pin(async move {
+            handle.call(connection, Request::AdminWithFeatures(command, reports.await)).await
+        })
+    }
+
+    fn reported_features(&self) -> Boxed<Vec<(BrokerId, Features)>> {
         let (handle, survey) = (self.handle.clone(), self.survey.clone());
         Box::pin(async move {
-            let reports = match status(handle.clone()).await {
+            match status(handle.clone()).await {
                 Some(status) => survey.run(&status, &handle.controllers().await).await,
                 None => Vec::new(),
-            };
-            handle.call(connection, Request::AdminWithFeatures(command, reports)).await
+            }
         })
     }
 

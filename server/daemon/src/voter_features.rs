@@ -1,10 +1,12 @@
-//! Asks the other controllers for their supported features, before a level is changed.
+//! Asks the other controllers for their supported features, before a level is changed or a mirror is
+//! created.
 
 use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use corelog_client::{ClientError, ClientSecurity, Connection, Options};
+use corelog_core::io::cluster::CORELOG_VERSION;
 use corelog_core::metadata::image::{Address, Features};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::request::ControllerStatus;
@@ -62,7 +64,8 @@ fn ask_all(
 }
 
 fn ask(address: &Address, security: &ClientSecurity) -> Result<Features, ClientError> {
-    let options = Options::new("corelog", TIMEOUT).secured(security);
+    // With this client id, the response has that feature too.
+    let options = Options::new(CORELOG_VERSION, TIMEOUT).secured(security);
     let voter = Connection::open(&address.to_string(), options)?;
     let features = voter.features().iter();
     Ok(features.map(|one| (Arc::from(&*one.name), one.min_version..=one.max_version)).collect())

@@ -11,7 +11,7 @@ from ..migration.site import install_old_kafka
 from ..stage import Options, Stage
 from . import failover, promotion, releases, streams
 from .mirror import Mirror
-from .sites import CORELOG, KAFKA, OLD_KAFKA, SECURED, open_source
+from .sites import CORELOG, ISOLATED, KAFKA, OLD_KAFKA, SECURED, open_source
 
 # The source, the target, and the test.
 Case = tuple[dict[str, Any], dict[str, Any], Callable[[Mirror], None]]
@@ -25,6 +25,7 @@ CASES: dict[str, Case] = {
     "streams/kafka-4.4": (KAFKA, CORELOG, functools.partial(streams.run, "streams")),
     "streams/corelog": (CORELOG, CORELOG, functools.partial(streams.run, "classic")),
     "earlier-release/refusal": (CORELOG, CORELOG, releases.run),
+    "earlier-release/standby": (CORELOG, ISOLATED, releases.run_with_standby),
 }
 
 
@@ -33,7 +34,7 @@ def install(only: str) -> None:
         if Report(only).wants(f"mirror/{name}"):
             if source is OLD_KAFKA:
                 install_old_kafka()
-            if body is releases.run:
+            if body in (releases.run, releases.run_with_standby):
                 upgrading.built(releases.EARLIER)
 
 

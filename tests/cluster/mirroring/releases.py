@@ -47,3 +47,19 @@ def run(mirror: Mirror) -> None:
     assert mirror.promote() == [LEDGER]
     upgrading.restart(stage, old, old.binary)
     mirror.compare([LEDGER])
+
+
+def run_with_standby(mirror: Mirror) -> None:
+    """As the leader, a controller of such a release could seal no topic."""
+    stage = mirror.target
+    mirror.source.admin.create(LEDGER, SPREAD_REPLICAS)
+    Writer(mirror.source).write(LEDGER, "first")
+    leader = stage.admin.active_controller()
+    old = next(node for node in stage.cluster.controllers if node is not leader)
+    broker = stage.cluster.brokers[0]
+    upgrading.restart(stage, old, upgrading.built(EARLIER))
+    expect_refusal(mirror, broker, f"controllers run without mirroring: {old.id}")
+    upgrading.restart(stage, old, stage.cluster.binary)
+    mirror.create()
+    mirror.await_copy([LEDGER])
+    assert mirror.promote() == [LEDGER]

@@ -3,7 +3,7 @@
 import dataclasses
 from typing import Any
 
-from ..launch import ARRANGEMENTS, BROKERS, COMBINED, JAVA, JAVA_BROKERS, Cluster
+from ..launch import ARRANGEMENTS, BROKERS, COMBINED, JAVA, JAVA_BROKERS, OWN, Cluster
 from ..migration.site import OLD_JVM
 from ..migration.zookeeper import ZooKeeper
 from ..nodes import NEWEST_KAFKA
@@ -46,6 +46,7 @@ class ZooKeeperCluster(Cluster):
 # Arguments of a `Stage`.
 IDLE: dict[str, Any] = {"is_loaded": False, "settings": SETTINGS}
 CORELOG = IDLE | ARRANGEMENTS["combined"]
+ISOLATED = CORELOG | {"controller_kind": OWN, "controllers": 3}
 SECURED = CORELOG | {"security": "SSL"}
 KAFKA = IDLE | {"kinds": ("java",) * 3, "controller_kind": COMBINED, "is_static": True,
                 "kafka": NEWEST_KAFKA}

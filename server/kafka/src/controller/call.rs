@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use corelog_config::broker::Config;
 use corelog_core::id::{Instant, Timestamp};
 use corelog_core::metadata::Image;
-use corelog_core::metadata::image::Address;
+use corelog_core::metadata::image::{Address, Features};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::mirror::CLIENT_ID;
 use corelog_core::quorum::io::ConnectionId;
@@ -45,6 +45,11 @@ pub trait Quorum: Send + Sync {
     /// The nodes with which it was to form a quorum, if it has started without one.
     fn initial_voters(&self) -> &[(BrokerId, Address)] {
         &[]
+    }
+
+    /// Asks the other controllers for their features. Those that do not respond are left out.
+    fn reported_features(&self) -> Pin<Box<dyn Future<Output = Vec<(BrokerId, Features)>> + Send>> {
+        Box::pin(std::future::ready(Vec::new()))
     }
 
     /// The metadata with the ACLs.
