@@ -8,7 +8,7 @@ use corelog_core::id::Timestamp;
 use corelog_core::record::batch::HEADER_LEN;
 use corelog_core::record::{BatchHeader, split};
 
-use crate::batches::{self, BATCH_MAX, Comparison, Malformed, digest, expand};
+use crate::batches::{self, Comparison, Malformed, digest, expand};
 
 /// Stand for the log's end in a search: for the last record, which may be a marker, and for the
 /// last data record. A search before any other offset finds only data.
@@ -36,7 +36,8 @@ impl Sample {
         let (bytes, is_marker) = (batch.len(), header.is_control());
         let sample =
             |offset, is_opaque, digest| Sample { offset, bytes, is_marker, is_opaque, digest };
-        let records = match expand(header, batch, BATCH_MAX) {
+        // No size makes a batch malformed here, since the copier appends a batch unexpanded.
+        let records = match expand(header, batch, usize::MAX) {
             Err(fault) if !fault.lacks_memory => return Err(fault),
             Err(_) => {
                 let offset = header.next_offset().0.min(below) - 1;
