@@ -221,6 +221,8 @@ impl<'a> Groups<'a> {
             }
             let may_change = self.may_change(group, key, copy);
             let limit = if may_change { limits.get(key) } else { Err(Obstacle::Unverified) };
+            // A renewal erases the leader epoch, which may still have to stand in for the mark.
+            let renews = renews && lock(self.baselines).of(group).is_loaded(context.place(key));
             let (wanted, obstacle) = follow(source, copy.positions.get(&key), limit, renews);
             let topic_id = Uuid(context.work.topics[key.0].id);
             commits.extend(wanted.map(|position| Commit { key, topic_id, position }));
