@@ -314,6 +314,9 @@ impl TransactionCoordinator {
         if transaction.epoch != add.epoch {
             return Err(TransactionError::ProducerFenced);
         }
+        if add.opens_mirrored(&self.image) {
+            return Err(TransactionError::NotAvailable);
+        }
         let is_open = transaction.stage == Stage::Ongoing;
         let has = |name: &PartitionName| is_open && transaction.partitions.contains(name);
         let missing = (0..).zip(&add.partitions).filter(|(_, name)| !has(name));

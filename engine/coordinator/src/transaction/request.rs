@@ -1,8 +1,11 @@
 //! What may be asked of a coordinator of transactions, and what it answers: Kafka's APIs without
 //! their versions.
 
+use corelog_metadata::mirror::mirror_of;
+
 pub use crate::group::request::Asker;
 use crate::id::{ProducerEpoch, ProducerId, Timestamp};
+use crate::metadata::Image;
 use crate::record::TransactionEnd;
 pub use crate::transaction::state::{PartitionName, TransactionError};
 use crate::transaction::state::{Stage, Transaction, TransactionalId};
@@ -49,6 +52,16 @@ pub struct AddRequest {
     pub partitions: Vec<PartitionName>,
     /// What to do with those that are not part of it.
     pub missing: Missing,
+}
+
+impl AddRequest {
+    /// Whether a leader asks to write to a topic that is mirrored in `image`. It has to ask again:
+    /// until a coordinator sees the seal, it takes the topic for one that needs no marker.
+    pub(super) fn opens_mirrored(&self, image: &Image) -> bool {
+        let is_leaders = self.missing != Missing::Added { raises_epoch: false };
+        let mut topics = self.partitions.iter().filter_map(|(name, _)| image.topic(name));
+        is_leaders && topics.any(|topic| mirror_of(topic).is_some())
+    }
 }
 
 /// What becomes of partitions that are not part of a transaction yet.

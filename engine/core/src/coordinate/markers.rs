@@ -11,8 +11,9 @@ use crate::io::context::Context;
 use crate::io::message::{Call, Message};
 use crate::io::notice::coordinator::PeerTask;
 use crate::io::peer::{Channel, PeerError, PeerFailure, PeerRequest, PeerResponse, RemoteMarker};
-use crate::io::request::{Append, AppendError};
+use crate::io::request::{Append, AppendError, MirrorRefusal};
 use crate::metadata::record::BrokerId;
+use crate::mirror::mirror_of;
 use crate::partition::Partitions;
 use crate::producer::Decision;
 use crate::record::Marker;
@@ -59,6 +60,17 @@ impl Item for Outgoing {
         let PeerResponse::WriteMarkers(results) = response else { return None };
         Some(results)
     }
+}
+
+/// A leader's answer to a marker.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Outcome {
+    Over,
+    /// The leader's log is mirrored, and has nothing to end. That leader may have been deposed
+    /// without learning of the seal, so this is final only if the coordinator sees the mirror too:
+    /// until the coordinator sees the seal, it lets no leader open the transaction.
+    ReadOnly,
+    Failed,
 }
 
 /// Where a marker goes.
@@ -158,21 +170,23 @@ impl<C: Coordinator> Coordinators<C> {
             let Some((Outgoing { call, .. }, results)) = self.markers.next_done() else { return };
             let results = results.into_iter().map(|result| match result {
                 // The producer has a later epoch there, so this transaction is over.
-                Ok(()) | Err(PeerError::InvalidProducerEpoch) => Marked::Over,
+                Ok(()) | Err(PeerError::InvalidProducerEpoch) => Outcome::Over,
+                Err(PeerError::Other("POLICY_VIOLATION")) => Outcome::ReadOnly,
                 // Also if a later coordinator has fenced this one, which is about to be unloaded.
-                Err(_) => Marked::Not,
+                Err(_) => Outcome::Failed,
             });
             self.on_marked(call, results.collect(), partitions, cx);
         }
     }
 
     /// The result of a marker on a partition of this broker.
-    pub(super) fn marked_here(&self, error: Option<&AppendError>) -> Marked {
+    pub(super) fn marked_here(&self, error: Option<&AppendError>) -> Outcome {
         match error {
-            None | Some(AppendError::Fenced { .. }) => Marked::Over,
+            None | Some(AppendError::Fenced { .. }) => Outcome::Over,
+            Some(AppendError::Mirror(MirrorRefusal::ReadOnly)) => Outcome::ReadOnly,
             // In a cluster the owner may not have applied the topic's creation yet.
-            Some(AppendError::UnknownPartition) if self.cluster.is_none() => Marked::Over,
-            Some(_) => Marked::Not,
+            Some(AppendError::UnknownPartition) if self.cluster.is_none() => Outcome::Over,
+            Some(_) => Outcome::Failed,
         }
     }
 
@@ -180,7 +194,7 @@ impl<C: Coordinator> Coordinators<C> {
     pub(super) fn on_marked(
         &mut self,
         call: CallId,
-        results: Vec<Marked>,
+        results: Vec<Outcome>,
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
@@ -188,9 +202,14 @@ impl<C: Coordinator> Coordinators<C> {
         let Some(Asked::Markers(slot, id, number, marked)) = asked else { return };
         self.learn_published(cx);
         let is_gone = |partition| self.cluster.is_some() && !self.image.has(partition);
-        let result = |(partition, result)| match is_gone(partition) {
-            true => (partition, Marked::Over),
-            false => (partition, result),
+        let is_mirrored = |of: TopicPartition| {
+            self.image.topic_by_id(of.topic).is_some_and(|topic| mirror_of(topic).is_some())
+        };
+        let result = |(partition, outcome)| match outcome {
+            Outcome::Over => (partition, Marked::Over),
+            Outcome::ReadOnly if is_mirrored(partition) => (partition, Marked::Over),
+            _ if is_gone(partition) => (partition, Marked::Over),
+            Outcome::ReadOnly | Outcome::Failed => (partition, Marked::Not),
         };
         let results = marked.into_iter().zip(results).map(result).collect();
         let output = self.with(slot, |one| one.marked(cx.now, (&id, number), results));

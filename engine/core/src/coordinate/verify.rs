@@ -20,6 +20,7 @@ use crate::io::peer::{PeerError, PeerFailure, PeerResponse, RemoteAdd};
 use crate::io::request::TransactionCall;
 use crate::limits::Limit;
 use crate::map::Map;
+use crate::metadata::Image;
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 use crate::producer::{Guard, Verification};
@@ -67,6 +68,8 @@ struct Asked {
     call: CallId,
     /// For each partition of the write; `Passed` for those in the question, with their guards.
     plan: Vec<Verification>,
+    /// The metadata when the guards were taken.
+    image: Arc<Image>,
 }
 
 impl Verifier {
@@ -142,7 +145,7 @@ impl Verifier {
         let (id, epoch, verifies_only) = (write.id.clone(), write.epoch, !write.raises_epoch);
         let add = RemoteAdd { id, producer, epoch, verifies_only, partitions };
         let call = cx.next_call();
-        self.queue(producer).asked = Some(Asked { call, plan });
+        self.queue(producer).asked = Some(Asked { call, plan, image: image.clone() });
         self.set_timer(producer, deadline);
         match self.cluster.as_ref().filter(|_| leader != cx.placement.broker()) {
             Some(_) => self.remote.push(leader, Question { call, add }, cx),
@@ -176,9 +179,8 @@ impl Verifier {
     ) -> usize {
         // The write of a question that has timed out is gone.
         let Some(queue) = self.queues.get_mut(&producer) else { return 0 };
-        let Some(Asked { mut plan, .. }) = queue.asked.take_if(|asked| asked.call == call) else {
-            return 0;
-        };
+        let asked = queue.asked.take_if(|asked| asked.call == call);
+        let Some(Asked { mut plan, image, .. }) = asked else { return 0 };
         let (write, arrived) = &queue.writes[0];
         let may_retry = write.raises_epoch && cx.now.instant.ms_since(*arrived) < RETRY_FOR_MS;
         if may_retry && results.contains(&Err(PeerError::ConcurrentTransactions)) {
@@ -190,7 +192,9 @@ impl Verifier {
             let Verification::Passed(guard) = *one else { continue };
             let result = results.next().expect("each partition of a question has a result");
             *one = question::verification(result, guard);
-            is_stale |= result.is_ok() && !holds(guard, producer, partition, to.partitions);
+            let is_valid = holds(guard, producer, partition, to.partitions)
+                && has_same_configs(partition, &image, cx.placement.image());
+            is_stale |= result.is_ok() && !is_valid;
         }
         // Mostly the marker of the previous transaction has come meanwhile.
         match is_stale {
@@ -315,7 +319,9 @@ fn plan(write: &Write, partitions: &Partitions) -> Vec<Verification> {
         let Some((slot, _)) = leading(partition, partitions) else { return Verification::PutOff };
         let log = partitions.storage().log(slot).expect("a leader is online");
         let guard = Guard { epoch: log.leader_epoch(), end: log.watermarks().end().offset };
-        match log.producers().is_in_transaction(write.producer, write.epoch) {
+        // A mirrored log refuses the write, with a better error than the coordinator's.
+        let is_mirrored = log.config().is_mirrored;
+        match is_mirrored || log.producers().is_in_transaction(write.producer, write.epoch) {
             true => Verification::Unasked,
             false => Verification::Passed(guard),
         }
@@ -333,5 +339,13 @@ fn has_question(plan: &[Verification]) -> bool {
 
 fn holds(guard: Guard, producer: ProducerId, of: TopicPartition, partitions: &Partitions) -> bool {
     let log = leading(of, partitions).and_then(|(slot, _)| partitions.storage().log(slot).ok());
+    let log = log.filter(|log| !log.config().is_mirrored);
     log.is_some_and(|log| log.producers().honours(guard, producer, log.leader_epoch()))
+}
+
+/// If not, the topic may have been adopted and given back. A marker in between has ended the
+/// transaction without an offset, which no guard notices.
+fn has_same_configs(of: TopicPartition, before: &Arc<Image>, now: &Arc<Image>) -> bool {
+    let configs = |image: &Image| image.topic_by_id(of.topic).map(|it| Arc::as_ptr(&it.configs));
+    Arc::ptr_eq(before, now) || configs(before) == configs(now)
 }

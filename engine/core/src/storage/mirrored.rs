@@ -10,22 +10,34 @@ use crate::mirror::mirror_of;
 use crate::record::{BatchHeader, Marker};
 
 /// Whether a batch that no mirror has copied is written. If not, it is a marker that ends no
-/// transaction, and succeeds without an offset.
+/// mirrored transaction, and succeeds without an offset.
+///
+/// A local marker never succeeds in a mirrored log: no follower would confirm that this broker
+/// still leads, and a successor may have the seal and the transaction. `ReadOnly` tells the
+/// coordinator that nothing is left to end in this log, and `Sealing` that it must retry.
 #[inline]
 pub(super) fn admits_local(log: &Log, header: &BatchHeader) -> Result<bool, MirrorRefusal> {
-    let (producers, is_mirrored) = (log.producers(), log.config().is_mirrored);
-    let ends_mirrored = header.is_control() && header.producer_id.is_mirrored();
-    let may_skip = ends_mirrored || (is_mirrored && header.is_control());
-    if may_skip && !producers.has_open(header.producer_id) {
+    let (producers, id) = (log.producers(), header.producer_id);
+    let ends_mirrored = header.is_control() && id.is_mirrored();
+    if ends_mirrored && !producers.has_open(id) {
         Ok(false)
-    } else if is_mirrored {
-        // A coordinator retries the marker of an open transaction, so its decision is not lost.
-        Err(MirrorRefusal::ReadOnly)
+    } else if log.config().is_mirrored {
+        let is_needed = header.is_control() && !ends_mirrored && !is_stable(log, id);
+        Err(if is_needed { MirrorRefusal::Sealing } else { MirrorRefusal::ReadOnly })
     } else if producers.has_mirrored_open() && !ends_mirrored {
         Err(MirrorRefusal::Sealing)
     } else {
         Ok(true)
     }
+}
+
+/// Whether each transaction of the producer has a marker that is durable and replicated.
+fn is_stable(log: &Log, id: ProducerId) -> bool {
+    let from_id = log.producers().last_offsets(Some(ProducerId(id.0.saturating_sub(1)))).next();
+    let Some((_, last)) = from_id.filter(|(of, _)| *of == id) else { return true };
+    let safe = log.high_watermark_offset().min(log.watermarks().durable().offset);
+    last < log.last_stable().offset
+        && log.producers().first_unstable(safe).is_none_or(|first| last < first.offset)
 }
 
 /// Checks that copied batches continue the log.
@@ -39,8 +51,11 @@ pub(super) fn check_copy(log: &Log, append: &Append, image: &Image) -> Result<()
     if append.header.base_offset != end {
         return Err(AppendError::Conflict { end });
     }
-    let missed = missed_marker(log, append).map(MirrorRefusal::MissedMarker);
-    missed.map_or(Ok(()), |refusal| Err(AppendError::Mirror(refusal)))
+    // An adoption has overtaken a local transaction, whose marker the source will never send. No
+    // local batch follows an open mirrored transaction, so the oldest open one tells.
+    let local = log.producers().oldest_open().filter(|(_, open)| !open.producer.is_mirrored());
+    let missed = local.map(|_| end).or_else(|| missed_marker(log, append));
+    missed.map_or(Ok(()), |at| Err(AppendError::Mirror(MirrorRefusal::MissedMarker(at))))
 }
 
 /// The first batch that neither continues nor ends its producer's open transaction, such as a

@@ -225,3 +225,71 @@ fn a_replaced_coordinator_is_fenced_on_its_own_broker() {
     cluster.world.pass(2_000);
     assert_eq!((cluster.log_end(partition(0)), cluster.stage(5)), (1, ENDING));
 }
+
+/// A deposed leader that has missed the seal responds as a read-only one does.
+#[test]
+fn a_read_only_leader_is_believed_only_while_the_coordinator_sees_the_mirror() {
+    let read_only = PeerError::Other("POLICY_VIOLATION");
+    for (is_mirrored, error, expected) in [
+        (true, read_only, ENDED),
+        (false, read_only, ENDING),
+        (true, PeerError::NotEnoughReplicas, ENDING),
+    ] {
+        let mut cluster = Cluster::with_transactions(&[5], &[2]);
+        cluster.set_mirrored(true);
+        cluster.end(5);
+        cluster.set_mirrored(is_mirrored);
+        cluster.write_markers(2, Err(error));
+        assert_eq!(cluster.stage(5), expected, "{error:?}");
+        cluster.elect(partition(2), 3, &[3]);
+        cluster.world.pass(500);
+        assert_eq!(cluster.markers(3).is_some(), expected == ENDING);
+    }
+}
+
+#[test]
+fn no_leader_opens_a_transaction_before_the_coordinator_sees_the_seal() {
+    for (missing, while_mirrored) in [
+        (Missing::Told, Some(TransactionError::NotAvailable)),
+        (Missing::Added { raises_epoch: true }, Some(TransactionError::NotAvailable)),
+        (Missing::Added { raises_epoch: false }, None),
+    ] {
+        let mut cluster = Cluster::with_transactions(&[5], &[2]);
+        for (is_mirrored, expected) in [(true, while_mirrored), (false, None)] {
+            cluster.set_mirrored(is_mirrored);
+            let (id, producer, partitions) = (id_of(5), ProducerId(5), vec![("t".into(), 2)]);
+            let add = AddRequest { id, producer, epoch: EPOCH, partitions, missing };
+            let ticket = cluster.ask_coordinator(transaction::Request::Add(add));
+            let Some(Reply::Transaction(Ok(transaction::Reply::Added(added)))) =
+                cluster.reply(ticket)
+            else {
+                panic!("no reply to {missing:?}")
+            };
+            assert_eq!(added.err(), expected, "{missing:?}");
+        }
+    }
+}
+
+#[test]
+fn an_adoption_delays_only_the_marker_that_has_records_to_end() {
+    for (has_written, while_mirrored, end) in [(false, (ENDED, 0), 0), (true, (ENDING, 1), 2)] {
+        let mut cluster = Cluster::with_transactions(&[5], &[0]);
+        if has_written {
+            let builder = BatchBuilder::new(Codec::None);
+            let mut builder = builder.producer(ProducerId(5), EPOCH, Sequence(0)).transactional();
+            builder.append(NewRecord::default());
+            let batch = builder.build().expect("a batch");
+            let header = BatchHeader::parse(&batch).expect("a header");
+            let decided = Decision::trusted();
+            let append = Append { decided, ..Append::new(partition(0), header, batch) };
+            assert_eq!(cluster.world.produce(append), Some(Ok(())));
+        }
+        cluster.set_mirrored(true);
+        cluster.end(5);
+        cluster.world.pass(500);
+        assert_eq!((cluster.stage(5), cluster.log_end(partition(0))), while_mirrored);
+        cluster.set_mirrored(false);
+        cluster.world.pass(500);
+        assert_eq!((cluster.stage(5), cluster.log_end(partition(0))), (ENDED, end));
+    }
+}

@@ -15,7 +15,9 @@ use crate::io::request::{GroupCall, Reader};
 use crate::lifecycle::tests::controller::first_start;
 use crate::metadata::image::Address;
 use crate::metadata::name::{CONSUMER_OFFSETS, TRANSACTION_STATE};
-use crate::metadata::record::{AnyRecord, Broker, BrokerId, DirectoryId, PartitionRecord, Record};
+use crate::metadata::record::{
+    AnyRecord, Broker, BrokerId, ConfigRecord, ConfigResource, DirectoryId, PartitionRecord, Record,
+};
 use crate::metadata::registration::{Endpoint, Registration};
 use crate::metadata::{Delta, Image, first_state};
 use crate::producer::Decision;
@@ -99,6 +101,13 @@ impl Cluster {
         self.image = delta.image.clone();
         self.world.step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta))));
         self.world.pass(0);
+    }
+
+    /// A mirror adopts topic `t`, or gives it back.
+    fn set_mirrored(&mut self, is_mirrored: bool) {
+        let (resource, resource_name) = (ConfigResource::Topic, "t".into());
+        let (name, value) = (crate::mirror::NAME.into(), is_mirrored.then(|| "east".into()));
+        self.publish(&[Record::Config(ConfigRecord { resource, resource_name, name, value })]);
     }
 
     /// The state of a partition in its next leader epoch.

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::io::peer::RemoteAdd;
+use crate::io::request::MirrorRefusal;
 use crate::limits::Limit;
 use crate::producer::Unverified;
 
@@ -106,8 +107,9 @@ fn a_batch_that_could_not_be_verified_is_not_overtaken() {
 
 /// The first response may be about the transaction that has just ended.
 #[test]
-fn a_marker_or_a_leader_change_invalidates_the_guard() {
-    let changes: [fn(&mut Cluster); 2] = [
+fn a_marker_a_leader_change_or_a_brief_adoption_invalidates_the_guard() {
+    let changes: [fn(&mut Cluster); 3] = [
+        |cluster| [true, false].into_iter().for_each(|to| cluster.set_mirrored(to)),
         |cluster| cluster.mark(partition(0), 0, 0),
         |cluster| cluster.elect(partition(0), 1, &[1]),
     ];
@@ -128,6 +130,18 @@ fn a_marker_or_a_leader_change_invalidates_the_guard() {
             assert_eq!(cluster.world.answer(ticket), Some(expected));
         }
     }
+}
+
+#[test]
+fn a_mirrored_log_asks_no_coordinator() {
+    let read_only = Some(Err(AppendError::Mirror(MirrorRefusal::ReadOnly)));
+    let mut cluster = Cluster::new();
+    let ticket = cluster.send(batch(5, 0, 0, true, 1));
+    cluster.set_mirrored(true);
+    cluster.verify(Ok(()));
+    assert_eq!(cluster.world.answer(ticket), read_only);
+    assert_eq!(cluster.world.produce(batch(5, 0, 0, true, 1)), read_only);
+    assert!(cluster.question(2).is_none());
 }
 
 #[test]

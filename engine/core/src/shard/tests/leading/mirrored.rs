@@ -158,22 +158,50 @@ fn no_other_writer_takes_an_offset() {
     let (open, idle) = (ProducerId(1), ProducerId(2));
     let mut cluster = Cluster::new(&[1], &[1]);
     assert_eq!(cluster.copy(0, "p"), refused(NotMirrored));
-    assert_eq!(cluster.world.produce(local(b't', open)), DONE);
     cluster.configure(ConfigResource::Topic, NAME, "east");
-    assert_eq!(cluster.copy(1, "t1"), DONE);
+    assert_eq!(cluster.copy(0, "t1"), DONE);
     for (kind, id, expected) in [
         (b'p', idle, refused(ReadOnly)),
         (b'i', idle, refused(ReadOnly)),
         (b't', open, refused(ReadOnly)),
-        (b'c', idle, DONE),
         (b'c', open, refused(ReadOnly)),
+        (b'c', idle.mirrored(), DONE),
         (b'c', open.mirrored(), refused(ReadOnly)),
     ] {
-        assert_eq!((cluster.world.produce(local(kind, id)), cluster.log_end()), (expected, 2));
+        assert_eq!((cluster.world.produce(local(kind, id)), cluster.log_end()), (expected, 1));
+    }
+}
+
+#[test]
+fn a_transaction_that_an_adoption_overtakes_keeps_its_marker_and_gets_no_copy_behind_it() {
+    let open = ProducerId(1);
+    let mut cluster = Cluster::new(&[1], &[1]);
+    assert_eq!(cluster.world.produce(local(b't', open)), DONE);
+    cluster.configure(ConfigResource::Topic, NAME, "east");
+    assert_eq!(cluster.copy(1, "t1"), refused(MissedMarker(Offset(1))));
+    for (kind, id, expected) in [
+        (b't', open, ReadOnly),
+        (b'c', open, Sealing),
+        (b'c', ProducerId(0), ReadOnly),
+        (b'c', ProducerId(2), ReadOnly),
+    ] {
+        assert_eq!(cluster.world.produce(local(kind, id)), refused(expected));
     }
     cluster.seal();
     assert_eq!(cluster.world.produce(local(b'c', open)), DONE);
-    assert_eq!((cluster.aborted_at(), cluster.own_log().last_stable().offset.0), (vec![1], 4));
+    assert_eq!((cluster.aborted_at(), cluster.own_log().last_stable().offset.0), (vec![], 2));
+}
+
+#[test]
+fn a_repeated_marker_is_needed_until_the_one_before_the_adoption_is_replicated() {
+    let (mut cluster, id) = (Cluster::new(&[1, 2], &[1, 2]), ProducerId(1));
+    cluster.produce(local(b't', id));
+    cluster.produce(local(b'c', id));
+    cluster.configure(ConfigResource::Topic, NAME, "east");
+    for (offset, expected) in [(0, Sealing), (1, Sealing), (2, ReadOnly)] {
+        cluster.reach(2, offset);
+        assert_eq!(cluster.world.produce(local(b'c', id)), refused(expected), "at {offset}");
+    }
 }
 
 #[test]
