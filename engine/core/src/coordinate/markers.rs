@@ -68,7 +68,7 @@ pub(super) enum Outcome {
     Over,
     /// The leader's log is mirrored, and has nothing to end. That leader may have been deposed
     /// without learning of the seal, so this is final only if the coordinator sees the mirror too:
-    /// until the coordinator sees the seal, it lets no leader open the transaction.
+    /// from the adoption to the seal in its metadata, it lets no leader open the transaction.
     ReadOnly,
     Failed,
 }

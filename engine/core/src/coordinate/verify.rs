@@ -189,11 +189,13 @@ impl Verifier {
         }
         let (mut results, mut is_stale) = (results.into_iter(), false);
         for (one, partition) in plan.iter_mut().zip(write.partitions()) {
+            let is_same = has_same_configs(partition, &image, cx.placement.image());
+            // A log that was mirrored may have been sealed since.
+            is_stale |= matches!(one, Verification::Unasked) && !is_same;
             let Verification::Passed(guard) = *one else { continue };
             let result = results.next().expect("each partition of a question has a result");
             *one = question::verification(result, guard);
-            let is_valid = holds(guard, producer, partition, to.partitions)
-                && has_same_configs(partition, &image, cx.placement.image());
+            let is_valid = is_same && holds(guard, producer, partition, to.partitions);
             is_stale |= result.is_ok() && !is_valid;
         }
         // Mostly the marker of the previous transaction has come meanwhile.

@@ -78,7 +78,7 @@ pub enum MirrorRefusal {
     ReadOnly,
     /// The batches are a mirror's, and the topic has no mirror.
     NotMirrored,
-    /// The source's open transactions are not aborted yet; try again.
+    /// The source's open transactions are not aborted yet, or a local marker waits for the seal.
     Sealing,
     /// The batch at this offset shows that its producer's open transaction has ended at the source,
     /// and the copy has no marker that says how.

@@ -31,7 +31,8 @@ pub(crate) fn refusal(refusal: MirrorRefusal, topic: Option<&Topic>) -> ApiError
         (MirrorRefusal::MissedMarker(at), _) => {
             let why = format!(
                 "The source no longer has the marker of a transaction that ends by offset {at}; \
-                 delete the local topic to copy it again."
+                 delete the local topic to copy it again. If the topic was just adopted, that \
+                 transaction is a local one: end it with `corelog mirror failover --topics`."
             );
             ApiError::new(ErrorCode::InvalidRecord, why)
         }
