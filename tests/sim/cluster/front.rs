@@ -13,8 +13,8 @@ use corelog_core::io::peer::{
     RemoteMarker, ReplicaFetch, ReplicaFetchPart, ReplicaFetched,
 };
 use corelog_core::io::request::{
-    Append, AppendError, Fetch, FetchPart, Fetched, Lookup, LookupReader, Reader, Reply, Request,
-    Target, TransactionCall,
+    Append, AppendError, Fetch, FetchPart, Fetched, Lookup, LookupReader, MirrorRefusal, Reader,
+    Reply, Request, Target, TransactionCall,
 };
 use corelog_core::io::share::ShareRequest;
 use corelog_core::io::share_state::{StateCall, StateResult, coordinator_of};
@@ -476,6 +476,7 @@ fn append_error(error: &AppendError) -> PeerError {
         AppendError::Moved | AppendError::NotLeader => PeerError::NotLeaderOrFollower,
         AppendError::Fenced { .. } => PeerError::InvalidProducerEpoch,
         AppendError::CoordinatorFenced => PeerError::TransactionCoordinatorFenced,
+        AppendError::Mirror(MirrorRefusal::ReadOnly) => PeerError::Other("POLICY_VIOLATION"),
         AppendError::Busy | AppendError::NotEnoughReplicas => PeerError::NotEnoughReplicas,
         AppendError::NotEnoughReplicasAfterAppend => PeerError::NotEnoughReplicasAfterAppend,
         AppendError::DiskFull | AppendError::Offline => PeerError::KafkaStorageError,

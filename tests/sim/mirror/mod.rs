@@ -50,6 +50,8 @@ enum Sent {
     /// A batch at the end of a log that has accepted a local batch.
     LateCopy,
     Write,
+    /// A local coordinator's marker.
+    Marker,
     Read,
     Other,
 }
@@ -147,6 +149,7 @@ impl Mirror {
             9..13 => self.read(deadline),
             13 if self.deletes_after_seal || !self.ledger.may_be_sealed => self.delete(deadline),
             14 => {
+                self.sent = Sent::Marker;
                 let marker = Marker { end: TransactionEnd::Committed, coordinator_epoch: 0 };
                 let (header, batch) = marker.batch(ProducerId(1), ProducerEpoch(0), wall);
                 Request::Produce(vec![Append::new(self.partition, header, batch)])
@@ -263,6 +266,9 @@ impl Mirror {
                 self.end = header_of(&batch).next_offset();
                 self.ledger.written.push(batch.into());
             }
+            Sent::Marker => {
+                require(self.ledger.may_be_sealed, || format!("M3: a marker gets offset {base}"))?;
+            }
             Sent::Read | Sent::Other => {}
         }
         Ok(None)
@@ -271,7 +277,7 @@ impl Mirror {
     fn on_refused(&self, error: &AppendError) -> Result<Option<MirrorPath>, String> {
         use MirrorRefusal::{NotMirrored, ReadOnly, Sealing};
         Ok(Some(match (error, self.sent, self.ledger.may_be_sealed) {
-            (AppendError::Mirror(ReadOnly), Sent::Write, _) => MirrorPath::ReadOnly,
+            (AppendError::Mirror(ReadOnly), Sent::Write | Sent::Marker, _) => MirrorPath::ReadOnly,
             (AppendError::Mirror(Sealing), _, true) => MirrorPath::Sealing,
             (AppendError::Mirror(NotMirrored), _, true) => MirrorPath::NotMirrored,
             (AppendError::Mirror(_) | AppendError::Fenced { .. }, ..) => {
