@@ -24,8 +24,8 @@ pub struct Rules {
     pub now: Timestamp,
     /// When tombstones that are seen for the first time may go.
     pub horizon: Timestamp,
-    /// The end of this log's earlier compactions. From there on, a batch's delete horizon was copied from another
-    /// log, and begins again: this log may still have served the records that the batch deletes.
+    /// The end of this log's earlier compactions. From there on, a delete horizon was copied from
+    /// another log, and begins again: this log may have served the records that its batch deletes.
     pub cleaned: Offset,
     /// Expired tombstones and markers go below this offset; `None` while a replica may lack them.
     pub purges_below: Option<Offset>,

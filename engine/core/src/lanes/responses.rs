@@ -226,8 +226,8 @@ impl Lanes {
 }
 
 /// A leader that has lost its manifest infers its purged offset from gaps, which a mirror also
-/// copies into uncommitted batches. Only committed records are purged, so a candidate for leadership
-/// keeps its log unless the high watermark proves that the log lacks some of those.
+/// copies into uncommitted batches. Only committed records are purged, so a candidate for
+/// leadership keeps its log unless the high watermark proves that the log lacks some of those.
 fn cap_purged(
     fetched: ReplicaFetched,
     partition: TopicPartition,

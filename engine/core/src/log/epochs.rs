@@ -16,8 +16,8 @@ pub struct EpochEnd {
     pub end: Offset,
 }
 
-/// Where each leader epoch starts: epochs and offsets both ascend. Also the epoch of the last deleted
-/// record, which no manifest keeps.
+/// Where each leader epoch starts: epochs and offsets both ascend. Also the epoch of the last
+/// deleted record, which no manifest keeps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Epochs(Vec<(LeaderEpoch, Offset)>, Option<LeaderEpoch>);
 

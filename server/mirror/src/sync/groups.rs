@@ -260,7 +260,7 @@ fn has_members(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::GroupSubscribedToTopic | ErrorCode::NonEmptyGroup)
 }
 
-fn uncommitted(at: Coordinator<'_>, group: &str, code: ErrorCode) -> Problem {
+pub(super) fn uncommitted(at: Coordinator<'_>, group: &str, code: ErrorCode) -> Problem {
     let problem = at.peer.refused(code, None, &format!("set offsets of group {}", quoted(group)));
     let remedy = match code {
         ErrorCode::GroupIdNotFound => "the local group is of another type: `corelog group delete`",

@@ -11,9 +11,9 @@ use corelog_wire::uuid::Uuid;
 use super::commits::{self, Commit};
 use super::context::Context;
 use super::coordinator::{Coordinator, Kind, Offsets, Wanted};
+use super::groups::uncommitted;
 use super::peer::{concurrently, lock};
 use super::plan::baselines::Baselines;
-use super::problems::quoted;
 
 /// A group, and its offsets at the source.
 pub(super) type Original<'o, 'a> = (&'o Str, &'o Offsets<'a>);
@@ -112,8 +112,7 @@ impl<'a> Marks<'_, 'a> {
         let Some(refused) = context.tolerate("groups", sent) else { return };
         for Commit { key, position, .. } in commits {
             if let Some(&code) = refused.get(key) {
-                let action = format!("record the source's offsets of group {}", quoted(group));
-                context.report_topic(key.0, at.peer.refused(code, None, &action));
+                context.report_topic(key.0, uncommitted(at, group, code));
             } else {
                 lock(self.baselines).of(group).saved(context.place(*key), position);
             }
