@@ -17,6 +17,8 @@ pub enum Comparison {
     Same(i64),
     /// The records at this offset differ.
     Different(i64),
+    /// The batches at this offset have different bytes, and one is too large to expand.
+    Unproven(i64),
     /// No offset has a data record on both sides.
     Disjoint,
 }

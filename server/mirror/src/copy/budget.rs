@@ -1,10 +1,14 @@
 //! Bounds the memory of fetched batches.
 //!
 //! A response is charged when its size is known, so a long poll costs nothing, and what cannot be
-//! had yet waits in the socket.
+//! had yet waits in the socket. A source that hangs within a response keeps its charge, so a mirror
+//! within its equal share of the process's budget never waits for other mirrors.
 
+use std::pin::pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 
+use futures_util::future::select;
 use tokio::sync::{Mutex, watch};
 
 use crate::batches::limits;
@@ -22,6 +26,8 @@ pub(super) struct Budget {
     largest: usize,
     /// The budget that this one is a part of.
     whole: Option<Arc<Budget>>,
+    /// How many budgets are parts of this one.
+    parts: AtomicUsize,
     used: watch::Sender<usize>,
     turn: Mutex<()>,
 }
@@ -42,7 +48,11 @@ pub(super) fn of_process() -> &'static Arc<Budget> {
 
 impl Budget {
     fn new(most: usize, largest: usize, whole: Option<Arc<Budget>>) -> Arc<Budget> {
-        Arc::new(Budget { most, largest, whole, used: watch::Sender::new(0), turn: Mutex::new(()) })
+        if let Some(whole) = &whole {
+            whole.parts.fetch_add(1, Ordering::Relaxed);
+        }
+        let (parts, used, turn) = (AtomicUsize::new(0), watch::Sender::new(0), Mutex::new(()));
+        Arc::new(Budget { most, largest, whole, parts, used, turn })
     }
 
     pub(super) fn of_mirror(process: &Arc<Budget>) -> Arc<Budget> {
@@ -54,18 +64,37 @@ impl Budget {
     }
 
     pub(super) async fn charge(self: &Arc<Self>, bytes: usize) -> Charge {
+        // Kept to the end, so that `used` has no other charge that still awaits the whole.
+        let _turn = self.turn.lock().await;
         let mut charge = self.await_room(bytes).await;
         if let Some(whole) = &self.whole {
-            charge.of_whole = Some(Box::new(whole.await_room(bytes).await));
+            let uncounted = bytes - charge.bytes;
+            let by_share = pin!(async {
+                self.await_use(|used| used + uncounted <= whole.share()).await;
+                whole.take(bytes)
+            });
+            let in_line = pin!(async {
+                let _turn = whole.turn.lock().await;
+                whole.await_room(bytes).await
+            });
+            charge.of_whole = Some(Box::new(select(by_share, in_line).await.factor_first().0));
         }
         charge
     }
 
     async fn await_room(self: &Arc<Self>, bytes: usize) -> Charge {
         let bytes = bytes.min(self.largest);
-        let _turn = self.turn.lock().await;
-        let _ = self.used.subscribe().wait_for(|used| used + bytes <= self.most).await;
+        self.await_use(|used| used + bytes <= self.most).await;
         self.take(bytes)
+    }
+
+    async fn await_use(&self, is_low: impl Fn(usize) -> bool) {
+        let _ = self.used.subscribe().wait_for(move |used| is_low(*used)).await;
+    }
+
+    /// What each part may use, whatever the others hold.
+    fn share(&self) -> usize {
+        self.most / self.parts.load(Ordering::Relaxed).max(1)
     }
 
     fn take(self: &Arc<Self>, bytes: usize) -> Charge {
@@ -83,8 +112,17 @@ impl Budget {
 
     /// Whether batches have grown so much that no more should be prepared.
     pub(super) fn is_exhausted(&self) -> bool {
-        *self.used.borrow() > self.most + self.most / 4
-            || self.whole.as_ref().is_some_and(|whole| whole.is_exhausted())
+        let used = *self.used.borrow();
+        used > self.most + self.most / 4
+            || self.whole.as_ref().is_some_and(|whole| used > whole.share() && whole.is_exhausted())
+    }
+}
+
+impl Drop for Budget {
+    fn drop(&mut self) {
+        if let Some(whole) = &self.whole {
+            whole.parts.fetch_sub(1, Ordering::Relaxed);
+        }
     }
 }
 
@@ -120,11 +158,30 @@ mod tests {
             let mirrors = Vec::from_iter((0..64).map(|_| Budget::of_mirror(&process)));
             let charge = |mirror: &Arc<Budget>| mirror.charge(size << 20).now_or_never();
             let mut held = Vec::from_iter(mirrors.iter().filter_map(charge));
-            assert_eq!((held.len(), mirrors[63].is_exhausted()), (admitted, false));
+            assert_eq!((held.len(), mirrors[0].is_exhausted()), (admitted, false));
             held.push(mirrors[0].overdraw(21 << 20));
-            assert!(mirrors[63].is_exhausted());
+            assert!(mirrors[0].is_exhausted() && !mirrors[63].is_exhausted());
             drop(held);
             assert!(mirrors.iter().chain([&process]).all(|one| *one.used.borrow() == 0));
         }
+    }
+
+    #[test]
+    fn hung_sources_leave_another_mirror_its_share() {
+        let process = Budget::new(48 << 20, 48 << 20, None);
+        let [one, two, sound] = [(); 3].map(|()| Budget::of_mirror(&process));
+        drop(Budget::of_mirror(&process));
+        let _hung = [(&one, 16_usize), (&one, 8), (&two, 16), (&two, 7)]
+            .map(|(mirror, size)| mirror.charge(size << 20).now_or_never().unwrap());
+        let mut first_in_line = pin!(process.charge(4 << 20));
+        assert!(first_in_line.as_mut().now_or_never().is_none());
+
+        assert!(sound.charge(17 << 20).now_or_never().is_none());
+        let share = sound.charge(16 << 20).now_or_never().expect("a third is its share");
+        assert!(process.is_exhausted() && !sound.is_exhausted());
+        let mut next = pin!(sound.charge(4 << 20));
+        assert!(next.as_mut().now_or_never().is_none());
+        drop(share);
+        assert!(next.now_or_never().is_some());
     }
 }

@@ -8,7 +8,7 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_producers::{DescribeProducersRequest, TopicRequest};
 use corelog_wire::messages::fetch::{FetchRequest, FetchResponse};
 
-use super::budget;
+use super::budget::Budget;
 use super::partition::Located;
 use super::place::{self, Id, Place, UNANSWERED};
 use super::problems;
@@ -27,7 +27,8 @@ pub(super) async fn run(shared: Arc<Shared>) {
             shared.signals.locate.notified().await;
             continue;
         }
-        let logs = Box::pin(locate(&shared.local, Target::Any, &places, &belows)).await;
+        let logs =
+            Box::pin(locate(&shared.local, &shared.budget, Target::Any, &places, &belows)).await;
         let logs = logs.unwrap_or_else(|error| vec![Err(error.to_string()); ids.len()]);
         let mut table = shared.table();
         for ((id, below), log) in ids.into_iter().zip(belows).zip(logs) {
@@ -51,6 +52,7 @@ fn take(table: &mut Table) -> (Vec<Id>, Vec<Place>, Vec<i64>) {
 /// Describes logs of one leader, each with its last record before an offset.
 pub(super) async fn locate(
     local: &Client,
+    budget: &Arc<Budget>,
     leader: Target<'_>,
     places: &[Place],
     belows: &[i64],
@@ -82,7 +84,7 @@ pub(super) async fn locate(
             unopened => unopened.insert(local.dedicated(leader).await?),
         };
         let version = connection.version::<FetchRequest>()?;
-        let charge = |size| budget::of_process().charge(size);
+        let charge = |size| budget.charge(size);
         let (response, _memory) = connection.call_admitted(&request, version, charge).await?;
         advance(places, &mut logs, &response);
     }

@@ -42,6 +42,8 @@ pub(super) enum Break {
     Deleted,
     /// Compaction has removed something at this offset that the copy may need.
     Compacted(i64),
+    /// The batches at this offset have different bytes, and one is too large to expand.
+    Unproven(i64),
 }
 
 impl Break {
@@ -56,6 +58,13 @@ impl Break {
                 format!("the source's log ended at offset {end}, before the copy's"),
             ),
             Break::Deleted => return topic_missing(),
+            Break::Unproven(offset) => {
+                let why = "its bytes differ from the copy's, and its records cannot be expanded";
+                let batch = Malformed { lacks_memory: true, ..Malformed::at(offset, why) };
+                let Problem { problem, remedy, .. } = malformed(&batch);
+                let remedy = format!("{remedy}. If the source has deleted the batch, {COPY_AGAIN}");
+                return Problem::fault("batch_too_large", problem, remedy);
+            }
             Break::Compacted(offset) => (
                 "compaction_missed",
                 format!(

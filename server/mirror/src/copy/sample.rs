@@ -64,10 +64,7 @@ impl Sample {
         let theirs = Sample::last(&header, &batch, self.offset + 1)?;
         Ok(Some(match theirs.filter(|theirs| theirs.offset == self.offset) {
             Some(theirs) if theirs.digest == self.digest => Comparison::Same(self.offset),
-            Some(theirs) if self.is_opaque || theirs.is_opaque => {
-                let why = "its bytes differ from the copy's, and its records cannot be expanded";
-                return Err(Malformed { lacks_memory: true, ..Malformed::at(self.offset, why) });
-            }
+            Some(theirs) if self.is_opaque || theirs.is_opaque => Comparison::Unproven(self.offset),
             None if self.is_marker || !header.is_control() => Comparison::Disjoint,
             _ => Comparison::Different(self.offset),
         }))

@@ -104,7 +104,8 @@ async fn attempt(
 async fn describe(local: &Client, mut place: Place) -> Result<Located, String> {
     place.topic_id = local.topic(&place.topic).await.map_err(|error| error.to_string())?.id;
     let leader = Target::Leader(&place.topic, place.index);
-    let logs = locate(local, leader, std::slice::from_ref(&place), &[LAST_DATA]).await;
+    let places = std::slice::from_ref(&place);
+    let logs = locate(local, budget::of_process(), leader, places, &[LAST_DATA]).await;
     logs.map_err(|error| error.to_string())?.remove(0)
 }
 

@@ -15,7 +15,7 @@ use corelog_wire::messages::offset_fetch::{
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
-use super::peer::{Peer, concurrently, denied, is_too_old};
+use super::peer::{Peer, concurrently, denied, is_too_large, is_too_old};
 use super::plan::offsets::{Key, Position};
 use super::problems::quoted;
 use crate::report::Problem;
@@ -97,7 +97,7 @@ impl Coordinator<'_> {
         Ok(response.groups)
     }
 
-    /// Has an entry for each of `groups`.
+    /// Has an entry for each of `groups`. If a response is too large, each half is asked for.
     pub(super) async fn offsets<'t>(
         self,
         kind: Kind,
@@ -105,11 +105,23 @@ impl Coordinator<'_> {
         wanted: &Wanted<'t>,
         require_stable: bool,
     ) -> Result<Fetched<'t>, Problem> {
-        let found = match kind {
-            Kind::Group => self.committed(groups, wanted, require_stable).await,
-            Kind::Queue => self.starts(groups, wanted).await,
-        };
-        let mut found = found.map_err(|error| self.peer.problem(&error))?;
+        let (mut found, mut parts) = (BTreeMap::new(), vec![groups]);
+        while let Some(part) = parts.pop() {
+            let result = match kind {
+                Kind::Group => self.committed(part, wanted, require_stable).await,
+                Kind::Queue => self.starts(part, wanted).await,
+            };
+            match (result, part) {
+                (Ok(some), _) => found.extend(some),
+                (Err(error), [group]) if is_too_large(&error) => {
+                    found.insert(group.clone(), (ErrorCode::MessageTooLarge, Offsets::default()));
+                }
+                (Err(error), [_, _, ..]) if is_too_large(&error) => {
+                    parts.extend(part.chunks(part.len().div_ceil(2)));
+                }
+                (Err(error), _) => return Err(self.peer.problem(&error)),
+            }
+        }
         let entries = groups.iter().map(|group| match found.remove(group) {
             Some((ErrorCode::None | ErrorCode::GroupIdNotFound, offsets)) => Ok(offsets),
             Some((code, _)) => Err(code),
@@ -122,6 +134,10 @@ impl Coordinator<'_> {
         let group = format!("group {}", quoted(group));
         match code {
             ErrorCode::GroupAuthorizationFailed => denied("Describe", &group),
+            ErrorCode::MessageTooLarge => Problem {
+                remedy: "raise services.memory.bytes and memory.per.core".to_owned(),
+                ..self.peer.failure(&format!("describe {group}"), "the response is too large")
+            },
             _ => self.peer.refused(code, None, &format!("describe {group}")),
         }
     }
@@ -213,5 +229,54 @@ impl Coordinator<'_> {
             found.insert(group.group_id, (group.error_code, offsets));
         }
         Ok(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use corelog_client::ClientError;
+    use corelog_client::nonblocking::{BoxFuture, Connection, Connector, Identity};
+
+    use super::*;
+
+    /// Fails every attempt for this reason, and counts the attempts.
+    struct Failing(&'static str, AtomicUsize);
+
+    impl Connector for Failing {
+        fn connect<'a>(
+            &'a self,
+            _broker: Option<&'a Broker>,
+            _identity: &'a Identity,
+        ) -> BoxFuture<'a, Result<Connection, ClientError>> {
+            self.1.fetch_add(1, Ordering::Relaxed);
+            let error = ClientError::NotKafka { address: "a:1".to_owned(), why: self.0.to_owned() };
+            Box::pin(async move { Err(error) })
+        }
+    }
+
+    #[test]
+    fn a_large_response_halves_the_groups_and_leaves_the_broker_up() {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let broker = Broker { id: 1, host: "a".to_owned(), port: 1, rack: None };
+        let (groups, wanted) = (["a", "b", "c"].map(Str::from), Wanted::default());
+        for (why, kind, attempts, expected) in [
+            ("a frame of 10 bytes, 9 allowed", Kind::Group, 5, Some(3)),
+            ("a frame of 10 bytes, 9 allowed", Kind::Queue, 5, Some(3)),
+            ("a frame of -1 bytes", Kind::Group, 1, None),
+        ] {
+            let connector = Arc::new(Failing(why, AtomicUsize::new(0)));
+            let found = runtime.block_on(async {
+                let peer = Peer::local(connector.clone());
+                let at = Coordinator { peer: &peer, broker: &broker };
+                Box::pin(at.offsets(kind, &groups, &wanted, false)).await
+            });
+            let too_large = found.ok().map(|found| {
+                found.values().filter(|one| matches!(one, Err(ErrorCode::MessageTooLarge))).count()
+            });
+            assert_eq!((connector.1.load(Ordering::Relaxed), too_large), (attempts, expected));
+        }
     }
 }

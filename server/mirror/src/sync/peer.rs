@@ -18,7 +18,7 @@ use futures_util::{StreamExt, stream};
 use super::plan::topics::Cluster;
 use super::problems::FAILED;
 use crate::report::Problem;
-use crate::source::Source;
+use crate::source::{Source, lacks_memory};
 
 /// For one request.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,6 +38,11 @@ pub(super) async fn concurrently<F: Future>(work: Vec<F>) -> Vec<F::Output> {
 /// Whether the broker's release cannot take the request. Nothing was sent.
 pub(super) fn is_too_old(error: &Error) -> bool {
     matches!(error, Error::Client(ClientError::Request { .. } | ClientError::Versions { .. }))
+}
+
+/// Whether the broker has answered, but with more than this process takes.
+pub(super) fn is_too_large(error: &Error) -> bool {
+    matches!(error, Error::Client(ClientError::NotKafka { why, .. }) if lacks_memory(why))
 }
 
 /// One of the two clusters.
@@ -84,7 +89,8 @@ impl Peer {
         };
         // This node is up, also if a request that it forwards to the controller times out.
         let may_be_down = id.is_some() || self.source.is_some();
-        if let Some(error) = result.as_ref().err().filter(|it| may_be_down && !is_too_old(it)) {
+        let is_down = |error: &&Error| may_be_down && !is_too_old(error) && !is_too_large(error);
+        if let Some(error) = result.as_ref().err().filter(is_down) {
             lock(&self.down).insert(id, error.clone());
         }
         result

@@ -256,6 +256,7 @@ impl Partition {
         let lacked = self.steps_back.unwrap_or(0);
         match result {
             Comparison::Different(offset) => self.halt(Break::Diverged(offset)),
+            Comparison::Unproven(offset) => self.halt(Break::Unproven(offset)),
             Comparison::Same(_) if !sample.is_marker => self.pass(lacked == 0),
             _ if lacked == STEPS_BACK => self.pass(false),
             _ => {

@@ -264,6 +264,22 @@ fn only_an_equal_record_lifts_a_divergence() {
 }
 
 #[test]
+fn only_equal_bytes_lift_a_difference_in_an_unexpandable_batch() {
+    let stopped = "0..2 Stopped batch_too_large";
+    for (after, resumed) in [("__c", stopped), ("a.c", stopped), ("aZc", "0..3 Copying")] {
+        let mut world = World::after("aZ");
+        world.machine.reroute();
+        world.follow("aY", 5);
+        world.restart();
+        world.follow(after, 5);
+        assert_eq!(world.outcome(), stopped, "{after}");
+        world.machine.resume();
+        world.follow(after, 5);
+        assert_eq!(world.outcome(), resumed, "{after}");
+    }
+}
+
+#[test]
 fn compaction_stops_a_copy_only_at_a_hole_after_a_long_absence() {
     for (policy, retention, absence, before, after, is_stopped) in [
         ("compact", HOUR, 2 * HOUR, "abc", "abc.e", true),
