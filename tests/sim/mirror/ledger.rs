@@ -1,6 +1,7 @@
 //! What a mirrored partition has promised, and the checks of its reads.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use bytes::Bytes;
 use corelog_core::id::Offset;
@@ -16,6 +17,8 @@ type Contents = BTreeMap<Offset, (Vec<u8>, Option<Vec<u8>>)>;
 #[derive(Default)]
 pub(super) struct Ledger {
     pub(super) is_compacted: bool,
+    /// Whether `delete.retention.ms` gives a reader no time to see a tombstone or a marker.
+    pub(super) purges_at_once: bool,
     /// Whether a seal was requested.
     pub(super) may_be_sealed: bool,
     /// The end of the copied batches that were acknowledged or read.
@@ -108,6 +111,15 @@ impl Ledger {
     /// the local producer's.
     pub(super) fn check_scan(&self, start: Offset, source: &Source) -> Check {
         let seal = self.seal().ok_or("M5: the log has no local batch")?;
+        // The seal's markers may have been purged unread: then the copy ends earlier.
+        let mut ends = source.bases(self.copied..seal).filter(|_| self.purges_at_once);
+        match ends.any(|end| self.check_prefix(start..end, source).is_ok()) {
+            true => Ok(()),
+            false => self.check_prefix(start..seal, source),
+        }
+    }
+
+    fn check_prefix(&self, Range { start, end: seal }: Range<Offset>, source: &Source) -> Check {
         let mut expected = Contents::new();
         let batches = source.committed(seal).into_iter().chain(&self.written);
         batches.for_each(|batch| add_records(&mut expected, batch));

@@ -87,8 +87,6 @@ pub(crate) struct Mirror {
     source: Source,
     ledger: Ledger,
     may_expire: bool,
-    /// Whether `delete.retention.ms` gives a reader no time for its scan.
-    may_overtake: bool,
     /// In other seeds no deletion hides a transaction that the seal has left open.
     deletes_after_seal: bool,
     rng: Rng,
@@ -119,12 +117,12 @@ impl Mirror {
     ) -> Mirror {
         let mut rng = Rng::stream(seed, "mirror");
         let is_compacted = configs["cleanup.policy"] == "compact";
+        let purges_at_once = is_compacted && configs["delete.retention.ms"] == "0";
         Mirror {
             partition,
             source: Source::draw(&mut rng),
-            ledger: Ledger { is_compacted, ..Ledger::default() },
+            ledger: Ledger { is_compacted, purges_at_once, ..Ledger::default() },
             may_expire: !is_compacted && configs["retention.ms"] != "-1",
-            may_overtake: is_compacted && configs["delete.retention.ms"] == "0",
             deletes_after_seal: seed.is_multiple_of(2),
             rng,
             sent: Sent::Other,
@@ -297,7 +295,7 @@ impl Mirror {
     fn on_read(&mut self, read: &Read) -> Result<Option<MirrorPath>, String> {
         self.check_start(Offset(read.start))?;
         let is_overtaken = read.purged > self.position.max(*self.purged.get_or_insert(read.purged));
-        self.is_scanning &= !(is_overtaken && self.may_overtake);
+        self.is_scanning &= !(is_overtaken && self.ledger.purges_at_once);
         self.position = self.ledger.read(read, &self.source)?.unwrap_or(self.position);
         self.end = self.end.max(Offset(read.high));
         if !self.is_scanning || self.position < self.end {

@@ -1,6 +1,7 @@
 //! A source partition as a copier sends it: without gaps, and with mirrored producer ids.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::Bytes;
 use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
@@ -58,6 +59,10 @@ impl Source {
 
     pub(super) fn header_at(&self, base: Offset) -> Option<BatchHeader> {
         self.0.get(&base).map(|(header, _)| *header)
+    }
+
+    pub(super) fn bases(&self, within: Range<Offset>) -> impl Iterator<Item = Offset> {
+        self.0.range(within).map(|(base, _)| *base)
     }
 
     /// At most so many batches from this base offset on.
