@@ -31,6 +31,9 @@ use crate::translate::{self, ApiError};
 /// A response that the controller will give.
 pub type Pending = Pin<Box<dyn Future<Output = Result<Response, Refused>> + Send>>;
 
+/// The features that the other controllers will report.
+pub type Reports = Pin<Box<dyn Future<Output = Vec<(BrokerId, Features)>> + Send>>;
+
 /// The controller of this process.
 pub trait Quorum: Send + Sync {
     /// Sends it a request.
@@ -48,7 +51,7 @@ pub trait Quorum: Send + Sync {
     }
 
     /// Asks the other controllers for their features. Those that do not respond are left out.
-    fn reported_features(&self) -> Pin<Box<dyn Future<Output = Vec<(BrokerId, Features)>> + Send>> {
+    fn reported_features(&self) -> Reports {
         Box::pin(std::future::ready(Vec::new()))
     }
 
