@@ -59,6 +59,8 @@ pub(super) struct Cleaning {
     is_dry_run: bool,
     /// The number of segments that a dry run has found to fit into the file; 0 without one.
     measured: usize,
+    /// Whether a whole copy of some segment did not fit when the first file began.
+    lacks_room: bool,
     /// The disk space for the smallest of the segments that were skipped.
     needs_room: Option<u64>,
     /// Effects and jobs that have not ended.
@@ -100,6 +102,7 @@ impl Cleaning {
             left: Left::default(),
             is_dry_run: false,
             measured: 0,
+            lacks_room: false,
             needs_room: None,
             under_way: 0,
             stopped: None,
@@ -288,9 +291,9 @@ impl Cleaning {
         let id = self.begin_effect(view, cx)?;
         let work = match &mut self.stage {
             Stage::Writing(merge) => {
-                // A compaction that has not finished leaves rewritten segments beyond `from`.
+                // Retries that lack room do not move `from`, and must keep their own horizons.
                 let source = merge.sources.last().expect("a segment is being read");
-                let is_rewritten = source.segment.generation.cleaning > 0;
+                let is_rewritten = self.lacks_room && source.segment.generation.cleaning > 0;
                 let cleaned = if is_rewritten { source.end.next_offset } else { self.from };
                 let (map, rules) = (self.map.clone(), Rules { cleaned, ..self.rules.clone() });
                 let empty = CleanedFile::new(merge.file.spacing, Left::default());

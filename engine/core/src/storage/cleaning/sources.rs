@@ -23,6 +23,7 @@ impl Cleaning {
         let log = &mut view.logs.get_mut(&self.slot).ok_or(Stopped::Changed)?.log;
         if !matches!(self.stage, Stage::Replaced) {
             self.rest = log.sources(Offset::ZERO, self.until).into();
+            self.lacks_room = self.rest.iter().any(|it| !view.disk.has_room_in_total(it.end.bytes));
         }
         let Some(first) = self.rest.pop_front() else {
             if let Some(bytes) = self.needs_room {
