@@ -449,7 +449,9 @@ impl Cluster {
             self.audit.count_incident(*partition, Incident::Repair, &mut self.counters);
         }
         let has_had_disk_faults = self.broker(id).has_had_disk_faults;
-        let has_defects = self.defective == Some(id) || self.broker(id).was_torn;
+        let disks = self.broker(id).node.directories.all_mut();
+        let has_bad_block = { disks }.any(|one| one.disk.defects().next().is_some());
+        let has_defects = self.defective == Some(id) || self.broker(id).was_torn || has_bad_block;
         let is_excused = match notice {
             Notice::Damaged(..)
             | Notice::Uncleanable(..)
