@@ -87,7 +87,6 @@ class Corelog(CorelogBroker):
 def install_apicurio() -> tuple[Path, Path]:
     """The JVM and the jar that the ecosystem tests pin."""
     sys.path += [str(CLIENTS / "ecosystem"), str(CLIENTS / "differential")]
-    sys.path += [str(CLIENTS.parents[1] / "scripts/lib")]
     packages = importlib.import_module("stack.packages")
     packages.CACHE.mkdir(exist_ok=True)
     return packages.conda("openjdk") / "bin/java", packages.archive("apicurio") / "quarkus-run.jar"

@@ -1,4 +1,4 @@
-"""Installs what packages.toml pins, for scripts/connect, scripts/sql and the ecosystem tests."""
+"""Installs what packages.toml pins, for scripts/connect, scripts/sql and the tests."""
 
 import fcntl
 import os
@@ -80,6 +80,12 @@ class Installer:
                                   stderr=log, check=False)
         if done.returncode:
             raise InstallError(f"the installation of {name} failed; {log.name} says why")
+
+    def conda(self, name: str) -> Path:
+        pin = f"{name}={PINS['conda'][name]}"
+        return self.install(name, pin, lambda directory: [
+            "micromamba", "create", "--yes", "--quiet", "--prefix", directory,
+            "--override-channels", "--channel", "conda-forge", pin])
 
     def pypi(self, name: str, pip: str | Path = "pip3") -> Path:
         pin = PINS["pypi"][name]

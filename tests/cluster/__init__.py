@@ -6,4 +6,4 @@ from pathlib import Path
 CLIENTS = Path(__file__).resolve().parent.parent / "clients"
 CACHE = (CLIENTS / ".cache").resolve()
 
-sys.path += [str(CLIENTS / "suite"), str(CLIENTS / "python")]
+sys.path += [str(CLIENTS / name) for name in ("suite", "python", "../../scripts/lib")]

@@ -50,6 +50,7 @@ from .migration import drill
 from .mirroring import cases as mirroring
 from .nodes import JARS, NEWEST_KAFKA, CorelogNode, kill_all
 from .stage import SETTINGS, Options, Stage
+from .tiering import cases as tiering
 
 # The short form: faults and scenarios of each arrangement. Scenarios joined by + share one check.
 QUICK = {
@@ -119,6 +120,7 @@ def parse_arguments() -> argparse.Namespace:
     churning.add_argument("--round-seconds", type=float, default=1.5,
                           help="the least time of a round (default: 1.5)")
     test("mirror", "mirrors from Apache Kafka and Corelog: faults, promotion, failover", 3)
+    test("tiering", "tiered storage on MinIO and directories: faults, remedies, restores", 3)
     test("manual", "the commands of the README and the guides, and all links", 3)
     test("quick", "a selection of the tests above", 1)
     migration = test("migration", "the drill: from Apache Kafka to Corelog alone, and back", 3)
@@ -234,6 +236,7 @@ def run_quick(report: Report, options: Options, chosen: argparse.Namespace) -> N
         registry.run(report, options, is_quick=True)
         queue_faults.run(report, options, "combined", is_quick=True)
         mirroring.run(report, options, is_quick=True)
+        tiering.run_quick(report, options)
     joining.run_refusals(report, options)
 
 
@@ -253,6 +256,8 @@ def main() -> int:
         drill.install(chosen.only)
     elif chosen.command == "mirror":
         mirroring.install(chosen.only)
+    elif chosen.command in ("quick", "tiering"):
+        tiering.install(chosen.only, is_quick=chosen.command == "quick")
     elif chosen.command == "upgrade":
         upgrading.install(chosen.only)
     machine.enter_private_namespaces()
@@ -267,6 +272,7 @@ def main() -> int:
            "registry": lambda *_: registry.run(report, options, chosen.rounds),
            "churn": lambda *_: churn.run(report, options, chosen.minutes, chosen.round_seconds),
            "mirror": lambda *_: mirroring.run(report, options),
+           "tiering": lambda *_: tiering.run(report, options),
            "manual": lambda *_: manual.run(report, options),
            "quick": run_quick, "migration": lambda *_: drill.run(report, options, chosen.kafka),
            "upgrade": lambda *_: upgrading.run(report, options)}[chosen.command]

@@ -28,7 +28,7 @@ MESSAGES = {
 OFFSETS_TOPIC, TRANSACTIONS_TOPIC = "__consumer_offsets", "__transaction_state"
 GROUP, TRANSACTION = 0, 1
 TOPIC_ALREADY_EXISTS = 36
-EARLIEST, LATEST = -2, -1
+LATEST, EARLIEST, EARLIEST_LOCAL, LATEST_TIERED = -1, -2, -4, -5
 READ_UNCOMMITTED, READ_COMMITTED = 0, 1
 # Kafka's codes in ACLs.
 TOPICS, GROUPS, TRANSACTIONAL_IDS, LITERAL, ALL, ALLOW, ANY = 2, 3, 5, 3, 2, 3, 1
@@ -142,7 +142,8 @@ def describe_quorum(node: Node, seconds: float) -> Any:
 def list_offsets(leader: Node, topic: str, indexes: Sequence[int], timestamp: int) -> list[int]:
     parts = [{"partition_index": index, "current_leader_epoch": -1, "timestamp": timestamp}
              for index in indexes]
-    response = ask(leader, "ListOffsets", 6, replica_id=-1, isolation_level=READ_UNCOMMITTED,
+    version = 9 if timestamp < EARLIEST else 6
+    response = ask(leader, "ListOffsets", version, replica_id=-1, isolation_level=READ_UNCOMMITTED,
                    topics=[{"name": topic, "partitions": parts}])
     results = [one for result in response.topics for one in result.partitions]
     for one in results:

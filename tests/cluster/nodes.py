@@ -10,7 +10,7 @@ import ssl
 import subprocess
 import time
 import uuid
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from urllib.request import ProxyHandler, build_opener
 
@@ -74,6 +74,7 @@ class Node:
         # Only a broker that is a controller too has another port for that role.
         self.controller_port = self.port
         self.settings: Settings = {}
+        self.environment: Mapping[str, str] = os.environ
         self.jvm = java("256m", "info")
         self.process: subprocess.Popen[bytes] | None = None
         self.log_start = 0
@@ -131,7 +132,7 @@ class Node:
             self.log_start = log.tell()
             self.process = subprocess.Popen(
                 [*enter, *self.command()], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                env=os.environ | {"TZ": "UTC"})
+                env={**self.environment, "TZ": "UTC"})
         LAUNCHED.append(self.process)
 
     def output(self) -> str:

@@ -119,8 +119,8 @@ class Stage:
         self.options.directory.mkdir(parents=True, exist_ok=True)
         prefix = f"{time.strftime('%H%M%S')}-"
         directory = tempfile.mkdtemp(prefix=prefix, dir=self.options.directory)
-        self.running = contextlib.ExitStack()
         self.cluster = self.make(self.options.binary, directory, **self.arguments)
+        self.running = contextlib.ExitStack()
         self.running.enter_context(self.cluster)
         self.admin = Admin(self.cluster)
         if self.cluster.security:

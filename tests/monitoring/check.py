@@ -92,12 +92,13 @@ def rules_are_evaluated():
     return groups and all(rule["health"] == "ok" for rule in groups[0]["rules"])
 
 
-def check_panels(of_controllers, meanwhile=lambda: None, of_mirrors=False):
+def check_panels(of_controllers, meanwhile=lambda: None, feature=None):
     is_wanted = False
     for panel in json.loads(run(BINARY, "generate", "dashboard"))["panels"]:
         if panel["type"] == "row":
             is_wanted = panel["title"].endswith("(controllers)") == of_controllers
-            is_wanted &= (panel["title"] == "Mirrors") == of_mirrors
+            word = panel["title"].split()[0]
+            is_wanted &= word == feature if feature else word not in ("Mirrors", "Remote")
         for target in panel.get("targets", []) if is_wanted else []:
             expect(f"panel: {panel['title']}", lambda: has_data(target["expr"]), meanwhile)
 
@@ -121,7 +122,7 @@ def check_names():
 
 
 def check_alerts(folder: Path) -> None:
-    for name in ("security_alerts.yml", "mirror_alerts.yml"):
+    for name in ("security_alerts.yml", "mirror_alerts.yml", "store_alerts.yml"):
         tests = shutil.copy(Path(__file__).with_name(name), folder)
         subprocess.run(["promtool", "test", "rules", tests], check=True)
         print(f"ok  the alerts of {name} fire and end")
@@ -133,9 +134,19 @@ def check_mirror(folder: Path) -> None:
     with server(BINARY, "start", *flags):
         expect("the source is ready", lambda: subprocess.run(create).returncode == 0)
         client(f"mirror create standby --from {SOURCE}")
-        check_panels(of_controllers=False, of_mirrors=True)
+        check_panels(of_controllers=False, feature="Mirrors")
         check_names()
     expect("the source is missed", lambda: has_data('ALERTS{alertname="CorelogMirrorStopped"}'))
+
+
+def check_store(store: Path) -> None:
+    expect("records are saved", lambda: has_data("corelog_remote_size_bytes > 0"))
+    expect("uploads catch up", lambda: has_data("corelog_backup_unsaved_seconds == 0"))
+    store.rename(store.with_name("unmounted"))
+    check_panels(of_controllers=False, meanwhile=traffic, feature="Remote")
+    for alert in ("CorelogStoreFails", "CorelogBackupLate"):
+        expect(alert, lambda: has_data(f'ALERTS{{alertname="{alert}"}}'), traffic)
+    check_names()
 
 
 def main():
@@ -144,9 +155,15 @@ def main():
     with tempfile.TemporaryDirectory(dir=BINARY.parent) as folder, prometheus(Path(folder)):
         check_alerts(Path(folder))
         flags = ["--listen", KAFKA, "--data-dir", f"{folder}/data"]
+        store = Path(folder, "store")
+        store.mkdir()
+        for setting in ("storage.system.enable=true", f"storage.url=file://{store}",
+                        "backup.interval.ms=2s"):
+            flags += ["--set", f"remote.log.{setting}"]
         with server(BINARY, "start", *flags, "--set", f"http.listener={HTTP}"):
             check_running_broker()
             check_mirror(Path(folder))
+            check_store(store)
         expect("the broker is missed", lambda: has_data('ALERTS{alertname="CorelogDown"}'))
 
 

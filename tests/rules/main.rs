@@ -34,9 +34,16 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ("engine/base", &["corelog-mem"], IMPURE_CRATES),
     ("engine/metadata", &["corelog-base"], IMPURE_CRATES),
     ("engine/coordinator", &["corelog-base", "corelog-metadata"], IMPURE_CRATES),
+    ("engine/remote", &["corelog-base", "corelog-metadata"], IMPURE_CRATES),
     (
         "engine/core",
-        &["corelog-base", "corelog-coordinator", "corelog-mem", "corelog-metadata"],
+        &[
+            "corelog-base",
+            "corelog-coordinator",
+            "corelog-mem",
+            "corelog-metadata",
+            "corelog-remote",
+        ],
         IMPURE_CRATES,
     ),
     ("engine/sys/crc", &[], &["libc", "rustix"]),
@@ -84,6 +91,11 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-wire",
         ],
         &["glommio", "io-uring", "tokio"],
+    ),
+    (
+        "server/store",
+        &["corelog-config", "corelog-core", "corelog-drive", "corelog-metrics", "corelog-security"],
+        &["glommio", "io-uring"],
     ),
     ("server/host", &[], &["glommio", "io-uring", "libc", "tokio"]),
     ("server/quorum", &["corelog-core", "corelog-security"], &["glommio", "io-uring", "serde"]),
@@ -139,6 +151,11 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         &["glommio", "io-uring"],
     ),
     (
+        "server/restore",
+        &["corelog-client", "corelog-config", "corelog-core", "corelog-mirror", "corelog-wire"],
+        &["glommio", "io-uring"],
+    ),
+    (
         "server/daemon",
         &[
             "corelog-client",
@@ -155,7 +172,9 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-quorum",
             "corelog-registry",
             "corelog-rest",
+            "corelog-restore",
             "corelog-security",
+            "corelog-store",
             "corelog-wire",
         ],
         &["glommio", "io-uring"],
@@ -174,6 +193,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-measure",
             "corelog-metrics",
             "corelog-mirror",
+            "corelog-restore",
             "corelog-schema",
             "corelog-security",
             "corelog-wire",
@@ -237,6 +257,7 @@ const BANNED: &[(&str, &[&str])] = &[
     ("engine/base/src", IMPURE_WORDS),
     ("engine/metadata/src", IMPURE_WORDS),
     ("engine/coordinator/src", IMPURE_WORDS),
+    ("engine/remote/src", IMPURE_WORDS),
     ("engine/core/src", IMPURE_WORDS),
     // What must hold must hold in release builds.
     ("engine", &["debug_assert", "debug_assert_eq", "debug_assert_ne"]),
@@ -267,6 +288,7 @@ const CLOCKS: &[&str] = &[
     "server/client/src/stream.rs",
     "server/client/src/nonblocking/",
     "server/mirror/src/",
+    "server/restore/src/run/context.rs",
     "server/services/listener/src/",
     "server/services/registry/src/",
     "server/services/rest/src/",
@@ -277,6 +299,8 @@ const CLOCKS: &[&str] = &[
     "server/security/src/sasl/oauth/http.rs",
     // The audit log's rate limit, which shards, work threads and the controller share.
     "server/kafka/src/authorization/audit.rs",
+    // The store's threads.
+    "server/store/src/",
     // The quorum's threads.
     "server/quorum/src/host/",
     "bench/",
@@ -320,7 +344,9 @@ const LAYERS: &[(&str, &[&str])] = &[
             "coordinate",
             "scrub",
             "sealing",
+            "tiering",
             "partition",
+            "remote_reads",
             "storage",
             "replica",
             "io",
@@ -378,6 +404,7 @@ const WITHOUT_CIRCLES: &[&str] = &[
     "engine/base/src/",
     "engine/metadata/src/",
     "engine/coordinator/src/",
+    "engine/remote/src/",
     "engine/core/src/",
     "engine/sys/mem/src/",
     "engine/sys/os/src/",

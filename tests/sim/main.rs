@@ -2,8 +2,8 @@
 //! look at: `sim --seed N [--scenario NAME] [--verbose]`. With `--cluster` in place of a
 //! scenario, the seeds are those of a cluster. With `--partition-changes` or `--acl-decisions`,
 //! each prints a case for a differential test. `sim --scale [PARTITIONS]` measures a controller of
-//! a large cluster. `--queues` adds the share workload to a scenario or a cluster, and `--mirrors`
-//! adds mirrored topics.
+//! a large cluster. `--queues` adds the share workload to a scenario or a cluster, `--mirrors` adds
+//! mirrored topics, and `--tiers` an object store.
 
 mod acl_decisions;
 mod partition_changes;
@@ -22,7 +22,7 @@ use corelog_tests::sim::trace::Detail;
 use corelog_tests::sim::world::{Broken, run_with};
 
 const USAGE: &str = "usage: sim (--seed N [--verbose] | --seeds N [--from S] [--fail-fast]) \
-                     [--queues] [--mirrors] \
+                     [--queues] [--mirrors] [--tiers] \
                      [--scenario NAME | --cluster | --partition-changes | --acl-decisions]\n       \
                      sim --scale [PARTITIONS]";
 
@@ -82,6 +82,7 @@ fn options(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
             "--verbose" => options.verbose = true,
             "--queues" => options.workloads.has_queues = true,
             "--mirrors" => options.workloads.has_mirrors = true,
+            "--tiers" => options.workloads.has_tiers = true,
             "--cluster" => options.cluster = true,
             "--partition-changes" => options.partition_changes = true,
             "--acl-decisions" => options.acl_decisions = true,
@@ -101,9 +102,11 @@ impl Options {
     fn kind(&self, seed: u64) -> (String, String) {
         let queues = if self.workloads.has_queues { " --queues" } else { "" };
         let mirrors = if self.workloads.has_mirrors { " --mirrors" } else { "" };
+        let tiers = if self.workloads.has_tiers { " --tiers" } else { "" };
+        let workloads = [queues, mirrors, tiers].concat();
         match self.scenario.unwrap_or(Scenario::of(seed)) {
-            _ if self.cluster => ("a cluster".to_owned(), format!("--cluster{queues}{mirrors}")),
-            scenario => (scenario.to_string(), format!("--scenario {scenario}{queues}{mirrors}")),
+            _ if self.cluster => ("a cluster".to_owned(), format!("--cluster{workloads}")),
+            scenario => (scenario.to_string(), format!("--scenario {scenario}{workloads}")),
         }
     }
 
@@ -115,9 +118,10 @@ impl Options {
             return Ok(Passed { hash: summary.hash, counters: summary.counters, text });
         }
         let scenario = self.scenario.unwrap_or(Scenario::of(seed));
-        let summary = run_with(seed, scenario, self.workloads, detail)?;
+        let mut summary = run_with(seed, scenario, self.workloads, detail)?;
         let mut counters = Counters::default();
         summary.mirror_paths.iter().for_each(|path| counters.count(Path::Mirror(*path)));
+        summary.tier_paths.drain(..).for_each(|path| counters.count(Path::Tier(path)));
         Ok(Passed { hash: summary.hash, counters, text: format!("{summary:?}") })
     }
 }
@@ -182,7 +186,7 @@ fn run_all(options: &Options) -> ExitCode {
         }
     });
     let failed = failed.lock().expect("no panic while it is held").len() as u64;
-    if options.cluster || options.workloads.has_mirrors {
+    if options.cluster || options.workloads.has_mirrors || options.workloads.has_tiers {
         println!("reached: {}", counters.lock().expect("no panic while it is held"));
     }
     // The same of two versions: they did the same, step by step.

@@ -7,11 +7,13 @@
 //! - [`workload`]: the clients
 //! - `queue`: the workers of a share-partition, their group and their ledger
 //! - `mirror`: the copier of a mirrored partition, its source and its ledger
-//! - [`model`]: what may be answered
+//! - `tiers`: the object store, its faults and its audit
+//! - [`model`]: what may be answered; `batch`: the facts of a batch that audits compare
 //! - [`cluster`]: several brokers under Corelog's controllers, or a model of Kafka's
 //! - [`scale`]: the cost of a million partitions for a controller
 //! - [`trace`]: a run as one number; [`rng`]: where chance comes from
 
+mod batch;
 pub mod cluster;
 pub mod disk;
 mod mirror;
@@ -20,8 +22,10 @@ mod queue;
 pub mod rng;
 pub mod scale;
 pub mod scenario;
+mod tiers;
 pub mod trace;
 pub mod workload;
 pub mod world;
 
 pub use mirror::MirrorPath;
+pub use tiers::{Fate, TierPath};

@@ -27,6 +27,8 @@ pub struct Workloads {
     pub has_queues: bool,
     /// Mirrored topics, which are sealed during the run.
     pub has_mirrors: bool,
+    /// Tiered topics and backups, in an object store with faults.
+    pub has_tiers: bool,
 }
 
 /// A kind of run.
@@ -285,6 +287,7 @@ impl Geometry {
             if sizes.outgrow_journal { &[1, 1, 4096][..] } else { &[1, 4096, 16_384, u64::MAX] };
         let limits = ShardLimits {
             cluster: None,
+            remote: None,
             groups: groups(rng),
             transactions: TransactionSettings::default(),
             journal_file_bytes,

@@ -50,7 +50,7 @@ pub use run::metadata_copy::metadata_copy;
 pub use run::{Ready, run};
 pub use runtime::log_rate::LogRate;
 pub use settings::{
-    CoreSettings, DirectIo, LoginLimits, MetadataSource, Roles, Settings, ShardMemory,
+    CoreSettings, DirectIo, LoginLimits, MetadataSource, ObjectStore, Roles, Settings, ShardMemory,
     ShardSettings,
 };
 pub use shard::handle::{PendingReply, ShardHandle};
@@ -65,4 +65,5 @@ pub use storage::replace::replace_file;
 pub use storage::sweep::{deletion_backlog_bytes, find_deletion_backlog};
 pub use threads::abort::current_event;
 pub use threads::authentication::AuthQueue;
+pub use threads::store::HelperCores;
 pub use transport::tls::TlsSettings;

@@ -103,6 +103,7 @@ pub fn run<S: Service>(
         connection_limit: Arc::new(ConnectionLimit::new(connections)),
         shards: shard_settings,
         record: settings.record.clone(),
+        store: settings.store.clone(),
         idle_connection_ms: settings.idle_connection_ms,
         logins: settings.logins.clone(),
         open_files: descriptors.open_files,

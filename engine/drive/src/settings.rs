@@ -11,6 +11,7 @@ use corelog_core::io::setup::ShardLimits;
 use corelog_core::log::LogConfig;
 use corelog_core::metadata::record::Broker;
 use corelog_core::metadata::registration::Registration;
+use corelog_core::remote::store::{Operation, StoreResult};
 use corelog_os::cpu::CoreId;
 use corelog_os::ring::Backend;
 
@@ -117,6 +118,14 @@ pub struct Settings {
     pub record: Option<Recording>,
     /// Without one, a start refuses damaged files in a cluster too.
     pub metadata_source: Option<Arc<dyn MetadataSource>>,
+    /// Performs the shards' requests to the object store.
+    pub store: Option<Arc<dyn ObjectStore>>,
+}
+
+/// An object store, as the shards use it.
+pub trait ObjectStore: std::fmt::Debug + Send + Sync {
+    /// Starts an operation without blocking. Any thread may call `done`, within a timeout.
+    fn submit(&self, operation: Operation, done: Box<dyn FnOnce(StoreResult) + Send>);
 }
 
 /// The controllers, for a start that cannot trust its files.
@@ -139,6 +148,7 @@ impl Settings {
             request_bytes: self.request_bytes,
             work_bytes: self.work_bytes,
             answer_bytes: self.answer_bytes,
+            remote_bytes: self.limits.remote.map_or(0, |it| it.upload_bytes + it.read_bytes),
         }
     }
 }
@@ -190,6 +200,8 @@ pub struct ShardMemory {
     pub work_bytes: u64,
     /// Replaces [`Settings::answer_bytes`].
     pub answer_bytes: u64,
+    /// Replaces the memory for uploads and downloads in [`ShardLimits::remote`].
+    pub remote_bytes: u64,
 }
 
 impl ShardMemory {
@@ -198,6 +210,7 @@ impl ShardMemory {
         limits.dirty_bytes = self.dirty_bytes;
         limits.tail_bytes = self.tail_bytes;
         limits.index_bytes = self.index_bytes;
+        limits.remote = limits.remote.map(|remote| remote.with_memory(self.remote_bytes));
     }
 }
 

@@ -7,3 +7,4 @@ pub mod mirror;
 pub mod placement;
 
 use corelog_base::{big_endian, file, id, record, sorted};
+pub use metadata::image::tiered;

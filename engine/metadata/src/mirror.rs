@@ -5,6 +5,9 @@ use crate::metadata::image::Topic;
 /// The mirror that writes the topic. While this config is set, nothing else does.
 pub const NAME: &str = "mirror.name";
 
+/// The value of [`NAME`] while a restore loads the topic. No mirror's name has a dot.
+pub const RESTORE: &str = "corelog.restore";
+
 /// `CLUSTER_ID/TOPIC_ID` at the source. The topic id is empty if the source has none.
 pub const SOURCE: &str = "mirror.source";
 

@@ -30,6 +30,7 @@ mod place;
 mod progress;
 mod rates;
 mod registry;
+mod remote;
 mod rest;
 mod rights;
 mod separator;

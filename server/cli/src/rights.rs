@@ -46,6 +46,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("topic create", ["CREATE and DESCRIBE", "", "", "CREATE"]),
     ("topic delete", ["DELETE", "", "", ""]),
     ("topic skip-damage", ["DELETE", "", "", ""]),
+    ("topic reclaim", ["DESCRIBE", "", "", "ALTER"]),
     ("topic grow", ["ALTER", "", "", ""]),
     ("topic list", ["DESCRIBE", "", "", "DESCRIBE"]),
     ("topic", ["DESCRIBE and DESCRIBE_CONFIGS", "", "DESCRIBE", "DESCRIBE and DESCRIBE_CONFIGS"]),

@@ -63,7 +63,10 @@ pub(crate) fn wanted(topic: &Topic, starts: &[Start], most: i32, has_epochs: boo
 pub fn records(topic: &Topic, partition: i32, answer: PartitionData) -> Result<Bytes, Refusal> {
     let what = || format!("partition {partition} of `{}`", topic.name);
     let PartitionData { error_code, records, diverging_epoch: diverging, .. } = answer;
-    match (error_code, check(error_code, None, what)) {
+    let message = (error_code == ErrorCode::OffsetNotAvailable).then(|| {
+        "The leader is new, or cannot read its object store; see `corelog cluster status`.".into()
+    });
+    match (error_code, check(error_code, message, what)) {
         (ErrorCode::OffsetOutOfRange, _) => Err(Refusal::OutOfRange),
         (code, Err(failure)) if code.retriable() => Err(Refusal::ForNow(failure)),
         (_, Err(failure)) => Err(Refusal::ForGood(failure)),

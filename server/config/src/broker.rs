@@ -25,6 +25,7 @@ use super::metadata_log;
 use super::notice::Notice;
 use super::origin::Origin;
 use super::problem::Problem;
+use super::remote::{self, Remote};
 use super::security::{SecurityConfig, review};
 use super::setting::Unit;
 use super::settings::Settings;
@@ -77,6 +78,8 @@ pub struct Config {
     pub disk_reserve_bytes: u64,
     /// Creation and deletion of topics.
     pub topics: Topics,
+    /// Tiered storage and backups.
+    pub remote: Remote,
     /// The most record bytes in one fetch response.
     pub fetch_max_bytes: u32,
     /// The most partitions in one response to DescribeTopicPartitions.
@@ -266,6 +269,7 @@ impl Config {
                 let config = Config::assemble(settings, listeners, controller.map(Arc::new));
                 notices.extend(config.smaller_requests());
                 notices.extend(config.smaller_batches());
+                notices.extend(remote::warning(&config.settings));
                 Ok((config, notices))
             }
             Ok(_) => Err(conflicts),
@@ -302,6 +306,7 @@ impl Config {
             batch_limit: BatchLimit::of(memory, Journal::of(s)),
             disk_reserve_bytes: s.count("disk.reserve.bytes"),
             topics: topics(s),
+            remote: Remote::of(s),
             fetch_max_bytes: s.count32("fetch.max.bytes"),
             described_partitions: s.count32("max.request.partition.size.limit") as i32,
             fetch_session_slots: s.count32("max.incremental.fetch.session.cache.slots") as usize,

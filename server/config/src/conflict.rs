@@ -7,6 +7,7 @@ use super::form;
 use super::group_types;
 use super::memory::{MEMORY_RESERVE_PERCENT, Memory};
 use super::origin::Origin;
+use super::remote::{self, StoreFault};
 use super::roles;
 use super::setting::Unit;
 use super::settings::Settings;
@@ -100,6 +101,9 @@ pub enum Conflict {
     /// The broker cannot join its cluster.
     #[error(transparent)]
     Cluster(ClusterFault),
+    /// The settings give no usable object store.
+    #[error(transparent)]
+    Store(StoreFault),
 }
 
 impl Conflict {
@@ -118,6 +122,7 @@ impl Conflict {
             }
             Conflict::UnknownCordon(_) => "name some of those, or `*` alone".to_owned(),
             Conflict::Cluster(fault) => fault.remedy(),
+            Conflict::Store(fault) => fault.remedy.to_owned(),
             Conflict::NoAssignor => "name at least one of uniform and range".to_owned(),
         }
     }
@@ -148,7 +153,9 @@ pub(super) fn check(settings: &Settings) -> Vec<(Origin, Conflict)> {
     let of_cluster =
         of_cluster.into_iter().map(|(origin, fault)| (origin, Conflict::Cluster(fault)));
     let found = found.into_iter().chain(bounded).filter_map(placed);
-    found.chain(exceeding(settings)).chain(of_cluster).collect()
+    let of_store = remote::check(settings).err();
+    let of_store = of_store.map(|fault| (settings.origin(fault.setting), Conflict::Store(fault)));
+    found.chain(exceeding(settings)).chain(of_cluster).chain(of_store).collect()
 }
 
 fn exceeding(settings: &Settings) -> impl Iterator<Item = (Origin, Conflict)> {

@@ -8,5 +8,4 @@ pub(super) const FIXED: &[(&str, ConfigType, &str, &str)] = &[
     ("transaction.partition.verification.enable", Boolean, "true", "Appends are always checked."),
     ("transaction.two.phase.commit.enable", Boolean, "false", "No other system is waited for."),
     ("auto.leader.rebalance.enable", Boolean, "false", "Only a controller has the setting."),
-    ("remote.log.storage.system.enable", Boolean, "false", "There is no tiered storage."),
 ];

@@ -125,28 +125,23 @@ pub(super) const IGNORED: &[Ignored] = &[
         names: "transaction.two.phase.commit.enable",
     },
     Ignored {
-        why: "there is no tiered storage, and a topic that asks for it is refused",
-        names: "remote.log.storage.system.enable remote.log.storage.manager.class.name \
-                remote.log.storage.manager.class.path remote.log.storage.manager.impl.prefix \
-                remote.log.metadata.manager.class.name remote.log.metadata.manager.class.path \
-                remote.log.metadata.manager.impl.prefix \
+        why: "tiered storage is built in, and `remote.log.storage.url` names its store",
+        names: "remote.log.storage.manager.class.name remote.log.storage.manager.class.path \
+                remote.log.storage.manager.impl.prefix remote.log.metadata.manager.class.name \
+                remote.log.metadata.manager.class.path remote.log.metadata.manager.impl.prefix \
                 remote.log.metadata.manager.listener.name \
                 remote.log.metadata.custom.metadata.max.bytes \
                 remote.log.index.file.cache.total.size.bytes remote.log.index.file.cache.ttl.ms \
                 remote.log.manager.thread.pool.size remote.log.manager.copier.thread.pool.size \
                 remote.log.manager.expiration.thread.pool.size \
-                remote.log.manager.follower.thread.pool.size remote.log.manager.task.interval.ms \
+                remote.log.manager.follower.thread.pool.size \
                 remote.log.manager.task.retry.backoff.ms \
-                remote.log.manager.task.retry.backoff.max.ms \
-                remote.log.manager.task.retry.jitter remote.log.reader.threads \
-                remote.log.reader.max.pending.tasks remote.log.manager.copy.max.bytes.per.second \
+                remote.log.manager.task.retry.backoff.max.ms remote.log.manager.task.retry.jitter \
+                remote.log.reader.threads remote.log.reader.max.pending.tasks \
                 remote.log.manager.copy.quota.window.num \
                 remote.log.manager.copy.quota.window.size.seconds \
-                remote.log.manager.fetch.max.bytes.per.second \
                 remote.log.manager.fetch.quota.window.num \
-                remote.log.manager.fetch.quota.window.size.seconds remote.fetch.max.wait.ms \
-                remote.list.offsets.request.timeout.ms rsm.config. rlmm.config. \
-                follower.fetch.last.tiered.offset.enable",
+                remote.log.manager.fetch.quota.window.size.seconds rsm.config. rlmm.config.",
     },
     Ignored {
         why: "beyond those above, Kafka's broker has no such setting either",
@@ -236,7 +231,7 @@ const REFUSED: [(&str, &str); 6] = [
 /// lower case, and `*` stands for any text.
 pub(super) const REFUSED_VALUES: [(&str, &str, &str); 4] = [
     ("zookeeper.metadata.migration.enable", "true", "only Kafka 3.9 migrates from ZooKeeper"),
-    ("confluent.tier.enable", "true", "there is no tiered storage"),
+    ("confluent.tier.enable", "true", "topics are tiered by `remote.storage.enable`"),
     ("enable.fips", "true", "there is no FIPS mode"),
     ("ssl.provider", "*fips sunpkcs11*", "there is no FIPS mode and no PKCS #11"),
 ];

@@ -71,6 +71,7 @@ mod metadata_log;
 mod mode;
 pub use mode::Alone;
 pub mod problem;
+pub mod remote;
 mod roles;
 pub mod security;
 pub mod services;

@@ -30,6 +30,8 @@ pub struct Memory {
     pub fetches: u64,
     /// Indexes of segments.
     pub indexes: u64,
+    /// Uploads to the object store, and downloads; 0 without a store.
+    pub remote: u64,
     /// For requests that free space.
     pub reserve: u64,
     /// Whether a `core.N.memory` sets the total, and not `memory.per.core`.
@@ -75,9 +77,11 @@ impl Memory {
         let [requests, share, tail, fetches, indexes] =
             Memory::SHARES.map(|name| total / 100 * settings.count(name));
         let dirty = share.min(Journal::of(settings).holds_back());
+        let wanted = settings.count("remote.log.storage.memory.bytes");
+        let remote = super::remote::store(settings).map_or(0, |_| wanted.min(tail / 2));
         // What the journal does not hold back is of use there.
-        let tail = tail + share - dirty;
-        let reserve = total.saturating_sub(requests + dirty + tail + fetches + indexes);
+        let tail = tail + share - dirty - remote;
+        let reserve = total.saturating_sub(requests + dirty + tail + fetches + indexes + remote);
         Memory {
             total,
             requests,
@@ -85,6 +89,7 @@ impl Memory {
             tail,
             fetches,
             indexes,
+            remote,
             reserve,
             is_overridden: own.is_some(),
         }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-pub use corelog_core::log::Caching;
+pub use corelog_core::log::{Caching, Tiering};
 
 use super::broker::Config;
 use super::table;
@@ -20,6 +20,8 @@ pub struct TopicConfig {
     pub cleanup: Cleanup,
     /// When segments are dropped; meant for `Cleanup` that deletes.
     pub retention: Retention,
+    /// How the topic uses the remote store.
+    pub tiering: Tiering,
     /// How batches are stored.
     pub compression: Compression,
     /// When records may be compacted.
@@ -150,9 +152,41 @@ impl TopicConfig {
         }
         let (topic, mut errors) = TopicConfig::restore(config, overrides);
         match errors.is_empty() {
-            true => Ok(topic),
+            true => topic.check_tiering().map(|()| topic).map_err(TopicConfigError::Tiered),
             false => Err(errors.swap_remove(0)),
         }
+    }
+
+    /// Kafka's rules between the configs of a tiered topic.
+    fn check_tiering(&self) -> Result<(), String> {
+        let Tiering { is_enabled: true, is_copy_disabled, .. } = self.tiering else {
+            return Ok(());
+        };
+        if matches!(self.cleanup, Cleanup::Compact | Cleanup::CompactAndDelete) {
+            return Err("remote records cannot be compacted; set cleanup.policy=delete".to_owned());
+        }
+        let limits = [
+            ("bytes", self.retention.bytes, self.tiering.local_bytes, self.tiering.copy_lag_bytes),
+            ("ms", self.retention.ms, self.tiering.local_ms, self.tiering.copy_lag_ms),
+        ];
+        for (unit, total, local, lag) in limits {
+            let total = total.map_or(-1, u64::cast_signed);
+            let local = if local == -2 { total } else { local };
+            let both =
+                format!("local.retention.{unit} is {local}, and retention.{unit} is {total}");
+            if total >= 0 && !(0..=total).contains(&local) {
+                return Err(format!("{both}, which covers both tiers; lower the local retention"));
+            } else if is_copy_disabled && local != total {
+                return Err(format!(
+                    "{both}; with remote.log.copy.disable, set local.retention.{unit}=-2"
+                ));
+            } else if (0..lag).contains(&local) {
+                return Err(format!(
+                    "remote.copy.lag.{unit} is {lag}; lower it to the local retention, {local}"
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Reads stored settings. Those that are no longer allowed are returned as errors, and the
@@ -230,6 +264,7 @@ impl TopicValues<'_> {
                 ms: u64::try_from(self.number("retention.ms")).ok(),
                 bytes: u64::try_from(self.number("retention.bytes")).ok(),
             },
+            tiering: self.tiering(),
             compression: self.compression(),
             compaction: self.compaction(),
             max_message_bytes: self.count32("max.message.bytes"),
@@ -256,6 +291,18 @@ impl TopicValues<'_> {
             value_subjects: self
                 .bool("confluent.value.schema.validation")
                 .then(|| self.strategy("confluent.value.subject.name.strategy")),
+        }
+    }
+
+    fn tiering(&self) -> Tiering {
+        Tiering {
+            is_enabled: self.bool("remote.storage.enable"),
+            is_copy_disabled: self.bool("remote.log.copy.disable"),
+            deletes_on_disable: self.bool("remote.log.delete.on.disable"),
+            local_ms: self.number("local.retention.ms"),
+            local_bytes: self.number("local.retention.bytes"),
+            copy_lag_ms: self.number("remote.copy.lag.ms"),
+            copy_lag_bytes: self.number("remote.copy.lag.bytes"),
         }
     }
 

@@ -23,11 +23,9 @@ pub enum TopicConfigError {
     /// A value that the table does not allow.
     #[error(transparent)]
     InvalidValue(#[from] InvalidValue),
-    /// Tiered storage was requested.
-    #[error(
-        "Invalid value true for configuration remote.storage.enable: there is no tiered storage"
-    )]
-    NoTieredStorage,
+    /// A config that a tiered topic cannot have.
+    #[error("Invalid configuration of a tiered topic: {0}")]
+    Tiered(String),
     /// Compacted at the latest before it may be compacted. Milliseconds.
     #[error(
         "Invalid value {min} for configuration min.compaction.lag.ms: more than \
@@ -115,9 +113,5 @@ pub(super) fn own_value(name: &str, text: &str) -> Result<(&'static str, Value),
     let Some(setting) = table::find_topic(name) else {
         return Err(TopicConfigError::UnknownName(name.to_owned()));
     };
-    let value = setting.parse_sent(text)?;
-    match (&value, setting.name) {
-        (Value::Bool(true), "remote.storage.enable") => Err(TopicConfigError::NoTieredStorage),
-        _ => Ok((setting.name, value)),
-    }
+    Ok((setting.name, setting.parse_sent(text)?))
 }

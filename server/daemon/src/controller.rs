@@ -14,6 +14,7 @@ use corelog_core::id::{self, Timestamp};
 use corelog_core::metadata::command::Command;
 use corelog_core::metadata::image::{Address, Features};
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_core::metadata::tiering::TieringCommand;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Request, Response};
 use corelog_core::quorum::settings::ControllerSettings;
@@ -325,7 +326,13 @@ struct LocalQuorum {
 
 impl Quorum for LocalQuorum {
     fn call(&self, connection: ConnectionId, request: Request) -> Pending {
-        let Request::Admin(command @ Command::UpdateFeatures(..)) = request else {
+        let Request::Admin(
+            command @ (Command::UpdateFeatures(..)
+            | Command::Tiering(
+                TieringCommand::SetConfigs(_) | TieringCommand::BeginRestore { .. },
+            )),
+        ) = request
+        else {
             return self.handle.call(connection, request);
         };
         let (handle, reports) = (self.handle.clone(), self.reported_features());

@@ -115,6 +115,7 @@ pub(super) fn shard_memory(config: &Config, memory: Memory) -> ShardMemory {
         request_bytes: memory.requests - memory.work(),
         work_bytes: memory.work(),
         answer_bytes: memory.fetches - session_caches * memory.fetch_sessions(),
+        remote_bytes: memory.remote,
     }
 }
 

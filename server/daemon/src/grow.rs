@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 
 use corelog_config::broker::Config;
 use corelog_config::controller::QUORUM_DIRECTORY;
+use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::DirectoryId;
 use corelog_core::quorum::seed::Seed;
+use corelog_core::tiered;
 use corelog_drive::{Formatted, Growth, RunError, Settings};
 use corelog_quorum::host::{self, Format};
 use corelog_quorum::{Founding, Options};
@@ -74,6 +76,7 @@ pub(crate) fn found(
     let mut growth = Growth::recover(settings).map_err(of_run)?;
     check_whole(&growth)?;
     let founder = growth.begin().map_err(of_run)?;
+    check_store(config, &founder.image)?;
     let topics = founder.image.topics().filter(|topic| !topic.is_internal()).count();
     let seed = Seed::of_single_node(founder.image.clone(), founder.end, controller::now());
     let (founding, voters) = match options.voters.is_empty() {
@@ -94,6 +97,18 @@ fn remove(path: &Path) -> Result<(), RunError> {
         Err(error) if error.kind() != ErrorKind::NotFound => {
             Err(RunError::Io { path: path.to_path_buf(), doing: "removing", error })
         }
+        _ => Ok(()),
+    }
+}
+
+/// A cluster has no default store.
+fn check_store(config: &Config, image: &Image) -> Result<(), Refusal> {
+    match image.topics().find(|topic| tiered::is_tiered(topic)) {
+        Some(topic) if config.remote.store.is_none() => Err(Refusal::new(
+            format!("topic {} is tiered, and the cluster's settings name no store", topic.name),
+            "set remote.log.storage.url to a store that all nodes reach; if the single node has \
+             used remote/ in its data directory, first copy the files from there into that store",
+        )),
         _ => Ok(()),
     }
 }

@@ -42,7 +42,9 @@ mod probe;
 mod ready;
 mod recorder;
 mod reload;
+mod remote_notice;
 mod repair_notice;
+mod restore;
 mod run_settings;
 mod schema_index;
 mod storage;
@@ -55,6 +57,7 @@ mod lines;
 mod logging;
 mod panic_hook;
 mod signals;
+mod store;
 mod systemd;
 
 mod cluster_notice;

@@ -18,7 +18,7 @@ use corelog_drive::{LogDirectory, ShardHandle};
 
 use super::refusal::Refusal;
 use super::severity::Severity;
-use super::{cluster_notice, limit_log, repair_notice};
+use super::{cluster_notice, limit_log, remote_notice, repair_notice};
 
 /// Whether a completed index has been logged at level info.
 static INDEX_COMPLETED: AtomicBool = AtomicBool::new(false);
@@ -101,6 +101,7 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         Notice::NoSnapshot(fault) => (Severity::Warn, no_snapshot(fault)),
         Notice::LateTransaction(late) => (Severity::Warn, names.late_transaction(late)),
         Notice::Repair(partition, notice) => repair_notice::words(names.image, *partition, notice),
+        Notice::Remote(partition, notice) => remote_notice::words(names.image, *partition, notice),
         Notice::DeadLetters(notice) => crate::dead_letter_notice::words(notice),
         Notice::Cluster(notice) => cluster_notice::words(names.image, notice),
         Notice::ShareLoss(loss) => crate::share_loss_notice::words(names.image, loss),

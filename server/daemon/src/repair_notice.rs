@@ -19,9 +19,14 @@ pub(crate) fn words(
     let topic = topic.map_or_else(|| partition.topic.to_string(), |topic| topic.name.to_string());
     let repaired = |how: String| (Severity::Warn, format!("is repaired: {how}"), CHECK_DISK.into());
     let (severity, what, remedy) = match notice {
-        RepairNotice::Patched(segment, brokers) => {
+        RepairNotice::Patched(segment, brokers, is_stored) => {
             let brokers = Vec::from_iter(brokers.iter().map(|id| id.0.to_string())).join(" and ");
-            repaired(format!("{segment} was rewritten with batches of broker {brokers}"))
+            let sources = match (brokers.is_empty(), is_stored) {
+                (true, true) => "remote storage".to_owned(),
+                (false, true) => format!("broker {brokers} and of remote storage"),
+                (_, false) => format!("broker {brokers}"),
+            };
+            repaired(format!("{segment} was rewritten with batches of {sources}"))
         }
         RepairNotice::Copied(until, broker) => repaired(format!(
             "its segments below offset {until} were replaced by those of broker {}",

@@ -137,6 +137,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         bootstrap: Vec::new(),
         record: None,
         metadata_source: None,
+        store: None,
     }
 }
 
@@ -243,6 +244,7 @@ fn limits(config: &Config) -> ShardLimits {
         groups: config.groups.coordinator.clone(),
         transactions: config.transactions.coordinator.clone(),
         cluster: cluster(config),
+        remote: crate::store::limits(config),
     }
 }
 
@@ -296,6 +298,7 @@ fn log_defaults(config: &Config) -> LogConfig {
             expiration_ms: i64::try_from(config.producers.expiration_ms).unwrap_or(i64::MAX),
         },
         caching: topic.caching,
+        tiering: topic.tiering,
         ..LogConfig::default()
     }
 }
@@ -315,6 +318,7 @@ mod tests {
     use corelog_config::setting::{Effect, Kind, UpdateMode};
     use corelog_config::table;
 
+    const STORE: &str = "remote.log.storage.url=file:///store";
     const ANY: IpAddr = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
 
     fn no_host() -> Host {
@@ -406,6 +410,8 @@ mod tests {
                 ("compression.lz4.level", _) => ("compression.type=lz4", "5"),
                 ("max.connections.per.ip.overrides", _) => ("", "10.0.0.1:5"),
                 ("cordoned.log.dirs", _) => ("", "*"),
+                ("follower.fetch.last.tiered.offset.enable", _) => (STORE, "true"),
+                (name, _) if name.starts_with("remote.") => (STORE, "2000000"),
                 ("log.write.delay.ms", _) => ("", "10"),
                 // Coordinators look it up when they need it; their tests show that.
                 (name, _) if name.ends_with(".assignment.interval.ms") => continue,

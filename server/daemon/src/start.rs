@@ -172,6 +172,10 @@ impl Node {
         salvage::enable(&mut settings, &self.security.to_controllers, stop, monitor);
         super::scrub::start(config.topics.scrub_period_ms, monitor.clone())?;
         super::recorder::start(config, monitor, &self.security)?;
+        let store = super::store::start(config, monitor, &mut settings)?;
+        if let Some(parts) = store.zip(services.local()) {
+            super::restore::enable(config, monitor, &self.security, parts);
+        }
         let service = corelog_kafka::service(
             config.clone(),
             monitor.clone(),

@@ -1,5 +1,5 @@
-//! Asks the other controllers for their supported features, before a level is changed or a mirror
-//! is created.
+//! Asks the other controllers for their supported features, before a level is changed, a mirror is
+//! created or a remote store is first used.
 
 use std::sync::{Arc, mpsc};
 use std::thread;

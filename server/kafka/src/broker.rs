@@ -84,6 +84,11 @@ impl Broker {
         self.live.get(&self.shard).clone()
     }
 
+    /// Whether an unfinished restore closes topics and groups to clients.
+    pub(crate) fn is_restoring(&self) -> bool {
+        self.live.is_restoring(&self.shard)
+    }
+
     /// A topic with its parsed settings.
     pub(crate) fn known_topic(&self, topic: &Arc<Topic>) -> Rc<KnownTopic> {
         self.topics.get(&self.live.get(&self.shard), topic, || self.image().topic_count())

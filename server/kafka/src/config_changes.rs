@@ -22,6 +22,7 @@ use corelog_wire::text::Str;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::certificates;
+pub(crate) use crate::changes::Changes;
 use crate::config_resource::{
     self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
     unknown_type,
@@ -29,6 +30,7 @@ use crate::config_resource::{
 use crate::limits::{Limit, LogLimit};
 use crate::logger_configs;
 use crate::mirror_rules::{check_alteration, check_forwarded, is_mirror_config};
+use crate::tiering_rules;
 use crate::translate::{self, ApiError, invalid_request};
 use corelog_config::alteration::{self, AlterOp};
 use corelog_config::broker::Config;
@@ -62,23 +64,6 @@ impl fmt::Display for ResourceChanges {
         names.dedup_by(|next, last| mirror::is_continuation(next) && next.starts_with(*last));
         let kind = config_resource::type_name(self.resource_type);
         write!(f, "{verb} configs of {kind} '{}': {}", self.resource_name, names.join(", "))
-    }
-}
-
-/// Changes of a resource's settings.
-pub(crate) enum Changes {
-    /// Changes these, and keeps the others.
-    Some(Vec<(String, AlterOp)>),
-    /// Replaces all settings by these.
-    All(Vec<(String, String)>),
-}
-
-impl Changes {
-    fn names(&self) -> Vec<&str> {
-        match self {
-            Changes::Some(some) => some.iter().map(|(name, _)| name.as_str()).collect(),
-            Changes::All(all) => all.iter().map(|(name, _)| name.as_str()).collect(),
-        }
     }
 }
 
@@ -200,6 +185,10 @@ pub(crate) async fn check_in_cluster(
     let (config, image) = (call.broker.live_config(), call.broker.image());
     let local = |ResourceChanges { resource_type, resource_name, changes }| {
         let mut result = results.next().flatten();
+        if let (TOPIC, None, Ok(changes)) = (resource_type, &result, &changes) {
+            let set = changes.assignments().into_iter();
+            result = tiering_rules::check_forwarded(&image, &resource_name, set).err().map(Err);
+        }
         if let (BROKER, None, Ok(mut changes)) = (resource_type, &result, changes) {
             let id = (!resource_name.is_empty()).then_some(BrokerId(config.node_id));
             let is_ours =
@@ -415,7 +404,9 @@ pub(crate) fn topic_or_group_alteration(
         let from = image.topic(&name).map(|topic| topic.configs.clone()).unwrap_or_default();
         let to = after(table::find_topic, &from, changes)?;
         let counting = counting(&to, changes, topic::accepts);
-        TopicConfig::validate(config, &counting).map_err(|error| refused(error.to_string()))?;
+        let valid =
+            TopicConfig::validate(config, &counting).map_err(|error| refused(error.to_string()))?;
+        tiering_rules::check(config, image, &name, valid.tiering)?;
         (Configured::Topic(name), from, to)
     };
     Ok(Alteration { of, from, to: Arc::new(to) })

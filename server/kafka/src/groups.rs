@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use corelog_core::group::name::partition_of;
-use corelog_core::group::request::{GroupError, Reply as Answer, Request as Question};
+use corelog_core::group::request::{
+    GroupError, Reply as Answer, Request as Question, ShareRequest,
+};
 use corelog_core::id::{PartitionIndex, TopicPartition};
 use corelog_core::io::request::{GroupCall, Reply, Request};
 use corelog_core::metadata::image::GROUP_VERSION;
@@ -44,13 +46,15 @@ pub(crate) fn ask(
 ) -> impl Future<Output = Result<Answer, GroupError>> + use<> {
     let image = broker.image();
     let partition = topic(&image).map(|topic| partition(topic, group));
+    let partition = match &question {
+        // A restore sends these, and their handlers shut out other clients.
+        Question::Commit(_) | Question::Share(_, ShareRequest::AlterOffsets(_)) => Ok(partition),
+        _ if broker.is_restoring() => Err(GroupError::LoadInProgress),
+        _ => Ok(partition),
+    };
+    let partition = partition.and_then(|partition| partition.ok_or(GroupError::NotCoordinator));
     let pending = partition.map(|partition| submit(broker, &image, partition, question));
-    async move {
-        match pending {
-            Some(pending) => answer(pending.await),
-            None => Err(GroupError::NotCoordinator),
-        }
-    }
+    async move { answer(pending?.await) }
 }
 
 /// Asks the coordinator of a partition.

@@ -11,8 +11,11 @@ use crate::forwarding::Origin;
 use crate::topic_creation;
 use corelog_config::broker::CoordinatorTopic;
 
-/// Creates a coordinator's topic, unless it exists.
+/// Creates a coordinator's topic, unless it exists or a restore may bring it.
 pub(crate) async fn create(broker: &Broker, name: &str, settings: CoordinatorTopic) {
+    if broker.is_restoring() {
+        return;
+    }
     let segment_bytes = settings.segment_bytes.to_string();
     // The share coordinators prune their topic.
     let policy = if name == SHARE_GROUP_STATE { "delete" } else { "compact" };

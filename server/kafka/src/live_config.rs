@@ -6,6 +6,7 @@ use std::sync::Arc;
 use corelog_core::id::ShardId;
 use corelog_core::io::dynamic::DynamicConfigs;
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::tiered;
 use corelog_drive::ShardHandle;
 
 use corelog_config::broker::Config;
@@ -14,6 +15,7 @@ use corelog_config::broker::Config;
 pub(crate) struct LiveConfig {
     /// Of the image that was looked at last.
     version: Cell<u64>,
+    is_restoring: Cell<bool>,
     dynamic: RefCell<DynamicConfigs>,
     config: RefCell<Arc<Config>>,
 }
@@ -22,6 +24,7 @@ impl LiveConfig {
     pub(crate) fn new(at_start: Arc<Config>, shard: &ShardHandle) -> LiveConfig {
         let live = LiveConfig {
             version: Cell::new(0),
+            is_restoring: Cell::new(false),
             dynamic: RefCell::default(),
             config: at_start.into(),
         };
@@ -37,8 +40,16 @@ impl LiveConfig {
         self.config.borrow()
     }
 
+    pub(crate) fn is_restoring(&self, shard: &ShardHandle) -> bool {
+        if self.version.get() != shard.image_version() {
+            self.update(shard);
+        }
+        self.is_restoring.get()
+    }
+
     fn update(&self, shard: &ShardHandle) {
         self.version.set(shard.image_version());
+        self.is_restoring.set(tiered::is_restoring(&shard.image()));
         let mut config = self.config.borrow_mut();
         let dynamic = DynamicConfigs::of(&shard.image(), BrokerId(config.node_id));
         if dynamic == *self.dynamic.borrow() {

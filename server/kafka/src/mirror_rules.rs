@@ -11,6 +11,7 @@ use corelog_core::metadata::name::is_internal;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
 use corelog_core::mirror::{GROUP, NAME, mirror_of};
+use corelog_core::tiered::is_restoring;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::CreatableTopic;
 
@@ -40,6 +41,12 @@ fn not_mirrored(topic: &str) -> ApiError {
     violation(format!("The topic {topic} is not mirrored, so no copier may change the topic."))
 }
 
+/// A restore loads its topics as a mirror does, and needs their names. The error is retriable.
+fn check_no_restore(image: &Image) -> Result<(), ApiError> {
+    let why = "The cluster is being restored; try again when `corelog cluster restore` has ended.";
+    if is_restoring(image) { Err(ApiError::new(ErrorCode::RequestTimedOut, why)) } else { Ok(()) }
+}
+
 /// Whether a config of a topic or of the cluster belongs to a mirror.
 pub(crate) fn is_mirror_config(name: &str) -> bool {
     mirror::is_topic_config(name) || mirror::split_key(name).is_some()
@@ -55,6 +62,9 @@ pub(crate) fn check_alteration(
     let mut changed = from.keys().chain(to.keys()).filter(|name| from.get(*name) != to.get(*name));
     match of {
         Configured::Topic(topic) if image.topic(topic).is_some() => {
+            if from.get(NAME) != to.get(NAME) {
+                check_no_restore(image)?;
+            }
             if !from.contains_key(NAME) && sender.is_copier() {
                 return Err(not_mirrored(topic));
             }
@@ -128,6 +138,7 @@ pub(crate) fn check_creation(
     image: &Image,
     wanted: &CreatableTopic,
 ) -> Result<(), ApiError> {
+    check_no_restore(image)?;
     for config in wanted.configs.iter().filter(|config| mirror::is_topic_config(&config.name)) {
         sender.check_mirror_rights()?;
         if *config.name == *NAME {
@@ -223,6 +234,7 @@ pub(crate) fn check_growth(
     image: &Image,
     name: &str,
 ) -> Result<(), ApiError> {
+    check_no_restore(image)?;
     let Some(topic) = image.topic(name) else { return Ok(()) };
     match (mirror_of(topic), sender.is_copier()) {
         (None, true) => Err(not_mirrored(name)),
@@ -244,12 +256,13 @@ pub(crate) fn check_group(sender: &impl Sender, group: &str) -> Result<(), ApiEr
     Ok(())
 }
 
-/// The copier sets offsets only in mirrored topics.
+/// The copier sets offsets only in mirrored topics, and for a restore.
 pub(crate) fn check_offsets<'a>(
     sender: &impl Sender,
+    image: &Image,
     topic: &'a Arc<Topic>,
 ) -> Result<&'a Arc<Topic>, ErrorCode> {
-    let is_late = sender.is_copier() && mirror_of(topic).is_none();
+    let is_late = sender.is_copier() && mirror_of(topic).is_none() && !is_restoring(image);
     if is_late { Err(ErrorCode::PolicyViolation) } else { Ok(topic) }
 }
 

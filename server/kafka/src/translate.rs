@@ -281,7 +281,8 @@ pub(crate) fn read(error: ReadError) -> ErrorCode {
         ReadError::Offline => ErrorCode::KafkaStorageError,
         ReadError::Moved | ReadError::NotLeader => ErrorCode::NotLeaderOrFollower,
         ReadError::Immovable => ErrorCode::PolicyViolation,
-        ReadError::OffsetNotAvailable => ErrorCode::OffsetNotAvailable,
+        ReadError::OffsetNotAvailable | ReadError::Remote => ErrorCode::OffsetNotAvailable,
+        ReadError::MovedToRemote => ErrorCode::OffsetMovedToTieredStorage,
         ReadError::Damaged => ErrorCode::CorruptMessage,
     }
 }

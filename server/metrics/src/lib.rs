@@ -20,6 +20,7 @@ pub mod report;
 pub mod services;
 pub mod shard;
 pub mod shares;
+pub mod store;
 pub mod telemetry;
 pub mod traffic;
 pub mod version;

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use corelog_core::id::{Instant, Now, ShardId, TopicId};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::Image;
@@ -124,11 +125,17 @@ pub struct Snapshot {
 pub type ControllerSource =
     Arc<dyn Fn() -> Pin<Box<dyn Future<Output = Option<ControllerStatus>> + Send>> + Send + Sync>;
 
+/// Answers an order of `corelog cluster restore` from a principal at a host, and never blocks. Also
+/// returns a line for the audit log.
+pub type RestoreOrders = Box<dyn Fn(&[u8], &str, String) -> (Bytes, Option<String>) + Send + Sync>;
+
 /// Where the shards of a run and the control thread meet.
 pub struct Monitor {
     pub(super) stop: Stop,
     pub telemetry: Arc<Telemetry>,
     pub activity: Activity,
+    /// Set if the broker has an object store.
+    pub restore: OnceLock<RestoreOrders>,
     registered: Mutex<BTreeMap<ShardId, mpsc::Sender<Question>>>,
     shards: OnceLock<Shards>,
     pub(super) controller: OnceLock<ControllerSource>,
@@ -146,6 +153,7 @@ impl Monitor {
             stop,
             telemetry: Arc::default(),
             activity: Activity::default(),
+            restore: OnceLock::new(),
             registered: Mutex::default(),
             shards: OnceLock::new(),
             controller: OnceLock::new(),

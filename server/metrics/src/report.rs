@@ -1,6 +1,7 @@
 //! How the broker is at one moment: the bodies of `/readyz` and `/status`.
 
 use corelog_core::finding::INTERNAL_TOPICS;
+use corelog_core::io::remote::RemoteFacts;
 use serde::{Deserialize, Serialize};
 
 /// What is checked.
@@ -94,6 +95,45 @@ pub struct Summary {
     /// `None` on a single node.
     #[serde(default)]
     pub replication: Option<Replication>,
+    /// `None` without an object store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remote: Option<RemoteLogs>,
+}
+
+/// What the object store has of partitions that this broker leads. A figure is `None` while the
+/// remote manifest of one partition is unread.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct RemoteLogs {
+    /// Of the same partitions on this broker's disks.
+    pub local_bytes: u64,
+    pub bytes: Option<u64>,
+    pub objects: Option<u64>,
+    /// What is due for upload, and the longest wait.
+    pub lag_bytes: Option<u64>,
+    pub lag_ms: u64,
+    /// The age of the oldest change that the backup lacks; 0 without backups.
+    pub unsaved_ms: u64,
+}
+
+impl RemoteLogs {
+    pub(crate) const EMPTY: RemoteLogs = RemoteLogs {
+        local_bytes: 0,
+        bytes: Some(0),
+        objects: Some(0),
+        lag_bytes: Some(0),
+        lag_ms: 0,
+        unsaved_ms: 0,
+    };
+
+    pub(crate) fn add(&mut self, local_bytes: u64, facts: &RemoteFacts) {
+        let plus = |sum: Option<u64>, more: u64| facts.end.and(sum).map(|sum| sum + more);
+        self.local_bytes += local_bytes;
+        self.bytes = plus(self.bytes, facts.bytes);
+        self.objects = plus(self.objects, facts.objects);
+        self.lag_bytes = plus(self.lag_bytes, facts.lag_bytes);
+        self.lag_ms = self.lag_ms.max(facts.lag_ms);
+        self.unsaved_ms = self.unsaved_ms.max(facts.unsaved_ms);
+    }
 }
 
 /// The broker's part in its cluster.

@@ -53,10 +53,10 @@ KAFKA = IDLE | {"kinds": ("java",) * 3, "controller_kind": COMBINED, "is_static"
 OLD_KAFKA = IDLE | {"kinds": ("java",) * 3, "make": ZooKeeperCluster}
 
 
-def open_source(stage: Stage, arguments: dict[str, Any]) -> Stage:
+def open_source(stage: Stage, arguments: dict[str, Any], folder: str = "source") -> Stage:
     """A second cluster, which has its files among those of `stage`, and ends with that."""
     assert stage.running is not None
-    options = dataclasses.replace(stage.options, directory=stage.cluster.directory / "source")
+    options = dataclasses.replace(stage.options, directory=stage.cluster.directory / folder)
     source = Stage(stage.report, options, stage.name, **arguments)
     stage.running.callback(source.close, keeps_files=True)
     source.open()

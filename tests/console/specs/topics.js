@@ -230,6 +230,37 @@ test.long("a cluster without an authorizer or topics says so", async () => {
   await see(page, "This cluster has no authorizer");
 });
 
+test.long("a tiered topic shows both sizes, and its warnings count remote records", async () => {
+  const on = await single({
+    "remote.log.storage.system.enable": "true",
+    "remote.log.manager.task.interval.ms": "100",
+  });
+  const configs = ["--config=remote.storage.enable=true", "--config=local.retention.ms=1"];
+  await on.cli(["topic", "create", "old", "--partitions=1", ...configs]);
+  await on.cli(["produce", "old"], { input: "a\nb\nc\n" });
+  const remote = async () => (await on.cli(["topic", "describe", "old"])).partitions[0].remote;
+  await eventually(async () => (await remote())?.local_start, 3);
+  const size = `${(await remote()).bytes} B`;
+  const page = await open("/", { on });
+  for (const view of ["/", "/nodes", "/topics", path("old"), path("old", "retention")]) {
+    await visit(page, view);
+    await see(page, "Remote", size);
+    await audit(page);
+    await screenshot(page, `tiered${view.replace(/\W+/g, "-")}`);
+  }
+  assert.deepEqual((await rows(page)).at(-1), ["0", "0 B", size, size, "3", "3", "none"]);
+  await visit(page, `${path("old", "configs")}&q=re`);
+  for (const [action, warning] of [
+    ["Delete", `${size} in the object store`],
+    ["Trim", "from the object store too"],
+    ["Edit retention.ms", `${size} in the object store`],
+    ["Reset remote.storage.enable", "only in the object store"],
+  ]) {
+    await see(await openAction(page, action), warning);
+    await page.keyboard.press("Escape");
+  }
+});
+
 test.long("a node's death shows in the health of its topics", async () => {
   const [copied, lone] = [await filled("down-copied"), unique("down-lone")];
   await cli(["topic", "create", lone, "--partitions=3", "--replication-factor=1"]);

@@ -3,7 +3,6 @@
 use std::mem::take;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
 use corelog_core::boot::{DirectoryFacts, MembershipPlan, Refetch, Salvage};
 use corelog_core::file::SegmentId;
 use corelog_core::id::{ShardId, Ticket};
@@ -14,7 +13,6 @@ use corelog_core::io::lifecycle::ClusterFailure;
 use corelog_core::io::notice::repair::RepairNotice::{Copied, Patched, Rebuilt, Unrepairable};
 use corelog_core::io::peer::{PeerRequest, SendToPeer};
 use corelog_core::io::request::Reply;
-use corelog_core::log::Piece;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::registration::{Endpoint, Registration};
@@ -27,7 +25,7 @@ use super::front::{Ask, Front};
 use super::network::{Caller, Packet, address};
 use super::plan::Plan;
 use super::{Action, Cluster, Incident, Path, ensure};
-use crate::sim::disk::{Disk, Inode, Name};
+use crate::sim::disk::Name;
 use crate::sim::rng::Rng;
 use crate::sim::scenario::Faults;
 use crate::sim::world::directories::Directories;
@@ -149,30 +147,6 @@ impl Broker {
     /// It will end after so many more events and effects.
     pub(super) fn doom(&mut self, ending: Ending, fuse: u64) {
         (self.doom, self.node.fuse) = (ending, Some(fuse));
-    }
-
-    /// The bytes of these pieces; `None` if a file is gone or too short.
-    pub(super) fn read(&self, pieces: &[Piece]) -> Option<Bytes> {
-        self.read_with(pieces, |disk, inode, at, len| Some(disk.read_as_written(inode, at, len)))
-    }
-
-    pub(super) fn read_with(
-        &self,
-        pieces: &[Piece],
-        read: fn(&Disk, Inode, u64, u64) -> Option<Bytes>,
-    ) -> Option<Bytes> {
-        let mut bytes = BytesMut::new();
-        for piece in pieces {
-            match piece {
-                Piece::Memory(memory) => bytes.extend_from_slice(memory),
-                Piece::File { directory, segment, at, len, .. } => {
-                    let disk = &self.node.directories[*directory].disk;
-                    let read = read(disk, disk.find(Name::Segment(*segment))?, *at, *len)?;
-                    (read.len() as u64 == *len).then(|| bytes.extend_from_slice(&read))?;
-                }
-            }
-        }
-        Some(bytes.freeze())
     }
 
     fn membership(&self, plan: &Plan) -> MembershipPlan {

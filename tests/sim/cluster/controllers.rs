@@ -136,6 +136,10 @@ impl Cluster {
         self.audit.follow(self.controller.committed(), &mut self.counters, |id, state| {
             trace.note(self.env.now, "partition", &[state.epoch as u64], &(id, state));
         })?;
+        if let Some(tiering) = &mut self.env.tiering {
+            let rolled_back = self.audit.ledgers.iter().filter(|(_, one)| one.was_rolled_back);
+            rolled_back.for_each(|(partition, _)| tiering.excuse_divergence(*partition));
+        }
         for output in self.controller.take_output() {
             match output {
                 Output::Respond(call, result) => self.respond(call, Response::Peer(result)),

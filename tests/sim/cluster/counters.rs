@@ -16,6 +16,7 @@ use corelog_core::io::peer::{
 
 use super::network::PeerResult;
 use crate::sim::mirror::MirrorPath;
+use crate::sim::tiers::TierPath;
 
 /// Something that a run may reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -130,6 +131,16 @@ pub enum Path {
     Share(ShareRole, Incident),
     /// A client of a mirrored partition has got this result.
     Mirror(MirrorPath),
+    /// A consumer has read records below the leader's local start.
+    RemoteRead,
+    /// The same, with a list of aborted transactions.
+    RemoteAborts,
+    /// A search by time has found such a record.
+    RemoteSearch,
+    /// The operator has reclaimed a partition.
+    Reclaim,
+    /// A path of tiered storage.
+    Tier(TierPath),
 }
 
 /// What the leader of a partition is to a queue.

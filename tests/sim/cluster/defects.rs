@@ -220,7 +220,7 @@ impl Cluster {
     fn scrub(&mut self, id: BrokerId, SegmentId { partition, base: from, .. }: SegmentId) {
         if self.broker(id).accepts() {
             let (until, max_bytes) = (Offset(i64::MAX), u64::MAX);
-            self.verify_log(id, Verify { partition, from, until, max_bytes });
+            self.verify_log(id, Verify { partition, from, until, max_bytes, is_remote: false });
         }
     }
 

@@ -41,6 +41,8 @@ pub(super) enum Fault {
     Rollback(Loss),
     /// Likewise: a crash of one broker or all, and damage to files of that one.
     DamagedFile,
+    /// A follower is cut off. Once it lacks uploaded records, its leader is killed or isolated.
+    StaleLeader,
 }
 
 impl Fault {
@@ -85,6 +87,7 @@ impl Cluster {
                 self.plan.brokers.clone().into_iter().for_each(|id| self.end(id, Ending::PowerCut));
             }
             Fault::DamagedFile => self.damage_files(id),
+            Fault::StaleLeader => self.favour_stale_follower(),
             Fault::Stop => self.stop(id),
             Fault::Pause => self.broker(id).freeze = Freeze::Process,
             Fault::HungDisk => self.broker(id).freeze = Freeze::Disk,
@@ -124,6 +127,24 @@ impl Cluster {
         self.after_controller()
     }
 
+    fn favour_stale_follower(&mut self) {
+        let mut ledgers = self.audit.ledgers.values();
+        let Some(ledger) = ledgers.find(|one| one.topic.allows_unclean_election()) else { return };
+        let (leader, view) =
+            (ledger.state.leader, |id: BrokerId| Some(ledger.replicas.get(&id)?.view));
+        let follower = ledger.state.replicas.iter().copied().find(|id| *id != leader);
+        let Some((follower, led)) = follower.zip(view(leader)) else { return };
+        if view(follower).is_none_or(|one| one.durable >= led.log_start) {
+            self.after(0, Action::Cut(vec![(follower, leader)]));
+        } else if self.env.rng.faults.one_in(2) {
+            self.end(leader, Ending::Kill);
+        } else {
+            // Producers and the store still reach this zombie.
+            let links = Vec::from_iter(self.plan.controller.voters.iter().map(|to| (leader, *to)));
+            self.after(0, Action::Cut(links));
+        }
+    }
+
     fn cut_links(&mut self, fault: Fault, id: BrokerId, lasts: u64) {
         let (rng, plan) = (&mut self.env.rng.faults, &self.plan);
         let mut others = match rng.below(4) {
@@ -161,6 +182,7 @@ impl Cluster {
         self.env.trace.note(self.env.now, "heal", &[], &());
         (self.is_healed, self.network.weather) = (true, Weather::CALM);
         self.network.half_broken.clear();
+        self.env.tiering.iter_mut().for_each(|tiering| tiering.heal());
         self.restore(None);
         if let Some(quorum) = self.controller.quorum() {
             quorum.heal(&mut self.env);

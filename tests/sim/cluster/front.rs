@@ -13,8 +13,8 @@ use corelog_core::io::peer::{
     RemoteMarker, ReplicaFetch, ReplicaFetchPart, ReplicaFetched,
 };
 use corelog_core::io::request::{
-    Append, AppendError, Fetch, FetchPart, Fetched, Lookup, LookupReader, MirrorRefusal, Reader,
-    Reply, Request, Target, TransactionCall,
+    Append, Fetch, FetchPart, Fetched, Lookup, LookupReader, Reader, Reply, Request, Target,
+    TransactionCall,
 };
 use corelog_core::io::share::ShareRequest;
 use corelog_core::io::share_state::{StateCall, StateResult, coordinator_of};
@@ -27,11 +27,12 @@ use corelog_core::producer::Decision;
 use corelog_core::record::{BatchHeader, Marker};
 use corelog_core::share::state;
 use corelog_core::transaction::request::{
-    AddRequest, Missing, PartitionName, Reply as Answer, Request as Question, TransactionError,
+    AddRequest, Missing, PartitionName, Reply as Answer, Request as Question,
 };
 
 use super::broker::Freeze;
 use super::clients::coordinator_partition;
+use super::errors::{append_error, read_error, transaction_error};
 use super::network::{CallId, Packet, PeerResult};
 use super::sessions::{SessionUse, Sessions};
 use super::{Cluster, Path, ensure};
@@ -253,7 +254,8 @@ impl Cluster {
     /// Reads and verifies the records of one partition, and has any damage located.
     fn read_records(&mut self, id: BrokerId, mut fetched: Fetched) -> Result<Read, ReadError> {
         let pieces = std::mem::take(&mut fetched.pieces);
-        let records = self.broker(id).read_with(&pieces, Disk::read_device).unwrap_or_default();
+        let records =
+            self.broker(id).node.read_with(&pieces, Disk::read_device).unwrap_or_default();
         if let Some(mut check) = BatchCheck::of(&pieces)
             && !check.passes(&records)
         {
@@ -392,11 +394,15 @@ fn lookup(question: &OffsetQuestion, image: &Image) -> Lookup {
     Lookup {
         partition: named(image, &question.partition),
         epoch: Some(question.epoch),
-        target: if question.bound == LogBound::Start { Target::Earliest } else { Target::Latest },
+        target: match question.bound {
+            LogBound::Start => Target::Earliest,
+            LogBound::LocalStart => Target::EarliestLocal,
+            LogBound::End | LogBound::HighWatermark => Target::Latest,
+        },
         isolation: Isolation::ReadUncommitted,
         reader: match question.bound {
             LogBound::HighWatermark => LookupReader::Consumer,
-            LogBound::Start | LogBound::End => LookupReader::Follower,
+            LogBound::Start | LogBound::LocalStart | LogBound::End => LookupReader::Follower,
         },
     }
 }
@@ -453,46 +459,4 @@ fn dead_letters(remote: &RemoteAppend) -> Append {
 fn state_result(reply: Reply) -> StateResult {
     let Reply::ShareState(result) = reply else { panic!("a share coordinator replies {reply:?}") };
     result
-}
-
-fn read_error(error: ReadError) -> PeerError {
-    match error {
-        ReadError::UnknownPartition => PeerError::UnknownTopicId,
-        ReadError::Moved | ReadError::Immovable | ReadError::NotLeader => {
-            PeerError::NotLeaderOrFollower
-        }
-        ReadError::OutOfRange { .. } => PeerError::OffsetOutOfRange,
-        ReadError::FencedEpoch => PeerError::FencedLeaderEpoch,
-        ReadError::UnknownEpoch => PeerError::UnknownLeaderEpoch,
-        ReadError::OffsetNotAvailable => PeerError::OffsetNotAvailable,
-        ReadError::Offline => PeerError::KafkaStorageError,
-        ReadError::Damaged => PeerError::Other("CORRUPT_MESSAGE"),
-    }
-}
-
-fn append_error(error: &AppendError) -> PeerError {
-    match error {
-        AppendError::UnknownPartition => PeerError::UnknownTopicOrPartition,
-        AppendError::Moved | AppendError::NotLeader => PeerError::NotLeaderOrFollower,
-        AppendError::Fenced { .. } => PeerError::InvalidProducerEpoch,
-        AppendError::CoordinatorFenced => PeerError::TransactionCoordinatorFenced,
-        AppendError::Mirror(MirrorRefusal::ReadOnly) => PeerError::Other("POLICY_VIOLATION"),
-        AppendError::Busy | AppendError::NotEnoughReplicas => PeerError::NotEnoughReplicas,
-        AppendError::NotEnoughReplicasAfterAppend => PeerError::NotEnoughReplicasAfterAppend,
-        AppendError::DiskFull | AppendError::Offline => PeerError::KafkaStorageError,
-        _ => PeerError::UnknownServerError,
-    }
-}
-
-fn transaction_error(error: TransactionError) -> PeerError {
-    match error {
-        TransactionError::NotCoordinator => PeerError::NotCoordinator,
-        TransactionError::LoadInProgress => PeerError::CoordinatorLoadInProgress,
-        TransactionError::NotAvailable => PeerError::CoordinatorNotAvailable,
-        TransactionError::InvalidProducerIdMapping => PeerError::InvalidProducerIdMapping,
-        TransactionError::ProducerFenced => PeerError::ProducerFenced,
-        TransactionError::Concurrent => PeerError::ConcurrentTransactions,
-        TransactionError::InvalidState => PeerError::InvalidTxnState,
-        _ => PeerError::UnknownServerError,
-    }
 }

@@ -3,8 +3,9 @@
 //! cluster must come to rest. `docs/design/simulator.md` lists the checks.
 //!
 //! - `plan`, `share`: the choices of a seed; `faults`, `rollback`, `salvage`: their execution
-//! - `broker`: a process and its machine; `front`, `sessions`: its request handlers
+//! - `broker`: a process and its machine; `front`, `sessions`, `errors`: its request handlers
 //! - `controllers`: either `quorum`, which runs Corelog's, or `controller`, a model of Kafka's
+//! - `reclaims`: the operator's remedy for a leader that differs from the object store
 //! - `network`, with its half-broken `links`; `clients`
 //! - `audit`: the checks; `run`: the phases of a run; `counters`: the paths that it has reached
 
@@ -15,12 +16,14 @@ mod controller;
 mod controllers;
 mod counters;
 mod defects;
+mod errors;
 mod faults;
 mod front;
 mod links;
 mod network;
 mod plan;
 mod quorum;
+mod reclaims;
 mod rollback;
 mod run;
 mod salvage;
@@ -47,6 +50,7 @@ use self::plan::Plan;
 pub use self::run::{Summary, run, run_with};
 use crate::sim::rng::Rng;
 use crate::sim::scenario::{Faults, Workloads};
+use crate::sim::tiers::Tiering;
 use crate::sim::trace::Detail;
 use crate::sim::world::env::Env;
 use crate::sim::world::{Due, Step};
@@ -61,6 +65,9 @@ macro_rules! ensure {
     };
 }
 use ensure;
+
+/// The shortest task interval of tiered storage.
+const TIERING_PACE_MS: u64 = 80;
 
 /// The time of an action, and its place among those of that time.
 type Timer = (u64, u64);
@@ -111,7 +118,11 @@ struct Cluster {
 impl Cluster {
     fn new(seed: u64, workloads: Workloads, detail: Detail) -> Cluster {
         let mut setup = Rng::stream(seed, "cluster");
-        let plan = Plan::draw(seed, &mut setup);
+        // Kafka's controllers allow no tiering.
+        let plan = match workloads.has_tiers {
+            true => Plan::draw_own(&mut setup),
+            false => Plan::draw(seed, &mut setup),
+        };
         let plan = if seed % 4 == 3 { plan.with_rollbacks() } else { plan };
         let plan = if seed % 8 == 5 { plan.with_damaged_files() } else { plan };
         let plan = if seed % 4 == 2 { plan.with_defects(&mut setup) } else { plan };
@@ -121,7 +132,10 @@ impl Cluster {
             plan
         };
         let plan = if workloads.has_mirrors { plan.with_mirrors(seed) } else { plan };
-        Cluster::with_plan(plan, (seed, setup), detail)
+        let plan = if workloads.has_tiers { plan.with_tiers(seed) } else { plan };
+        let mut cluster = Cluster::with_plan(plan, (seed, setup), detail);
+        cluster.env.tiering = workloads.has_tiers.then(|| Tiering::new(seed, TIERING_PACE_MS));
+        cluster
     }
 
     fn with_plan(plan: Plan, (seed, mut setup): (u64, Rng), detail: Detail) -> Cluster {
@@ -163,10 +177,11 @@ impl Cluster {
         self.env.now = self.env.now.max(first);
         self.events += 1;
         if first == node {
-            let Some((_, Due::Node(id, due))) = self.env.queue.pop_first() else {
-                unreachable!("only nodes schedule in the environment");
-            };
-            self.on_node(id, due)
+            match self.env.queue.pop_first().expect("it has a first time").1 {
+                Due::Node(id, due) => self.on_node(id, due),
+                Due::Store(flight) => self.env.with_tiering(|all, env| all.perform(&flight, env)),
+                other => unreachable!("{other:?} is scheduled only for a single node"),
+            }
         } else if first == agenda {
             let (_, action) = self.agenda.pop_first().expect("it has a first time");
             self.act(action)

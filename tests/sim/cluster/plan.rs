@@ -20,6 +20,7 @@ use super::{controller, quorum};
 use crate::sim::mirror::draw_configs;
 use crate::sim::rng::Rng;
 use crate::sim::scenario::{BatchSizes, Geometry};
+use crate::sim::tiers::plan as tiers;
 
 pub(super) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 /// Keeps all its records.
@@ -79,6 +80,11 @@ impl Plan {
         if seed.is_multiple_of(3) {
             return Plan::draw_with(&[101, 103, 103], rng);
         }
+        Plan::draw_own(rng)
+    }
+
+    /// A run under Corelog's controllers.
+    pub(super) fn draw_own(rng: &mut Rng) -> Plan {
         let mut plan = Plan::draw_with(&[101, 103, 103, 103, 105], rng);
         let quorum = plan.draw_quorum(rng);
         let voters = &mut Arc::make_mut(&mut plan.settings).voters;
@@ -172,6 +178,45 @@ impl Plan {
         }
         self.faults.extend(rng.one_in(2).then_some(Fault::Kill));
         Plan { heal_at: self.heal_at + 1_000_000, ..self }
+    }
+
+    /// Tiers most topics that allow it. The run has fewer partitions, and more time for uploads.
+    /// Pauses make zombies, and wipes make replicas that need the store.
+    pub(super) fn with_tiers(mut self, seed: u64) -> Plan {
+        let rng = &mut Rng::stream(seed, "tiers");
+        let optional = [UNCLEAN, COMPACTED, EXPIRING, TRANSIENT, UNCLEAN];
+        if self.share.is_none() {
+            self.topics.retain(|topic| !optional.contains(&topic.name));
+            self.topics.insert(0, TopicPlan::draw(optional[(seed % 5) as usize], rng));
+            if seed.is_multiple_of(5) {
+                self.aim_at_stale_leaders();
+            }
+        }
+        self.topics.iter_mut().for_each(|topic| topic.partitions = 1);
+        for topic in self.topics.iter_mut().filter(|it| !it.is_internal() && !it.is_compacted()) {
+            let may_drop = matches!(topic.name, EXPIRING | UNCLEAN | TRANSIENT) && rng.one_in(3);
+            if topic.name == PLAIN || !rng.one_in(5) {
+                topic.configs.extend(tiers::draw_configs(may_drop, rng));
+            }
+        }
+        self.faults.push(rng.pick(&[Fault::Kill, Fault::Pause, Fault::Isolation]));
+        let may_wipe = !self.faults.iter().any(|fault| matches!(fault, Fault::Rollback(_)));
+        self.faults.extend(may_wipe.then_some(Fault::Wipe));
+        Plan { heal_at: self.heal_at + 1_000_000, ..self }
+    }
+
+    /// Chance alone rarely elects a replica that lacks uploaded records.
+    fn aim_at_stale_leaders(&mut self) {
+        self.topics.retain(|topic| !topic.is_internal());
+        let topic = &mut self.topics[0];
+        (topic.replicas, topic.min_isr) = (2, 1);
+        topic.configs.insert("min.insync.replicas".to_owned(), "1".to_owned());
+        self.faults.extend(vec![Fault::StaleLeader; 3 * self.faults.len() + 6]);
+        (self.fault_gap_us, self.heal_at) = (400_000, self.heal_at.max(4_000_000));
+    }
+
+    pub(super) fn has_tiers(&self) -> bool {
+        self.topics.iter().any(TopicPlan::may_tier)
     }
 
     /// Whether a controller is on this host.
@@ -279,7 +324,12 @@ impl TopicPlan {
 
     /// Whether the log start offset may move.
     pub(super) fn expires(&self) -> bool {
-        self.name == EXPIRING || self.is_mirrored()
+        self.name == EXPIRING || self.is_mirrored() || tiers::may_drop(&self.configs)
+    }
+
+    /// Whether the store may have batches that no replica has.
+    pub(super) fn may_tier(&self) -> bool {
+        tiers::may_tier(&self.configs)
     }
 
     /// Whether only brokers write to the topic.

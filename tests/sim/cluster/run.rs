@@ -3,7 +3,7 @@
 use corelog_core::metadata::record::BrokerId;
 
 use super::controller::Admin;
-use super::{Action, Cluster, Counters, ensure};
+use super::{Action, Cluster, Counters, Path, ensure};
 use crate::sim::scenario::Workloads;
 use crate::sim::trace::Detail;
 use crate::sim::world::{Broken, Halt, Step, broken};
@@ -47,7 +47,9 @@ pub fn run_with(seed: u64, workloads: Workloads, detail: Detail) -> Result<Summa
     cluster.env.trace.note(0, "plan", &[], &(&cluster.plan.faults, &cluster.plan.controller));
     cluster.env.trace.note(0, "plan", &[], &cluster.plan.quorum);
     let result = cluster.run();
-    let Cluster { env, events, counters, .. } = cluster;
+    let Cluster { env, events, mut counters, .. } = cluster;
+    let paths = env.tiering.into_iter().flat_map(|tiering| tiering.into_paths());
+    paths.for_each(|path| counters.count(Path::Tier(path)));
     let hash = env.trace.hash();
     match result {
         Ok(()) => Ok(Summary { hash, events, ms: env.now / 1000, counters }),
@@ -124,6 +126,7 @@ impl Cluster {
             return Some("a topic is missing".to_owned());
         }
         self.elect_where_records_are_lost();
+        self.reclaim_diverged();
         let is_safe = self.audit.are_transactions_safe();
         let mut ledgers = self.audit.ledgers.iter();
         let partition =
@@ -132,6 +135,10 @@ impl Cluster {
             return Some(format!("{id:?} of {name} is not at rest: {why}"));
         }
         if let Some(why) = self.unrepaired().or_else(|| self.unrest_of_quorum()) {
+            return Some(why);
+        }
+        let nodes = self.brokers.iter().map(|broker| &broker.node);
+        if let Some(why) = self.env.tiering.as_ref().and_then(|tiering| tiering.unrest(nodes)) {
             return Some(why);
         }
         if let Some(client) = self.clients.unfinished() {

@@ -229,7 +229,8 @@ impl Model {
                 let expires = self.lets_go(part.partition);
                 let may_start = if expires { i64::MAX } else { may_start };
                 let outside = part.offset.0 > high || part.offset.0 < start.0;
-                let starts = (known.start..=may_start).contains(&start.0);
+                let starts = (known.start..=may_start).contains(&start.0)
+                    || (start.0 == 0 && self.has_tiers);
                 (outside || newer) && starts && end.0 >= high
             }
             ReadError::FencedEpoch => part.epoch.is_some_and(|epoch| epoch < current),
@@ -237,7 +238,8 @@ impl Model {
             // The files of a topic go while the last answers are on their way.
             ReadError::Offline => self.excuses.offline(part.partition) || gone,
             ReadError::Damaged => self.excuses.lost,
-            ReadError::NotLeader | ReadError::OffsetNotAvailable | ReadError::Immovable => false,
+            ReadError::NotLeader | ReadError::MovedToRemote | ReadError::Immovable => false,
+            ReadError::Remote | ReadError::OffsetNotAvailable => self.has_tiers,
             ReadError::Moved => self.was_moving(part.partition, known.wall),
         };
         if excused { Ok(()) } else { Err(format!("{error:?}, {known:?}")) }
@@ -267,11 +269,11 @@ impl Model {
         let high = known.high;
         self.in_epoch(partition, lookup.epoch)?;
         let right = match lookup.target {
-            Target::Earliest => {
+            Target::Earliest | Target::EarliestLocal => {
                 self.starts(partition, known.start, offset.unwrap_or(-1))?;
                 let first = self.first_epoch(partition);
                 let unsure = knowledge == Knowledge::Partial || self.is_copied(partition);
-                unsure || found.epoch.0 == first
+                offset >= Some(known.start) && (unsure || found.epoch.0 == first)
             }
             // Its epochs are not this broker's.
             Target::EpochEnd(_) if self.is_copied(partition) => true,
@@ -279,7 +281,7 @@ impl Model {
                 let end = offset.map(|end| EpochEnd { epoch: found.epoch, end: Offset(end) });
                 self.may_end(partition, asked, end, known, knowledge)
             }
-            Target::Remote => offset.is_none(),
+            Target::LatestTiered | Target::PendingUpload => offset.is_none() || self.has_tiers,
             Target::Latest => {
                 let current = found.epoch.0 == self.epoch(partition);
                 let log = self.logs.entry(partition).or_default();

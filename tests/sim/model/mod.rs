@@ -181,6 +181,8 @@ pub struct Known {
 pub struct Model {
     /// Which errors the faults of the run excuse.
     pub excuses: Excuses,
+    /// Whether reads may need an object store.
+    pub has_tiers: bool,
     /// The number of the broker's start.
     pub start: u32,
     /// The time of day.

@@ -139,7 +139,8 @@ impl Workload {
             read.as_ref().is_ok_and(|read| read.diverging.is_none())
         };
         let plain = results.iter().all(plain);
-        if behind && total == 0 && plain {
+        // A download may outlast its fetch.
+        if behind && total == 0 && plain && !model.has_tiers {
             return Err(format!("{fetch:?} is answered nothing, {known:?}"));
         }
         if let Some(consumer) = consumer.map(|consumer| &mut self.consumers[consumer]) {

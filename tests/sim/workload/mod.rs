@@ -10,6 +10,7 @@ mod moves;
 pub(crate) mod pins;
 mod producers;
 pub(crate) mod queues;
+mod tiers;
 mod topics;
 mod transactions;
 
@@ -148,6 +149,8 @@ pub struct Workload {
     pub(crate) queues: Option<Queues>,
     /// The same for mirrors.
     pub(crate) mirrors: Option<Mirrors>,
+    /// The choices for tiered topics, if the run has an object store.
+    pub(crate) tiers: Option<Rng>,
     tickets: u64,
     uids: u64,
     topics: u64,
@@ -190,6 +193,7 @@ impl Workload {
             pinner: Pinner::new(Rng::stream(seed, "pins")),
             queues: None,
             mirrors: None,
+            tiers: None,
             tickets: 0,
             uids: 0,
             topics: 0,
@@ -206,6 +210,12 @@ impl Workload {
         }
         if self.mirrors.as_mut().is_some_and(Mirrors::has_turn) {
             return self.work_on_mirror(model, setting);
+        }
+        if self.tiers.is_some() && model.topics.is_empty() {
+            return self.change_topics(model, setting);
+        }
+        if self.tiers.as_mut().is_some_and(|rng| rng.one_in(30)) {
+            return self.change_tiers(model, setting);
         }
         if self.pinner.has_turn() {
             return self.pin(model, setting);
@@ -227,6 +237,8 @@ impl Workload {
             95..97 => self.allocate_producer(setting),
             97..98 => self.cancel(model),
             98..99 => self.delete(model, setting),
+            // No leader truncates what it may have uploaded.
+            _ if self.tiers.is_some() => None,
             _ => self.cut(model, setting),
         }
     }
@@ -257,7 +269,7 @@ impl Workload {
                     1 => Target::Latest,
                     2 => Target::MaxTimestamp,
                     3 => Target::EpochEnd(LeaderEpoch(asked)),
-                    4 if self.rng.one_in(8) => Target::Remote,
+                    4 if self.rng.one_in(8) => Target::LatestTiered,
                     _ => Target::At(self.sizes.time(setting.wall, &mut self.rng)),
                 };
                 let epoch = self.rng.one_in(8).then_some(LeaderEpoch(asked));

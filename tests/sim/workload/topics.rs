@@ -92,9 +92,10 @@ impl Workload {
         model: &mut Model,
         setting: Setting,
         id: TopicId,
-        topic: Topic,
-        configs: BTreeMap<String, Option<String>>,
+        mut topic: Topic,
+        mut configs: BTreeMap<String, Option<String>>,
     ) -> Asking {
+        self.add_tiers(&mut topic, &mut configs);
         let new = NewTopic {
             name: topic.name.as_str().into(),
             id,

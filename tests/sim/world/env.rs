@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use super::Due;
+use super::{Due, Step};
 use crate::sim::rng::Rng;
 use crate::sim::scenario::Faults;
+use crate::sim::tiers::Tiering;
 use crate::sim::trace::{Detail, Trace};
 
 /// The shared environment.
@@ -18,6 +19,8 @@ pub(crate) struct Env {
     pub(crate) rng: Streams,
     pub(crate) faults: Faults,
     pub(crate) trace: Trace,
+    /// The object store, if the run has one.
+    pub(crate) tiering: Option<Box<Tiering>>,
 }
 
 /// Randomness, by concern.
@@ -42,7 +45,19 @@ impl Env {
             setup,
             verify: Rng::stream(seed, "verify"),
         };
-        Env { now: 0, order: 0, queue: BTreeMap::new(), rng, faults, trace: Trace::new(detail) }
+        let (queue, trace) = (BTreeMap::new(), Trace::new(detail));
+        Env { now: 0, order: 0, queue, rng, faults, trace, tiering: None }
+    }
+
+    /// Does nothing in a run without an object store.
+    pub(crate) fn with_tiering(
+        &mut self,
+        act: impl FnOnce(&mut Tiering, &mut Env) -> Step<()>,
+    ) -> Step<()> {
+        let Some(mut tiering) = self.tiering.take() else { return Ok(()) };
+        let result = act(&mut tiering, self);
+        self.tiering = Some(tiering);
+        result
     }
 
     pub(crate) fn schedule(&mut self, at: u64, due: Due) {

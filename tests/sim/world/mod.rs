@@ -15,6 +15,7 @@ pub(crate) mod node;
 mod queues;
 mod replies;
 mod run;
+mod tiers;
 mod transactions;
 mod verify;
 
@@ -36,6 +37,7 @@ use self::replies::Delivery;
 use crate::sim::model::{Excuses, Model};
 use crate::sim::rng::Rng;
 use crate::sim::scenario::{BatchSizes, Geometry, Plan, Scenario};
+use crate::sim::tiers::Flight;
 use crate::sim::trace::Detail;
 use crate::sim::workload::{Answer, Setting, Workload};
 
@@ -76,6 +78,7 @@ pub(crate) enum Due {
     Node(BrokerId, NodeDue),
     Deliver(Ticket, Delivery),
     Client,
+    Store(Box<Flight>),
 }
 
 /// The world.
@@ -140,7 +143,8 @@ impl World {
         let Some(((at, _), due)) = self.env.queue.pop_first() else {
             return broken("nothing will ever happen again");
         };
-        self.env.now = at;
+        // Operations of the store become due while the broker is down.
+        self.env.now = self.env.now.max(at);
         self.model.wall = self.node.time(&self.env).wall.0;
         self.events += 1;
         if self.events > MOST_EVENTS {
@@ -155,6 +159,7 @@ impl World {
             }
             Due::Deliver(ticket, delivery) => self.deliver(ticket, delivery),
             Due::Client => self.client(),
+            Due::Store(flight) => self.env.with_tiering(|all, env| all.perform(&flight, env)),
         }
     }
 
@@ -252,7 +257,7 @@ impl World {
                 self.workload.queue(key.partition).reuses_offsets
             }
             Notice::Rebalanced(..) | Notice::Expired(_) | Notice::MoreExpired { .. } => true,
-            Notice::LimitReached(..) | Notice::Pin(_) => true,
+            Notice::LimitReached(..) | Notice::Pin(_) | Notice::Remote(..) => true,
             Notice::Moved(partition, _) => {
                 self.moves += 1;
                 self.model.was_moving(*partition, self.model.wall)

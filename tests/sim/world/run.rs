@@ -1,7 +1,7 @@
 //! The lives of a broker: each starts, is looked at, works, and ends in one of many ways. The last
 //! one is without faults and must bring everything to an end.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use corelog_core::boot::Recovered;
 use corelog_core::id::{ShardId, Ticket};
@@ -12,11 +12,14 @@ use corelog_core::shard::registration::Standing;
 
 use super::node::{End, NodeDue};
 use super::replies::DIRECT;
+use super::tiers::PACE_MS;
 use super::{Due, FIRST, Halt, LoanPath, SPACE_EVERY, Step, World, broken, check};
 use crate::sim::mirror::MirrorPath;
 use crate::sim::model::Excuses;
 use crate::sim::queue::Queue;
+use crate::sim::rng::Rng;
 use crate::sim::scenario::{Faults, Geometry, Scenario, Workloads};
+use crate::sim::tiers::{TierPath, Tiering};
 use crate::sim::trace::Detail;
 use crate::sim::workload::mirrors::Mirrors;
 use crate::sim::workload::queues::Queues;
@@ -43,6 +46,8 @@ pub struct Summary {
     pub loan_paths: BTreeSet<LoanPath>,
     /// The results of the mirrored topics' clients.
     pub mirror_paths: Vec<MirrorPath>,
+    /// The paths of tiered storage that were reached.
+    pub tier_paths: Vec<TierPath>,
 }
 
 /// A broken promise.
@@ -77,6 +82,13 @@ pub fn run_with(
     let mut world = World::new(seed, scenario, detail);
     world.workload.queues = workloads.has_queues.then(|| Queues::new(seed));
     world.workload.mirrors = workloads.has_mirrors.then(|| Mirrors::new(seed));
+    world.workload.tiers = workloads.has_tiers.then(|| Rng::stream(seed, "tiers"));
+    world.env.tiering = workloads.has_tiers.then(|| Tiering::new(seed, PACE_MS));
+    world.model.has_tiers = workloads.has_tiers;
+    if workloads.has_tiers {
+        // Segments roll by time, and uploads must meet the faults of a life.
+        (world.plan.steps, world.pace) = (world.plan.steps.clamp(100, 400), 200_000);
+    }
     match world.live() {
         Ok(()) => Ok(Summary {
             hash: world.env.trace.hash(),
@@ -93,6 +105,7 @@ pub fn run_with(
                 .sum(),
             loan_paths: world.node.loan_paths,
             mirror_paths: world.workload.mirrors.map(|all| all.reached).unwrap_or_default(),
+            tier_paths: world.env.tiering.map(|all| all.into_paths()).unwrap_or_default(),
         }),
         Err(why) => Err(Broken {
             why,
@@ -157,6 +170,7 @@ impl World {
     /// The end of all faults: everything succeeds, stops, and is still there afterwards.
     fn last_life(&mut self) -> Step<()> {
         self.env.faults = Faults::default();
+        self.env.tiering.iter_mut().for_each(|tiering| tiering.heal());
         self.node.fuse = None;
         self.node.directories.use_all();
         self.node.directories.all_mut().for_each(|directory| directory.disk.capacity = None);
@@ -171,6 +185,7 @@ impl World {
             return check(self.workload.check_prompt(u64::MAX)).and(broken(why));
         }
         self.append_everywhere()?;
+        self.await_tiering()?;
         self.verify_mirrors()?;
         self.verify()?;
         self.verify_transactions()?;
@@ -240,8 +255,9 @@ impl World {
             }
             self.advance()?;
         }
+        let serves = self.await_claims()?;
         check(self.model.registered())?;
-        Ok(true)
+        Ok(serves)
     }
 
     fn run_shards(&mut self, recovered: Recovered) -> Step<()> {
@@ -307,7 +323,7 @@ impl World {
     /// Everything in memory is gone, and what the disk had not made durable, perhaps.
     fn end(&mut self, end: End) {
         self.node.crash(&mut self.env, end);
-        self.env.queue = BTreeMap::new();
+        self.env.queue.retain(|_, due| matches!(due, Due::Store(_)));
         self.restart_at = None;
         self.is_stopping = false;
         (self.model.excuses.lost, self.model.excuses.groups) = (false, false);

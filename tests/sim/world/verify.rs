@@ -24,7 +24,7 @@ const PATIENCE: u64 = 60_000_000;
 
 impl World {
     /// Asks a shard of chance and waits for the answer.
-    pub(super) fn ask(&mut self, request: Request) -> Step<Answer> {
+    pub(super) fn ask_once(&mut self, request: Request) -> Step<Answer> {
         let home = ShardId(self.env.rng.verify.below(self.node.hosts.len() as u64) as u16);
         self.asked += 1;
         self.direct = None;

@@ -85,6 +85,9 @@ impl ManifestState {
             Record::Purged(partition, offset) => {
                 self.partitions.get_mut(&partition)?.purged = offset;
             }
+            Record::Tiered(partition, start) => {
+                self.partitions.get_mut(&partition)?.tiered_start = Some(start);
+            }
             Record::Lost(partition) => {
                 self.partitions.remove(&partition);
                 self.lost.insert(partition);

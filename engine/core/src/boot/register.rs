@@ -10,7 +10,9 @@ use crate::io::message::METADATA_SHARD;
 use crate::journal::commit::largest_batch;
 use crate::metadata::command::RECORD_BYTES;
 use crate::metadata::registration::{RegisterBroker, Registration};
+use crate::metadata::tiering::{Hold, TieringCommand};
 use crate::metadata::{Command, Record};
+use crate::tiered;
 
 /// Records of one batch.
 const AT_ONCE: usize = 10_000;
@@ -40,7 +42,7 @@ impl Recovered {
     /// directories, before they start.
     pub fn plan_registration(&mut self, plan: RegistrationPlan) {
         let RegistrationPlan { registration, least_epoch, features, bootstrap } = plan;
-        let elections = self.elections(least_epoch);
+        let (holds, elections) = (self.holds(), self.elections(least_epoch));
         let shard = &mut self.shards[usize::from(METADATA_SHARD.0)];
         let (incarnation, directories) = (shard.incarnation.0, shard.directories.clone());
         let register =
@@ -49,7 +51,26 @@ impl Recovered {
         let fitting = largest_batch(shard.limits.journal_file_bytes) as usize / RECORD_BYTES;
         let batches = elections.chunks(fitting.min(AT_ONCE));
         let elect = batches.map(|partitions| Command::ElectLeaders(partitions.to_vec()));
-        shard.registration = once(Command::RegisterBroker(register.into())).chain(elect).collect();
+        let hold = holds.chunks((fitting / 2).min(AT_ONCE));
+        let hold = hold.map(|some| Command::Tiering(TieringCommand::Hold(some.to_vec())));
+        let register = once(Command::RegisterBroker(register.into()));
+        shard.registration = register.chain(hold).chain(elect).collect();
+    }
+
+    /// The tiered partitions whose logs may have lost durable records. A crash alone loses none,
+    /// and only durable records are uploaded.
+    fn holds(&self) -> Vec<Hold> {
+        let offline = self.report.offline.iter().map(|(partition, _)| *partition);
+        let doubtful: Vec<_> = match self.report.rescanned {
+            0 => offline.collect(),
+            _ => self.image.topics().flat_map(|topic| topic.partitions_from(0)).collect(),
+        };
+        let hold = |partition: TopicPartition| {
+            let epoch = self.image.partition(partition)?.epochs.leader;
+            let hold = Hold { partition, epoch, least: epoch };
+            tiered::has_remote_log(&self.image, partition.topic).then_some(hold)
+        };
+        doubtful.into_iter().filter_map(hold).collect()
     }
 
     /// Every partition with the lowest epoch that it may get: above all that its log has.

@@ -1,5 +1,7 @@
 //! The table of entries in docs/design/storage.md, row by row, and recovery of whole partitions.
 
+mod tiers;
+
 use bytes::Bytes;
 use corelog_mem::BLOCK;
 

@@ -2,6 +2,7 @@
 //!
 //! - `isr`: AlterPartition
 //! - `producer_ids`: AllocateProducerIds, on the same connection
+//! - `tiering`: commands for tiered storage, likewise
 //! - `directories`: AssignReplicasToDirs
 //! - `forwarding`: Envelope
 //! - `link`: the request in flight of one of these, and its backoff
@@ -11,11 +12,13 @@ mod forwarding;
 mod isr;
 mod link;
 mod producer_ids;
+mod tiering;
 
 use crate::channel::directories::Directories;
 use crate::channel::forwarding::Forwarding;
 use crate::channel::isr::IsrChanges;
 use crate::channel::producer_ids::ProducerIds;
+use crate::channel::tiering::TieringCommands;
 use crate::id::{BrokerEpoch, EffectId, Instant, ShardId};
 use crate::io::context::Context;
 use crate::io::message::{Answer, METADATA_SHARD, Message, OwnerCall};
@@ -30,6 +33,7 @@ use crate::observer::Observer;
 pub(crate) struct ControllerChannel {
     isr: IsrChanges,
     producer_ids: ProducerIds,
+    tiering: TieringCommands,
     directories: Directories,
     forwarding: Forwarding,
     is_stopped: bool,
@@ -42,6 +46,7 @@ impl ControllerChannel {
         Some(ControllerChannel {
             isr: IsrChanges::new(settings),
             producer_ids: ProducerIds::new(settings),
+            tiering: TieringCommands::new(settings),
             directories: Directories::new(settings),
             forwarding: Forwarding::new(settings),
             is_stopped: false,
@@ -52,6 +57,7 @@ impl ControllerChannel {
         let deadlines = [
             self.isr.link.backoff(),
             self.producer_ids.next_deadline(),
+            self.tiering.next_deadline(),
             self.directories.link.backoff(),
             self.forwarding.next_deadline(),
         ];
@@ -59,9 +65,15 @@ impl ControllerChannel {
     }
 
     pub(crate) fn awaits_peer(&self, id: EffectId) -> bool {
-        [&self.isr.link, &self.producer_ids.link, &self.directories.link, &self.forwarding.link]
-            .iter()
-            .any(|link| link.awaits(id))
+        [
+            &self.isr.link,
+            &self.tiering.link,
+            &self.producer_ids.link,
+            &self.directories.link,
+            &self.forwarding.link,
+        ]
+        .iter()
+        .any(|link| link.awaits(id))
     }
 
     pub(crate) fn on_command(&mut self, call: OwnerCall, command: Command, cx: &mut Context<'_>) {
@@ -72,6 +84,7 @@ impl ControllerChannel {
                 let named = wanted.into_iter().filter_map(|(partition, to)| Some((partition, to?)));
                 self.directories.ask(call, named, cx);
             }
+            Command::Tiering(command) => self.tiering.ask(call, command, cx.now.instant),
             // Only the active controller writes the metadata log.
             _ => answer(call, Err(MetadataError::Unwritten(AppendError::NotLeader)), cx),
         }
@@ -91,6 +104,7 @@ impl ControllerChannel {
     /// Answers a call whose caller has gone. Directory assignments have no such callers.
     pub(crate) fn on_cancel(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
         self.producer_ids.cancel(call, cx);
+        self.tiering.cancel(call, cx);
         self.forwarding.cancel(call, cx);
     }
 
@@ -105,6 +119,8 @@ impl ControllerChannel {
             self.isr.on_response(response, observer, cx);
         } else if self.producer_ids.link.awaits(id) {
             self.producer_ids.on_response(response, observer, cx);
+        } else if self.tiering.link.awaits(id) {
+            self.tiering.on_response(response, observer, cx);
         } else if self.directories.link.awaits(id) {
             self.directories.on_response(response, observer, cx);
         } else {
@@ -119,6 +135,7 @@ impl ControllerChannel {
         }
         self.forwarding.advance(observer, cx);
         self.producer_ids.expire(cx);
+        self.tiering.expire(cx);
         let links = [&mut self.isr.link, &mut self.producer_ids.link, &mut self.directories.link];
         links.into_iter().for_each(|link| link.end_backoff(cx.now.instant));
         let controller = observer.active_controller();
@@ -126,19 +143,28 @@ impl ControllerChannel {
             return;
         };
         self.directories.send(&controller, cx);
-        // These two share a connection. Blocks of ids are rare, so they go first.
-        if !self.isr.link.is_in_flight() {
+        // These three share a connection. Blocks of ids are rare, so they go first.
+        if self.is_shared_link_free() {
             self.producer_ids.send(&controller, cx);
         }
-        if !self.producer_ids.link.is_in_flight() {
+        if self.is_shared_link_free() {
             self.isr.send(&controller, cx);
         }
+        if self.is_shared_link_free() {
+            self.tiering.send(&controller, cx);
+        }
+    }
+
+    fn is_shared_link_free(&self) -> bool {
+        let links = [&self.producer_ids.link, &self.isr.link, &self.tiering.link];
+        !links.iter().any(|link| link.is_in_flight())
     }
 
     /// Sends nothing further, and answers the clients that wait.
     pub(crate) fn stop(&mut self, cx: &mut Context<'_>) {
         self.is_stopped = true;
         self.producer_ids.cancel_all(cx);
+        self.tiering.cancel_all(cx);
         self.forwarding.cancel_all(cx);
     }
 }

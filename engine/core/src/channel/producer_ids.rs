@@ -18,6 +18,7 @@ use crate::metadata::command::ProducerIdBlock;
 use crate::metadata::image::Address;
 use crate::observer::Observer;
 use crate::queue::Queue;
+use crate::tiered;
 
 /// Ids of one share. Kafka's blocks have 1,000.
 const SHARE: u32 = 50;
@@ -56,6 +57,8 @@ impl ProducerIds {
     }
 
     fn share(&mut self, cx: &mut Context<'_>) {
+        let first_valid = tiered::first_producer_id(cx.placement.image());
+        self.blocks.retain(|block| block.start >= first_valid.0);
         while let Some(block) = self.blocks.front_mut()
             && let Some((call, (_, count))) = self.waiting.pop()
         {

@@ -1,6 +1,10 @@
 //! Passes records that are stored as Archiving to the shard's writer of dead letters, and archives
 //! them when that is done. A load resumes this, so a letter may be written twice but is not lost.
 
+use std::ops::Range;
+
+use bytes::Bytes;
+
 use crate::delivery::cache::Run;
 use crate::delivery::queue::QueueId;
 use crate::delivery::reads::Supply;
@@ -9,8 +13,10 @@ use crate::id::Offset;
 use crate::io::context::Context;
 use crate::io::message::Message;
 use crate::io::share::{DeadLetters, DeadRange};
-use crate::log::overlapping;
-use crate::partition::Partitions;
+use crate::log::{Log, Tiers, overlapping};
+use crate::partition::{Partitions, RemoteState};
+use crate::producer::AbortedTransaction;
+use crate::remote::object::Index;
 
 /// Offsets of one call.
 const OFFSETS: u32 = 1_000;
@@ -42,33 +48,32 @@ impl Delivery {
             return;
         }
         let Some(Ok(log)) = queue.slot.map(|slot| partitions.storage().log(slot)) else { return };
-        let deleted = Some(log.watermarks().log_start()).filter(|start| first < *start);
+        let deleted = Some(Tiers(log).log_start()).filter(|start| first < *start);
         let run = if config.copies_record { queue.cache.find(first) } else { None };
         // Without a batch up to the readable end, compaction has removed the records.
         let is_removed =
             first < queue.readable && queue.reads.barren == Some((first, queue.readable));
         if config.copies_record && run.is_none() && !is_removed && deleted.is_none() {
-            if self.read(id, first, cx) != Supply::Coming {
+            if !queue.reads.is_downloading(first) && self.read(id, first, cx) != Supply::Coming {
                 self.pause_letters(id, cx);
             }
             return;
         }
         let until = run.map_or(deleted.unwrap_or(queue.readable.max(first.plus(1))), Run::until);
+        let remote = RemoteState(partitions).reads().filter(|_| first < Tiers(log).local_start());
+        let (until, index) = match remote.and_then(|reads| reads.index_at(log.partition(), first)) {
+            Some((end, index)) => (until.min(end), Some(index)),
+            None => (until, None),
+        };
         let ranges = state.dead(until, OFFSETS, &queue.config);
         let last = ranges.last().expect("the first offset is due").last;
-        let batches = run.map_or_else(Vec::new, |run| {
-            let extents = run.extents_from(first);
-            let extents = &extents[..extents.partition_point(|extent| extent.first <= last)];
-            let bytes =
-                extents.first().zip(extents.last()).map(|(a, z)| a.bytes.start..z.bytes.end);
-            bytes.into_iter().flat_map(|bytes| run.slices(bytes)).collect()
-        });
+        let batches = run.map_or_else(Vec::new, |run| batches_of(run, first, last));
         queue.has_letters_in_flight = true;
         self.letters_in_flight += 1;
         let call = cx.next_call();
         self.pending.insert(call, (id, Pending::Letters(ranges.clone())));
-        // A log forgets the aborted transactions below its start.
-        let known = if queue.config.is_read_committed { first } else { deleted.unwrap_or(first) };
+        let (known, aborted) = aborted_in(first..last.plus(1), log, index);
+        let known = if queue.config.is_read_committed { first } else { known };
         let letters = DeadLetters {
             key: queue.key.clone(),
             leader_epoch: queue.leader_epoch,
@@ -76,7 +81,7 @@ impl Delivery {
             ranges,
             batches,
             stable: known..log.last_stable().offset,
-            aborted: overlapping(log.aborted_from(first), last.plus(1)).copied().collect(),
+            aborted,
         };
         cx.send(cx.shard, Message::DeadLetters(call, Box::new(letters)));
     }
@@ -94,6 +99,30 @@ impl Delivery {
         match (done, &mut queue.state) {
             (Some(ranges), Some(state)) => state.archive(ranges),
             _ => self.pause_letters(id, cx),
+        }
+    }
+}
+
+fn batches_of(run: &Run, first: Offset, last: Offset) -> Vec<Bytes> {
+    let extents = run.extents_from(first);
+    let extents = &extents[..extents.partition_point(|extent| extent.first <= last)];
+    let bytes = extents.first().zip(extents.last()).map(|(a, z)| a.bytes.start..z.bytes.end);
+    bytes.into_iter().flat_map(|bytes| run.slices(bytes)).collect()
+}
+
+/// The offset from which aborted transactions are known, and those that overlap these offsets. A
+/// log forgets the ones below its local start, which an object's index has.
+fn aborted_in(
+    offsets: Range<Offset>,
+    log: &Log,
+    index: Option<&Index>,
+) -> (Offset, Vec<AbortedTransaction>) {
+    let Range { start, end } = offsets;
+    match index {
+        Some(index) => (start, index.aborted(offsets).collect()),
+        None => {
+            let aborted = overlapping(log.aborted_from(start), end).copied().collect();
+            (start.max(Tiers(log).local_start()), aborted)
         }
     }
 }

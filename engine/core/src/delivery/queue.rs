@@ -9,8 +9,8 @@ use crate::id::{CallId, Instant, LeaderEpoch, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::CallPart;
 use crate::io::share::ShareCall;
-use crate::log::{Isolation, ReadError};
-use crate::partition::Partitions;
+use crate::log::{Isolation, ReadError, Tiers};
+use crate::partition::{Partitions, recovery};
 use crate::replica::Role;
 use crate::share::ShareKey;
 use crate::share::partition::SharePartition;
@@ -58,6 +58,8 @@ pub(super) struct Reads {
     /// An offset from which a read has found nothing, and the readable end at that time.
     pub(super) barren: Option<(Offset, Offset)>,
     pub(super) stall: Option<Stall>,
+    /// Offsets that are on their way from the object store, each until it is read again.
+    pub(super) downloads: Vec<(Offset, Instant)>,
 }
 
 /// The writes of a share-partition.
@@ -120,8 +122,10 @@ pub(super) fn lead(
     let slot = partitions.slot(partition).ok_or_else(|| partitions.why_missing(partition))?;
     partitions.storage().log(slot)?;
     match partitions.role(partition) {
-        Role::Leader { epoch } => Ok((slot, epoch)),
-        Role::None | Role::Follower { .. } => Err(ReadError::NotLeader),
+        Role::Leader { epoch } if !recovery::Holds(partitions).is_held(partition) => {
+            Ok((slot, epoch))
+        }
+        _ => Err(ReadError::NotLeader),
     }
 }
 
@@ -195,7 +199,7 @@ impl Queue {
         let log = partitions.storage().log(slot)?;
         self.readable = log.readable(self.isolation()).offset;
         if let Some(state) = &mut self.state {
-            state.pass_deleted(log.watermarks().log_start(), &self.config);
+            state.pass_deleted(Tiers(log).log_start(), &self.config);
             self.cache.start_at(state.start());
         }
         Ok(())
@@ -239,7 +243,9 @@ impl Queue {
         let Some(state) = self.state.as_ref().filter(|state| state.has_stored_start()) else {
             return self.readable > Offset::ZERO;
         };
-        (!is_examined || self.validations.hold_on(serial).is_some())
+        (!is_examined
+            || !self.reads.downloads.is_empty()
+            || self.validations.hold_on(serial).is_some())
             && state.next_offset(&self.config).is_some_and(|next| next < self.readable)
     }
 
@@ -257,6 +263,7 @@ impl Queue {
             self.cache.clear();
         }
         self.reads.stall.take_if(|stall| stall.until <= now);
+        self.reads.downloads.retain(|(_, until)| now < *until);
         self.writes.pause.take_if(|until| *until <= now);
         self.letters_pause.take_if(|until| *until <= now);
         self.state.as_mut().map_or(0, |state| state.expire(now, &self.config))
@@ -268,6 +275,7 @@ impl Queue {
             self.state.as_ref().and_then(SharePartition::next_expiry),
             (self.charged > 0).then(|| self.last_use.plus_ms(CACHE_MS)),
             self.reads.stall.map(|stall| stall.until),
+            self.reads.downloads.first().map(|(_, until)| *until),
             self.writes.pause,
             self.letters_pause,
             self.overdue(),

@@ -51,6 +51,10 @@ pub(super) struct Read {
 pub(super) struct FileRead(QueueId, Read, Fetched);
 
 impl Reads {
+    pub(super) fn is_downloading(&self, offset: Offset) -> bool {
+        self.downloads.iter().any(|(awaited, _)| *awaited == offset)
+    }
+
     /// Why a read from an offset would give nothing now, if that is known.
     pub(super) fn obstacle(&self, offset: Offset, readable: Offset) -> Option<Supply> {
         match self.stall {
@@ -61,6 +65,8 @@ impl Reads {
             None if offset >= readable || self.barren == Some((offset, readable)) => {
                 Some(Supply::Dry)
             }
+            // Not `Coming`, which would hold back the fetch's other partitions.
+            None if self.is_downloading(offset) => Some(Supply::Dry),
             None => None,
         }
     }
@@ -127,9 +133,14 @@ impl Delivery {
             None => {
                 self.reads_in_flight -= 1;
                 self.pending.insert(call, (id, Pending::Watch));
+                let retry = cx.now.instant.plus_ms(STALL_MS);
                 let unwanted = self.queues.get_mut(&id).map_or(Some(call), |queue| {
                     queue.reads.is_in_flight = false;
-                    queue.reads.barren = Some((read.offset, read.readable));
+                    match fetched.pending_ms {
+                        // Another read may replace this watch, and its wake-up with it.
+                        Some(_) => queue.reads.downloads.push((read.offset, retry)),
+                        None => queue.reads.barren = Some((read.offset, read.readable)),
+                    }
                     queue.reads.watch.replace(call)
                 });
                 self.unwatch(unwanted, cx);
@@ -150,10 +161,12 @@ impl Delivery {
         }
     }
 
-    /// The high watermark of a watched log has moved.
+    /// The high watermark of a watched log has moved, or a download has ended.
     pub(crate) fn on_wake(&mut self, call: CallId, partitions: &Partitions, cx: &mut Context<'_>) {
         let (id, _) = self.pending.remove(&call).expect("the call is awaited");
-        self.queues.get_mut(&id).expect("a watch ends with its share-partition").reads.watch = None;
+        let queue = self.queues.get_mut(&id).expect("a watch ends with its share-partition");
+        queue.reads.watch = None;
+        queue.reads.downloads.clear();
         self.mark_ready(id);
         self.advance(partitions, cx);
     }

@@ -2,7 +2,7 @@
 //! while this shard goes on serving others' calls. So two shards that call each other never wait
 //! for each other.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use crate::id::{CallId, Instant, ShardId, Ticket};
 use crate::io::context::Context;
@@ -31,6 +31,8 @@ struct Line {
 pub(super) struct Calls {
     open: Map<CallId, OpenCall>,
     lines: Vec<Line>,
+    /// Unanswered calls whose credits are back.
+    deferred: BTreeSet<CallId>,
     /// Calls to this shard itself that are for later turns.
     later: Queue<CallId, Call>,
     /// When the next of them goes, if there is one.
@@ -41,7 +43,13 @@ impl Calls {
     pub(super) fn new(shards: u16) -> Calls {
         let line = || Line { credits: CREDITS, waiting: VecDeque::new() };
         let lines = (0..shards).map(|_| line()).collect();
-        Calls { open: Map::default(), lines, later: Queue::default(), due: None }
+        Calls {
+            open: Map::default(),
+            lines,
+            deferred: BTreeSet::new(),
+            later: Queue::default(),
+            due: None,
+        }
     }
 
     /// A name for a call that will be sent, for these parts of a request.
@@ -84,8 +92,22 @@ impl Calls {
         self.due = Some(cx.now.instant);
     }
 
-    /// An answer has brought a credit back: what waits for it goes.
-    pub(super) fn return_credit(&mut self, from: ShardId, cx: &mut Context<'_>) {
+    /// An owner returns a call's credit before the answer.
+    pub(super) fn on_deferred(&mut self, from: ShardId, id: CallId, cx: &mut Context<'_>) {
+        if self.deferred.insert(id) {
+            self.return_credit(from, cx);
+        }
+    }
+
+    /// A call that took a credit is answered.
+    pub(super) fn on_answered(&mut self, from: ShardId, id: CallId, cx: &mut Context<'_>) {
+        if !self.deferred.remove(&id) {
+            self.return_credit(from, cx);
+        }
+    }
+
+    /// A credit is back: what waits for it goes.
+    fn return_credit(&mut self, from: ShardId, cx: &mut Context<'_>) {
         let Some(line) = self.lines.get_mut(usize::from(from.0)) else { return };
         match line.waiting.pop_front() {
             Some((id, call)) => cx.send(from, Message::Call(id, call)),
@@ -129,6 +151,6 @@ impl Calls {
     /// Calls that are not answered, those that wait for a credit, and credits that are not back.
     pub(super) fn held(&self) -> usize {
         let out = |line: &Line| (CREDITS - line.credits) as usize + line.waiting.len();
-        self.open.len() + self.lines.iter().map(out).sum::<usize>()
+        self.open.len() + self.deferred.len() + self.lines.iter().map(out).sum::<usize>()
     }
 }

@@ -255,6 +255,7 @@ mod tests {
             aborted,
             preferred_replica: None,
             is_urgent: false,
+            pending_ms: None,
         })
     }
 

@@ -198,6 +198,11 @@ impl Home {
         self.retries.on_returned(id, part, append, cx.now.instant);
     }
 
+    /// A call waits for the object store.
+    pub(crate) fn on_deferred(&mut self, from: ShardId, id: CallId, cx: &mut Context<'_>) {
+        self.calls.on_deferred(from, id, cx);
+    }
+
     /// The shard stops: no further batch is retried.
     pub(crate) fn stop(&mut self) {
         self.retries.stop();
@@ -297,7 +302,7 @@ impl Home {
                 | Answer::Verify(_)
         ) || (self.is_in_cluster && matches!(answer, Answer::Append(_)));
         if from != cx.shard && !free {
-            self.calls.return_credit(from, cx);
+            self.calls.on_answered(from, id, cx);
         }
         match answer {
             Answer::Append(results) if self.retries.awaits(id) => {

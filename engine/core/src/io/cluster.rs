@@ -17,11 +17,18 @@ pub const LOG_ENDS_LEVEL: i16 = 2;
 /// The level of [`CORELOG_VERSION`] from which a node protects mirrored topics.
 pub const MIRROR_LEVEL: i16 = 3;
 
+/// The level of [`CORELOG_VERSION`] from which a node has tiered storage and backups.
+pub const TIERING_LEVEL: i16 = 4;
+
 /// The longest time between two heartbeats of a broker that registers with [`CORELOG_VERSION`].
 pub const SHORT_HEARTBEAT_MS: u64 = 500;
 
 /// The default session of such a broker.
 pub const SHORT_SESSION_MS: u64 = 3_000;
+
+/// The refusal of tiering under Apache's controllers, or under those of an earlier release.
+pub const CONTROLLERS_LACK_TIERING: &str =
+    "the controllers lack Corelog's tiered storage; upgrade them, or migrate them to Corelog";
 
 /// Kafka's defaults.
 const KAFKA: Pace = Pace { heartbeat_ms: 2_000, session_ms: 9_000, fetch_timeout_ms: 2_000 };
@@ -53,8 +60,39 @@ pub fn reports_log_ends(broker: &RegisteredBroker) -> bool {
 /// Whether a node that registers with these features protects mirrored topics.
 #[must_use]
 pub fn knows_mirrors(features: &[(impl AsRef<str>, RangeInclusive<i16>)]) -> bool {
+    has_level(features, MIRROR_LEVEL)
+}
+
+/// Whether a node that registers with these features has tiered storage and backups.
+#[must_use]
+pub fn knows_tiering(features: &[(impl AsRef<str>, RangeInclusive<i16>)]) -> bool {
+    has_level(features, TIERING_LEVEL)
+}
+
+/// Checks that the registered nodes of a cluster have tiered storage. A controller registers only
+/// when it leads, so the registration of a standby may be outdated.
+///
+/// # Errors
+///
+/// The nodes that lack it, with the remedy.
+pub fn check_tiering(image: &Image) -> Result<(), String> {
+    if !image.controllers().any(|controller| knows_tiering(&controller.features)) {
+        return Err(CONTROLLERS_LACK_TIERING.to_owned());
+    }
+    let older = image.brokers().filter(|broker| !knows_tiering(&broker.features));
+    match &Vec::from_iter(older.take(20).map(|broker| broker.id.0.to_string()))[..] {
+        [] => Ok(()),
+        ids => Err(format!(
+            "these brokers have registered without Corelog's tiered storage: {}; restart them \
+             with this release, or unregister those that are gone",
+            ids.join(", ")
+        )),
+    }
+}
+
+fn has_level(features: &[(impl AsRef<str>, RangeInclusive<i16>)], level: i16) -> bool {
     let mut own = features.iter().filter(|(name, _)| name.as_ref() == CORELOG_VERSION);
-    own.any(|(_, levels)| levels.contains(&MIRROR_LEVEL))
+    own.any(|(_, levels)| levels.contains(&level))
 }
 
 /// How a broker finds its controllers and its peers, and how long it waits for them.

@@ -10,10 +10,12 @@ use crate::io::handover::{Detours, HandoverMessage, HandoverStep};
 use crate::io::loan::ToLender;
 use crate::io::message::{METADATA_SHARD, Message};
 use crate::io::peer::{Channel, PeerRequest, SendToPeer};
+use crate::io::remote::StoreRequest;
 use crate::io::request::Reply;
 use crate::metadata::Command;
 use crate::metadata::image::Address;
 use crate::placement::Placement;
+use crate::remote::store::Operation;
 
 /// One step's surroundings.
 #[derive(Debug)]
@@ -105,6 +107,15 @@ impl Context<'_> {
     ) -> EffectId {
         let id = self.next_effect();
         self.fx.peers.push(SendToPeer { id, channel, address, timeout_ms, request });
+        id
+    }
+
+    /// Sends a request to the object store. Returns the id of its [`Event::Stored`].
+    ///
+    /// [`Event::Stored`]: crate::io::event::Event::Stored
+    pub(crate) fn store(&mut self, operation: Operation) -> EffectId {
+        let id = self.next_effect();
+        self.fx.remote.push(StoreRequest { id, operation });
         id
     }
 

@@ -16,16 +16,20 @@ pub const LEAST_BACKOFF_MS: u64 = 100;
 pub const LEAST_PIECE_BYTES: u32 = 4 << 10;
 
 /// The configs of a topic that its logs know, each with the broker's that is its default.
-const SYNONYMS: [(&str, &str); 16] = [
+const SYNONYMS: [(&str, &str); 20] = [
     ("cleanup.policy", "log.cleanup.policy"),
     ("delete.retention.ms", "log.cleaner.delete.retention.ms"),
     ("file.delete.delay.ms", "log.segment.delete.delay.ms"),
     ("flush.messages", "log.flush.interval.messages"),
     ("flush.ms", "log.flush.interval.ms"),
+    ("local.retention.bytes", "log.local.retention.bytes"),
+    ("local.retention.ms", "log.local.retention.ms"),
     ("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
     ("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio"),
     ("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"),
     ("min.insync.replicas", "min.insync.replicas"),
+    ("remote.copy.lag.bytes", "log.remote.copy.lag.bytes"),
+    ("remote.copy.lag.ms", "log.remote.copy.lag.ms"),
     ("retention.bytes", "log.retention.bytes"),
     ("retention.ms", "log.retention.ms"),
     ("segment.bytes", "log.segment.bytes"),
@@ -88,6 +92,23 @@ impl DynamicConfigs {
         }
         if let Some(rate) = rate("replica.alter.log.dirs.io.max.bytes.per.second") {
             limits.move_bytes_per_second = rate;
+        }
+        if let Some(remote) = &mut limits.remote {
+            if let Some(rate) = rate("remote.log.manager.copy.max.bytes.per.second") {
+                remote.copy_bytes_per_second = rate;
+            }
+            if let Some(rate) = rate("remote.log.manager.fetch.max.bytes.per.second") {
+                remote.fetch_bytes_per_second = rate;
+            }
+            if let Some(ms) = self.get("remote.fetch.max.wait.ms") {
+                remote.fetch_wait_ms = ms;
+            }
+            if let Some(ms) = self.get("remote.list.offsets.request.timeout.ms") {
+                remote.list_offsets_timeout_ms = ms;
+            }
+            if let Some(text) = self.get::<String>("follower.fetch.last.tiered.offset.enable") {
+                remote.follows_from_last_tiered = text.eq_ignore_ascii_case("true");
+            }
         }
         limits
     }

@@ -22,8 +22,10 @@ use crate::io::job::RunJob;
 use crate::io::message::Message;
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::observer::ObserverNotice;
+use crate::io::notice::remote::RemoteNotice;
 use crate::io::notice::repair::RepairNotice;
 use crate::io::peer::SendToPeer;
+use crate::io::remote::StoreRequest;
 use crate::io::request::Reply;
 use crate::io::verify::DamageNotice;
 use crate::journal::commit::Seq;
@@ -34,7 +36,7 @@ use crate::metadata::Image;
 /// What one turn wants done. Reused between turns: the driver drains the vectors.
 ///
 /// Order of carrying out: `journal`, `segments`, `files`, `reads`, `indexes`, `jobs`, `peers`,
-/// `messages`, `replies`, `notices`. No effect of one turn depends on another of the same turn;
+/// `remote`, `messages`, `replies`, `notices`. No effect depends on another of the same turn;
 /// whatever must come after a completion is only wanted once that completion has been reported.
 #[derive(Debug, Default)]
 pub struct Effects {
@@ -54,6 +56,8 @@ pub struct Effects {
     pub jobs: Vec<RunJob>,
     /// Requests to other brokers and to controllers.
     pub peers: Vec<SendToPeer>,
+    /// Requests to the object store.
+    pub remote: Vec<StoreRequest>,
     /// To other shards; first in, first out for each target.
     pub messages: Vec<(ShardId, Message)>,
     /// To connections of this shard. Not reported done.
@@ -303,6 +307,8 @@ pub enum Notice {
     LimitReached(TopicPartition, Limit),
     /// The repair of a replica has advanced, or is blocked.
     Repair(TopicPartition, RepairNotice),
+    /// Something has happened to the objects of a partition.
+    Remote(TopicPartition, RemoteNotice),
     /// A group has rebalanced.
     Rebalanced(GroupId, Box<Rebalance>),
     /// Something has happened to a broker in a cluster.

@@ -16,6 +16,7 @@ use crate::io::request::Request;
 use crate::log::spares::SpareOffer;
 use crate::log::{LogConfig, LogImage, ManifestEntry};
 use crate::position::LogVersion;
+use crate::remote::store::StoreResult;
 
 /// One input of a shard.
 #[derive(Clone, Debug)]
@@ -35,6 +36,8 @@ pub enum Event {
     Finished(EffectId, Finished),
     /// A request to another broker or to a controller has ended.
     Peer(EffectId, Result<PeerResponse, PeerFailure>),
+    /// A request to the object store has ended.
+    Stored(EffectId, StoreResult),
     /// Bytes that ordinary users of the file system may still take. At boot and about every second.
     DiskFree(u64),
     /// Bytes of memory that the shard may take for slabs beside those that it has; if negative, it

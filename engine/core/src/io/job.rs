@@ -9,8 +9,10 @@ use bytes::Bytes;
 use crate::cleaner::{Uncleanable, Work, Worked};
 use crate::group::lookup::{Lookup, Matched};
 use crate::group::{AssignTasks, AssignedTasks};
-use crate::id::{EffectId, Offset, Timestamp};
+use crate::id::{EffectId, Offset, Timestamp, TopicPartition};
 use crate::io::dead_letters::{BuildLetters, LetterBatch};
+use crate::io::download::{Download, Downloaded};
+use crate::io::packing::{Pack, Packed};
 use crate::log::{CopiedBatch, CopyBatch};
 use crate::metadata::job::{Decided, Undecidable, Undecided};
 use crate::metadata::replay::{Replay, Replayed};
@@ -18,6 +20,7 @@ use crate::metadata::snapshot::Snapshot;
 use crate::metadata::{Delta, Image};
 use crate::record::BatchHeader;
 use crate::record::records::{first_at_or_after, offset_of_max_timestamp};
+use crate::remote::Malformed;
 use crate::rewrite::{Input, Rewrite, Rewritten};
 
 /// Has a helper thread run a job; answered
@@ -66,6 +69,10 @@ pub enum Job {
     Compare(Arc<Image>, Arc<Image>),
     /// A batch for a dead-letter topic.
     DeadLetters(BuildLetters),
+    /// Batches for an object of the store.
+    Pack(Box<Pack>),
+    /// Bytes from the object store, to be verified.
+    Download(TopicPartition, Box<Download>, Bytes),
 }
 
 /// What a job has come to.
@@ -93,6 +100,10 @@ pub enum Finished {
     Compared(Arc<Delta>),
     /// To [`Job::DeadLetters`].
     DeadLetters(LetterBatch),
+    /// To [`Job::Pack`]; `None` if a batch is damaged.
+    Packed(Option<Packed>),
+    /// To [`Job::Download`].
+    Downloaded(Box<Result<Downloaded, Malformed>>),
 }
 
 impl Job {
@@ -111,6 +122,10 @@ impl Job {
                 Finished::Snapshot(snapshot.encode())
             }
             Job::DeadLetters(build) => Finished::DeadLetters(build.run()),
+            Job::Download(partition, download, bytes) => {
+                Finished::Downloaded(Box::new(download.verify(partition, bytes)))
+            }
+            Job::Pack(pack) => Finished::Packed(pack.run()),
             Job::Replay(replay) => Finished::Replayed(replay.run()),
             Job::Compare(old, new) => Finished::Compared(Delta::from_snapshot(&old, &new).into()),
         }

@@ -11,6 +11,7 @@ use crate::group::request as group;
 use crate::group::request::GroupError;
 use crate::id::{BrokerEpoch, CallId, Offset, ShardId, TopicId, TopicPartition};
 use crate::io::disk::Intake;
+use crate::io::download::DownloadMessage;
 use crate::io::handover::HandoverMessage;
 use crate::io::lifecycle::LifecycleMessage;
 use crate::io::loan::{FromLender, ToLender};
@@ -96,6 +97,8 @@ pub enum Message {
     Forward(CallId, Box<Envelope>),
     /// The shard that says so has sent followers so many bytes of throttled replicas.
     LeaderThrottle(Spent),
+    /// About reads from the object store.
+    Download(DownloadMessage),
     /// A fetch of this follower has arrived on the sender.
     FollowerPresent(BrokerId),
     /// Leaders propose ISR changes (to shard 0). A later one replaces an unsent one.
@@ -104,6 +107,8 @@ pub enum Message {
     IsrAltered(Vec<(IsrChange, Result<CommittedIsr, PeerError>)>),
     /// The shard that says so has fetched so many bytes of throttled replicas.
     FollowerThrottle(Spent),
+    /// The sender has uploaded so many bytes, which count towards the copy rate.
+    Uploaded(u64),
     /// Whether this broker should leave the partition's leadership to another in-sync replica (to
     /// shard 0). Only Corelog's controllers honour it. The replica stays in the ISR.
     DeclineLeadership(TopicPartition, bool),

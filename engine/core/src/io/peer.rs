@@ -1,6 +1,7 @@
 //! Requests that a shard sends to other brokers and to controllers, and their responses: Kafka's
 //! APIs without their versions. Retries and backoffs are the sender's, so the simulator runs them.
 
+mod offsets;
 mod transactions;
 
 use core::net::IpAddr;
@@ -20,9 +21,10 @@ use crate::log::EpochEnd;
 use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
 use crate::metadata::registration::Registration;
+use crate::metadata::tiering::TieringCommand;
 use crate::share::state;
-use crate::transaction::state::PartitionName;
 
+pub use offsets::{LogBound, OffsetQuestion};
 pub use transactions::{RemoteAdd, RemoteMarker};
 
 /// Sends one request. Answered with exactly one [`Event::Peer`](crate::io::event::Event::Peer).
@@ -47,7 +49,7 @@ pub enum Channel {
     Observer,
     /// Registration and heartbeats.
     Heartbeat,
-    /// ISR changes and producer id blocks.
+    /// ISR changes, producer id blocks and commands for tiered storage.
     Controller,
     /// Directory assignments.
     Directories,
@@ -116,6 +118,8 @@ pub enum PeerRequest {
     Heartbeat(Heartbeat),
     /// AlterPartition.
     AlterPartition(BrokerEpoch, Vec<IsrChange>),
+    /// AlterPartition with a command in Corelog's tagged field.
+    Tiering(BrokerEpoch, TieringCommand),
     /// AllocateProducerIds.
     AllocateProducerIds(BrokerEpoch),
     /// AssignReplicasToDirs.
@@ -151,6 +155,8 @@ pub enum PeerResponse {
     Heartbeat(HeartbeatReply),
     /// The committed state of each partition.
     AlterPartition(Vec<(TopicPartition, Result<CommittedIsr, PeerError>)>),
+    /// The reason of a refusal.
+    Tiering(Result<(), String>),
     /// The first id of the block, and its length.
     AllocateProducerIds(ProducerId, u32),
     /// The result of each partition.
@@ -461,28 +467,6 @@ pub struct ReplicaFetched {
     pub diverging: Option<EpochEnd>,
     /// Batches, unchecked. The last may be incomplete.
     pub records: Bytes,
-}
-
-/// One partition of [`PeerRequest::ListOffsets`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OffsetQuestion {
-    /// The partition.
-    pub partition: PartitionName,
-    /// The current leader epoch.
-    pub epoch: LeaderEpoch,
-    /// The offset that is asked for.
-    pub bound: LogBound,
-}
-
-/// An end of a log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LogBound {
-    /// The log start offset.
-    Start,
-    /// The log end offset.
-    End,
-    /// The high watermark. A request that asks for one is sent as a consumer's.
-    HighWatermark,
 }
 
 impl fmt::Display for PeerFailure {

@@ -15,6 +15,7 @@ use crate::io::disk::Health;
 use crate::io::followers::ClusterFacts;
 use crate::io::peer::{Envelope, OffsetQuestion, PeerError, PeerFailure};
 use crate::io::precondition::Precondition;
+use crate::io::remote::RemoteFacts;
 use crate::io::role::{ReplicaCounts, Role};
 use crate::io::share::{ShareCall, ShareReply};
 use crate::io::share_state::{StateCall, StateResult};
@@ -166,6 +167,8 @@ pub struct Surveyed {
     pub replicas: ReplicaCounts,
     /// The work of its owner.
     pub traffic: LogTraffic,
+    /// Its objects, if it is tiered or backed up.
+    pub remote: Option<RemoteFacts>,
 }
 
 /// One validated batch for one partition, or a few [mirrored](Precondition::Mirrored) ones.
@@ -303,8 +306,11 @@ pub struct Fetched {
     pub aborted: Vec<(ProducerId, Offset)>,
     /// The replica that the consumer should fetch from (KIP-392); nothing is read then.
     pub preferred_replica: Option<BrokerId>,
-    /// Whether a follower must get these offsets without delay, even if there is no batch.
+    /// Whether the reader must get this without delay: offsets for a follower, or remote batches.
     pub is_urgent: bool,
+    /// Set while the records are on their way from the object store: the milliseconds for which a
+    /// fetch without other records should wait (`remote.fetch.max.wait.ms`).
+    pub pending_ms: Option<u32>,
 }
 
 impl Fetched {
@@ -361,8 +367,12 @@ pub enum Target {
     MaxTimestamp,
     /// Where this leader epoch ends, with the epoch that ends there ([`EpochEnd`]).
     EpochEnd(LeaderEpoch),
-    /// An end of remote storage, of which there is none: no record.
-    Remote,
+    /// The first on this broker's disk.
+    EarliestLocal,
+    /// The last in the remote tier, if there is one.
+    LatestTiered,
+    /// The first that is not uploaded, if the topic is tiered.
+    PendingUpload,
 }
 
 /// Deletes records of any partitions.
@@ -434,6 +444,8 @@ pub struct Described {
     pub cleaned_ms_ago: Option<u64>,
     /// Why it could not be compacted since.
     pub uncleanable: Option<Arc<str>>,
+    /// Its objects, if it is tiered or backed up.
+    pub remote: Option<RemoteFacts>,
 }
 
 /// What a lookup found.

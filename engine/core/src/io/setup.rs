@@ -9,6 +9,7 @@ use crate::id::{DirectoryIndex, LeaderEpoch, Offset, ShardId, TopicPartition};
 use crate::io::cluster::ClusterSettings;
 use crate::io::event::Adopted;
 use crate::io::lifecycle::MembershipSetup;
+use crate::io::remote::RemoteLimits;
 use crate::journal::commit::{Incarnation, largest_batch};
 use crate::journal::ring::FileSlot;
 use crate::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
@@ -103,6 +104,8 @@ pub struct ShardLimits {
     pub transactions: TransactionSettings,
     /// `None` on a single node, which is its own controller.
     pub cluster: Option<Arc<ClusterSettings>>,
+    /// `None` if the broker has no object store.
+    pub remote: Option<RemoteLimits>,
 }
 
 /// Everything that a shard starts with.
@@ -204,6 +207,7 @@ impl ShardLimits {
             groups: GroupSettings::default(),
             transactions: TransactionSettings::default(),
             cluster: None,
+            remote: None,
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::id::{Offset, PartitionIndex, TopicPartition};
 use crate::io::failure::Failure;
+use crate::io::notice::remote::Stall;
 use crate::log::{BatchCheck, Cause, Damage};
 use crate::metadata::Image;
 
@@ -21,6 +22,8 @@ pub struct Verify {
     /// After so many bytes, the reply comes at the end of a batch or a damaged range. It also comes
     /// at the end of a segment.
     pub max_bytes: u64,
+    /// Whether the next object in the store is read instead.
+    pub is_remote: bool,
 }
 
 impl Verify {
@@ -31,7 +34,7 @@ impl Verify {
         let (partition, until) = (expected.segment.partition, expected.offsets.end);
         // A batch whose offset is too high may have passed.
         let from = from.min(Offset(until.0 - 1));
-        Verify { partition, from, until, max_bytes: u64::MAX }
+        Verify { partition, from, until, max_bytes: u64::MAX, is_remote: false }
     }
 }
 
@@ -51,6 +54,8 @@ pub struct Verified {
     /// The wrapping sum of a hash of the base offset, leader epoch and CRC of each sound batch
     /// whose base offset is in `start..next`. It does not depend on segment boundaries.
     pub digest: u64,
+    /// Why the store's offsets `start..next` cannot be read.
+    pub unusable: Option<Box<Stall>>,
 }
 
 /// Damage that has been found for the first time in this run.

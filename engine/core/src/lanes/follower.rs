@@ -11,7 +11,7 @@ use crate::io::peer::{LogBound, PeerError, ReplicaFetchPart, ReplicaFetched};
 use crate::io::request::{Append, AppendError, Appended, DeletedRange};
 use crate::lanes::batches::{Batches, Stop};
 use crate::limits::HIGHEST_END;
-use crate::log::{EpochEnd, Offsets, ReadError};
+use crate::log::{EpochEnd, Offsets, ReadError, Seed};
 use crate::partition::FollowerLog;
 
 /// The follower of one partition.
@@ -29,6 +29,8 @@ pub(super) struct Follower {
     leader_start: Offset,
     /// The leader's purged offset in the last response that was taken in.
     leader_purged: Offset,
+    /// Whether the truncation in flight is a restart with a seed.
+    is_seeding: bool,
 }
 
 /// The offsets of the leader's log.
@@ -46,7 +48,7 @@ impl LeaderLog {
 
 #[derive(Debug)]
 enum State {
-    /// No response counts: the follower waits for a request, a backoff or new metadata.
+    /// No response counts: the follower waits for a request, a backoff, a seed or new metadata.
     Idle,
     /// The leader has been asked for the records at this offset.
     Fetching(Offset),
@@ -83,6 +85,8 @@ pub(super) enum Step {
     Truncate(DeletedRange),
     /// Ask the leader for an end of its log.
     List(LogBound),
+    /// Ask the store for a seed at or after this local start of the leader.
+    Seed(Offset),
     /// Fetch after a backoff. A fault is worth a notice.
     BackOff(Option<FollowerFault>),
     /// Stop until the partition's metadata change.
@@ -91,8 +95,16 @@ pub(super) enum Step {
 
 impl Follower {
     pub(super) fn new(epoch: LeaderEpoch) -> Follower {
-        let (state, leader_start, leader_purged) = (State::Idle, Offset::ZERO, Offset::ZERO);
-        Follower { epoch, state, calls: 0, failures: 0, leader: None, leader_start, leader_purged }
+        Follower {
+            epoch,
+            state: State::Idle,
+            calls: 0,
+            failures: 0,
+            leader: None,
+            leader_start: Offset::ZERO,
+            leader_purged: Offset::ZERO,
+            is_seeding: false,
+        }
     }
 
     pub(super) fn epoch(&self) -> LeaderEpoch {
@@ -314,9 +326,26 @@ impl Follower {
             (Some(Ok(start)), LogBound::Start) if start > log.end && start < HIGHEST_END => {
                 self.truncate(DeletedRange::All(start), None, log)
             }
+            (Some(Ok(start)), LogBound::LocalStart) if start > log.end => Step::Seed(start),
             (Some(Ok(_)), LogBound::HighWatermark) => unreachable!("a follower does not ask"),
-            (Some(Ok(_)), LogBound::Start) => Step::BackOff(Some(FollowerFault::Rejected(log.end))),
+            (Some(Ok(_)), LogBound::Start | LogBound::LocalStart) => {
+                Step::BackOff(Some(FollowerFault::Rejected(log.end)))
+            }
         }
+    }
+
+    /// Whether the log is to restart with this seed, which is then answered like a truncation.
+    /// The leader cannot confirm the records of a later epoch.
+    pub(super) fn accept_seed(&mut self, seed: &Seed, log: &FollowerLog<'_>) -> bool {
+        let is_later =
+            seed.epochs.iter().any(|(epoch, start)| *epoch > self.epoch && *start < seed.end);
+        let accepts = !is_later && log.is_durable && log.end < seed.end;
+        if accepts {
+            self.is_seeding = true;
+            self.leader = None;
+            self.truncate(DeletedRange::All(seed.end), None, log);
+        }
+        accepts
     }
 
     /// A truncation is durable with this log end offset, or has failed.
@@ -325,6 +354,7 @@ impl Follower {
         result: Result<Offset, ReadError>,
     ) -> (Step, Option<FollowerEvent>) {
         self.calls -= 1;
+        let is_seeded = mem::take(&mut self.is_seeding);
         let State::Truncating(mut truncation) = mem::replace(&mut self.state, State::Idle) else {
             unreachable!("a follower that does not truncate is answered {result:?}")
         };
@@ -352,12 +382,14 @@ impl Follower {
                     _ if to < from && !was_empty => Some(FollowerEvent::Rebuilding { from }),
                     _ => (to > from).then_some(FollowerEvent::Restarted { from, at: to }),
                 };
-                (Step::Fetch, event)
+                // A leader that differs from the store rejects every seed.
+                (if is_seeded { Step::BackOff(None) } else { Step::Fetch }, event)
             }
         }
     }
 
-    fn list(&mut self, bound: LogBound) -> Step {
+    /// Has the leader asked for an end of its log.
+    pub(super) fn list(&mut self, bound: LogBound) -> Step {
         self.state = State::Listing(bound);
         Step::List(bound)
     }
@@ -377,7 +409,7 @@ impl Follower {
         then: Option<Batches>,
         log: &FollowerLog<'_>,
     ) -> Step {
-        let (before, was_empty) = ((log.end, log.high_watermark), log.start == log.end);
+        let (before, was_empty) = ((log.end, log.high_watermark), log.local_start == log.end);
         self.begin_truncation(Truncation { range, before, was_empty, then, fallback: None })
     }
 

@@ -42,7 +42,7 @@ pub(super) struct Member {
 /// The list that holds a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Place {
-    /// It waits for a truncation or a ListOffsets response.
+    /// It waits for a truncation, a ListOffsets response or the store.
     Nowhere,
     Roster(LaneKey, Turn),
     /// It appends batches that this lane has fetched in this round.
@@ -114,6 +114,7 @@ impl Lanes {
         cx: &mut Context<'_>,
     ) {
         self.leave_place(partition);
+        self.seeds.cancel(partition);
         // The follower forgets the offsets that the earlier leader's sessions have told it.
         let earlier = mem::replace(&mut self.member(partition).leader, leader);
         for class in CLASSES {
@@ -235,6 +236,10 @@ impl Lanes {
             }
             Step::Truncate(range) => {
                 self.call(partition, Call::Delete(vec![Deletion { partition, range }]), cx);
+                Place::Nowhere
+            }
+            Step::Seed(local_start) => {
+                self.seek_seed(partition, local_start, partitions, cx);
                 Place::Nowhere
             }
             Step::List(_) => {
@@ -397,6 +402,9 @@ impl Lanes {
     pub(super) fn set_failed(&mut self, partition: TopicPartition, is_failed: bool) -> bool {
         let was_failed = mem::replace(&mut self.member(partition).is_failed, is_failed);
         self.facts.failed = self.facts.failed + u64::from(is_failed) - u64::from(was_failed);
+        if was_failed && !is_failed {
+            self.seeds.cancel(partition);
+        }
         was_failed
     }
 

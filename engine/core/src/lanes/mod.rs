@@ -6,10 +6,13 @@
 //! - `lane`, `roster`, `session`: the state of one lane
 //! - `requests`, `responses`: its traffic, in bounded pieces
 //! - `revival`: offline replicas that are fetched again; `old_logs`: the files that they had
+//! - `seeding`, `inquiries`, `inquiry`: followers that restart from the object store
 //! - `notices`: for the operator; `overdue`: the leaders that do not respond
 
 mod batches;
 mod follower;
+mod inquiries;
+mod inquiry;
 mod lane;
 mod members;
 mod notices;
@@ -19,6 +22,7 @@ mod requests;
 mod responses;
 mod revival;
 mod roster;
+mod seeding;
 mod session;
 #[cfg(test)]
 mod tests;
@@ -33,11 +37,13 @@ use crate::io::cluster::{ClusterSettings, ReplicationSettings};
 use crate::io::context::Context;
 use crate::io::followers::FollowerFacts;
 use crate::io::message::{Answer, Message, Spent};
+use crate::io::remote::RemoteLimits;
 use crate::io::setup::ShardSetup;
 use crate::io::throttle::Throttle;
 use crate::map::Map;
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
+use inquiries::Inquiries;
 use lane::{Lane, LaneKey};
 use members::Member;
 use notices::Notices;
@@ -77,6 +83,9 @@ pub(crate) struct Lanes {
     throttle: Throttle,
     revival: Revival,
     old_logs: OldLogs,
+    /// The followers that ask the store for a seed.
+    seeds: Inquiries,
+    remote: Option<RemoteLimits>,
     notices: Notices,
     facts: FollowerFacts,
     /// The leaders that shard 0 knows to be overdue.
@@ -110,6 +119,8 @@ impl Lanes {
             ),
             revival: Revival::new(setup),
             old_logs: OldLogs::new(setup),
+            seeds: Inquiries::default(),
+            remote: setup.limits.remote,
             notices: Notices::default(),
             facts: FollowerFacts::default(),
             overdue: BTreeSet::new(),
@@ -189,8 +200,10 @@ impl Lanes {
         }
     }
 
-    /// Names the leaders that grant no fetch session.
+    /// Names the leaders that grant no fetch session, and the replicas that wait for the store.
     pub(crate) fn add_findings(&self, findings: &mut Findings, shard: ShardId) {
+        self.seeds.add_findings("the follower cannot restart from the store", findings);
+        self.old_logs.inquiries().add_findings("the replica keeps its old log", findings);
         let refused = self.lanes.iter().filter(|(_, lane)| {
             lane.sessionless >= SESSIONLESS_RESPONSES && !lane.roster.is_empty()
         });

@@ -4,15 +4,18 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::id::{Instant, Offset, TopicPartition};
+use crate::id::{EffectId, Instant, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{FileAction, Quarantine};
 use crate::io::request::Append;
 use crate::io::setup::ShardSetup;
 use crate::lanes::PIECE;
-use crate::log::{Offsets, Outline};
+use crate::lanes::inquiries::Inquiries;
+use crate::lanes::inquiry::{Inquiry, Verdict};
+use crate::log::{Offsets, Outline, Tiers};
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
+use crate::remote::store::StoreResult;
 use crate::replica::Role;
 use crate::rewrite::is_substitute;
 use crate::storage::RepairView;
@@ -26,25 +29,36 @@ struct Progress {
     /// The segment of its high watermark at the last trim.
     segment: Offset,
     has_caught_up: bool,
+    /// The store has the objects below this offset.
+    covered: Offset,
+    /// Whether the new log's local start was above that offset at the last review.
+    awaits_store: bool,
+    is_inquiring: bool,
+    /// The earliest time of the next inquiry.
+    retry: Instant,
+    /// Whether it is in [`OldLogs::checks`].
+    is_queued: bool,
 }
 
 /// The replicas that have an old log, also from an earlier run.
 #[derive(Debug, Default)]
 pub(super) struct OldLogs {
     all: BTreeMap<TopicPartition, Progress>,
-    /// Those that have caught up, by the time of their next check.
+    /// Those that have caught up or wait for the store, by the time of their next check.
     checks: VecDeque<(Instant, TopicPartition)>,
+    inquiries: Inquiries,
 }
 
 impl OldLogs {
     pub(super) fn new(setup: &ShardSetup) -> OldLogs {
         let all = setup.membership.iter().flat_map(|membership| &membership.quarantined);
         let all = all.map(|partition| (*partition, Progress::default())).collect();
-        OldLogs { all, checks: VecDeque::new() }
+        OldLogs { all, ..OldLogs::default() }
     }
 
     pub(super) fn insert(&mut self, partition: TopicPartition) {
         self.all.insert(partition, Progress::default());
+        self.inquiries.cancel(partition);
     }
 
     pub(super) fn contains(&self, partition: TopicPartition) -> bool {
@@ -52,8 +66,42 @@ impl OldLogs {
     }
 
     pub(super) fn on_caught_up(&mut self, partition: TopicPartition, now: Instant) {
+        if let Some(progress) = self.all.get_mut(&partition) {
+            progress.has_caught_up = true;
+            self.queue(partition, now);
+        }
+    }
+
+    pub(super) fn inquiries(&self) -> &Inquiries {
+        &self.inquiries
+    }
+
+    /// The next check acts on the result.
+    pub(super) fn on_stored(
+        &mut self,
+        id: EffectId,
+        result: StoreResult,
+        retry_ms: u64,
+        cx: &mut Context<'_>,
+    ) {
+        let Some((partition, verdict)) = self.inquiries.on_stored(id, result, cx) else { return };
+        let progress = self.all.get_mut(&partition).expect("an inquiry ends with its old log");
+        progress.is_inquiring = false;
+        match verdict {
+            Ok(Verdict::Covered(until)) => progress.covered = until,
+            _ => progress.retry = cx.now.instant.plus_ms(retry_ms),
+        }
+    }
+
+    fn remove(&mut self, partition: TopicPartition) {
+        self.all.remove(&partition);
+        self.inquiries.cancel(partition);
+    }
+
+    fn queue(&mut self, partition: TopicPartition, now: Instant) {
         if let Some(progress) = self.all.get_mut(&partition)
-            && !std::mem::replace(&mut progress.has_caught_up, true)
+            && (progress.has_caught_up || progress.awaits_store)
+            && !std::mem::replace(&mut progress.is_queued, true)
         {
             self.checks.push_back((now.plus_ms(CHECK_MS), partition));
         }
@@ -69,10 +117,9 @@ impl OldLogs {
             let Some((_, partition)) = self.checks.pop_front_if(|(at, _)| *at <= now) else {
                 return;
             };
+            self.all.entry(partition).and_modify(|progress| progress.is_queued = false);
             self.review(partition, partitions, cx);
-            if self.all.get(&partition).is_some_and(|progress| progress.has_caught_up) {
-                self.checks.push_back((now.plus_ms(CHECK_MS), partition));
-            }
+            self.queue(partition, now);
         }
     }
 
@@ -109,7 +156,7 @@ impl OldLogs {
             state.replicas.contains(&cx.placement.broker()) || state.leader == BrokerId::NONE
         });
         let Some(state) = state else {
-            self.all.remove(&partition);
+            self.remove(partition);
             return request(Quarantine::Release(partition), partitions, cx);
         };
         let log = partitions.slot(partition).and_then(|slot| partitions.storage().log(slot).ok());
@@ -117,15 +164,30 @@ impl OldLogs {
             progress.has_caught_up = false;
             return;
         };
+        // A seeded log has the epochs of records that it has never seen.
+        let tiers = Tiers(log);
+        let unverified = tiers.log_start().max(progress.covered)..tiers.local_start();
+        progress.awaits_store = !unverified.is_empty() || tiers.known_start().is_none();
+        if progress.awaits_store {
+            let is_due = tiers.known_start().is_some() && progress.retry <= cx.now.instant;
+            if is_due && !std::mem::replace(&mut progress.is_inquiring, true) {
+                self.inquiries.start(partition, Inquiry::new(partition, unverified, None), cx);
+            }
+            return self.queue(partition, cx.now.instant);
+        }
         // A new leader's high watermark may be below the old log's, so catching up is not enough.
         let is_complete = matches!(partitions.role(partition), Role::Leader { .. })
             || progress.has_caught_up && state.isr.contains(&cx.placement.broker());
         let segment = log.segment_of(log.high_watermark_offset()).base;
         if is_complete {
-            self.all.remove(&partition);
-            request(Quarantine::Conclude(partition, Outline::of(log).into()), partitions, cx);
+            self.remove(partition);
+            request(
+                Quarantine::Conclude(partition, Outline::rebuilt(tiers).into()),
+                partitions,
+                cx,
+            );
         } else if std::mem::replace(&mut progress.segment, segment) != segment {
-            request(Quarantine::Trim(partition, Outline::of(log).into()), partitions, cx);
+            request(Quarantine::Trim(partition, Outline::rebuilt(tiers).into()), partitions, cx);
         }
     }
 }

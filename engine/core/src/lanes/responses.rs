@@ -5,6 +5,7 @@ use std::mem;
 use std::ops::Bound;
 
 use crate::id::{EffectId, LeaderEpoch, Offset, TopicPartition};
+use crate::io::cluster::has_corelog_controllers;
 use crate::io::context::Context;
 use crate::io::message::Call;
 use crate::io::notice::lane::LaneNotice;
@@ -16,6 +17,7 @@ use crate::lanes::{Lanes, PIECE};
 use crate::partition::Partitions;
 use crate::storage::Share;
 use crate::storage::reserve::Claim;
+use crate::tiered;
 
 /// Bytes that one step checks and appends, unless one batch has more: about a millisecond's worth.
 const PIECE_BYTES: usize = 2 << 20;
@@ -180,7 +182,16 @@ impl Lanes {
         let before = member.follower.leader();
         let told = result.as_ref().ok().map(LeaderLog::of);
         let result = result.map(|fetched| cap_purged(fetched, partition, log.end, cx));
-        let step = member.follower.on_fetched(result, &log);
+        let step = match result {
+            // The objects of Kafka's tiered storage have other formats.
+            Err(PeerError::OffsetMovedToTieredStorage)
+                if has_corelog_controllers(cx.placement.image())
+                    || tiered::owner(cx.placement.image()).is_some() =>
+            {
+                member.follower.list(LogBound::LocalStart)
+            }
+            result => member.follower.on_fetched(result, &log),
+        };
         let has_news = step != Step::Continue || member.follower.leader() != before;
         if told.is_some() && member.follower.leader() != told {
             self.lane(key).roster.note_ignored(partition, true);

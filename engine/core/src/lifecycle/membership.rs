@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use crate::id::{BrokerEpoch, Instant, Offset};
 use crate::io::cluster::{
-    CORELOG_VERSION, ClusterSettings, MIRROR_LEVEL, Pace, has_corelog_controllers,
+    CORELOG_VERSION, ClusterSettings, Pace, TIERING_LEVEL, has_corelog_controllers,
 };
 use crate::io::event::{Failure, Outcome};
 use crate::io::lifecycle::{ClusterFailure, MembershipSetup};
@@ -337,7 +337,7 @@ impl Membership {
         let Some(controller) = self.free_link(view, step) else { return };
         // It asks for a short session. Apache's controllers would warn of it.
         let short =
-            has_corelog_controllers(view.image).then_some((CORELOG_VERSION, 0..=MIRROR_LEVEL));
+            has_corelog_controllers(view.image).then_some((CORELOG_VERSION, 0..=TIERING_LEVEL));
         let open =
             (short.is_some() && !self.settings.has_authorizer).then_some((NO_AUTHORIZER, 0..=1));
         let register = Register {

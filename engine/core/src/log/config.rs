@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use crate::log::caching::Caching;
 use crate::log::points::POINT_SPACING;
-use crate::mirror;
+use crate::{mirror, tiered};
 
 /// What a log remembers of idempotent producers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +43,54 @@ pub struct Compaction {
     pub delete_retention_ms: u64,
 }
 
+/// How a log uses the object store (KIP-405).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Tiering {
+    /// `remote.storage.enable`
+    pub is_enabled: bool,
+    /// `remote.log.copy.disable`
+    pub is_copy_disabled: bool,
+    /// `remote.log.delete.on.disable`
+    pub deletes_on_disable: bool,
+    /// `local.retention.ms`: -1 for no limit, -2 for `retention.ms`.
+    pub local_ms: i64,
+    /// `local.retention.bytes`: -1 for no limit, -2 for `retention.bytes`.
+    pub local_bytes: i64,
+    /// `remote.copy.lag.ms`: -1 for the local retention.
+    pub copy_lag_ms: i64,
+    /// `remote.copy.lag.bytes`: -1 for the local retention.
+    pub copy_lag_bytes: i64,
+}
+
+impl Tiering {
+    /// Kafka's defaults.
+    pub const OFF: Tiering = Tiering {
+        is_enabled: false,
+        is_copy_disabled: false,
+        deletes_on_disable: false,
+        local_ms: -2,
+        local_bytes: -2,
+        copy_lag_ms: 0,
+        copy_lag_bytes: -1,
+    };
+
+    /// The same with a topic's own settings over it.
+    fn with(self, topic: &BTreeMap<String, String>) -> Tiering {
+        let flag = |key: &str, default| {
+            topic.get(key).map_or(default, |value| value.trim().eq_ignore_ascii_case("true"))
+        };
+        Tiering {
+            is_enabled: flag(tiered::ENABLE, self.is_enabled),
+            is_copy_disabled: flag("remote.log.copy.disable", self.is_copy_disabled),
+            deletes_on_disable: flag(tiered::DELETE_ON_DISABLE, self.deletes_on_disable),
+            local_ms: number(topic, "local.retention.ms", self.local_ms),
+            local_bytes: number(topic, "local.retention.bytes", self.local_bytes),
+            copy_lag_ms: number(topic, "remote.copy.lag.ms", self.copy_lag_ms),
+            copy_lag_bytes: number(topic, "remote.copy.lag.bytes", self.copy_lag_bytes),
+        }
+    }
+}
+
 /// How one log is kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogConfig {
@@ -64,6 +112,8 @@ pub struct LogConfig {
     pub min_isr: u32,
     /// Whether only a mirror writes to the log (`mirror.name`).
     pub is_mirrored: bool,
+    /// Its use of the object store.
+    pub tiering: Tiering,
     /// What is remembered of its producers.
     pub producers: ProducerMemory,
     /// Bytes between two points of an index; no setting, small in tests.
@@ -89,6 +139,7 @@ impl Default for LogConfig {
             caching: Caching::OFF,
             min_isr: 1,
             is_mirrored: false,
+            tiering: Tiering::OFF,
             producers: ProducerMemory { most: 10_000, expiration_ms: 24 * 3600 * 1000 },
             index_spacing: POINT_SPACING,
         }
@@ -156,6 +207,17 @@ impl Retention {
 }
 
 impl LogConfig {
+    /// How long a tiered log keeps the local copy of uploaded records.
+    #[must_use]
+    pub fn local_retention(&self) -> Retention {
+        let limit = |local: i64, total| if local == -2 { total } else { u64::try_from(local).ok() };
+        Retention {
+            deletes: true,
+            ms: limit(self.tiering.local_ms, self.retention.ms),
+            bytes: limit(self.tiering.local_bytes, self.retention.bytes),
+        }
+    }
+
     /// Milliseconds after its first record after which a segment is closed (Kafka's
     /// `LogConfig.maxSegmentMs`): what is to be cleaned must be in a closed one.
     #[must_use]
@@ -174,6 +236,9 @@ impl LogConfig {
         let mut config = self.with(configs);
         let has_mirror = configs.get(mirror::NAME).is_some_and(|name| !name.is_empty());
         config.is_mirrored = has_mirror && !is_internal;
+        config.tiering.is_enabled &= !is_internal;
+        // The broker's default may change after a tiered topic was validated.
+        config.compaction.compacts &= !config.tiering.is_enabled;
         config.retention.deletes &= !config.is_mirrored;
         if is_internal || config.is_mirrored {
             config.caching = Caching::OFF;
@@ -195,6 +260,7 @@ impl LogConfig {
             caching: self.caching.with(topic),
             min_isr: number(topic, "min.insync.replicas", self.min_isr),
             is_mirrored: self.is_mirrored,
+            tiering: self.tiering.with(topic),
             producers: self.producers,
             index_spacing: self.index_spacing,
         }

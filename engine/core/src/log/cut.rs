@@ -7,7 +7,7 @@
 use crate::file::{SegmentGeneration, SegmentId};
 use crate::id::{Offset, Timestamp};
 use crate::log::{
-    Epochs, FileLease, Index, Log, LogImage, ManifestEntry, ReadError, Segment, Window,
+    Epochs, FileLease, Index, Log, LogImage, ManifestEntry, ReadError, Segment, Tiers, Window,
 };
 use crate::position::{Boundary, LogVersion, Position, SegmentEnd};
 use crate::producer::{Producers, Rewind};
@@ -117,6 +117,9 @@ impl CutSearch {
                     self.stage = Stage::Back(back);
                     CutStep::Look(window)
                 }
+                Ok(None) if back.needs_store(Tiers(log)) => {
+                    CutStep::Found(Box::new(log.starting_at(Tiers(log).log_start())), None)
+                }
                 Ok(None) => CutStep::Found(Box::new(log.ending_at(back.ending)), Some(back.rewind)),
                 Err(segment) => {
                     self.stage = Stage::Back(back);
@@ -131,7 +134,9 @@ impl CutSearch {
             return CutStep::Nothing;
         }
         if self.to < log.watermarks.log_start() {
-            return CutStep::Found(Box::new(log.starting_at(self.to)), None);
+            // Only the store has the producers below the local start.
+            let start = self.to.min(Tiers(log).log_start());
+            return CutStep::Found(Box::new(log.starting_at(start)), None);
         }
         let segment = log.segment_of(self.to);
         // One further back: only the batch before tells where the log ends if there is a gap.
@@ -208,6 +213,15 @@ impl Back {
             next = log.end_of_segment(position);
         }
         self.truncated = log.first_batch_from(next);
+    }
+
+    /// Whether the truncation may reopen a transaction that began below the local start. Uploads
+    /// end at the last stable offset, so the marker of such a transaction was committed.
+    fn needs_store(&self, tiers @ Tiers(log): Tiers<'_>) -> bool {
+        tiers.has_remote()
+            && log.is_replicated()
+            && self.ending.at.offset < log.high_watermark_offset()
+            && self.rewind.seeks_transaction(self.from.offset)
     }
 
     /// What is to be read next, if anything is.
@@ -335,8 +349,10 @@ impl Log {
     fn ending_at(&self, ending: Ending) -> LogImage {
         let Boundary { offset, position: Position { segment, at } } = ending.at;
         let log_start = self.watermarks.log_start();
+        let (tiered_start, mut epochs) = (self.tiered_start, self.epochs.clone());
+        epochs.end_at(offset.max(log_start));
         if offset <= log_start {
-            return self.starting_at(log_start);
+            return LogImage { tiered_start, epochs, ..self.starting_at(log_start) };
         }
         let is_kept = |one: &&Segment| one.base < segment || (one.base == segment && at > 0);
         let mut segments: Vec<_> = self.segments.iter().take_while(is_kept).cloned().collect();
@@ -347,13 +363,12 @@ impl Log {
             last.index = Index::in_file(at);
             last.damage.end_at(at);
         }
-        let mut epochs = self.epochs.clone();
-        epochs.end_at(offset);
         let mut aborted = self.aborted.clone();
         aborted.end_at(offset);
         let [cleaned, purged] =
             [self.cleaning.cleaned, self.cleaning.purged].map(|at| at.min(offset));
-        LogImage { log_start, cleaned, purged, epochs, aborted, ..self.next_life(segments, offset) }
+        let next = self.next_life(segments, offset);
+        LogImage { log_start, tiered_start, cleaned, purged, epochs, aborted, ..next }
     }
 
     /// This log without a record, and with the next one at this offset.
@@ -425,7 +440,7 @@ mod tests {
     use crate::limits::DirectLimits;
     use crate::log::{
         Finish, Found, Isolation, LogConfig, ManifestUpdate, Offsets, Oversize, Piece, Plan,
-        Points, PreparedAppend, Want,
+        Points, PreparedAppend, Seed, TiersMut, Want,
     };
     use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd};
 
@@ -590,6 +605,55 @@ mod tests {
                 [(PRODUCER, Offset(2))],
                 "{case}"
             );
+        }
+    }
+
+    /// A replica that has restarted at offset 3, within a transaction that began at offset 2.
+    fn seeded() -> Stored {
+        let (mut leader, mut stored) = (Stored::new(), Stored::new());
+        leader.append(2, &[1; 100]);
+        leader.push_transactional(0);
+        let (epochs, producers) = (vec![(LeaderEpoch(0), Offset::ZERO)], leader.log.producers);
+        let seed =
+            Seed { start: Offset(1), end: Offset(3), epochs, producers, keeps_records: false };
+        let (image, _) = Tiers(&stored.log).seeded(&seed);
+        stored.log.resume_replicated();
+        stored.log.begin_anew(image, None);
+        stored
+    }
+
+    #[test]
+    fn a_seeded_log_ends_a_transaction_that_began_in_the_store() {
+        let mut stored = seeded();
+        stored.push_transactional(1);
+        stored.push_marker(TransactionEnd::Aborted);
+        stored.append(1, &[1; 100]);
+        for (high, stable) in [(4, 3), (6, 6)] {
+            stored.log.raise_high_watermark(Offset(high));
+            assert_eq!(stored.log.last_stable().offset, Offset(stable));
+        }
+        assert_eq!(stored.log.aborted(Offset(3), Offset(6)), [(PRODUCER, Offset(2))]);
+        TiersMut(&mut stored.log).raise_start(Offset(2));
+        assert!(stored.log.has_next_start(), "only the tiered start moves");
+    }
+
+    #[test]
+    fn a_truncation_that_needs_the_store_restarts_at_the_log_start() {
+        // Whether a committed marker is at offset 4, the truncation, and the log end after it.
+        for (has_marker, to, end) in [(false, 4, 4), (false, 3, 3), (false, 2, 1), (true, 4, 1)] {
+            let mut stored = seeded();
+            stored.push_transactional(1);
+            if has_marker {
+                stored.push_marker(TransactionEnd::Aborted);
+            }
+            stored.append(1, &[1; 100]);
+            stored.log.raise_high_watermark(Offset(if has_marker { 5 } else { 3 }));
+            stored.cut(to);
+            let log = &stored.log;
+            assert_eq!((Tiers(log).log_start().0, log.watermarks.end().offset.0), (1, end), "{to}");
+            let open = log.producers.oldest_open().map(|(first, _)| first.0);
+            assert_eq!(open, (end > 1).then_some(2), "{to}");
+            assert_eq!(log.epochs.at(Offset(2)) == Some(LeaderEpoch(0)), end > 1, "{to}");
         }
     }
 

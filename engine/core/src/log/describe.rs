@@ -58,7 +58,9 @@ impl Log {
     }
 
     fn oldest_segment(&self, now: AgingTime, size: u64) -> OldestSegment {
-        let (segment, retention) = (&self.segments[0], self.config.retention);
+        let (segment, config) = (&self.segments[0], &self.config);
+        let retention =
+            if config.tiering.is_enabled { config.local_retention() } else { config.retention };
         let bytes = segment.end.map_or(self.watermarks.end().position.at, |end| end.bytes);
         let (ms, most) = match retention.deletes {
             true => (retention.ms, retention.bytes),

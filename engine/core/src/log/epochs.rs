@@ -59,6 +59,18 @@ impl Epochs {
         self.0.extend(starts.into_iter().filter(|(epoch, _)| Some(*epoch) > latest));
     }
 
+    /// Adds the epochs that start below `until` and before the known ones.
+    pub fn prepend(&mut self, earlier: &[(LeaderEpoch, Offset)], until: Offset) {
+        let known = std::mem::take(&mut self.0);
+        let precedes = |(epoch, start): &&(LeaderEpoch, Offset)| {
+            *start < until
+                && known.first().is_none_or(|first| *epoch <= first.0 && *start < first.1)
+        };
+        for (epoch, start) in earlier.iter().filter(precedes).chain(&known) {
+            self.note(*epoch, *start);
+        }
+    }
+
     /// The log starts at `offset`: only the epoch of that offset, and later ones, have records
     /// (Kafka's `LeaderEpochFileCache.truncateFromStart`).
     pub fn trim_before(&mut self, offset: Offset) {

@@ -21,6 +21,8 @@ pub struct SettledLog {
 pub struct Unrecorded {
     /// The log start offset once the pending deletions are recorded.
     log_start: Offset,
+    /// The same for the tiered start.
+    tiered_start: Option<Offset>,
     /// The last compaction generation in use. A file of that generation may await removal.
     generation: u32,
 }
@@ -33,13 +35,19 @@ impl Log {
             new.lease = std::mem::take(&mut old.lease);
         }
         let (log_start, generation) = (self.pending_start(), self.cleaning.last);
+        let tiered_start = self.next_start.tiered;
         self.keep_start();
-        SettledLog { image, unrecorded: Unrecorded { log_start, generation }, deleted }
+        SettledLog {
+            image,
+            unrecorded: Unrecorded { log_start, tiered_start, generation },
+            deleted,
+        }
     }
 
     /// Completes a log that was created from the image of a [`SettledLog`].
     pub fn resume(&mut self, unrecorded: Unrecorded) {
         self.delete_before(unrecorded.log_start);
+        self.next_start.tiered = unrecorded.tiered_start;
         self.cleaning.last = unrecorded.generation;
     }
 }
@@ -51,7 +59,8 @@ impl LogImage {
     pub fn progress(&self) -> impl Ord + use<> {
         let generation = self.segments.iter().map(|segment| segment.generation.cleaning).max();
         let compaction = (generation, self.cleaned);
-        (self.version, self.synced, self.log_start, compaction, self.committed.high_watermark)
+        let starts = (self.log_start, self.tiered_start);
+        (self.version, self.synced, starts, compaction, self.committed.high_watermark)
     }
 }
 

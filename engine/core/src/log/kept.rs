@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use crate::file::SegmentId;
 use crate::id::Offset;
-use crate::log::{Log, LogImage};
+use crate::log::{Log, LogImage, Tiers};
 use crate::position::{LogVersion, Position};
 
 /// Bytes of one copy, which delays the shard's barriers and manifests.
@@ -32,11 +32,17 @@ impl KeptRecords {
     /// none if no record of them is known to be committed.
     #[must_use]
     pub fn of(log: &Log, from: Offset, after: &LogImage) -> VecDeque<KeptRecords> {
-        let mut pieces = VecDeque::new();
         let from = from.max(log.watermarks.log_start());
         if !log.is_replicated() || from >= log.high_watermark_offset() {
-            return pieces;
+            return VecDeque::new();
         }
+        KeptRecords::all(Tiers(log), after)
+    }
+
+    /// The same whether or not the records are committed.
+    #[must_use]
+    pub fn all(Tiers(log): Tiers<'_>, after: &LogImage) -> VecDeque<KeptRecords> {
+        let mut pieces = VecDeque::new();
         for (at, old) in log.segments.iter().enumerate() {
             let new = after.segments.get(at).filter(|new| new.generation == old.generation);
             let stays = new.and_then(|new| new.end);

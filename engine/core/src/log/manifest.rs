@@ -42,6 +42,7 @@ pub fn snapshot(partition: TopicPartition, image: &LogImage, producers: Bytes) -
     let committed = image.committed.up_to(image.end.offset);
     records.extend(committed.is_known().then_some(Record::Committed(partition, committed)));
     records.extend(purged(partition, image.purged));
+    records.extend(image.tiered_start.map(|start| Record::Tiered(partition, start)));
     records
 }
 
@@ -62,6 +63,10 @@ impl Log {
             return vec![Record::Lost(self.partition)];
         }
         let mut update = update;
+        if self.next_start.has_earlier_epochs {
+            self.next_start.has_earlier_epochs = self.tiered_start.is_none();
+            update = ManifestUpdate::Whole;
+        }
         if self.recorded.entry == ManifestEntry::Missing || self.cleaning.has_news() {
             self.cleaning.tell();
             update = ManifestUpdate::Whole;

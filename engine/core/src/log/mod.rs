@@ -9,7 +9,7 @@
 //! - `start`: records that are deleted; `retention`: which are for their age or number
 //! - `cleaning`: segments that are compacted; `purge`: how far tombstones are gone
 //! - `replacement`: segments that are repaired; `outline`: logs that are rebuilt
-//! - `cut`: a log that ends earlier than it did
+//! - `cut`: a log that ends earlier than it did; `tiers`: one that starts in the object store
 //! - `check`, `window_check`, `scan`: verification of stored batches; `damage`: what has failed it
 //! - `moving`: what goes to another directory; `handover`: to another shard
 
@@ -50,9 +50,11 @@ mod retention;
 mod room;
 mod scan;
 mod segment;
+mod span;
 pub mod spares;
 mod start;
 mod tail;
+mod tiers;
 mod watermarks;
 mod window_check;
 
@@ -80,7 +82,7 @@ pub use append::{Offsets, PreparedAppend};
 pub use caching::Caching;
 pub use check::BatchCheck;
 pub use cleaning::{CleanedSegment, Dirt, Source};
-pub use config::{Compaction, LogConfig, ProducerMemory, Retention};
+pub use config::{Compaction, LogConfig, ProducerMemory, Retention, Tiering};
 pub use copied::{CopiedBatch, CopyBatch};
 pub use cut::{CutSearch, CutStep, Life, Remains};
 pub use damage::{Damage, DamagedRanges};
@@ -110,7 +112,9 @@ pub use room::Allocation;
 pub(crate) use room::{consider_offer, lacks_file};
 pub(crate) use scan::{Scan, Scanned};
 pub use segment::{Segment, SegmentWrite};
+pub(crate) use span::{NoSpan, Span, Spans};
 pub use tail::Growth;
+pub use tiers::{Seed, Tiers, TiersMut};
 pub use watermarks::Watermarks;
 pub(crate) use window_check::WindowCheck;
 
@@ -122,6 +126,8 @@ pub struct LogImage {
     pub version: LogVersion,
     /// The first offset that can be read.
     pub log_start: Offset,
+    /// See [`Tiers::tiered_start`].
+    pub tiered_start: Option<Offset>,
     /// Records before this offset have been cleaned.
     pub cleaned: Offset,
     /// See [`purge`].
@@ -149,6 +155,7 @@ impl LogImage {
         LogImage {
             version,
             log_start: Offset::ZERO,
+            tiered_start: None,
             cleaned: Offset::ZERO,
             purged: Offset::ZERO,
             segments: vec![Segment::new(Offset::ZERO)],
@@ -220,6 +227,7 @@ pub struct Log {
     /// What a durable manifest says of this log.
     recorded: Recorded,
     next_start: NextStart,
+    tiered_start: Option<Offset>,
     last_append: Instant,
     looked_for_expired: Instant,
 }
@@ -296,6 +304,7 @@ impl Log {
             flushed_max: newest,
             recorded,
             next_start: NextStart::default(),
+            tiered_start: image.tiered_start,
             last_append: Instant::default(),
         }
     }

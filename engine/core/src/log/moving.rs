@@ -121,6 +121,7 @@ impl Log {
         LogImage {
             version: self.version,
             log_start: self.watermarks.log_start(),
+            tiered_start: self.tiered_start,
             cleaned: self.cleaning.cleaned,
             purged: self.cleaning.purged,
             segments: self.segments.iter().map(copy).collect(),

@@ -9,7 +9,7 @@ use crate::file::SegmentId;
 use crate::id::{LeaderEpoch, Offset, ProducerId, Timestamp};
 use crate::log::offset_check::{lacks_index, verifiable_end};
 use crate::log::{
-    EpochEnd, Expected, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment,
+    EpochEnd, Expected, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment, Tiers,
 };
 use crate::position::{Boundary, Layout, Position};
 use crate::record::BatchHeader;
@@ -117,8 +117,10 @@ impl Log {
     /// Where a reader's records part from the log's, if they do (Kafka's `Partition.readRecords`).
     pub(super) fn divergence(&self, want: Want) -> Result<Option<EpochEnd>, ReadError> {
         let Some(last) = want.last_epoch else { return Ok(None) };
-        let end = self.end_of_epoch(last).filter(|_| want.offset >= self.watermarks.log_start());
-        let end = end.ok_or_else(|| self.out_of_range())?;
+        if want.offset < self.tiered_start.unwrap_or(self.watermarks.log_start()) {
+            return Err(Tiers(self).refusal(want.offset));
+        }
+        let end = self.end_of_epoch(last).ok_or_else(|| self.out_of_range())?;
         Ok((end.epoch < last || end.end < want.offset).then_some(end))
     }
 
@@ -193,12 +195,12 @@ impl Log {
     pub fn check_range(&self, offset: Offset) -> Result<(), ReadError> {
         let readable =
             offset >= self.watermarks.log_start() && offset <= self.watermarks.end().offset;
-        if readable { Ok(()) } else { Err(self.out_of_range()) }
+        if readable { Ok(()) } else { Err(Tiers(self).refusal(offset)) }
     }
 
     /// With the offsets that can be read.
     pub(super) fn out_of_range(&self) -> ReadError {
-        let (start, end) = (self.watermarks.log_start(), self.high_watermark_offset());
+        let (start, end) = (Tiers(self).log_start(), self.high_watermark_offset());
         ReadError::OutOfRange { start, end }
     }
 

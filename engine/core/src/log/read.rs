@@ -110,6 +110,10 @@ pub enum ReadError {
         /// The offset behind the last that can be read.
         end: Offset,
     },
+    /// Only the object store has the offset.
+    Remote,
+    /// The same for a follower, which must restart from the store (KIP-405).
+    MovedToRemote,
     /// The client knows an older leader epoch.
     FencedEpoch,
     /// The client knows a newer leader epoch than this broker.

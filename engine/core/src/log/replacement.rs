@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use crate::id::{LeaderEpoch, Offset};
 use crate::log::cleaning::{CleanedSegment, Source, swap};
-use crate::log::{Aborted, Epochs, Log};
+use crate::log::{Aborted, Epochs, Log, Tiers};
 use crate::producer::AbortedTransaction;
 
 /// The state that is derived from the batches of another replica. That replica may still have
@@ -63,7 +63,8 @@ impl Replacement {
         if let Some(history) = self.history {
             log.raise_purged(history.purged.min(until));
             log.epochs = merge_epochs(&log.epochs, &history.epochs);
-            log.epochs.trim_before(log.watermarks.log_start());
+            let epochs_from = Tiers(log).epochs_from();
+            log.epochs.trim_before(epochs_from);
             let mut aborted = Aborted::default();
             aborted.restore(history.aborted);
             aborted.restore(log.aborted_from(until).to_vec());

@@ -2,7 +2,7 @@
 //! too many (Kafka's `UnifiedLog.deleteOldSegments`).
 
 use crate::id::{AgingTime, Offset, TopicPartition};
-use crate::log::{Log, Retention};
+use crate::log::{Log, Retention, Tiers};
 
 /// Records that retention deletes from one log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +28,10 @@ impl Log {
         self.producers.forget_deleted_mirrored(self.watermarks.log_start());
         let end = self.watermarks.end().offset;
         // A mirrored log has no retention, but frees its last segment once the source has done so.
-        let is_emptied = self.config.is_mirrored && self.watermarks.log_start() == end;
+        let is_emptied = self.config.is_mirrored && Tiers(self).log_start() == end;
+        if Tiers(self).is_tiered() && !is_emptied {
+            return None;
+        }
         let start = if is_emptied { Some(end) } else { self.expired(self.config.retention, now) };
         let closes = start == Some(end) && self.close_segment();
         // Records of it may have been deleted before.

@@ -3,7 +3,7 @@
 
 use crate::file::SegmentId;
 use crate::id::Offset;
-use crate::log::{FileLease, Log, LogImage, Segment};
+use crate::log::{FileLease, Log, LogImage, Segment, Tiers};
 use crate::manifest::record::Record;
 
 /// A log start on its way into the manifest.
@@ -13,6 +13,11 @@ pub(super) struct NextStart {
     wanted: Offset,
     /// Where a manifest record that may not be durable yet says that it does.
     told: Offset,
+    /// The same two for the tiered start.
+    pub(super) tiered: Option<Offset>,
+    told_tiered: Option<Offset>,
+    /// Whether the log has epochs that precede those in the manifest.
+    pub(super) has_earlier_epochs: bool,
 }
 
 impl Log {
@@ -30,12 +35,14 @@ impl Log {
     /// Nothing more of the log is deleted, but for what the manifest is being told of.
     pub fn keep_start(&mut self) {
         self.next_start.wanted = Offset::ZERO;
+        self.next_start.tiered = None;
     }
 
     /// Whether the log is to start elsewhere than it does.
     #[must_use]
     pub fn awaits_start(&self) -> bool {
         self.next_start.wanted > self.watermarks.log_start()
+            || self.next_start.tiered > self.tiered_start
     }
 
     /// Whether the manifest may be told so.
@@ -45,20 +52,29 @@ impl Log {
     }
 
     /// What the manifest is told of it.
-    pub(super) fn next_start(&mut self) -> Option<Record> {
+    pub(super) fn next_start(&mut self) -> impl Iterator<Item = Record> + use<> {
         let news = self.has_next_start();
         self.next_start.told = if news { self.next_start.wanted } else { Offset::ZERO };
         let (partition, offset) = (self.partition, self.next_start.told);
-        news.then_some(Record::LogStart { partition, offset })
+        self.next_start.told_tiered =
+            self.tiered_start.max(self.next_start.tiered.filter(|_| news));
+        // The tiered start comes first: it keeps the epochs below the local start.
+        let tiered = self.next_start.told_tiered.map(|start| Record::Tiered(partition, start));
+        tiered.into_iter().chain(news.then_some(Record::LogStart { partition, offset }))
     }
 
     /// What the manifest was told is durable; whether the log starts elsewhere by that.
     pub fn start_as_told(&mut self) -> bool {
         let told = std::mem::take(&mut self.next_start.told);
-        let moves = told > self.watermarks.log_start();
+        let tiered = self.next_start.told_tiered.take().max(self.tiered_start);
+        let moves = told > self.watermarks.log_start() || tiered > self.tiered_start;
         if moves {
+            let told = told.max(self.watermarks.log_start());
+            self.check(tiered <= Some(told), || format!("tiered start {tiered:?} is above {told}"));
             self.watermarks.set_log_start(told);
-            self.epochs.trim_before(told);
+            self.tiered_start = tiered;
+            let epochs_from = Tiers(self).epochs_from();
+            self.epochs.trim_before(epochs_from);
             self.aborted.trim_before(told);
         }
         moves
@@ -82,7 +98,7 @@ impl LogImage {
     /// left.
     pub fn start_at(&mut self, offset: Offset) -> Vec<Segment> {
         self.log_start = self.log_start.max(offset);
-        self.epochs.trim_before(self.log_start);
+        self.epochs.trim_before(self.tiered_start.unwrap_or(self.log_start));
         self.aborted.trim_before(self.log_start);
         let deleted = deleted(&self.segments, self.log_start);
         self.segments.drain(..deleted).collect()

@@ -2,5 +2,6 @@
 //! start opens no file of a partition and reads no segment.
 
 mod committed;
+mod mark;
 pub mod parts;
 pub mod record;

@@ -19,18 +19,16 @@ use crate::position::{get_length, get_offset, get_point, get_position, put_point
 use crate::producer::{self, AbortedTransaction};
 
 pub use super::committed::Committed;
+use super::mark::{FORMAT_7_MARK, FORMAT_8_MARK, split_mark};
 
 /// The latest format of this broker. It reads earlier ones too, which have other kinds of some
 /// records: format 5 has no high watermarks; format 4 knows of no aborted transactions; format 3
 /// does not say when segments were appended to, nor does it know of cleaned ones; format 2 knows no
 /// generations of segments and no versions of producers' entries; format 1, besides, does not say
 /// which other files there are, and has all points of the active segment and no word of its index
-/// file. Formats up to 6 have no purged offsets.
-pub const FORMAT: u32 = 7;
+/// file. Formats up to 6 have no purged offsets, and those up to 7 no tiered starts.
+pub const FORMAT: u32 = 8;
 
-/// Only an append with a purged offset needs format 7, and begins with this mark, at which earlier
-/// releases report a newer format. They can still open every other manifest.
-const FORMAT_7_MARK: &[u8] = &[1, 7, 0, 0, 0];
 const HEADER_FORMAT: u32 = 6;
 
 /// The oldest format that this broker reads.
@@ -94,6 +92,8 @@ pub enum Record {
     Committed(TopicPartition, Committed),
     /// Kind 20, since format 7. Tombstones and markers below this offset may have been removed.
     Purged(TopicPartition, Offset),
+    /// Kind 21, since format 8. The log start offset; the other records give the local start.
+    Tiered(TopicPartition, Offset),
     /// Kind 8. How far the partition is has been lost: only its segments can tell.
     Lost(TopicPartition),
     /// Kind 9. The shard has this journal file, with zeros or commits in all its length. Durable
@@ -162,9 +162,14 @@ impl Append {
     /// Adds records.
     pub fn extend(&mut self, records: &[Record]) {
         let (head, body) = self.0.split_at(APPEND_HEADER);
-        let has_purged = records.iter().any(|record| matches!(record, Record::Purged(..)));
-        if has_purged && !body.starts_with(FORMAT_7_MARK) {
-            self.0 = BytesMut::from(&[head, FORMAT_7_MARK, body].concat()[..]);
+        let (mark, body) = split_mark(body);
+        let needed = records.iter().filter_map(|record| match record {
+            Record::Purged(..) => Some(FORMAT_7_MARK),
+            Record::Tiered(..) => Some(FORMAT_8_MARK),
+            _ => None,
+        });
+        if let Some(needed) = needed.max().filter(|needed| *needed > mark) {
+            self.0 = BytesMut::from(&[head, needed, body].concat()[..]);
         }
         records.iter().for_each(|record| put_record(&mut self.0, record));
     }
@@ -268,7 +273,7 @@ fn newer_producers(record: &Record) -> Option<Newer> {
 /// The records of one append.
 #[must_use]
 pub fn decode_body(body: &[u8]) -> Option<Vec<Record>> {
-    let mut fields = Fields::new(body.strip_prefix(FORMAT_7_MARK).unwrap_or(body));
+    let mut fields = Fields::new(split_mark(body).1);
     let mut records = Vec::new();
     while !fields.rest().is_empty() {
         records.push(get_record(&mut fields)?);
@@ -309,8 +314,9 @@ fn put_record(out: &mut BytesMut, record: &Record) {
             put_partition(out, 19, *partition);
             committed.put(out);
         }
-        Record::Purged(partition, offset) => {
-            put_partition(out, 20, *partition);
+        Record::Purged(partition, offset) | Record::Tiered(partition, offset) => {
+            let kind = if matches!(record, Record::Purged(..)) { 20 } else { 21 };
+            put_partition(out, kind, *partition);
             out.put_i64_le(offset.0);
         }
         Record::Lost(partition) => put_partition(out, 8, *partition),
@@ -348,10 +354,7 @@ fn get_record(fields: &mut Fields<'_>) -> Option<Record> {
         3 => get_log(fields, 3)?,
         4 => get_closed(fields, 2)?,
         5 => Record::Synced(get_synced(fields, 1)?),
-        6 => {
-            let partition = get_partition(fields)?;
-            Record::LogStart { partition, offset: get_offset(fields)? }
-        }
+        6 => Record::LogStart { partition: get_partition(fields)?, offset: get_offset(fields)? },
         8 => Record::Lost(get_partition(fields)?),
         9 => {
             let slot = fields.array().map(u16::from_le_bytes)?;
@@ -372,6 +375,7 @@ fn get_record(fields: &mut Fields<'_>) -> Option<Record> {
         18 => Record::Synced(get_synced(fields, 5)?),
         19 => Record::Committed(get_partition(fields)?, Committed::get(fields)?),
         20 => Record::Purged(get_partition(fields)?, get_offset(fields)?),
+        21 => Record::Tiered(get_partition(fields)?, get_offset(fields)?),
         _ => return None,
     })
 }
@@ -658,6 +662,23 @@ mod tests {
             }
             let old = relabelled(&old.finish(), format);
             assert_eq!(decode(&old), Ok(expected), "format {format}");
+        }
+    }
+
+    #[test]
+    fn an_append_names_the_latest_format_that_its_records_need() {
+        let [purged, tiered] =
+            [Record::Purged, Record::Tiered].map(|kind| kind(TopicPartition::METADATA, Offset(3)));
+        for (records, mark) in [
+            (vec![Record::Needed(Seq(1))], &[][..]),
+            (vec![purged.clone()], FORMAT_7_MARK),
+            (vec![purged.clone(), tiered.clone()], FORMAT_8_MARK),
+            (vec![tiered, purged], FORMAT_8_MARK),
+        ] {
+            let mut append = Append::default();
+            records.chunks(1).for_each(|record| append.extend(record));
+            let body = append.finish().slice(APPEND_HEADER..);
+            assert_eq!((split_mark(&body).0, decode_body(&body)), (mark, Some(records)));
         }
     }
 

@@ -11,7 +11,7 @@ use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::request::{Acks, Append, AppendError, Appended};
 use crate::log::{CopiedBatch, Log, Offsets, ReadError};
 use crate::partition::write_throttle::CachedAck;
-use crate::partition::{Ack, PartitionNews, Partitions, Waiter};
+use crate::partition::{Ack, PartitionNews, Partitions, Waiter, recovery};
 use crate::record::Marker;
 use crate::replica::Replica;
 use crate::storage::{Admission, Appending, LogSlot, Source, headroom};
@@ -32,6 +32,7 @@ impl Level {
         let is_cached = log.config().caching.is_on();
         match (waiter, append.acks) {
             _ if append.offsets != Offsets::Assigned => Level::Durable,
+            _ if recovery::is_marker(append) => Level::Durable,
             (Waiter::Controller, _) => Level::Durable,
             // A coordinator must never write markers for a decision, or confirm an offset, that a
             // crash or an election can take back. It forgets a transaction that has ended.
@@ -110,6 +111,10 @@ impl Partitions {
                 _ => AppendError::UnknownPartition,
             });
         };
+        if self.replication.held.contains(&append.partition) && !recovery::is_marker(append) {
+            self.storage.any_log_mut(slot).put_off(&append.header, cx.now);
+            return Err(AppendError::NotLeader);
+        }
         let admission = match self.is_replicated(append.partition) {
             true => self.admit_replicated(slot, append, waiter, cx)?,
             false => Admission::Immediate,

@@ -13,7 +13,9 @@ use crate::io::message::CallPart;
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::lane::LaneNotice;
 use crate::io::request::DeletedRange;
-use crate::log::{CutSearch, CutStep, KeptRecords, LogImage, Outline, ReadError, Window};
+use crate::log::{
+    CutSearch, CutStep, KeptRecords, LogImage, Outline, ReadError, Seed, Tiers, Window,
+};
 use crate::partition::{Interrupted, Partitions, Purpose};
 use crate::producer::Rewind;
 use crate::storage::LogSlot;
@@ -23,6 +25,8 @@ use crate::storage::LogSlot;
 pub(super) struct Cut {
     pub(super) part: CallPart,
     range: DeletedRange,
+    /// The state with which a tiered log restarts.
+    seed: Option<Box<Seed>>,
     /// Once the log is settled.
     search: Option<CutSearch>,
     /// The committed records that are yet to be kept aside; `None` until they are known.
@@ -31,9 +35,15 @@ pub(super) struct Cut {
 
 impl Partitions {
     /// Cuts a log, once it has been cut as was asked before.
-    pub(super) fn cut(&mut self, slot: LogSlot, part: CallPart, range: DeletedRange) {
+    pub(super) fn cut(
+        &mut self,
+        slot: LogSlot,
+        part: CallPart,
+        range: DeletedRange,
+        seed: Option<Box<Seed>>,
+    ) {
         let partition = self.all.entry(slot).or_default();
-        partition.cuts.push_back(Cut { part, range, search: None, to_keep: None });
+        partition.cuts.push_back(Cut { part, range, seed, search: None, to_keep: None });
         if partition.cuts.len() == 1 {
             self.start_cut(slot);
         }
@@ -53,6 +63,22 @@ impl Partitions {
         let Some(cut) = self.all.get_mut(&slot).and_then(|one| one.cuts.front_mut()) else {
             return;
         };
+        if let Some(seed) = &cut.seed {
+            let Ok(log) = self.storage.log(slot) else { return };
+            let (image, keeps) = Tiers(log).seeded(seed);
+            let local = Tiers(log).local_start()..log.watermarks().end().offset;
+            if keeps && !local.is_empty() {
+                let pieces =
+                    cut.to_keep.get_or_insert_with(|| KeptRecords::all(Tiers(log), &image));
+                if let Some(piece) = pieces.pop_front() {
+                    let id = cx.next_effect();
+                    self.keeping.insert(id, slot);
+                    return cx.file(id, FileAction::KeepRecords(piece));
+                }
+                report(LaneNotice::Kept(log.partition(), local), cx);
+            }
+            return self.begin_anew(slot, image, None, cx);
+        }
         match cut.range {
             DeletedRange::All(next) | DeletedRange::Diverged(next) => {
                 let Ok(log) = self.storage.log(slot) else { return };
@@ -129,9 +155,12 @@ impl Partitions {
         producers: Option<Rewind>,
         cx: &mut Context<'_>,
     ) {
-        let (start, end) = (image.log_start, image.end.offset);
+        let (start, end) = (image.tiered_start.unwrap_or(image.log_start), image.end.offset);
         self.storage.cut(slot, image, producers);
         let Some(partition) = self.all.get_mut(&slot) else { return };
+        if let Some(leader) = partition.replica.leader_mut() {
+            leader.on_cut(end);
+        }
         for one in std::mem::take(&mut partition.deleting) {
             // It was the log before that was to start elsewhere.
             self.deleted(one.part, Err(ReadError::OutOfRange { start, end }), cx);

@@ -7,7 +7,7 @@ use crate::io::context::Context;
 use crate::io::message::{Answer, CallPart, Message, OwnerCall};
 use crate::io::request::{DeletedRange, Deletion};
 use crate::limits::HIGHEST_END;
-use crate::log::ReadError;
+use crate::log::{ReadError, Tiers, TiersMut};
 use crate::partition::Partitions;
 use crate::replica::Replica;
 use crate::storage::LogSlot;
@@ -18,6 +18,12 @@ pub(super) struct DeleteCall {
     answers: Answers<Result<Offset, ReadError>>,
     /// The logs that it waits for, or has waited for.
     slots: Vec<LogSlot>,
+}
+
+impl DeleteCall {
+    pub(super) fn new(parts: usize) -> DeleteCall {
+        DeleteCall { answers: Answers::new(parts), slots: Vec::new() }
+    }
 }
 
 /// Somebody who waits for a log to start at an offset, or later.
@@ -34,8 +40,7 @@ impl Partitions {
         parts: &[Deletion],
         cx: &mut Context<'_>,
     ) {
-        let answers = Answers::new(parts.len());
-        self.deletes.insert(call, DeleteCall { answers, slots: Vec::new() });
+        self.deletes.insert(call, DeleteCall::new(parts.len()));
         for (part, deletion) in (0..).zip(parts) {
             if let Err(error) = self.delete((call, part), deletion, cx) {
                 self.deleted((call, part), Err(error), cx);
@@ -64,7 +69,7 @@ impl Partitions {
         if !is_allowed {
             return Err(ReadError::NotLeader);
         }
-        let (high, start) = (log.high_watermark_offset(), log.watermarks().log_start());
+        let (high, start) = (log.high_watermark_offset(), Tiers(log).log_start());
         let before = match deletion.range {
             DeletedRange::Before(before) => before.unwrap_or(high),
             DeletedRange::Damaged => unreachable!("a skip goes to the repairs"),
@@ -74,14 +79,18 @@ impl Partitions {
                 if !(Offset::ZERO..=HIGHEST_END).contains(&offset) {
                     return Err(ReadError::OutOfRange { start, end: high });
                 }
-                self.cut(slot, part, deletion.range);
+                self.cut(slot, part, deletion.range, None);
                 return Ok(());
             }
         };
         if before < Offset::ZERO || before > high {
             return Err(ReadError::OutOfRange { start, end: high });
         }
+        if before < Tiers(log).local_start() && Tiers(log).known_start().is_none() {
+            return Err(ReadError::OffsetNotAvailable);
+        }
         if before > start {
+            TiersMut(self.storage.any_log_mut(slot)).raise_start(before);
             self.storage.delete_before(slot, before);
         }
         let partition = self.all.entry(slot).or_default();
@@ -101,7 +110,7 @@ impl Partitions {
             Replica::Leader(leader) => {
                 leader.low_watermark(&self.replication.view(log, &self.placement, cx))
             }
-            _ => log.watermarks().log_start(),
+            _ => Tiers(log).log_start(),
         };
         let done: Vec<_> = partition.deleting.extract_if(.., |one| one.start <= start).collect();
         done.into_iter().for_each(|one| self.deleted(one.part, Ok(start), cx));
@@ -112,7 +121,8 @@ impl Partitions {
         let follows = self.all.get(&slot).is_some_and(|one| one.replica.follows());
         let Some(log) = self.storage.log(slot).ok().filter(|_| follows) else { return };
         let start = leaders.min(log.high_watermark_offset());
-        if start > log.watermarks().log_start() {
+        if start > Tiers(log).log_start() {
+            TiersMut(self.storage.any_log_mut(slot)).raise_start(start);
             self.storage.delete_before(slot, start);
         }
     }

@@ -3,7 +3,9 @@
 use crate::id::TopicPartition;
 use crate::io::context::Context;
 use crate::io::message::{Answer, Message, OwnerCall};
-use crate::io::request::Reply;
+use crate::io::remote::RemoteFacts;
+use crate::io::request::{Described, Reply};
+use crate::log::Log;
 use crate::partition::Partitions;
 use crate::replica::{ReplicaCounts, Role};
 
@@ -21,15 +23,17 @@ impl Partitions {
         })
     }
 
-    pub(super) fn describe_call(
+    pub(crate) fn describe_call(
         &mut self,
         call: OwnerCall,
         parts: &[TopicPartition],
+        remote: impl Fn(&Log) -> Option<RemoteFacts>,
         cx: &mut Context<'_>,
     ) {
         let described = parts.iter().map(|partition| {
             let slot = self.slot(*partition).ok_or_else(|| self.why_missing(*partition))?;
-            self.storage.describe(slot, cx.now)
+            let remote = self.storage.log(slot).ok().and_then(&remote);
+            self.storage.describe(slot, cx.now).map(|log| Described { remote, ..log })
         });
         let described = described.collect();
         cx.send(call.from, Message::Answer(call.id, Answer::Describe(described)));

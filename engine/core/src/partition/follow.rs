@@ -5,13 +5,15 @@ use std::sync::Arc;
 use crate::id::{LeaderEpoch, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::Adopted;
-use crate::log::{Epochs, Log, LogConfig};
+use crate::log::{Epochs, Log, LogConfig, Tiers};
 use crate::partition::Partitions;
 
 /// The facts of a log that the follower rules need.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FollowerLog<'a> {
+    /// The log start offset, never the local start of a tiered log.
     pub(crate) start: Offset,
+    pub(crate) local_start: Offset,
     pub(crate) high_watermark: Offset,
     /// The durable log end offset.
     pub(crate) end: Offset,
@@ -27,7 +29,7 @@ impl FollowerLog<'_> {
     /// of this log. Replicas with the same purged offset can still differ in their commit markers.
     pub(crate) fn misses_purged(&self, purged: Offset, is_new_leader: bool) -> bool {
         let may_differ = self.purged < purged || is_new_leader && self.has_open_transaction;
-        self.start < self.end && self.end < purged && may_differ
+        self.local_start < self.end && self.end < purged && may_differ
     }
 
     /// The epoch of the last batch below `end`.
@@ -46,7 +48,8 @@ impl Partitions {
         let is_quiet =
             waiting.parked.is_empty() && waiting.cuts.is_empty() && self.storage.is_open(slot);
         Some(FollowerLog {
-            start: watermarks.log_start(),
+            start: Tiers(log).log_start(),
+            local_start: watermarks.log_start(),
             high_watermark: log.high_watermark_offset(),
             end,
             is_durable: is_quiet && end == watermarks.end().offset,

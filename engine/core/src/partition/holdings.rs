@@ -7,6 +7,7 @@ impl Partitions {
     /// it looks at every partition.
     pub(crate) fn check_all(&self) {
         self.storage.check_all();
+        self.remote.iter().for_each(|remote| remote.reads.check_all());
         for log in self.all.keys().filter_map(|slot| self.storage.log(*slot).ok()) {
             log.producers().check_all(log.partition(), log.watermarks().end().offset);
         }

@@ -122,6 +122,10 @@ impl Partitions {
         }
         let leader = self.all.get_mut(&slot).and_then(|one| one.replica.leader_mut());
         let (Some(leader), Ok(log)) = (leader, self.storage.log(slot)) else { return };
+        // Any proposal would release a held leader.
+        if self.replication.held.contains(&log.partition()) {
+            return;
+        }
         let view = self.replication.view(log, &self.placement, cx);
         self.replication.proposals.extend(leader.on_timer(at, &view));
         // The throttle may allow more.

@@ -6,9 +6,9 @@ use crate::io::context::Context;
 use crate::io::job::Goal;
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::request::{FoundOffset, Lookup, LookupReader, Target};
-use crate::log::{Isolation, ReadError};
-use crate::partition::Partitions;
+use crate::log::{Isolation, ReadError, Tiers};
 use crate::partition::search::{Search, newest};
+use crate::partition::{Partitions, RemoteState};
 
 impl Partitions {
     pub(super) fn lookup_call(&mut self, call: OwnerCall, parts: &[Lookup], cx: &mut Context<'_>) {
@@ -44,9 +44,11 @@ impl Partitions {
         let is_consumer = lookup.reader == LookupReader::Consumer;
         let sees_log_end = !is_consumer && self.is_replicated(lookup.partition);
         let isolation = if sees_log_end { Isolation::LogEnd } else { lookup.isolation };
-        let layout = log.layout();
+        let (layout, tiers, searched) = (log.layout(), Tiers(log), Offset::ZERO);
+        let tier = || RemoteState(self).reads()?.tier(lookup.partition);
         let found = match lookup.target {
-            Target::Earliest => Ok(at(log.watermarks().log_start())),
+            Target::Earliest => Ok(at(tiers.known_start().ok_or(ReadError::OffsetNotAvailable)?)),
+            Target::EarliestLocal => Ok(at(tiers.local_start())),
             Target::Latest if is_consumer && log.is_behind_epoch_start() => {
                 return Err(ReadError::OffsetNotAvailable);
             }
@@ -58,13 +60,24 @@ impl Partitions {
                 let record = Some((found.end, Timestamp::NONE));
                 FoundOffset { record, epoch: found.epoch }
             })),
-            Target::Remote => Ok(nothing),
+            Target::LatestTiered | Target::PendingUpload if !tiers.is_tiered() => Ok(nothing),
+            Target::LatestTiered => {
+                let last = tier().and_then(|tier| tier.objects.last());
+                Ok(last.map_or(nothing, |object| at(Offset(object.end.0 - 1))))
+            }
+            Target::PendingUpload => Ok(match tier() {
+                Some(tier) => at(tier.end.max(tiers.log_start())),
+                None if tiers.has_remote() => nothing,
+                None => at(tiers.log_start()),
+            }),
             Target::At(timestamp) => Err(Goal::At(timestamp)),
             Target::MaxTimestamp => Err(newest(log)),
         };
         match found {
             Ok(found) => self.looked_up(call, part, Ok(found), cx),
-            Err(goal) => self.searches.add(Search { slot, layout, call, part, goal, isolation }),
+            Err(goal) => {
+                self.searches.add(Search { slot, layout, call, part, goal, isolation, searched })
+            }
         }
         Ok(())
     }
@@ -87,6 +100,7 @@ impl Partitions {
     pub(super) fn end_lookup(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
         if self.lookups.remove(&call).is_some() {
             self.end_searches(call, cx.now);
+            self.remote.iter_mut().for_each(|remote| remote.leave(call));
             cx.send(call.from, Message::Answer(call.id, Answer::Lookup(Vec::new())));
         }
     }

@@ -5,10 +5,11 @@
 //! - `write_throttle`: the rate of acknowledgements from memory
 //! - `read`: what memory and indexes tell at once, else after a look at stored bytes
 //! - `lookup`, `search`: offsets by position, epoch and time
+//! - `remote`: reads and searches below the local start
 //! - `delete`: records that go from the start of a log; `cut`: from its end
-//! - `roles`: leader or follower, by the metadata
+//! - `roles`: leader or follower, by the metadata; `recovery`: leaders that wait for the store
 //! - `isr`: the high watermark and ISR changes; `replica_read`: reads of replicated logs
-//! - `moving`: to another directory
+//! - `moving`: to another directory; `tiers`: the starts of tiered logs, and their restarts
 //! - `holdings`: all that waits, counted
 
 mod append;
@@ -24,10 +25,13 @@ mod moving;
 mod pieces;
 pub(crate) mod presence;
 mod read;
+pub(crate) mod recovery;
+mod remote;
 mod replica_read;
 mod returns;
 mod roles;
 mod search;
+mod tiers;
 mod write_throttle;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -63,6 +67,7 @@ use write_throttle::WriteThrottle;
 pub(crate) use follow::FollowerLog;
 pub(crate) use roles::lost_replicas;
 pub(crate) use search::Search;
+pub(crate) use tiers::TierView;
 
 /// What waits for an index.
 #[derive(Debug)]
@@ -178,6 +183,8 @@ pub(crate) struct Partitions {
     /// Who waits for an index.
     interrupted: BTreeMap<CallPart, Interrupted>,
     searches: Searches,
+    /// If the broker has an object store.
+    remote: Option<Box<remote::Remote>>,
     pieces: Pieces,
     write_throttle: WriteThrottle,
     returns: returns::Returns,
@@ -185,6 +192,14 @@ pub(crate) struct Partitions {
     /// Appends of this shard's own, decided, and markers that are durable.
     decided: VecDeque<PartitionNews>,
 }
+
+/// The partitions, for questions about their remote reads.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RemoteState<'a>(pub(crate) &'a Partitions);
+
+/// The partitions, as remote reads change them.
+#[derive(Debug)]
+pub(crate) struct RemoteView<'a>(pub(crate) &'a mut Partitions);
 
 impl Partitions {
     pub(crate) fn new(setup: &ShardSetup) -> Partitions {
@@ -206,6 +221,7 @@ impl Partitions {
             finds: Map::default(),
             interrupted: BTreeMap::new(),
             searches: Searches::default(),
+            remote: setup.limits.remote.map(remote::Remote::new),
             pieces: Pieces::default(),
             write_throttle: WriteThrottle::new(caching_step(&setup.limits)),
             returns: returns::Returns::default(),
@@ -254,6 +270,8 @@ impl Partitions {
         self.fail_deletes(slot, read_error, cx);
         self.decided.push_back(PartitionNews::Role(partition));
         self.all.remove(&slot);
+        RemoteView(self).forget(partition);
+        self.replication.held.remove(&partition);
         self.storage.remove(slot, cx);
         Some(slot)
     }
@@ -276,6 +294,7 @@ impl Partitions {
             .chain([self.storage.next_deadline(), self.replication.next_deadline()])
             .flatten()
             .chain(self.write_throttle.next_deadline())
+            .chain(self.remote.as_ref().and_then(|remote| remote.next_deadline()))
             .min()
     }
 
@@ -289,7 +308,7 @@ impl Partitions {
             }
             Call::Lookup(parts) => self.lookup_call(call, &parts, cx),
             Call::Delete(parts) => self.delete_call(call, &parts, cx),
-            Call::Describe(parts) => self.describe_call(call, &parts, cx),
+            Call::Describe(parts) => self.describe_call(call, &parts, |_| None, cx),
             Call::Move(parts) => self.move_call(call, &parts, cx),
             Call::Producers(partition) => self.producers_call(call, partition, cx),
             Call::Verify(_) => unreachable!("the scrubber verifies"),
@@ -403,6 +422,7 @@ impl Partitions {
     /// Time has passed: what was left goes on.
     pub(crate) fn on_tick(&mut self, cx: &mut Context<'_>) {
         self.storage.on_tick(cx);
+        RemoteView(self).on_tick(cx);
         self.go_on_searching(cx);
         self.go_on_with_pieces(cx);
         self.on_replication_tick(cx);

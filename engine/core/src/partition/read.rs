@@ -11,9 +11,9 @@ use crate::io::context::Context;
 use crate::io::message::{Answer, CallPart, Message, OwnerCall};
 use crate::io::request::{self, FetchPart, Fetched, is_urgent};
 use crate::limits::WAKES;
-use crate::log::{EpochEnd, Found, Isolation, Log, Oversize, Plan, ReadError, Want, Window};
+use crate::log::{EpochEnd, Found, Isolation, Log, Oversize, Plan, ReadError, Tiers, Want, Window};
 use crate::partition::replica_read::Admitted;
-use crate::partition::{Interrupted, Partitions, Purpose};
+use crate::partition::{Interrupted, Partitions, Purpose, RemoteState, RemoteView};
 use crate::storage::{LogSlot, Storage};
 
 /// What bounds a read call.
@@ -35,6 +35,8 @@ pub(crate) struct ReadCall {
     sender: request::Reader,
     /// How often followers had been woken when it began.
     follower_wakes: u64,
+    /// The same for readers that wait for the store.
+    remote_wakes: u64,
     /// Parts whose first batch was too large beside what others seemed to have.
     too_large: VecDeque<u32>,
     /// Whether one of those is being read again.
@@ -85,6 +87,7 @@ impl Partitions {
             limits,
             sender: sender.clone(),
             follower_wakes: self.replication.follower_wakes,
+            remote_wakes: self.remote.as_ref().map_or(0, |remote| remote.wakes),
             too_large: VecDeque::new(),
             is_ending: false,
         };
@@ -127,10 +130,7 @@ impl Partitions {
         };
         match planned {
             Ok((slot, plan)) => self.carry_out(slot, reader, plan, cx),
-            Err(error) => {
-                self.read_done(reader, Err(error), cx);
-                0
-            }
+            Err(error) => RemoteView(self).on_refused(reader, error, cx),
         }
     }
 
@@ -150,6 +150,7 @@ impl Partitions {
         match epoch {
             Some(known) if known < log.leader_epoch() => Err(ReadError::FencedEpoch),
             Some(known) if known > log.leader_epoch() => Err(ReadError::UnknownEpoch),
+            _ if self.replication.held.contains(&partition) => Err(ReadError::NotLeader),
             _ => Ok((slot, log)),
         }
     }
@@ -209,11 +210,9 @@ impl Partitions {
         }
         let planned = plan_window(slot, reader.want, window, bytes, &self.storage);
         match planned {
-            Ok(plan) => {
-                self.carry_out(slot, reader, plan, cx);
-            }
-            Err(error) => self.read_done(reader, Err(error), cx),
-        }
+            Ok(plan) => self.carry_out(slot, reader, plan, cx),
+            Err(error) => RemoteView(self).on_refused(reader, error, cx),
+        };
     }
 
     /// Goes on with a read once its index is there, or cannot be.
@@ -226,11 +225,9 @@ impl Partitions {
     ) {
         let planned = index.and(self.storage.log(slot)).and_then(|log| log.plan(reader.want));
         match planned {
-            Ok(plan) => {
-                self.carry_out(slot, reader, plan, cx);
-            }
-            Err(error) => self.read_done(reader, Err(error), cx),
-        }
+            Ok(plan) => self.carry_out(slot, reader, plan, cx),
+            Err(error) => RemoteView(self).on_refused(reader, error, cx),
+        };
     }
 
     fn read_done(
@@ -298,6 +295,12 @@ impl Partitions {
             && matches!(read.sender, request::Reader::Follower { .. } | request::Reader::Parked(_));
         if is_follower && read.follower_wakes != self.replication.follower_wakes {
             // It may have missed an append while it waited for the disk.
+            self.wakes.insert(call);
+        }
+        if self.remote.as_ref().is_some_and(|remote| remote.wakes != read.remote_wakes)
+            && results.iter().flatten().any(|fetched| fetched.pending_ms.is_some())
+        {
+            // Or a download.
             self.wakes.insert(call);
         }
         for (part, result) in read.parts.iter().zip(results) {
@@ -379,7 +382,38 @@ impl Partitions {
     }
 }
 
-fn fetched(
+impl RemoteView<'_> {
+    /// The local log has refused a part, which the store may serve. Returns the part's bytes.
+    fn on_refused(&mut self, reader: Reader, error: ReadError, cx: &mut Context<'_>) -> u64 {
+        let Some(read) = self.0.reads.get(&reader.call) else { return 0 };
+        let partition = read.parts[reader.part as usize].partition;
+        let is_follower = matches!(read.sender, request::Reader::Follower { .. });
+        let is_consumer = reader.want.isolation != Isolation::LogEnd;
+        let result = match (error, self.0.slot(partition)) {
+            (ReadError::Remote, Some(slot)) if is_consumer => {
+                match self.read(slot, reader.want, cx).transpose() {
+                    Some(result) => result,
+                    None => return self.0.carry_out(slot, reader, Plan::TooLarge, cx),
+                }
+            }
+            (ReadError::Remote, _) if is_follower => Err(ReadError::MovedToRemote),
+            // A repair asks the store itself.
+            (ReadError::Remote, _) => Err(ReadError::Damaged),
+            // Clients retry this error, and the repair is under way.
+            (ReadError::Damaged, _)
+                if is_consumer && RemoteState(self.0).has(partition, reader.offset()) =>
+            {
+                Err(ReadError::Offline)
+            }
+            _ => Err(error),
+        };
+        let len = result.as_ref().map_or(0, Fetched::len);
+        self.0.read_done(reader, result, cx);
+        len
+    }
+}
+
+pub(super) fn fetched(
     slot: LogSlot,
     diverging: Option<EpochEnd>,
     found: Found,
@@ -391,12 +425,13 @@ fn fetched(
         high_watermark: log.high_watermark_offset(),
         last_stable: log.last_stable().offset,
         purged: log.purged_offset(),
-        log_start: log.watermarks().log_start(),
+        log_start: Tiers(log).log_start(),
         diverging,
         pieces,
         aborted,
         preferred_replica: None,
         is_urgent: false,
+        pending_ms: None,
     })
 }
 

@@ -5,7 +5,7 @@ use crate::id::{Instant, LeaderEpoch, ShardId};
 use crate::io::context::Context;
 use crate::io::message::Spent;
 use crate::io::request::{FetchPart, Fetched, Reader};
-use crate::log::{Found, Isolation, Oversize, Plan, ReadError, Want};
+use crate::log::{Found, Isolation, Oversize, Plan, ReadError, Tiers, Want};
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 use crate::partition::roles::Replication;
@@ -147,7 +147,17 @@ impl Partitions {
         }
         let is_held =
             admitted.charge == Charge::OutOfSync && !replication.throttle_read(slot, want, cx);
-        let plan = match log.plan(*want)? {
+        // Without its earlier epochs, the log cannot confirm the records below its local start.
+        let tiers = Tiers(log);
+        if fetch.offset == tiers.local_start()
+            && tiers.known_start().is_none()
+            && !leader.is_in_isr(fetch.id)
+        {
+            return Err(ReadError::OffsetNotAvailable);
+        }
+        let moved =
+            |error| if error == ReadError::Remote { ReadError::MovedToRemote } else { error };
+        let plan = match log.plan(*want).map_err(moved)? {
             // The follower's records up to its offset are not the leader's (KAFKA-13141).
             plan @ Plan::Diverged(_) => return Ok(plan),
             _ if is_held => Plan::Ready(Found::default()),
@@ -189,7 +199,11 @@ impl Partitions {
         match self.storage.log(slot) {
             Ok(log) if log.leader_epoch() != epoch => Err(ReadError::FencedEpoch),
             Err(ReadError::UnknownPartition) => Err(ReadError::NotLeader),
-            _ => result.map(|fetched| Fetched { preferred_replica, is_urgent, ..fetched }),
+            _ => result.map(|fetched| Fetched {
+                preferred_replica,
+                is_urgent: is_urgent || fetched.is_urgent,
+                ..fetched
+            }),
         }
     }
 }

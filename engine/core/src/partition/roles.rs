@@ -15,13 +15,14 @@ use crate::io::peer::{CommittedIsr, IsrChange, PeerError};
 use crate::io::request::AppendError;
 use crate::io::setup::ShardSetup;
 use crate::io::throttle::Throttle;
-use crate::log::{Log, ReadError};
+use crate::log::{Log, ReadError, Tiers};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::mirror::mirror_of;
 use crate::partition::{PartitionNews, Partitions};
 use crate::placement::Placement;
 use crate::replica::{IsrReport, Leader, Presence, Replica, Role, View};
 use crate::storage::LogSlot;
+use crate::tiered;
 
 /// Partitions whose roles, timers or ISR changes one step handles: less than a millisecond.
 pub(super) const PIECE: usize = if cfg!(test) { 3 } else { 256 };
@@ -44,6 +45,8 @@ pub(super) struct Replication {
     /// The controller's responses that are not taken in yet, and when they are.
     pub(super) responses: VecDeque<(IsrChange, Result<CommittedIsr, PeerError>)>,
     pub(super) responses_due: Option<Instant>,
+    /// The leaders that wait for the store.
+    pub(super) held: BTreeSet<TopicPartition>,
     report: IsrReport,
     pub(super) presence: Presence,
     pub(super) throttle: Throttle,
@@ -65,6 +68,7 @@ impl Replication {
             proposals: Vec::new(),
             responses: VecDeque::new(),
             responses_due: None,
+            held: BTreeSet::new(),
             report: IsrReport::default(),
             throttle: Throttle::new(
                 "leader.replication.throttled.rate",
@@ -78,6 +82,21 @@ impl Replication {
 
     pub(super) fn is_clustered(&self) -> bool {
         self.settings.is_some()
+    }
+
+    /// Notes whether the metadata hold this replica. Returns whether a hold begins.
+    fn update_hold(
+        &mut self,
+        partition: TopicPartition,
+        leads: bool,
+        placement: &Placement,
+    ) -> bool {
+        // A single node leads without a role.
+        if (leads || !self.is_clustered()) && tiered::is_held(placement.image(), partition) {
+            return self.held.insert(partition);
+        }
+        self.held.remove(&partition);
+        false
     }
 
     pub(super) fn selects_by_rack(&self) -> bool {
@@ -106,7 +125,7 @@ impl Replication {
             now: cx.now.instant,
             lag_ms: self.settings.unwrap_or_default().lag_time_ms,
             min_isr: log.config().min_isr,
-            start: marks.log_start(),
+            start: Tiers(log).log_start(),
             high: log.high_watermark_offset(),
             durable: marks.durable().offset,
             end: marks.end().offset,
@@ -163,6 +182,7 @@ impl Partitions {
 
     /// In a cluster, an adopted log stays at its stored high watermark until it has a role.
     pub(super) fn resume_replicated(&mut self, slot: LogSlot, partition: TopicPartition) {
+        self.replication.update_hold(partition, false, &self.placement);
         if self.is_replicated(partition) {
             self.storage.any_log_mut(slot).resume_replicated();
         }
@@ -285,18 +305,20 @@ impl Partitions {
             role = Role::None;
             self.replication.timers.insert((cx.now.instant.plus_ms(RETRY_MS), slot));
         }
-        let has_new_state = self.set_role(slot, (before, role), cx);
+        let leads = matches!(role, Role::Leader { .. });
+        let is_newly_held = self.replication.update_hold(partition, leads, &self.placement);
+        let has_new_state = self.set_role(slot, (before, role), cx) || is_newly_held;
         match (before, role) {
+            _ if is_newly_held || !leads && matches!(before, Role::Leader { .. }) => {
+                self.fail_waiters(slot, &AppendError::NotLeader, cx);
+                self.fail_deletes(slot, ReadError::NotLeader, cx);
+            }
             // A parked follower may have lost its replica.
             _ if before == role && has_new_state => self.wake_followers(slot),
             _ if before == role => self.reconsider_followers(slot),
             (Role::Leader { .. }, Role::Leader { .. }) => {
                 self.fail_coordinator(slot, cx);
                 self.wake_watchers(slot);
-            }
-            (Role::Leader { .. }, _) => {
-                self.fail_waiters(slot, &AppendError::NotLeader, cx);
-                self.fail_deletes(slot, ReadError::NotLeader, cx);
             }
             _ => self.wake_watchers(slot),
         }

@@ -12,8 +12,8 @@ use crate::io::context::Context;
 use crate::io::job::{Find, Goal, Job, Match, RunJob};
 use crate::io::message::{CallPart, OwnerCall};
 use crate::io::request::FoundOffset;
-use crate::log::{Isolation, Log, ReadError, Window};
-use crate::partition::{Interrupted, Partitions, Purpose};
+use crate::log::{Isolation, Log, ReadError, Tiers, Window};
+use crate::partition::{Interrupted, Partitions, Purpose, RemoteView};
 use crate::position::{Layout, Position};
 use crate::queue::Queue;
 use crate::record::batch::HEADER_LEN;
@@ -41,6 +41,8 @@ pub(crate) struct Search {
     pub(crate) part: u32,
     pub(crate) goal: Goal,
     pub(crate) isolation: Isolation,
+    /// The remote tier has no match below this offset.
+    pub(crate) searched: Offset,
 }
 
 /// The record that a search has found, if there is one.
@@ -108,6 +110,11 @@ impl Searches {
     /// Those that wait for their turn.
     pub(crate) fn waiting(&self) -> usize {
         [&self.waiting, &self.heavy, &self.crowded].into_iter().map(InTurn::len).sum()
+    }
+
+    /// A search comes back from the remote tier.
+    pub(super) fn restart(&mut self, now: Now, search: Search) {
+        self.wait(now, search, Next::Begin);
     }
 
     fn wait(&mut self, now: Now, search: Search, next: Next) {
@@ -182,6 +189,11 @@ impl Search {
         Search { layout: log.layout(), goal, ..self }
     }
 
+    /// Whether records that it has not seen are only in the remote tier.
+    fn needs_remote(&self, log: &Log) -> bool {
+        self.searched.max(Tiers(log).log_start()) < Tiers(log).local_start()
+    }
+
     /// Whether a position means what it did: since then the log may have been cut or
     /// cleaned, or its segment deleted.
     fn knows(&self, log: &Log, position: Position) -> bool {
@@ -250,6 +262,10 @@ impl Partitions {
             Err(error) => return self.search_done(search, Err(error), cx),
         };
         let search = search.of(log);
+        if search.needs_remote(log) {
+            self.searches.ended(cx.now, search);
+            return RemoteView(self).search(search, cx);
+        }
         match log.start_by_time(search.goal.timestamp(), search.goal.from(log)) {
             None => self.search_done(search, Ok(None), cx),
             Some(Ok(position)) => self.search_from(search, position, WINDOW, windows, cx),
@@ -398,8 +414,18 @@ impl Partitions {
         }
     }
 
-    fn search_done(&mut self, search: Search, result: SearchResult, cx: &mut Context<'_>) {
+    pub(super) fn search_done(
+        &mut self,
+        search: Search,
+        result: SearchResult,
+        cx: &mut Context<'_>,
+    ) {
         self.searches.ended(cx.now, search);
+        if result.is_ok() && self.storage.log(search.slot).is_ok_and(|log| search.needs_remote(log))
+        {
+            // The local start has moved meanwhile.
+            return self.searches.restart(cx.now, Search { searched: Offset::ZERO, ..search });
+        }
         // What was found in a log that is gone by now is nowhere.
         let found = result.and_then(|record| {
             let log = self.storage.log(search.slot)?;

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::id::BrokerEpoch;
-use crate::io::cluster::MIRROR_LEVEL;
+use crate::io::cluster::TIERING_LEVEL;
 use crate::metadata::Record;
 use crate::metadata::image::{Address, RegisteredBroker};
 use crate::metadata::record::{BrokerId, DirectoryId, Value};
@@ -75,7 +75,7 @@ pub(super) fn unregister_broker(broker: &RegisteredBroker) -> Record {
 
 /// The features that a controller registers with.
 pub(super) fn controller_features() -> impl Iterator<Item = (&'static str, RangeInclusive<i16>)> {
-    admin::controller_features().chain([(CORELOG_VERSION, 0..=MIRROR_LEVEL)])
+    admin::controller_features().chain([(CORELOG_VERSION, 0..=TIERING_LEVEL)])
 }
 
 pub(super) fn register_controller(own: &Voter, protocols: &[i16], incarnation: [u8; 16]) -> Record {

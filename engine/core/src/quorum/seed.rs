@@ -10,7 +10,7 @@ use crate::metadata::image::{
     GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS, SHARE_VERSION,
     STREAMS_VERSION, TRANSACTION_VERSION,
 };
-use crate::metadata::record::BrokerId;
+use crate::metadata::record::{BrokerId, LeaderRecovery};
 use crate::metadata::snapshot::Snapshot;
 use crate::metadata::{Image, Record};
 use crate::quorum::draft::Draft;
@@ -19,6 +19,7 @@ use crate::quorum::records::BrokerChange;
 use crate::quorum::settings::ControllerSettings;
 use crate::quorum::voters::VoterSet;
 use crate::quorum::{admin, control, records};
+use crate::tiered;
 
 /// The features that are on in a new cluster. `metadata.version` must be its first record.
 const DEFAULT_LEVELS: [(&str, i16); 6] = [
@@ -132,6 +133,7 @@ impl Seed {
 
     /// The metadata of a survivor, whose highest epoch is `epoch`, after a majority is lost.
     /// Brokers may have applied later records, so offsets, epochs and producer ids all leap ahead.
+    /// Its ISRs may be outdated, so the leaders of tiered partitions are held.
     #[must_use]
     pub fn of_survivor(image: &Image, epoch: LeaderEpoch, now: Timestamp) -> Seed {
         let leap = |epoch: i32| epoch.saturating_add(EPOCH_LEAP);
@@ -139,6 +141,9 @@ impl Seed {
             let Record::Partition(mut state) = record else { return None };
             state.leader_epoch = LeaderEpoch(leap(state.leader_epoch.0));
             state.partition_epoch = leap(state.partition_epoch);
+            if tiered::has_remote_log(image, state.topic) {
+                state.recovery = LeaderRecovery::Recovering;
+            }
             Some(Record::Partition(state))
         });
         let producer_ids = Record::ProducerIds {

@@ -16,8 +16,10 @@ use crate::io::context::Context;
 use crate::io::effect::{Durability, FileAction, Quarantine, ReadFile, ReadIndex, WriteSegment};
 use crate::io::event::{Event, Failure, Outcome};
 use crate::io::job::{Finished, Job, RunJob};
+use crate::io::notice::remote::Stall;
 use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::log::{Replacement, Source, may_have_gaps};
+use crate::remote_reads::Miss;
 use crate::repair::peers::Peers;
 use crate::rewrite::{Input, Need, Output, Recipe, Rejection, Rewrite, Rewritten};
 use crate::storage::{LogSlot, RepairView};
@@ -36,6 +38,8 @@ enum Awaited {
     Own,
     /// A fetch, or the job after it.
     Peer,
+    /// A download, or the job after it.
+    Store,
     /// The read of the index file, which has the offset checksums.
     Index,
     Write,
@@ -46,6 +50,8 @@ enum Awaited {
 #[derive(Debug)]
 pub(super) enum Progress {
     Awaits(EffectId),
+    /// It needs the batches of the object store from this offset on.
+    Downloads(Offset),
     /// The log has the new files. The notice is due once the manifest has them too.
     Replaced(RepairNotice),
 }
@@ -57,6 +63,10 @@ pub(super) struct Attempt {
     /// `None` while a job has it.
     rewrite: Option<Rewrite>,
     peers: Peers,
+    asks_store: bool,
+    has_used_store: bool,
+    /// Why the replicas have not supplied the offset for which the store is asked.
+    lack: Option<Obstacle>,
     /// Whether all transactions of the segments had ended at the start.
     was_decided: bool,
     /// The file that is being built; `None` after the last.
@@ -71,7 +81,7 @@ impl Attempt {
     pub(super) fn new(
         (slot, sources): (LogSlot, Vec<Source>),
         recipe: Recipe,
-        peers: Peers,
+        (peers, has_store): (Peers, bool),
         view: &mut RepairView<'_>,
     ) -> Result<Attempt, Obstacle> {
         if !view.has_room_for(sources.iter().map(|source| source.end.bytes).sum()) {
@@ -84,6 +94,9 @@ impl Attempt {
             && first.index.loaded().is_none();
         Ok(Attempt {
             slot,
+            asks_store: has_store && matches!(recipe, Recipe::Patch(_)),
+            has_used_store: false,
+            lack: None,
             rewrite: Some(Rewrite { recipe, output: Output::new(log.config().index_spacing) }),
             peers,
             was_decided: Replacement::may_move(log, sources[sources.len() - 1].end.next_offset),
@@ -159,9 +172,12 @@ impl Attempt {
                 self.changes.extend(blocks.map(|(at, blocks)| Change::Blocks(file, at, blocks)));
                 if self.awaited == Awaited::Peer {
                     self.peers.accept();
+                } else if self.awaited == Awaited::Store {
+                    (self.lack, self.has_used_store) = (None, true);
                 }
             }
             Err(Rejection::MoreDamage(offset)) => return Err(Obstacle::MoreDamage(offset)),
+            Err(_) if self.awaited == Awaited::Store => {}
             Err(rejection) => self.peers.reject(rejection == Rejection::Compacted),
         }
         Ok(())
@@ -194,26 +210,71 @@ impl Attempt {
         let Some(file) = self.file else { return self.replace(view).map(Progress::Replaced) };
         self.awaited = Awaited::Own;
         let rewrite = self.rewrite.as_ref().expect("no job runs");
-        let may_drop = matches!(&rewrite.recipe, Recipe::Patch(patch) if patch.may_drop());
         match rewrite.need() {
             Need::Read(segment, at, len) => {
                 let id = cx.next_effect();
                 cx.fx.reads.push(ReadFile { id, segment, at, len });
                 Ok(Progress::Awaits(id))
             }
-            Need::Fetch(offset) => match self.peers.fetch(first.partition, offset, cx) {
-                Err(Obstacle::NoCopy(_) | Obstacle::Compacted(_)) if may_drop => {
-                    Ok(self.run(Input::Lost, cx))
-                }
-                fetch => {
-                    self.awaited = Awaited::Peer;
-                    fetch.map(Progress::Awaits)
-                }
-            },
+            Need::Fetch(offset) => self.fetch(offset, cx),
             Need::Seal(until) => {
                 self.seal(file, until, view);
                 self.advance(view, cx)
             }
+        }
+    }
+
+    /// Asks the other replicas for an offset, and then the object store.
+    fn fetch(&mut self, offset: Offset, cx: &mut Context<'_>) -> Result<Progress, Obstacle> {
+        let obstacle = match self.lack.take() {
+            Some(obstacle) => obstacle,
+            None => match self.peers.fetch(self.sources[0].segment.partition, offset, cx) {
+                Ok(id) => {
+                    self.awaited = Awaited::Peer;
+                    return Ok(Progress::Awaits(id));
+                }
+                Err(obstacle) if self.asks_store => {
+                    (self.lack, self.awaited) = (Some(obstacle), Awaited::Store);
+                    return Ok(Progress::Downloads(offset));
+                }
+                Err(obstacle) => obstacle,
+            },
+        };
+        match obstacle {
+            Obstacle::NoCopy(_) | Obstacle::Compacted(_) if self.may_drop() => {
+                Ok(self.run(Input::Lost, cx))
+            }
+            obstacle => Err(obstacle),
+        }
+    }
+
+    fn may_drop(&self) -> bool {
+        let Some(Rewrite { recipe: Recipe::Patch(patch), .. }) = &self.rewrite else {
+            return false;
+        };
+        patch.may_drop()
+    }
+
+    /// Takes the result of a poll for [`Progress::Downloads`].
+    pub(super) fn on_download(
+        &mut self,
+        (offset, result): (Offset, Result<Bytes, Miss>),
+        view: &RepairView<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<Progress, Obstacle> {
+        let log = view.0.log(self.slot).map_err(|_| Obstacle::Changed)?;
+        match result {
+            Ok(batches) => Ok(self.run(Input::Stored(batches), cx)),
+            Err(Miss::Pending) => Ok(Progress::Downloads(offset)),
+            // An outage must delay neither a copy from a replica nor a rebuild.
+            Err(Miss::Failed(stall @ Stall::Store(..), _)) => Err(match self.lack.take() {
+                Some(Obstacle::NoCopy(_)) if offset < log.high_watermark_offset() => {
+                    Obstacle::Store(stall)
+                }
+                Some(obstacle) if !self.may_drop() => obstacle,
+                _ => Obstacle::Store(stall),
+            }),
+            Err(Miss::Failed(_, offsets)) => Ok(self.run(Input::Unstored(offsets.end), cx)),
         }
     }
 
@@ -268,7 +329,7 @@ impl Attempt {
             self.was_decided && Replacement::may_move(view.0.any_log_mut(self.slot), end);
         let notice = match self.rewrite.take().expect("no job runs").recipe {
             Recipe::Patch(patch) if may_move || !patch.moves_batches() => match patch.dropped() {
-                [] => RepairNotice::Patched(segment, self.peers.used.clone()),
+                [] => RepairNotice::Patched(segment, self.peers.used.clone(), self.has_used_store),
                 dropped => RepairNotice::Skipped(segment, dropped.to_vec()),
             },
             Recipe::Copy(_) if self.peers.is_overtaken => return Err(Obstacle::Changed),

@@ -80,12 +80,12 @@ impl Case {
         }
     }
 
-    fn plan_round(&mut self, log: &Log, peers: &[Peer]) -> Round {
+    fn plan_round(&mut self, log: &Log, peers: &[Peer], has_store: bool) -> Round {
         let later = log.damage().find(|damage| Some(damage.segment.base) > self.last);
         let segment = later.or_else(|| log.damage().next()).expect("it is damaged").segment;
         self.last = Some(segment.base);
         let may_skip = self.skip.segments.contains(&segment);
-        let patch = (!peers.is_empty() || !may_skip).then_some(Method::Patch);
+        let patch = (!peers.is_empty() || has_store || !may_skip).then_some(Method::Patch);
         let copies = peers.iter().filter(|peer| peer.may_be_copied).cloned().map(Method::Copy);
         let methods = patch.into_iter().chain(copies).chain(may_skip.then_some(Method::Skip));
         Round { segment, methods: methods.collect(), spent_ms: 0, obstacle: None }
@@ -95,14 +95,14 @@ impl Case {
     pub(super) fn begin(
         &mut self,
         slot: LogSlot,
-        mut peers: Vec<Peer>,
+        (mut peers, has_store): (Vec<Peer>, bool),
         view: &mut RepairView<'_>,
         cx: &Context<'_>,
     ) -> Result<Option<Attempt>, Obstacle> {
         let log = view.0.log(slot).expect("a damaged log is online");
         let is_damaged = |round: &Round| log.damage().any(|one| one.segment == round.segment);
         let round = self.round.take().filter(is_damaged);
-        let round = round.unwrap_or_else(|| self.plan_round(log, &peers));
+        let round = round.unwrap_or_else(|| self.plan_round(log, &peers, has_store));
         let round = self.round.insert(round);
         let (base, method, end) = (round.segment.base, &round.methods[0], log.watermarks().end());
         let mut until = base.plus(1);
@@ -131,7 +131,7 @@ impl Case {
             (Recipe::Patch(Patch::new(log, sources[0], holes, may_skip)), sources)
         };
         let peers = Peers::new(peers, may_skip.then(|| log.high_watermark_offset()));
-        Attempt::new((slot, sources), recipe, peers, view).map(Some)
+        Attempt::new((slot, sources), recipe, (peers, has_store), view).map(Some)
     }
 
     pub(super) fn on_replaced(&mut self, notice: RepairNotice) {
@@ -162,7 +162,8 @@ impl Case {
         }
         let backoff_ms = BACKOFF_MS << self.failures.min(DOUBLINGS);
         self.failures = self.failures.saturating_add(1);
-        let has_waited = matches!(round.obstacle, Some(Obstacle::Unavailable(..)));
+        let has_waited =
+            matches!(round.obstacle, Some(Obstacle::Unavailable(..) | Obstacle::Store(_)));
         self.blocked = round.obstacle.filter(|_| self.failures >= PATIENCE);
         backoff_ms.max(round.spent_ms * if has_waited { 1 } else { REST })
     }

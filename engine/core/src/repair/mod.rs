@@ -1,6 +1,6 @@
 //! Repairs damaged logs from their other replicas, one segment of a shard at a time. A damaged
 //! replica declines leadership, but stays in the ISR and serves its sound batches, so replicas with
-//! damage in different places repair each other.
+//! damage in different places repair each other. The object store supplies what no replica has.
 //!
 //! - `case`: the methods and retries of one log
 //! - `attempt`: the I/O of one rewrite
@@ -22,19 +22,29 @@ use crate::io::event::Event;
 use crate::io::message::{Answer, METADATA_SHARD, Message, OwnerCall};
 use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::lanes::is_redundant;
-use crate::log::{Damage, Log, ReadError};
+use crate::log::{Damage, Log, ReadError, Tiers};
 use crate::metadata::record::BrokerId;
-use crate::partition::{Partitions, lost_replicas};
+use crate::partition::{Partitions, RemoteState, RemoteView, lost_replicas};
+use crate::rewrite::PIECE_BYTES;
 use crate::storage::{LogSlot, RepairView};
 use attempt::{Attempt, Progress};
 use case::{Case, Skip};
 use peers::Peer;
 
-/// Milliseconds between two checks of a log that waits for its storage, and for another replica.
+/// Milliseconds between two checks of a log that waits for its storage, for another replica, and
+/// for a download.
 const STORAGE_POLL_MS: u64 = 50;
 const PEER_POLL_MS: u64 = 1_000;
+const DOWNLOAD_POLL_MS: u64 = 10;
 /// Logs that one step checks.
 const PIECE: usize = 64;
+
+#[derive(Clone, Copy, Debug)]
+enum Wait {
+    Effect(EffectId),
+    /// The batches from an offset on, and the time of the next poll.
+    Download(Offset, Instant),
+}
 
 /// The damaged logs of a shard.
 #[derive(Debug, Default)]
@@ -43,8 +53,8 @@ pub(crate) struct Repairs {
     cases: BTreeMap<LogSlot, Case>,
     /// The next check of each case but the running one.
     timers: BTreeSet<(Instant, LogSlot)>,
-    /// The attempt, its start, and its effect in flight.
-    running: Option<(Attempt, Instant, EffectId)>,
+    /// The attempt, its start, and what it waits for.
+    running: Option<(Attempt, Instant, Wait)>,
     /// The requests to skip damage that are not answered.
     calls: BTreeMap<OwnerCall, LogSlot>,
 }
@@ -55,12 +65,16 @@ impl Repairs {
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        self.timers.first().map(|(at, _)| *at)
+        let poll = match self.running {
+            Some((.., Wait::Download(_, at))) => Some(at),
+            _ => None,
+        };
+        self.timers.first().map(|(at, _)| *at).into_iter().chain(poll).min()
     }
 
     /// Whether an event ends the effect in flight.
     pub(crate) fn awaits(&self, event: &Event) -> bool {
-        let Some((.., awaited)) = &self.running else { return false };
+        let Some((.., Wait::Effect(awaited))) = &self.running else { return false };
         matches!(event, Event::Done(id, _) | Event::Finished(id, _) | Event::Peer(id, _)
             if id == awaited)
     }
@@ -73,7 +87,7 @@ impl Repairs {
         cx: &mut Context<'_>,
     ) {
         if let Some(slot) = partitions.online(partition)
-            && self.cluster.is_some()
+            && (self.cluster.is_some() || RemoteState(partitions).reads().is_some())
             && partition != TopicPartition::METADATA
             && !self.cases.contains_key(&slot)
         {
@@ -112,6 +126,7 @@ impl Repairs {
     }
 
     pub(crate) fn on_tick(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
+        self.poll_download(partitions, cx);
         for _ in 0..PIECE {
             let due = self.timers.first().filter(|(at, _)| *at <= cx.now.instant);
             let Some(&(_, slot)) = due else { return };
@@ -120,6 +135,19 @@ impl Repairs {
                 self.schedule(slot, cx.now.instant.plus_ms(wait_ms));
             }
         }
+    }
+
+    fn poll_download(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
+        let Some((.., Wait::Download(offset, at))) = self.running else { return };
+        let Some((mut attempt, since, _)) = self.running.take_if(|_| at <= cx.now.instant) else {
+            return;
+        };
+        let (partition, mut remote) = (self.case(attempt.slot()).partition, RemoteView(partitions));
+        let reads = remote.reads().expect("only a shard with a store downloads");
+        let result = reads.copy(partition, (offset, PIECE_BYTES), cx);
+        let view = &mut RepairView(partitions.storage_mut());
+        let step = attempt.on_download((offset, result), view, cx);
+        self.settle((attempt, since), step, view, cx);
     }
 
     /// Takes an event that it [`awaits`](Self::awaits).
@@ -173,6 +201,12 @@ impl Repairs {
             return Some(STORAGE_POLL_MS);
         }
         let is_damaged = log.is_ok_and(|log| log.damage().next().is_some());
+        let remote = RemoteState(partitions);
+        let has_store = log.is_ok_and(|log| remote.may_have(log));
+        // Without another replica, an attempt is futile until the store has a damaged offset.
+        let is_stored = log.is_ok_and(|log| {
+            log.damage().any(|one| remote.has(partition, one.from.max(Tiers(log).local_start())))
+        });
         if self.report(slot, log, cx) || (log.is_ok() && !is_damaged) {
             // A follower whose truncation has failed, or a coordinator, tries again.
             partitions.announce_role(slot);
@@ -182,19 +216,19 @@ impl Repairs {
             cx.send(METADATA_SHARD, Message::DeclineLeadership(partition, is_damaged));
         }
         let may_skip = !self.case(slot).skip.segments.is_empty();
-        if !is_damaged || (self.cluster.is_none() && !may_skip) {
+        if !is_damaged || (self.cluster.is_none() && !has_store && !may_skip) {
             self.cases.remove(&slot);
             return None;
         }
         let peers = Peer::all(partition, self.cluster.as_deref(), cx);
-        if cx.is_fenced || (peers.is_empty() && !may_skip) {
+        if cx.is_fenced || (peers.is_empty() && !is_stored && !may_skip) {
             return Some(PEER_POLL_MS);
         }
         let view = &mut RepairView(partitions.storage_mut());
         if self.running.is_some() || !view.is_free(slot) {
             return Some(STORAGE_POLL_MS.max(self.cases.len() as u64));
         }
-        match self.case(slot).begin(slot, peers, view, cx) {
+        match self.case(slot).begin(slot, (peers, has_store), view, cx) {
             Ok(None) => return Some(STORAGE_POLL_MS),
             Ok(Some(mut attempt)) => {
                 let step = attempt.advance(view, cx);
@@ -240,7 +274,11 @@ impl Repairs {
     ) {
         let (slot, now) = (attempt.slot(), cx.now.instant);
         match step {
-            Ok(Progress::Awaits(id)) => self.running = Some((attempt, since, id)),
+            Ok(Progress::Awaits(id)) => self.running = Some((attempt, since, Wait::Effect(id))),
+            Ok(Progress::Downloads(offset)) => {
+                let wait = Wait::Download(offset, now.plus_ms(DOWNLOAD_POLL_MS));
+                self.running = Some((attempt, since, wait));
+            }
             Ok(Progress::Replaced(notice)) => {
                 self.case(slot).on_replaced(notice);
                 self.schedule(slot, now);

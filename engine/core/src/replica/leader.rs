@@ -226,6 +226,11 @@ impl Leader {
         is_news
     }
 
+    /// The log now ends at `end`, where this leader's epoch starts.
+    pub(crate) fn on_cut(&mut self, end: Offset) {
+        self.epoch_start = end;
+    }
+
     /// Must follow every append, before any decision about lag.
     pub(crate) fn note_growth(&mut self, presence: &Presence, view: &View<'_>) {
         self.followers.iter_mut().for_each(|follower| follower.note_growth(presence, view));

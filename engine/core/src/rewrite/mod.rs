@@ -63,6 +63,10 @@ pub enum Input {
     Peer(Bytes, Offset),
     /// Another replica lacks the offset, and may have the next one.
     Missing,
+    /// Batches of the object store.
+    Stored(Bytes),
+    /// The object store lacks the offsets below this one.
+    Unstored(Offset),
     /// No replica has the offset, and [`Patch::may_drop`] holds.
     Lost,
 }

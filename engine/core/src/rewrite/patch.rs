@@ -159,7 +159,12 @@ impl Patch {
                 }
             }
             (Input::Peer(bytes, purged), Some(hole)) => {
-                return self.fill(hole, (&bytes, purged), output);
+                return self.fill(hole, (&bytes, Some(purged)), output);
+            }
+            (Input::Stored(bytes), Some(hole)) => return self.fill(hole, (&bytes, None), output),
+            (Input::Unstored(until), Some(_)) => {
+                self.misses.resume_at(until);
+                return Err(Rejection::Lacking);
             }
             (Input::Missing, Some(hole)) => {
                 self.misses.resume_at(self.fetch_offset(hole).plus(1));
@@ -245,10 +250,11 @@ impl Patch {
         Ok(())
     }
 
+    /// The object store has no purged offset.
     fn fill(
         &mut self,
         hole: Damage,
-        (bytes, purged): (&Bytes, Offset),
+        (bytes, purged): (&Bytes, Option<Offset>),
         output: &mut Output,
     ) -> Result<(), Rejection> {
         let (before, mut batches) = (self.next, valid_batches(bytes).peekable());
@@ -273,7 +279,7 @@ impl Patch {
         &mut self,
         hole: Damage,
         (header, batch): (&BatchHeader, &[u8]),
-        purged: Offset,
+        purged: Option<Offset>,
         output: &mut Output,
     ) -> Result<(), Rejection> {
         let base = header.base_offset;
@@ -294,6 +300,12 @@ impl Patch {
         if base >= hole.until || !(is_proven || self.may_skip) {
             return Err(Rejection::Compacted);
         }
+        if !is_proven && purged.is_none() && self.purged > base {
+            // A backup may have a key whose tombstone this log has dropped.
+            self.misses.resume_at(after);
+            return Err(Rejection::Compacted);
+        }
+        let purged = purged.unwrap_or(base);
         if !is_proven && self.purged > purged.max(base) {
             // That replica can take the batches of this log, and then serve a whole copy.
             self.misses.is_refused = true;

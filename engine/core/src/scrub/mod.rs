@@ -53,7 +53,7 @@ impl Scrubber {
         partitions: &Partitions,
         cx: &mut Context<'_>,
     ) {
-        let Verify { partition, from, until, max_bytes } = verify;
+        let Verify { partition, from, until, max_bytes, .. } = verify;
         match partitions.slot(partition) {
             Some(slot) => {
                 self.calls.push_back(Task::new(slot, Some(call), (from, until), max_bytes))

@@ -101,7 +101,7 @@ impl Pass {
     pub fn request(&self) -> Option<Verify> {
         let ScrubbedLog { partition, end, .. } = *self.logs.front()?;
         let from = if self.cursor.next.0 == partition { self.cursor.next.1 } else { Offset::ZERO };
-        Some(Verify { partition, from, until: end, max_bytes: STEP_BYTES })
+        Some(Verify { partition, from, until: end, max_bytes: STEP_BYTES, is_remote: false })
     }
 
     /// Takes the reply, or `None` to skip the log. Returns the microseconds from the start of that
@@ -161,7 +161,8 @@ mod tests {
         ] {
             let (mut now, mut read) = (Timestamp(start), Vec::new());
             let mut pass = Pass::new(Cursor::new(Timestamp(0)), logs.to_vec(), PERIOD_MS, now);
-            while let Some(Verify { partition, from, until, max_bytes: bytes }) = pass.request() {
+            while let Some(Verify { partition, from, until, max_bytes: bytes, .. }) = pass.request()
+            {
                 read.push((partition.index.0, from.0));
                 let (next, is_complete) = (from.plus(1), from.plus(1) == until);
                 let verified = Verified { next, is_complete, bytes, ..Verified::default() };

@@ -8,6 +8,7 @@ use crate::io::disk::Intake;
 use crate::io::event::Adopted;
 use crate::io::message::{METADATA_SHARD, Message};
 use crate::metadata::name::TRANSACTION_STATE;
+use crate::partition::RemoteView;
 use crate::shard::Shard;
 use crate::shard::apply::Change;
 
@@ -54,6 +55,9 @@ impl Shard {
         let (limits, storage) = (self.applying.limits(), self.partitions.storage_mut());
         storage.set_cleaner_limits(limits.cleaner, cx.now.instant);
         storage.set_move_rate(limits.move_bytes_per_second, cx.now.instant);
+        self.tierer.configure(limits.remote, cx);
+        limits.remote.iter().for_each(|remote| RemoteView(&mut self.partitions).set_limits(remote));
+        self.lanes.set_remote_limits(limits.remote);
     }
 
     pub(super) fn apply(&mut self, change: Change, cx: &mut Context<'_>) {
@@ -88,6 +92,7 @@ impl Shard {
             self.note_removal(partition, cx);
         }
         self.sealer.consider(partition, &self.partitions, cx.now.instant);
+        self.tierer.consider(partition, &self.partitions, cx);
         self.handovers.consider(partition, &mut self.partitions, cx);
     }
 

@@ -3,6 +3,7 @@
 use crate::finding::{Finding, Findings, INTERNAL_TOPICS};
 use crate::io::context::Context;
 use crate::lifecycle::Lifecycle;
+use crate::partition::RemoteState;
 use crate::shard::Shard;
 use crate::storage::{self, tombstones};
 
@@ -19,6 +20,8 @@ impl Shard {
         self.share_states.add_findings(&mut findings);
         self.dead_letters.add_findings(&mut findings, cx);
         self.repairs.add_findings(&mut findings, cx);
+        self.tierer.add_findings(&mut findings, cx);
+        RemoteState(&self.partitions).add_findings(&mut findings, cx);
         self.lanes.revival().add_findings(&mut findings);
         self.lanes.add_findings(&mut findings, cx.shard);
         let limit = self.lifecycle.as_ref().and_then(Lifecycle::replica_memory);

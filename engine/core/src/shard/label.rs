@@ -7,6 +7,7 @@ use crate::io::event::Event;
 use crate::io::message::{Answer, Call, Message};
 use crate::io::request::Request;
 use crate::log::Log;
+use crate::partition::RemoteState;
 use crate::shard::Shard;
 
 /// The kind of an event, and the partition, or the first of them, that it is about.
@@ -44,10 +45,13 @@ impl Shard {
     pub fn label(&self, event: &Event) -> Label {
         match event {
             _ if self.repairs.awaits(event) => Label::of("a step of a repair"),
+            _ if self.tierer.awaits(event) => Label::of("a step of tiering"),
+            _ if RemoteState(&self.partitions).awaits(event) => Label::of("a remote read"),
             Event::Request(_, request) => request.label(),
             Event::Message(_, message) => message.label(),
             Event::Done(id, _) | Event::Finished(id, _) => self.label_of_effect(*id),
             Event::Peer(..) => Label::of("a peer's response"),
+            Event::Stored(..) => Label::of("the store's response"),
             Event::Cancel(_) => Label::of("a cancelled request"),
             Event::Expire(_) => Label::of("a produce that has timed out"),
             Event::DiskFree(_) => Label::of("the disk's free space"),
@@ -163,12 +167,14 @@ impl Message {
             Message::Pressure(_) => Label::of("another shard's pressure"),
             Message::Disk(_) => Label::of("another shard's room on the disk"),
             Message::FollowerThrottle(_) => Label::of("the followers' throttle"),
+            Message::Uploaded(_) => Label::of("the copy rate"),
             Message::Weigh => Label::of("the largest topics"),
             Message::Weighed(_) => Label::of("another shard's largest topics"),
             Message::Command(..) => Label::of("a command to the metadata"),
             Message::Forward(..) => Label::of("a forwarded request"),
             Message::AlterIsr(_) | Message::IsrAltered(_) => Label::of("ISR changes"),
             Message::DeclineLeadership(..) | Message::LeaderOverdue(..) => Label::of("fitness"),
+            Message::Download(_) => Label::of("remote reads"),
             Message::Lifecycle(_) => Label::of("the broker's membership"),
             Message::Share(_, call) => Label::at("a share call", call.partitions.first().copied()),
             Message::DeadLetters(_, all) => Label::at("dead letters", Some(all.key.partition)),

@@ -8,6 +8,7 @@ use crate::io::message::{Answer, Call, OwnerCall};
 use crate::io::peer::{PeerFailure, PeerResponse};
 use crate::io::request::{DeletedRange, Deletion, GroupCall};
 use crate::metadata::name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
+use crate::partition::RemoteView;
 use crate::shard::Shard;
 
 impl Shard {
@@ -28,6 +29,16 @@ impl Shard {
 
     /// Takes a call to this shard's partitions.
     pub(super) fn on_call(&mut self, call: OwnerCall, asked: Call, cx: &mut Context<'_>) {
+        if let Call::Verify(verify) = asked {
+            return match verify.is_remote {
+                true => RemoteView(&mut self.partitions).on_verify(call, verify, cx),
+                false => self.scrubber.on_call(call, verify, &self.partitions, cx),
+            };
+        }
+        if let Call::Describe(parts) = &asked {
+            let (tierer, now) = (&self.tierer, cx.now.instant);
+            return self.partitions.describe_call(call, parts, |log| tierer.facts(log, now), cx);
+        }
         if let Call::Delete(parts) = &asked
             && let [Deletion { partition, range: DeletedRange::Damaged }] = parts[..]
         {

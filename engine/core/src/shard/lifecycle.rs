@@ -79,6 +79,7 @@ impl Shard {
         self.transactions.end_timers();
         self.verifier.stop();
         self.sealer.stop();
+        self.tierer.stop();
         self.delivery.stop();
         self.persister.stop(cx);
         self.home.stop();

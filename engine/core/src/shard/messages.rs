@@ -4,18 +4,16 @@ use std::sync::Arc;
 
 use crate::id::{CallId, ShardId};
 use crate::io::context::Context;
-use crate::io::message::{Answer, Call, Message, OwnerCall};
+use crate::io::download::DownloadMessage::{Deferred, Spent};
+use crate::io::message::{Answer, Message, OwnerCall};
 use crate::metadata::{Command, Delta};
-use crate::partition::presence;
+use crate::partition::{RemoteView, presence};
 use crate::shard::{Shard, disk_reports};
 
 impl Shard {
     pub(super) fn on_message(&mut self, from: ShardId, message: Message, cx: &mut Context<'_>) {
         let storage = self.partitions.storage_mut();
         match message {
-            Message::Call(id, Call::Verify(verify)) => {
-                self.scrubber.on_call(OwnerCall { from, id }, verify, &self.partitions, cx);
-            }
             Message::Call(id, call) => self.on_call(OwnerCall { from, id }, call, cx),
             Message::Answer(id, answer) => self.on_answer(from, id, answer, cx),
             Message::Returned(id, part, append) => self.home.on_returned(id, part, *append, cx),
@@ -33,8 +31,11 @@ impl Shard {
             Message::FromLender(message) => storage.on_message_from_lender(message, cx),
             Message::LeaderThrottle(spent) => self.partitions.on_throttle_spent(from, spent, cx),
             Message::FollowerPresent(id) => presence::on_message(&mut self.partitions, id, cx),
+            Message::Download(Deferred(id)) => self.home.on_deferred(from, id, cx),
+            Message::Download(Spent(bytes)) => RemoteView(&mut self.partitions).on_spent(bytes, cx),
             Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
             Message::Disk(intake) => self.on_intake(from, intake, cx),
+            Message::Uploaded(bytes) => self.tierer.on_uploaded(bytes, cx.now.instant),
             Message::Weigh => disk_reports::weigh(from, storage, cx),
             Message::Weighed(topics) => self.disk_reports.on_weighed(topics, storage, cx),
             Message::Command(id, command) => self.on_command(OwnerCall { from, id }, command, cx),
@@ -110,6 +111,8 @@ impl Shard {
             self.dead_letters.on_answer(id, answer, cx);
         } else if self.sealer.awaits(id) {
             self.sealer.on_answer(id, &answer, cx.now.instant);
+        } else if self.tierer.awaits_call(id) {
+            self.tierer.on_answer(id, answer, cx);
         } else if self.lanes.awaits(id) {
             self.lanes.on_answer(id, answer, partitions, cx);
         } else if let Some(observer) = self.observer.as_mut().filter(|one| one.awaits(id)) {
@@ -117,6 +120,7 @@ impl Shard {
         } else if partitions.storage().awaits(id) {
             if let Some(stays) = partitions.storage_mut().on_assigned(&answer, cx) {
                 self.sealer.consider(stays, &self.partitions, cx.now.instant);
+                self.tierer.consider(stays, &self.partitions, cx);
                 self.take_over(stays, cx);
             }
         } else if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.awaits(id)) {

@@ -47,7 +47,7 @@ use crate::io::setup::ShardSetup;
 use crate::lanes::Lanes;
 use crate::lifecycle::{Lifecycle, Watch};
 use crate::observer::Observer;
-use crate::partition::{Partitions, presence};
+use crate::partition::{Partitions, RemoteState, RemoteView, presence};
 use crate::publisher::Publisher;
 use crate::repair::Repairs;
 use crate::scrub::Scrubber;
@@ -60,6 +60,7 @@ use crate::shard::registration::Registering;
 use crate::shard::takeover::Takeovers;
 use crate::share::state::StateCoordinator;
 use crate::storage::room;
+use crate::tiering::Tierer;
 use crate::transaction::TransactionCoordinator;
 
 /// One core's share of the broker.
@@ -79,6 +80,7 @@ pub struct Shard {
     dead_letters: DeadLetterWriter,
     scrubber: Scrubber,
     sealer: Sealer,
+    tierer: Tierer,
     /// On shard 0.
     controller: Option<ActiveController>,
     /// On shard 0.
@@ -139,6 +141,7 @@ impl Shard {
             verifier: Verifier::new(cluster),
             scrubber: Scrubber::default(),
             sealer: Sealer::default(),
+            tierer: Tierer::new(setup.limits.remote),
             controller,
             publisher,
             lanes,
@@ -183,6 +186,15 @@ impl Shard {
             event if shard.repairs.awaits(&event) => {
                 shard.repairs.on_event(event, &mut shard.partitions, cx)
             }
+            event if RemoteState(&shard.partitions).awaits(&event) => {
+                RemoteView(&mut shard.partitions).on_event(event, cx)
+            }
+            event if shard.tierer.awaits(&event) => {
+                shard.tierer.on_event(event, &mut shard.partitions, cx);
+            }
+            Event::Request(ticket, Request::Survey(from)) if !shard.tierer.is_idle() => {
+                cx.reply(ticket, shard.tierer.survey(from, &shard.partitions, cx));
+            }
             Event::Request(ticket, Request::ClusterFacts) => shard.report_facts(ticket, cx),
             Event::Request(ticket, Request::HighWatermarks(leader, questions)) => {
                 shard.high_watermarks.on_request(ticket, leader, questions, cx);
@@ -201,6 +213,11 @@ impl Shard {
             Event::Done(id, outcome) => shard.on_done(id, outcome, cx),
             Event::Finished(id, finished) => shard.on_finished(id, finished, cx),
             Event::Peer(id, result) => shard.on_peer(id, result, cx),
+            Event::Stored(id, result) if shard.lanes.awaits_store(id) => {
+                shard.lanes.on_stored(id, result, &mut shard.partitions, cx);
+            }
+            // Its machine waits no more.
+            Event::Stored(..) => {}
             Event::DiskFree(bytes) => shard.partitions.storage_mut().on_disk_free(bytes, cx),
             Event::MemoryFree(bytes) => shard.partitions.storage_mut().on_memory_free(bytes),
             Event::Spare(offer) => {
@@ -231,6 +248,7 @@ impl Shard {
             shard.full_shards.end_of_turn(shard.partitions.storage(), cx);
             shard.disk_reports.end_of_turn(shard.partitions.storage(), cx);
         });
+        self.tierer.end_of_turn(&self.partitions, now.instant);
         self.end_handover_turn(now, effects);
         if self.is_clustered {
             // Apart, so that these see the messages that the partitions have just sent.
@@ -270,17 +288,5 @@ impl Shard {
         while self.route_next(cx) {}
         (self.own, self.detours) = (mem::take(&mut cx.own), mem::take(&mut cx.detours));
         self.names = cx.names;
-    }
-
-    /// Takes in the next thing that one part of the shard has for another; whether there was any.
-    fn route_next(&mut self, cx: &mut Context<'_>) -> bool {
-        if let Some(news) = self.partitions.next_news(cx) {
-            self.on_news(news, cx);
-        } else if let Some(message) = cx.own.pop_front() {
-            self.on_message(self.id, message, cx);
-        } else {
-            return false;
-        }
-        true
     }
 }

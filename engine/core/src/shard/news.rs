@@ -10,6 +10,18 @@ use crate::shard::Shard;
 use crate::storage::LogSlot;
 
 impl Shard {
+    /// Takes in the next thing that one part of the shard has for another; whether there was any.
+    pub(super) fn route_next(&mut self, cx: &mut Context<'_>) -> bool {
+        if let Some(news) = self.partitions.next_news(cx) {
+            self.on_news(news, cx);
+        } else if let Some(message) = cx.own.pop_front() {
+            self.on_message(self.id, message, cx);
+        } else {
+            return false;
+        }
+        true
+    }
+
     pub(super) fn on_news(&mut self, news: PartitionNews, cx: &mut Context<'_>) {
         match news {
             PartitionNews::Decided(Waiter::Controller, result) => {
@@ -43,6 +55,7 @@ impl Shard {
             PartitionNews::Role(partition) => {
                 self.lanes.on_role(partition, &mut self.partitions, cx);
                 self.sealer.consider(partition, &self.partitions, cx.now.instant);
+                self.tierer.consider(partition, &self.partitions, cx);
                 self.follow_leadership(partition, cx);
                 self.delivery.follow_role(partition, &self.partitions, cx);
                 if let Some(watch) = &mut self.watch

@@ -23,6 +23,7 @@ impl Shard {
             self.dead_letters.next_deadline(),
             self.scrubber.next_deadline(),
             self.sealer.next_deadline(),
+            self.tierer.next_deadline(),
             self.partitions.next_deadline(),
             self.applying.next_deadline(),
             self.repairs.next_deadline(),
@@ -53,6 +54,7 @@ impl Shard {
         self.lanes.on_tick(&mut self.partitions, cx);
         self.apply_piece(cx);
         self.sealer.on_tick(&self.partitions, cx);
+        self.tierer.on_tick(&mut self.partitions, cx);
         self.repairs.on_tick(&mut self.partitions, cx);
         self.registering.on_tick(self.partitions.storage().is_out_of_space(), cx);
         if let Some(controller) = &mut self.controller

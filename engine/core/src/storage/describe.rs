@@ -4,7 +4,7 @@ use crate::id::Now;
 use crate::io::event::Health;
 use crate::io::request::{Described, Reply, Surveyed};
 use crate::io::role::{ReplicaCounts, Role};
-use crate::log::{Log, ReadError};
+use crate::log::{Log, ReadError, Tiers};
 use crate::storage::{LogSlot, Storage};
 
 /// Logs of one step of a survey: half a millisecond.
@@ -28,7 +28,7 @@ impl Storage {
                 logs.push(Surveyed {
                     partition: stored.log.partition(),
                     bytes: stored.log.size(),
-                    start: stored.log.watermarks().log_start(),
+                    start: Tiers(&stored.log).log_start(),
                     end: stored.log.high_watermark_offset(),
                     log_end: stored.log.watermarks().end().offset,
                     role,
@@ -36,6 +36,7 @@ impl Storage {
                     traffic: stored.traffic,
                     is_uncleanable: self.cleaner.has_failed(*slot),
                     backlog_bytes: self.cleaner.backlog_bytes(*slot),
+                    remote: None,
                 });
             }
         }
@@ -65,6 +66,7 @@ impl Storage {
             future: self.departures.future(slot, log),
             cleaned_ms_ago: runs.cleaned.map(|at| now.instant.ms_since(at)),
             uncleanable: runs.failure,
+            remote: None,
         })
     }
 }

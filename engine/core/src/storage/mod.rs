@@ -110,6 +110,7 @@ pub(crate) use index::awaits_index;
 pub(crate) use machines::add_findings;
 pub(crate) use memory::{CACHING_STEPS, Share, caching_step};
 pub(crate) use repair::RepairView;
+pub(crate) use retention::ExpiryView;
 
 /// A log's number within its shard. Numbers of deleted ones are not used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

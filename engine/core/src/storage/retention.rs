@@ -7,6 +7,7 @@ use std::ops::Bound;
 use crate::id::{AgingTime, Instant, Now, Offset};
 use crate::io::context::Context;
 use crate::io::event::Health;
+use crate::log::{Expired, TiersMut};
 use crate::storage::late::OpenTransactions;
 use crate::storage::retention_report::RetentionReport;
 use crate::storage::steady_time::SteadyTime;
@@ -42,6 +43,19 @@ impl Expiry {
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.report.next_deadline().into_iter().chain([self.due]).min()
+    }
+}
+
+/// The clock and the reports of retention, for the logs that tiered storage expires.
+pub(crate) struct ExpiryView<'a>(pub(crate) &'a mut Storage);
+
+impl ExpiryView<'_> {
+    pub(crate) fn time(&mut self, now: Now) -> AgingTime {
+        self.0.expiry.time.at(now)
+    }
+
+    pub(crate) fn report(&mut self, expired: Expired, cx: &mut Context<'_>) {
+        cx.fx.notices.extend(self.0.expiry.report.add(expired, cx.now.instant));
     }
 }
 
@@ -132,5 +146,6 @@ fn delete_expired(
     }
     // An active segment may have been closed.
     storage.has_more(slot, cx.now);
+    TiersMut(storage.any_log_mut(slot)).raise_start(start);
     storage.delete_before(slot, start);
 }

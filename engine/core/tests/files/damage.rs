@@ -49,7 +49,13 @@ fn verify(broker: &mut Broker, offsets: Range<i64>, max_bytes: u64) -> Verified 
     let mut all = Verified { next: Offset(offsets.start), ..Verified::default() };
     while !all.is_complete {
         let (from, until) = (all.next, Offset(offsets.end));
-        let request = Request::Verify(Verify { partition: partition(0), from, until, max_bytes });
+        let request = Request::Verify(Verify {
+            partition: partition(0),
+            from,
+            until,
+            max_bytes,
+            is_remote: false,
+        });
         let Some(Reply::Verify(Ok(part))) = broker.ask(request) else { panic!("no reply") };
         assert!(from < part.next && part.next <= until, "{part:?}");
         all.damage.extend(part.damage);

@@ -15,6 +15,7 @@ use corelog_core::io::job::Finished;
 use corelog_core::io::message::Message;
 use corelog_core::io::peer::{PeerFailure, PeerResponse};
 use corelog_core::log::spares::SpareOffer;
+use corelog_core::remote::store::StoreResult;
 
 use crate::removed::Removals;
 use crate::runtime::thread_waker::ThreadWaker;
@@ -30,6 +31,8 @@ pub(crate) enum MailboxMessage {
     JobDone(EffectId, Finished),
     /// A request to a peer has its result.
     PeerDone(EffectId, Result<PeerResponse, PeerFailure>),
+    /// A request to the object store has its result.
+    StoreDone(EffectId, StoreResult),
     /// A journal file is formatted, open and locked.
     JournalReady(EffectId, u16, Arc<OwnedFd>),
     /// Another shard removes these files. While one is open, its space does not come free.

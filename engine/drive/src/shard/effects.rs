@@ -14,9 +14,10 @@ use crate::peer::Peers;
 use crate::removed::{Removals, Removed};
 use crate::ring::ShardRing;
 use crate::runtime::mailbox::MailboxMessage;
+use crate::settings::ObjectStore;
 use crate::shard::outbox::Outbox;
 use crate::shard::state::ShardState;
-use crate::threads::HelperHandles;
+use crate::threads::{HelperHandles, store};
 
 /// Everything that performs a shard's effects.
 pub(crate) struct EffectHandler<S> {
@@ -26,6 +27,7 @@ pub(crate) struct EffectHandler<S> {
     pub(crate) state: Rc<ShardState>,
     pub(crate) service: Rc<S>,
     pub(crate) peers: Peers,
+    pub(crate) store: Option<Arc<dyn ObjectStore>>,
 }
 
 impl<S: Service> EffectHandler<S> {
@@ -77,7 +79,6 @@ impl<S: Service> EffectHandler<S> {
         }
         ring.flush_io()?;
         drop(ring);
-        effects.peers.drain(..).for_each(|request| self.peers.send(request));
         self.send(effects);
         // A reply may refer to the metadata that is published with it.
         if let Some(image) = effects.published.take() {
@@ -95,8 +96,12 @@ impl<S: Service> EffectHandler<S> {
         others.for_each(|to| self.outbox.push(to, MailboxMessage::Removed(removed.clone())));
     }
 
-    /// Sends all messages, then wakes each receiver once.
+    /// Sends all requests and messages, then wakes each receiving shard once.
     fn send(&self, effects: &mut Effects) {
+        effects.peers.drain(..).for_each(|request| self.peers.send(request));
+        for request in effects.remote.drain(..) {
+            store::submit(self.store.as_deref(), request, self.state.mailbox().clone());
+        }
         let from = self.state.id();
         for (to, message) in effects.messages.drain(..) {
             self.outbox.push(usize::from(to.0), MailboxMessage::FromShard(from, message));

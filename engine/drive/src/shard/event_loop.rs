@@ -193,6 +193,7 @@ impl<S: Service> ShardLoop<S> {
                 MailboxMessage::EffectDone(id, outcome) => Event::Done(id, outcome),
                 MailboxMessage::JobDone(id, finished) => Event::Finished(id, finished),
                 MailboxMessage::PeerDone(id, result) => Event::Peer(id, result),
+                MailboxMessage::StoreDone(id, result) => Event::Stored(id, result),
                 MailboxMessage::JournalReady(id, slot, file) => {
                     ring.set_journal(slot, file);
                     Event::Done(id, Outcome::Done)

@@ -34,7 +34,7 @@ use crate::runtime::mailbox::Mailbox;
 use crate::runtime::stall::StallDetector;
 use crate::runtime::tasks::Tasks;
 use crate::runtime::timers::Timers;
-use crate::settings::{LoginLimits, ShardSettings};
+use crate::settings::{LoginLimits, ObjectStore, ShardSettings};
 use crate::shard::effects::EffectHandler;
 use crate::shard::event_loop::{ShardLoop, Turn};
 use crate::shard::handle::ShardHandle;
@@ -73,6 +73,7 @@ pub(crate) struct RunContext {
     /// By shard id.
     pub(crate) shards: Arc<[ShardSettings]>,
     pub(crate) record: Option<Recording>,
+    pub(crate) store: Option<Arc<dyn ObjectStore>>,
     pub(crate) idle_connection_ms: u64,
     pub(crate) logins: Option<LoginLimits>,
     /// Segment files that a shard keeps open for reads, and again for writes.
@@ -260,6 +261,7 @@ fn prepare<S: Service>(
         peers: Peers::new(service.peer_protocol(), &ring, &tasks, &timers, clock, state.mailbox()),
         ring: ring.clone(),
         helpers,
+        store: context.store,
         outbox: Outbox::new(context.mailboxes),
         state: state.clone(),
         service,

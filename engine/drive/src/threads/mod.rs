@@ -6,6 +6,7 @@ pub(crate) mod authentication;
 pub(crate) mod bulk;
 pub(crate) mod files;
 mod pool;
+pub(crate) mod store;
 pub(crate) mod tail_growth;
 pub(crate) mod work;
 

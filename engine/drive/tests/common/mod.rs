@@ -65,6 +65,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         bootstrap: Vec::new(),
         record: None,
         metadata_source: None,
+        store: None,
     }
 }
 

@@ -3,7 +3,8 @@
 //! knows what each config means: they hold only if nobody else has changed them meanwhile.
 
 use crate::metadata::command::{AlterConfigs, Alteration, Altered, Configured};
-use crate::metadata::image::{Configs, Image};
+use crate::metadata::holds;
+use crate::metadata::image::{Configs, Image, tiered};
 use crate::metadata::record::{ConfigRecord, ConfigResource, MAX_STRING, Record};
 use crate::metadata::refusal::AlterRefusal;
 
@@ -27,6 +28,7 @@ pub fn decide(
         if *alteration.from != *present(image, &alteration.of)? {
             return Ok(Altered::Overtaken);
         }
+        check_reserved(alteration)?;
         check(alteration)?;
         let is_new = alteration.from.is_empty() && !alteration.to.is_empty();
         if is_new && matches!(alteration.of, Configured::ClientMetrics(_)) {
@@ -41,11 +43,25 @@ pub fn decide(
                 return Err(AlterRefusal::TooManyGroups(command.max_groups));
             }
         }
+        if let Configured::Topic(name) = &alteration.of
+            && let Some(topic) = image.topic(name)
+            && tiered::is_tiered(topic) != tiered::is_true(alteration.to.get(tiered::ENABLE))
+        {
+            records.extend(holds::clear_marks(topic));
+        }
         records.extend(changes(alteration));
         Ok(Altered::Done)
     });
     let results = results.collect();
     (records, results)
+}
+
+fn check_reserved(Alteration { of, to, .. }: &Alteration) -> Result<(), AlterRefusal> {
+    if *of == Configured::Broker(None) && to.keys().any(|name| tiered::is_reserved(name)) {
+        let why = "are set only by the brokers; leave them out";
+        return Err(AlterRefusal::ClusterRule("remote.log.storage.{owner,deleted,restoring}", why));
+    }
+    Ok(())
 }
 
 fn check_lengths(configs: &Configs) -> Result<(), AlterRefusal> {

@@ -14,6 +14,7 @@ use crate::metadata::refusal::{
 };
 use crate::metadata::registration::RegisterBroker;
 use crate::metadata::security::{SecurityCommand, SecurityOutcome, SecurityRefusal};
+use crate::metadata::tiering::TieringCommand;
 
 /// The most records of one command. Kafka (`MAX_RECORDS_PER_USER_OP`) takes 10,000, with which it
 /// can make a topic of 9,998 partitions.
@@ -40,6 +41,8 @@ pub enum Command {
     UpdateFeatures(Vec<FeatureUpdate>, Mode),
     /// Change ACLs, SCRAM credentials or delegation tokens.
     Security(SecurityCommand),
+    /// A broker's change for tiered storage or a restore.
+    Tiering(TieringCommand),
     /// Note that partitions are in other directories (KIP-858): the one named, or else one that is
     /// chosen as for a new partition. Those that exist no more are left out.
     AssignDirectories(Vec<(TopicPartition, Option<DirectoryId>)>),
@@ -78,8 +81,9 @@ impl Command {
                 weigh(&command.alterations, QuotaAlteration::weight, most)
             }
             Command::UpdateFeatures(all, _) => all.len().saturating_mul(RECORD_BYTES),
+            Command::Tiering(TieringCommand::Release(..)) => RECORD_BYTES,
             // The records of a deletion depend on the metadata, so it goes alone.
-            Command::Security(_) => most,
+            Command::Security(_) | Command::Tiering(_) => most,
             Command::AssignDirectories(all) => all.len().saturating_mul(RECORD_BYTES),
             Command::ElectLeaders(all) => all.len().saturating_mul(RECORD_BYTES),
             Command::AllocateProducerIds { .. } | Command::RegisterBroker(_) => RECORD_BYTES,
@@ -97,6 +101,7 @@ impl Command {
             Command::UpdateFeatures(_, mode) => *mode,
             Command::DeleteTopics(_)
             | Command::Security(_)
+            | Command::Tiering(_)
             | Command::AssignDirectories(_)
             | Command::RegisterBroker(_)
             | Command::ElectLeaders(_)
@@ -376,6 +381,8 @@ pub enum Outcome {
     Features(Result<(), FeatureRefusal>),
     /// To `Security`.
     Security(Result<SecurityOutcome, SecurityRefusal>),
+    /// To `Tiering`; a refusal has its reason.
+    Tiering(Result<(), String>),
     /// To `AssignDirectories`.
     Assigned,
     /// To `RegisterBroker`.
@@ -441,6 +448,11 @@ impl ProducerIdBlock {
             self.next += 1;
             ProducerId(self.next - 1)
         })
+    }
+
+    /// Discards the ids below `first`.
+    pub fn skip_to(&mut self, first: ProducerId) {
+        self.next = self.next.max(first.0.min(self.end));
     }
 
     /// How many ids are left.

@@ -15,6 +15,7 @@ use crate::metadata::image::{
 use crate::metadata::record::{Broker, DirectoryId, Record};
 use crate::metadata::refusal::Refusal;
 use crate::metadata::registration::RegisterBroker;
+use crate::metadata::tiering::{self, TieringCommand};
 use crate::metadata::{alter, create, delete, elect, features, grow, quotas, security};
 
 /// Features that only new metadata get by themselves. On an existing node the operator raises
@@ -144,7 +145,7 @@ fn try_decide(
 ) -> Result<(Vec<Record>, Outcome), Refusal> {
     let (mut broker, mut directories) =
         (controller.broker, Directories::new(&controller.usable, &controller.full, image));
-    let (mut records, outcome) = match command {
+    let (records, outcome) = match command {
         Command::CreateTopics(command) => {
             directories.avoid(&command.limits.cordoned);
             let (records, results) = create::decide(&mut broker, image, command)?;
@@ -175,6 +176,10 @@ fn try_decide(
             let (records, result) = security::decide(image, command);
             (records, Outcome::Security(result))
         }
+        Command::Tiering(command) => {
+            let (records, result) = tiering::decide(&mut broker, image, command);
+            (records, Outcome::Tiering(result))
+        }
         Command::AssignDirectories(wanted) => {
             (directories.assign(image, wanted), Outcome::Assigned)
         }
@@ -185,14 +190,25 @@ fn try_decide(
         }
         Command::AllocateProducerIds { count } => allocate(broker, image, *count)?,
     };
+    Ok((finish(records, command, directories)?, outcome))
+}
+
+fn finish(
+    mut records: Vec<Record>,
+    command: &Command,
+    mut directories: Directories,
+) -> Result<Vec<Record>, Refusal> {
     if records.len() > MAX_RECORDS {
         return Err(Refusal::RecordsPerCommand(MAX_RECORDS));
     }
     if command.mode() == Mode::ValidateOnly {
         records.clear();
     }
-    directories.spread(&mut records);
-    Ok((records, outcome))
+    // These write the states of partitions that have their directories.
+    if !matches!(command, Command::Tiering(TieringCommand::Hold(_) | TieringCommand::Release(..))) {
+        directories.spread(&mut records);
+    }
+    Ok(records)
 }
 
 fn register(broker: Broker, image: &Image, command: &RegisterBroker) -> Vec<Record> {

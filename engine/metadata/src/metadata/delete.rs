@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::metadata::command::{DeleteResult, TopicRef};
-use crate::metadata::image::Image;
+use crate::metadata::image::{Image, tiered};
 use crate::metadata::record::Record;
 use crate::metadata::refusal::DeleteRefusal;
 
@@ -21,7 +21,13 @@ pub fn decide(image: &Image, topics: &[TopicRef]) -> (Vec<Record>, Vec<DeleteRes
     let distinct = topics.iter().filter(|topic| seen.insert(*topic));
     let results: Vec<_> = distinct.filter_map(|topic| delete(image, topic, &given)).collect();
     let deleted = results.iter().filter(|deletion| deletion.result.is_ok());
-    let records = deleted.filter_map(|deletion| deletion.id.map(Record::RemoveTopic)).collect();
+    let mut records = Vec::new();
+    for (id, name) in deleted.filter_map(|deletion| deletion.id.zip(deletion.name.as_deref())) {
+        records.push(Record::RemoveTopic(id));
+        if tiered::owner(image).is_some() {
+            records.push(tiered::config_record(&tiered::deleted_key(id), Some(name)));
+        }
+    }
     (records, results)
 }
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::id::{PartitionIndex, TopicId, TopicPartition};
-use crate::metadata::image::{Configs, Image, ReplayError, Topic};
+use crate::metadata::image::{Configs, Image, ReplayError, Topic, tiered};
 use crate::metadata::record::{ConfigResource, Record};
 
 /// A change of the metadata. Published to every shard, in the order of versions.
@@ -153,7 +153,8 @@ impl Delta {
 }
 
 fn is_broker_config(record: &Record) -> bool {
-    matches!(record, Record::Config(config) if config.resource == ConfigResource::Broker)
+    let Record::Config(config) = record else { return false };
+    config.resource == ConfigResource::Broker && !config.name.starts_with(tiered::DELETED_PREFIX)
 }
 
 /// The topics that `records` are about.

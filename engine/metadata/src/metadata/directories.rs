@@ -2,6 +2,7 @@
 
 use crate::id::TopicPartition;
 use crate::metadata::command::Cordoned;
+use crate::metadata::holds;
 use crate::metadata::image::Image;
 use crate::metadata::record::{DirectoryId, PartitionChange, Record};
 
@@ -56,10 +57,12 @@ impl Directories {
         let existing = wanted.iter().filter(|(partition, _)| image.has(*partition));
         let records = existing.map(|&(TopicPartition { topic, index }, to)| {
             let directories = to.or_else(|| self.choose()).map(|directory| vec![directory]);
-            Record::PartitionChange(PartitionChange {
-                directories,
-                ..PartitionChange::of(topic, index)
-            })
+            let mut change = PartitionChange { directories, ..PartitionChange::of(topic, index) };
+            // Without a target the partition has lost its directory, and starts empty.
+            if to.is_none() {
+                holds::mark(image, &mut change);
+            }
+            Record::PartitionChange(change)
         });
         records.collect()
     }

@@ -4,9 +4,9 @@
 //! by two, one record for each partition is enough here.
 
 use crate::id::{LeaderEpoch, TopicPartition};
-use crate::metadata::image::Image;
+use crate::metadata::image::{Image, tiered};
 use crate::metadata::placer::first_state;
-use crate::metadata::record::{Broker, PartitionChange, Record};
+use crate::metadata::record::{Broker, LeaderRecovery, PartitionChange, Record};
 
 /// A record for each partition that exists.
 pub(super) fn decide(
@@ -37,5 +37,8 @@ fn next_epoch(
     let mut state = first_state(Broker { directory, ..broker }, id, index);
     state.leader_epoch = epochs.leader.next().max(least);
     state.partition_epoch = epochs.partition.saturating_add(1);
+    if tiered::is_held(image, partition) {
+        state.recovery = LeaderRecovery::Recovering;
+    }
     Some(Record::Partition(state))
 }

@@ -12,6 +12,7 @@ mod quotas;
 mod records;
 mod replica_loads;
 mod scram;
+pub mod tiered;
 mod tokens;
 mod topic;
 mod topics;
@@ -82,6 +83,7 @@ pub struct Image {
     groups: Sorted<(Arc<str>, Configs)>,
     /// Dynamic configs of brokers; `None` has those for all.
     brokers: Arc<BTreeMap<Option<BrokerId>, Configs>>,
+    tiering: Configs,
     client_metrics: Arc<BTreeMap<String, Configs>>,
     quotas: ClientQuotas,
     pins: Pins,
@@ -206,9 +208,17 @@ impl Image {
         self.brokers.get(&broker).cloned().unwrap_or_default()
     }
 
+    /// The [reserved](tiered::is_reserved) cluster configs, which are no brokers' settings.
+    #[must_use]
+    pub fn tiering_configs(&self) -> &Configs {
+        &self.tiering
+    }
+
     /// Whether all dynamic configs of brokers are the same in `other`.
     pub(super) fn has_broker_configs_of(&self, other: &Image) -> bool {
         self.brokers == other.brokers
+            && tiered::owner(self) == tiered::owner(other)
+            && tiered::is_restoring(self) == tiered::is_restoring(other)
     }
 
     /// The subscriptions to metrics of clients, by name.
@@ -399,7 +409,9 @@ impl Image {
 
     fn replay_broker_config(&mut self, record: &ConfigRecord) {
         let broker = record.resource_name.parse().ok().map(BrokerId);
-        if broker.is_some() || record.resource_name.is_empty() {
+        if record.resource_name.is_empty() && tiered::is_reserved(&record.name) {
+            set_config(&mut self.tiering, record);
+        } else if broker.is_some() || record.resource_name.is_empty() {
             set_config(Arc::make_mut(&mut self.brokers).entry(broker).or_default(), record);
             Arc::make_mut(&mut self.brokers).retain(|_, configs| !configs.is_empty());
         }

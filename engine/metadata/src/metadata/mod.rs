@@ -16,6 +16,7 @@
 //! - [`image`]: what the records so far add up to; [`group_config`]: a group's configs in it
 //! - [`batch`]: records as the batch that the log stores; [`snapshot`]: an image as a file
 //! - [`security`]: changes of ACLs, SCRAM credentials and delegation tokens
+//! - [`holds`]: held leaders of tiered partitions; [`tiering`]: the brokers' own commands
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
 //! - `placer`: the brokers of new partitions; `clear_elr`: the record that clears ELRs
 //! - `create`, `delete`, `grow`: what becomes of a request to create topics, to delete them, or to
@@ -39,6 +40,7 @@ mod elect;
 pub mod features;
 pub mod group_config;
 pub mod grow;
+pub mod holds;
 pub mod image;
 pub mod job;
 pub mod name;
@@ -50,6 +52,7 @@ pub mod registration;
 pub mod replay;
 pub mod security;
 pub mod snapshot;
+pub mod tiering;
 
 #[cfg(test)]
 mod tests;

@@ -30,7 +30,7 @@ use hidden::{HIDDEN, is_secret_config};
 pub use quota::{ClientQuotaRecord, QuotaEntity, QuotaValue};
 
 /// The epoch of a broker that has not registered.
-pub(super) const NO_BROKER_EPOCH: i64 = -1;
+pub const NO_BROKER_EPOCH: i64 = -1;
 
 const TOPIC: u16 = 2;
 const PARTITION: u16 = 3;

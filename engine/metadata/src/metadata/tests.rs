@@ -8,3 +8,4 @@ mod record;
 mod register;
 mod replay;
 mod snapshot;
+mod tiering;

@@ -160,7 +160,7 @@ fn what_has_no_effect_on_one_kafka_broker_either_is_kept() {
         (BROKER, "leader.replication.throttled.rate", BROKER, "2 2 [2]"),
         (BROKER, "follower.replication.throttled.rate", BROKER, "2 2 [2]"),
         (BROKER, "sasl.kerberos.min.time.before.relogin", BROKER, "2 2 [2, 5]"),
-        (CLUSTER, "remote.fetch.max.wait.ms", CLUSTER, "2 3 [3]"),
+        (CLUSTER, "remote.log.reader.threads", CLUSTER, "2 3 [3]"),
         (CLUSTER, "listener.name.other.max.connections", BROKER, "2 3 [3, 5]"),
         (CLUSTER, "min.insync.replicas", TOPIC, "2 3 [3, 5]"),
         (BROKER, "min.insync.replicas", TOPIC, "2 2 [2, 3, 5]"),

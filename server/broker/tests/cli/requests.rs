@@ -130,6 +130,9 @@ fn about_the_broker(asker: &mut Asker) {
                 include_findings: include_retention,
                 verify: None,
                 mirrors: None,
+                restore: None,
+                include_remote: include_retention,
+                verify_remote: false,
                 activity: include_retention.then(Default::default),
                 queues: include_retention
                     .then(|| QueueQuery { group_id: "g".into(), topics: names().into() }),

@@ -14,6 +14,7 @@ pub(super) mod nodes;
 mod offline;
 pub(super) mod quorum;
 mod reassignments;
+mod restore;
 mod status;
 pub(super) mod survey;
 mod verify;
@@ -41,6 +42,8 @@ pub(super) enum ClusterCommand {
     Activity(activity::ActivityArguments),
     /// Read all replicas from their disks and compare them; exit code 10 if one is wrong.
     Verify(verify::VerifyArguments),
+    /// Bring a lost cluster back from its object store, into this empty one.
+    Restore(restore::RestoreArguments),
     /// Move all leaderships off a node; exit code 10 if stopping it is still unsafe.
     Drain(drain::DrainArguments),
     /// Let a drained node lead again.
@@ -84,6 +87,7 @@ pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
         ClusterCommand::Drain(arguments) => return drain::drain(&arguments),
         ClusterCommand::Activity(arguments) => activity::run(&arguments),
         ClusterCommand::Undrain(arguments) => drain::undrain(&arguments),
+        ClusterCommand::Restore(arguments) => restore::run(&arguments),
         ClusterCommand::Elect(arguments) => elect::run(&arguments),
         ClusterCommand::Balance(arguments) => balance::run(&arguments),
         ClusterCommand::Decommission(arguments) => decommission::run(&arguments),

@@ -17,6 +17,7 @@ use serde::Serialize;
 use super::configs::{self, Configs, Kind, TEMPORARY_THROTTLE, THROTTLED_RATES};
 use crate::client::{Connection, address, open_within};
 use crate::failure::{Failure, check};
+use crate::remote::Remote;
 
 /// A node that takes longer for a small request counts as not responding.
 pub(super) const QUICK: Duration = Duration::from_secs(2);
@@ -90,6 +91,8 @@ pub(crate) struct Disks {
     /// No directory takes new replicas (KIP-1066).
     pub(super) is_cordoned: bool,
     pub(super) directories: Vec<Directory>,
+    /// Of the partitions that the broker leads.
+    pub(super) remote: Option<Remote>,
 }
 
 /// One data directory, with the logs that were described.
@@ -190,10 +193,19 @@ impl Disks {
         topics: Option<Vec<DescribableLogDirTopic>>,
     ) -> Result<Disks, Failure> {
         let include_findings = topics.is_none();
-        let request = DescribeLogDirsRequest { topics, include_findings, ..Default::default() };
+        let request = DescribeLogDirsRequest {
+            topics,
+            include_findings,
+            include_remote: true,
+            ..Default::default()
+        };
         let response = broker.call(&request)?;
         check(response.error_code, None, || format!("the directories of {}", broker.address()))?;
+        let topics = response.results.iter().flat_map(|directory| &directory.topics);
+        let remote = topics.flat_map(|one| &one.partitions).filter_map(|log| log.remote.as_ref());
+        let led = remote.filter(|facts| facts.is_leader).map(|facts| Some(Remote::new(facts)));
         let mut disks = Disks {
+            remote: Remote::total(led),
             is_cordoned: !response.results.is_empty(),
             directories: response.results.iter().map(Directory::new).collect(),
             findings: response.findings,

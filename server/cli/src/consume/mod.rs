@@ -16,7 +16,7 @@ mod positions;
 mod printer;
 mod reader;
 pub(super) mod short_flag;
-mod time;
+pub(crate) mod time;
 mod worker;
 
 use std::io::Write;

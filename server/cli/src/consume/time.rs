@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 const YEAR_10000: u64 = 253_402_300_800_000;
 
 /// A timestamp that is no date stays a number.
-pub(super) fn write_time(out: &mut impl Write, timestamp: i64) -> io::Result<()> {
+pub(crate) fn write_time(out: &mut impl Write, timestamp: i64) -> io::Result<()> {
     match u64::try_from(timestamp) {
         Ok(ms) if ms < YEAR_10000 => {
             let time = UNIX_EPOCH + Duration::from_millis(ms);

@@ -216,6 +216,32 @@ groups:
           summary: '{{ $value }} partitions of mirror {{ $labels.mirror }} are {{ $labels.state }}'
           description: '`corelog mirror status` has the cause and the remedy.'
 
+      - alert: CorelogUploadLags
+        expr: corelog_upload_lag_seconds > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Uploads of {{ $labels.instance }} are {{ $value | humanizeDuration }} behind'
+          description: 'Its disks keep what is not uploaded. Run `corelog cluster status`.'
+
+      - alert: CorelogBackupLate
+        expr: >-
+          corelog_backup_unsaved_seconds
+          and on (job, instance) corelog_findings{kind="backup_late"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind'
+          description: 'A restore would lose that much. Run `corelog cluster status`.'
+
+      - alert: CorelogStoreFails
+        expr: sum by (job, instance, cause) (rate(corelog_store_errors_total[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Requests of {{ $labels.instance }} to the store fail: {{ $labels.cause }}'
+          description: 'Its log has the error, and `corelog cluster status` the remedy.'
+
       - alert: CorelogCompactionFails
         expr: corelog_partitions_uncleanable > 0
         for: 30m

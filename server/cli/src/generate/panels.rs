@@ -313,6 +313,64 @@ pub(super) const ROWS: &[(&str, [Panel; 4])] = &[
         ],
     ),
     (
+        "Remote logs",
+        [
+            Panel {
+                title: "Largest topics in the store",
+                unit: "bytes",
+                legend: "{{topic}}",
+                query: "topk(10, corelog_topic_remote_size_bytes{@})",
+            },
+            Panel {
+                title: "Bytes due for upload",
+                unit: "bytes",
+                legend: "all topics",
+                query: "corelog_upload_lag_bytes{@}",
+            },
+            Panel {
+                title: "Upload lag",
+                unit: "s",
+                legend: "longest wait",
+                query: "corelog_upload_lag_seconds{@}",
+            },
+            Panel {
+                title: "Oldest unsaved change",
+                unit: "s",
+                legend: "age",
+                query: "corelog_backup_unsaved_seconds{@}",
+            },
+        ],
+    ),
+    (
+        "Remote store",
+        [
+            Panel {
+                title: "Size in the store",
+                unit: "bytes",
+                legend: "all topics",
+                query: "corelog_remote_size_bytes{@}",
+            },
+            Panel {
+                title: "Requests to the store",
+                unit: "reqps",
+                legend: "{{operation}}",
+                query: "rate(corelog_store_requests_total{@}[])",
+            },
+            Panel {
+                title: "Traffic of the store",
+                unit: "Bps",
+                legend: "{{operation}}",
+                query: "rate(corelog_store_bytes_total{@}[])",
+            },
+            Panel {
+                title: "Failed requests to the store",
+                unit: "reqps",
+                legend: "{{operation}} {{cause}}",
+                query: "rate(corelog_store_errors_total{@}[])",
+            },
+        ],
+    ),
+    (
         "Mirrors",
         [
             Panel {

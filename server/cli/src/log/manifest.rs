@@ -62,6 +62,7 @@ fn line(record: &Record) -> Line {
         Record::Committed(partition, committed) => Line::about("committed", *partition)
             .with("high_watermark", committed.high_watermark.0)
             .with("last_stable", committed.last_stable.0),
+        Record::Tiered(partition, at) => Line::about("tiered", *partition).with("offset", at.0),
         Record::Purged(partition, at) => Line::about("purged", *partition).with("offset", at.0),
         Record::Lost(partition) => Line::about("lost", *partition),
         Record::Journal { slot, bytes } => {

@@ -114,7 +114,7 @@ fn find(directory: &Path, files: &mut Vec<(PathBuf, Kind)>) -> Result<(), Failur
     for path in paths {
         if !path.is_dir() {
             files.extend(Kind::of(&path).map(|kind| (path, kind)));
-        } else if !path.ends_with("removed") && !path.ends_with("lost+found") {
+        } else if !["remote", "removed", "lost+found"].iter().any(|name| path.ends_with(name)) {
             find(&path, files)?;
         }
     }

@@ -6,7 +6,7 @@ use super::activity::{ROWS, latencies};
 use super::{hot_cores, replication};
 use crate::output::{counted, duration, size};
 use crate::rates::printable;
-use corelog_metrics::report::Summary;
+use corelog_metrics::report::{RemoteLogs, Summary};
 use corelog_metrics::traffic::Traffic;
 
 /// Where advice begins. The alert rules have the first three too.
@@ -15,8 +15,9 @@ const LONG_LAG_SECONDS: f64 = 300.0;
 const SLOW_PRODUCE_MS: f64 = 250.0;
 const SMALL_BATCH_BYTES: u64 = 1024;
 const MANY_BATCHES_PER_SECOND: f64 = 1000.0;
+const LONG_UPLOAD_LAG_MS: u64 = 60_000;
 
-/// On replication, disks and groups.
+/// On replication, disks, the store and groups.
 pub(super) fn of_broker(broker: &Summary) -> Vec<String> {
     let mut advice = broker.replication.as_ref().map(replication::advice).unwrap_or_default();
     for directory in &broker.directories {
@@ -30,6 +31,7 @@ pub(super) fn of_broker(broker: &Summary) -> Vec<String> {
             ));
         }
     }
+    advice.extend(broker.remote.as_ref().and_then(of_store));
     let late = broker.lag.iter().filter_map(|lag| {
         let seconds = lag.seconds.filter(|seconds| *seconds > LONG_LAG_SECONDS)?;
         let remedy = match lag.has_members {
@@ -41,6 +43,15 @@ pub(super) fn of_broker(broker: &Summary) -> Vec<String> {
     });
     advice.extend(late.take(ROWS));
     advice
+}
+
+fn of_store(remote: &RemoteLogs) -> Option<String> {
+    let problem = match (remote.bytes, remote.lag_ms) {
+        (_, ms @ LONG_UPLOAD_LAG_MS..) => format!("uploads are {} behind", duration(ms as i64)),
+        (None, _) => "some leaders have not read the object store".to_owned(),
+        _ => return None,
+    };
+    Some(format!("{problem}: `corelog cluster status` shows whether the store fails"))
 }
 
 /// On shards and clients.
@@ -69,6 +80,21 @@ pub(super) fn of_traffic(traffic: &Traffic) -> Vec<String> {
 mod tests {
     use super::*;
     use corelog_metrics::traffic::{Counts, ShardTraffic};
+
+    #[test]
+    fn late_uploads_and_an_unread_store_are_named() {
+        for (bytes, lag_ms, expected) in [
+            (Some(1), 5_000, None),
+            (Some(1), 120_000, Some("uploads are 2 min behind")),
+            (None, 0, Some("some leaders have not read the object store")),
+        ] {
+            let (objects, lag_bytes) = (bytes, bytes);
+            let remote =
+                RemoteLogs { local_bytes: 0, bytes, objects, lag_bytes, lag_ms, unsaved_ms: 0 };
+            let advice = of_store(&remote);
+            assert_eq!(advice.as_deref().and_then(|text| text.split(':').next()), expected);
+        }
+    }
 
     #[test]
     fn busy_shards_slow_produces_and_small_batches_are_named() {

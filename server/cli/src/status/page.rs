@@ -9,6 +9,7 @@ use super::{advice, replication};
 use crate::escape::Escaped;
 use crate::output::{Table, counted, duration, size};
 use crate::rates::{printable, table};
+use crate::remote::Remote;
 use corelog_metrics::report::{Problem, Status, Summary};
 use corelog_metrics::traffic::Traffic;
 
@@ -69,6 +70,10 @@ fn write_broker(f: &mut Formatter<'_>, broker: &Summary) -> fmt::Result {
             let (free, total) = (size(space.free_bytes as i64), size(space.total_bytes as i64));
             write!(f, ", {free} of {total} free")?;
         }
+    }
+    if let Some(remote) = &broker.remote {
+        let local = size(remote.local_bytes as i64);
+        write!(f, "\npartitions led here: local {local}, remote {}", Remote::from(remote))?;
     }
     Ok(())
 }

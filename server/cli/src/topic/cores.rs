@@ -35,8 +35,12 @@ impl Cores {
             let partitions = hosted.map(|partition| partition.index).collect();
             let topics =
                 Some(vec![DescribableLogDirTopic { topic: topic.wire_name(), partitions }]);
-            let request =
-                DescribeLogDirsRequest { topics, include_cores: true, ..Default::default() };
+            let request = DescribeLogDirsRequest {
+                topics,
+                include_cores: true,
+                include_remote: true,
+                ..Default::default()
+            };
             if let Ok(response) = cluster.briefly(node, |broker| Ok(broker.call(&request)?)) {
                 sizes.add(&response);
                 cores.add(node, response);

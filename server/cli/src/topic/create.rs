@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::TIMEOUT_MS;
 use crate::client::{ClientArguments, Topic, connect, plain_value};
 use crate::failure::{Failure, check};
-use crate::output::{counted, print};
+use crate::output::{counted, print, print_warning};
 use crate::separator::pair;
 
 #[derive(Debug, Args)]
@@ -57,7 +57,16 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
         Some(done) => done,
         None => Created::found(cluster.topic(name)?),
     };
+    if let Some(config) = unused_local_retention(&arguments.configs) {
+        print_warning(format_args!("{config} has no effect without remote.storage.enable=true"));
+    }
     print(arguments.client.output, &done)
+}
+
+fn unused_local_retention(configs: &[(String, String)]) -> Option<&'static str> {
+    let has = |name: &str| configs.iter().any(|(one, value)| one == name && value != "-2");
+    let local = ["local.retention.ms", "local.retention.bytes"].into_iter().find(|name| has(name));
+    local.filter(|_| !has("remote.storage.enable"))
 }
 
 /// -1 leaves the choice to the broker.
@@ -127,6 +136,18 @@ mod tests {
 
     fn answer(result: CreatableTopicResult) -> Result<Created, Failure> {
         created("t", CreateTopicsResponse { topics: vec![result], ..Default::default() })
+    }
+
+    #[test]
+    fn a_local_retention_without_tiering_is_noticed() {
+        for (words, expected) in [
+            ("local.retention.ms=1h", Some("local.retention.ms")),
+            ("local.retention.ms=1h remote.storage.enable=true", None),
+            ("local.retention.bytes=-2 retention.ms=1h", None),
+        ] {
+            let configs = Vec::from_iter(words.split(' ').map(|word| pair(word).expect("a pair")));
+            assert_eq!(unused_local_retention(&configs), expected, "{words}");
+        }
     }
 
     #[test]

@@ -9,12 +9,11 @@ use super::cores::{self, Cores, ReplicaCore};
 use super::open::{self, OpenTransaction};
 use super::replicas::{self, Replicas, Survey};
 use super::sizes::Size;
-use crate::client::{
-    ClientArguments, Config, EARLIEST, Found, Partition, Resource, Topic, connect,
-};
+use crate::client::{ClientArguments, Config, Found, Partition, Resource, Topic, connect};
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::{Table, counted, print};
+use crate::remote::Tiers;
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct TopicDescription {
@@ -41,7 +40,7 @@ struct PartitionRow {
     leader: Option<i32>,
     replicas: Vec<i32>,
     in_sync: Vec<i32>,
-    /// Null without a leader to ask.
+    /// Null without a leader to ask, or while the leader has to read it from the store.
     earliest: Option<i64>,
     /// The offset of the next record; also null while a new leader withholds it.
     latest: Option<i64>,
@@ -57,8 +56,10 @@ pub(super) fn run(name: &str, has_configs: bool, client: &ClientArguments) -> Re
     let mut cluster = connect(&client.bootstrap)?;
     let topic = cluster.topic(name)?;
     let survey = Survey::take(&mut cluster, &topic)?;
-    let led: Vec<i32> = led_partitions(&topic, &survey.silent);
-    let earliest = cluster.offsets(&topic, &led, EARLIEST)?;
+    let (cores, sizes) = Cores::ask(&mut cluster, &topic, &survey.silent);
+    let mut led: Vec<i32> = led_partitions(&topic, &survey.silent);
+    led.retain(|index| !sizes.of(name, *index).remote.is_some_and(|remote| remote.held));
+    let earliest = cluster.known_starts(&topic, &led)?;
     let latest = cluster.known_ends(&topic, &led)?;
     let mut configs =
         if has_configs { cluster.configs(&Resource::topic(name))? } else { Vec::new() };
@@ -66,7 +67,6 @@ pub(super) fn run(name: &str, has_configs: bool, client: &ClientArguments) -> Re
     let mut description = TopicDescription::new(&topic, &earliest, &latest, configs, &survey);
     description.is_in_cluster = cluster.has_several_brokers();
     description.open_transactions = open::find(&mut cluster, &topic, &latest)?;
-    let (cores, sizes) = Cores::ask(&mut cluster, &topic, &survey.silent);
     for (row, partition) in description.partitions.iter_mut().zip(&topic.partitions) {
         row.cores = cores.of(partition);
         row.size = sizes.of(name, partition.index);
@@ -142,6 +142,8 @@ impl fmt::Display for TopicDescription {
             }
         }
         Table(rows).fmt(f)?;
+        let tiers = |row: &PartitionRow| (row.partition, row.size.bytes, row.size.remote);
+        Tiers(self.partitions.iter().map(tiers).collect()).fmt(f)?;
         if !self.open_transactions.is_empty() {
             write!(f, "\n\nopen transactions:\n{}", open::table(&self.open_transactions))?;
         }

@@ -15,6 +15,7 @@ use crate::embedded;
 use crate::failure::{Failure, check};
 use crate::mirror::topics::mirrors_of;
 use crate::output::{Table, print, size};
+use crate::remote::known_size;
 
 #[derive(Debug, Serialize)]
 struct DetailedList {
@@ -37,7 +38,7 @@ struct TopicRow {
     records_in_per_second: Option<f64>,
     /// With a leader, and with a replica that is not in sync.
     under_replicated_partitions: usize,
-    /// Without a leader.
+    /// Without a leader that serves.
     offline_partitions: usize,
     /// The mirror that writes the topic.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -75,7 +76,8 @@ fn find(cluster: &mut Cluster) -> Result<DetailedList, Failure> {
 }
 
 fn sizes(brokers: &mut Brokers<'_>) -> Sizes {
-    let request = DescribeLogDirsRequest { topics: None, ..Default::default() };
+    let request =
+        DescribeLogDirsRequest { topics: None, include_remote: true, ..Default::default() };
     let mut sizes = Sizes::default();
     for node in brokers.listed() {
         brokers.ask(node, "sizes", |broker| {
@@ -96,7 +98,8 @@ fn records(at: usize, topic: &Topic, earliest: &Offsets, latest: &Offsets) -> Op
 impl TopicRow {
     fn new(topic: &Topic, records: Option<i64>, sizes: &Sizes) -> TopicRow {
         let partitions = topic.partitions.iter();
-        let led = partitions.clone().filter(|partition| partition.leader.is_some());
+        let is_held = |index| sizes.of(&topic.name, index).remote.is_some_and(|it| it.held);
+        let led = partitions.clone().filter(|one| one.leader.is_some() && !is_held(one.index));
         TopicRow {
             listing: TopicListing::new(topic),
             records,
@@ -138,8 +141,15 @@ impl fmt::Display for DetailedList {
         }
         let details = ["records", "size", "in", "out", "under-replicated", "offline"];
         let head = ["topic", "partitions", "replicas"].into_iter().chain(details);
-        let mut rows = vec![head.map(str::to_owned).collect()];
+        let mut rows: Vec<Vec<String>> = vec![head.map(str::to_owned).collect()];
         rows.extend(self.topics.iter().map(TopicRow::words));
+        if self.topics.iter().any(|topic| topic.size.remote.is_some()) {
+            let at = 1 + rows[0].iter().position(|name| name == "size").expect("a column");
+            rows[0].insert(at, "remote".to_owned());
+            for (row, topic) in rows[1..].iter_mut().zip(&self.topics) {
+                row.insert(at, topic.size.remote.map_or("-".to_owned(), |it| known_size(it.bytes)));
+            }
+        }
         write!(f, "{}{}", Table(rows), self.gaps)
     }
 }

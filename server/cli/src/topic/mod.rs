@@ -11,6 +11,7 @@ mod details;
 mod grow;
 mod list;
 mod open;
+mod reclaim;
 mod replicas;
 mod retention;
 mod sizes;
@@ -59,6 +60,8 @@ pub(super) enum TopicCommand {
     DeleteRecords(delete_records::DeleteRecordsArguments),
     /// Drop the damaged records of a partition that no other replica has.
     SkipDamage(skip_damage::SkipDamageArguments),
+    /// Make a tiered topic continue its remote log, after a conflict has stopped its uploads.
+    Reclaim(reclaim::ReclaimArguments),
     /// Delete a topic with all its records.
     Delete {
         /// The topic's name
@@ -82,6 +85,7 @@ pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
         TopicCommand::Alter(arguments) => alter::run(&arguments),
         TopicCommand::Grow(arguments) => grow::run(&arguments),
         TopicCommand::DeleteRecords(arguments) => delete_records::run(&arguments),
+        TopicCommand::Reclaim(arguments) => reclaim::run(&arguments),
         TopicCommand::SkipDamage(arguments) => skip_damage::run(&arguments),
         TopicCommand::Delete { name, client, .. } => delete::run(&name, &client),
     }

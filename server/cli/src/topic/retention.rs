@@ -11,11 +11,12 @@ use corelog_wire::messages::describe_log_dirs::{
 };
 use serde::Serialize;
 
-use crate::client::{ClientArguments, Topic, connect};
+use crate::client::{ClientArguments, Config, Resource, Topic, connect};
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
 use crate::mirror::topics::mirror_of;
 use crate::output::{Table, duration, print, size};
+use crate::remote::{Remote, Tiers};
 
 #[derive(Debug, PartialEq, Serialize)]
 struct TopicRetention {
@@ -24,6 +25,16 @@ struct TopicRetention {
     #[serde(skip_serializing_if = "Option::is_none")]
     mirror: Option<String>,
     partitions: Vec<LogRow>,
+    /// Only of a tiered topic whose configs the user may see.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    remote_retention: Option<RemoteRetention>,
+}
+
+/// `retention.ms` and `retention.bytes`, which cover both tiers. Null is no limit.
+#[derive(Debug, PartialEq, Serialize)]
+struct RemoteRetention {
+    ms: Option<i64>,
+    bytes: Option<i64>,
 }
 
 #[derive(Debug, PartialEq, Serialize)]
@@ -35,6 +46,9 @@ struct LogRow {
     oldest_segment: Option<OldestSegment>,
     /// Null if the log is not compacted.
     compaction: Option<Compaction>,
+    /// Absent unless the topic is tiered or backed up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    remote: Option<Remote>,
 }
 
 #[derive(Debug, PartialEq, Serialize)]
@@ -69,10 +83,14 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
         Ok(())
     })?;
     let all = topic.partitions.iter().map(|partition| partition.index);
-    let partitions =
+    let partitions: Vec<LogRow> =
         all.map(|index| told.remove(&index).unwrap_or(LogRow::offline(index))).collect();
     let mirror = mirror_of(&mut cluster, &topic);
-    print(client.output, &TopicRetention { name: name.to_owned(), mirror, partitions })
+    let is_tiered = partitions.iter().any(LogRow::is_tiered);
+    let configs = is_tiered.then(|| cluster.configs(&Resource::topic(name))).and_then(Result::ok);
+    let remote_retention = configs.as_deref().map(RemoteRetention::of);
+    let name = name.to_owned();
+    print(client.output, &TopicRetention { name, mirror, partitions, remote_retention })
 }
 
 fn request(topic: &Topic, partitions: Vec<i32>) -> DescribeLogDirsRequest {
@@ -80,6 +98,7 @@ fn request(topic: &Topic, partitions: Vec<i32>) -> DescribeLogDirsRequest {
     DescribeLogDirsRequest {
         topics: Some(vec![topic]),
         include_retention: true,
+        include_remote: true,
         ..Default::default()
     }
 }
@@ -107,6 +126,7 @@ impl LogRow {
         LogRow {
             partition: partition.partition_index,
             bytes: Some(partition.partition_size),
+            remote: partition.remote.as_ref().map(Remote::new),
             oldest_segment: known(retention.oldest_offset).map(|first_offset| OldestSegment {
                 first_offset,
                 bytes: retention.oldest_bytes,
@@ -122,7 +142,21 @@ impl LogRow {
     }
 
     fn offline(partition: i32) -> LogRow {
-        LogRow { partition, bytes: None, oldest_segment: None, compaction: None }
+        LogRow { partition, bytes: None, oldest_segment: None, compaction: None, remote: None }
+    }
+
+    fn is_tiered(&self) -> bool {
+        self.remote.is_some_and(|remote| remote.tiered)
+    }
+
+    /// A tiered log's segment stays until the store has it.
+    fn goes(&self, oldest: &OldestSegment) -> String {
+        let has_limit = oldest.expires_in_ms.or(oldest.bytes_until_too_large).is_some();
+        let waits = self.remote.is_some_and(|it| it.tiered && !it.has(oldest.first_offset));
+        match waits && has_limit && oldest.bytes > 0 {
+            true => format!("{}, once uploaded", oldest.goes()),
+            false => oldest.goes(),
+        }
     }
 
     fn words(&self) -> Vec<String> {
@@ -132,7 +166,7 @@ impl LogRow {
             self.partition.to_string(),
             self.bytes.map_or_else(|| "offline".to_owned(), size),
             oldest.map_or_else(none, |one| format!("{}, {}", one.first_offset, size(one.bytes))),
-            oldest.map_or_else(none, OldestSegment::goes),
+            oldest.map_or_else(none, |one| self.goes(one)),
             self.compaction.as_ref().map_or_else(none, Compaction::words),
         ]
     }
@@ -159,6 +193,25 @@ impl OldestSegment {
     }
 }
 
+impl RemoteRetention {
+    fn of(configs: &[Config]) -> RemoteRetention {
+        let text = |name: &str| configs.iter().find(|one| one.name == name).and_then(Config::text);
+        let deletes = text("cleanup.policy").is_some_and(|policy| policy.contains("delete"));
+        let limit = |name: &str| text(name)?.parse::<i64>().ok().filter(|it| deletes && *it >= 0);
+        RemoteRetention { ms: limit("retention.ms"), bytes: limit("retention.bytes") }
+    }
+
+    fn words(&self) -> String {
+        let time = self.ms.map(|ms| format!("after {} (retention.ms)", duration(ms)));
+        let room =
+            self.bytes.map(|most| format!("beyond a total of {} (retention.bytes)", size(most)));
+        match Vec::from_iter(time.into_iter().chain(room)).join(", or ") {
+            limits if limits.is_empty() => "the store keeps records without a limit".to_owned(),
+            limits => format!("records are deleted from both tiers {limits}"),
+        }
+    }
+}
+
 impl Compaction {
     fn words(&self) -> String {
         let dirty = format!("{:.0} % to do", self.dirty_ratio * 100.0);
@@ -174,10 +227,16 @@ impl fmt::Display for TopicRetention {
             let rule = "records go when the source deletes them, until the topic is promoted";
             writeln!(f, "mirrored by `{}`: {rule}\n", Escaped(mirror))?;
         }
-        let head = ["partition", "size", "oldest segment", "is deleted", "compaction"];
+        let is_tiered = self.partitions.iter().any(LogRow::is_tiered);
+        let fate = if is_tiered { "leaves the disk" } else { "is deleted" };
+        let head = ["partition", "size", "oldest segment", fate, "compaction"];
         let mut rows = vec![head.map(str::to_owned).to_vec()];
         rows.extend(self.partitions.iter().map(LogRow::words));
-        Table(rows).fmt(f)
+        Table(rows).fmt(f)?;
+        let tiers = self.partitions.iter().map(|row| (row.partition, row.bytes, row.remote));
+        Tiers(tiers.collect()).fmt(f)?;
+        let limits = self.remote_retention.as_ref().filter(|_| self.mirror.is_none());
+        limits.map_or(Ok(()), |limits| write!(f, "\n\n{}", limits.words()))
     }
 }
 
@@ -235,7 +294,12 @@ mod tests {
                 "- | - | -",
             ]
         );
-        let found = TopicRetention { name: "t".to_owned(), mirror: None, partitions };
+        let found = TopicRetention {
+            name: "t".to_owned(),
+            mirror: None,
+            partitions,
+            remote_retention: None,
+        };
         assert!(found.to_string().contains("\n0          1.5 GiB  7, 1.0 GiB"), "{found}");
         let json = serde_json::to_value(&found).expect("serializes");
         assert_eq!(json["partitions"][1]["oldest_segment"]["bytes_until_too_large"], 5 << 20);

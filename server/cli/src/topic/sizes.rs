@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsResponse;
 use serde::Serialize;
 
+use crate::remote::Remote;
+
 /// Of a partition or a topic. Null if no broker has reported a log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Size {
@@ -12,6 +14,9 @@ pub(super) struct Size {
     pub(super) bytes: Option<i64>,
     /// Of all replicas whose brokers have responded.
     pub(super) disk_bytes: Option<i64>,
+    /// Absent unless the topic is tiered or backed up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) remote: Option<Remote>,
 }
 
 impl Size {
@@ -19,6 +24,7 @@ impl Size {
     pub(super) fn total(partitions: impl Iterator<Item = Size> + Clone) -> Size {
         Size {
             bytes: partitions.clone().map(|size| size.bytes).sum(),
+            remote: Remote::total(partitions.clone().map(|size| size.remote)),
             disk_bytes: partitions.map(|size| size.disk_bytes).sum(),
         }
     }
@@ -37,6 +43,8 @@ impl Sizes {
                 let size = partitions.entry(log.partition_index).or_default();
                 size.bytes = size.bytes.max(Some(log.partition_size));
                 size.disk_bytes = Some(size.disk_bytes.unwrap_or(0) + log.partition_size);
+                let facts = log.remote.as_ref().filter(|it| it.is_leader || size.remote.is_none());
+                size.remote = facts.map(Remote::new).or(size.remote);
             }
         }
     }
@@ -68,7 +76,7 @@ mod tests {
             [(1, Some(100), Some(170)), (2, Some(105), Some(175)), (3, None, None)]
         {
             let total = Size::total((0..count).map(|index| sizes.of("t", index)));
-            assert_eq!(total, Size { bytes, disk_bytes }, "{count} partitions");
+            assert_eq!(total, Size { bytes, disk_bytes, remote: None }, "{count} partitions");
         }
     }
 }

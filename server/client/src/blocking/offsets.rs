@@ -10,7 +10,7 @@ use corelog_wire::messages::list_offsets::{
 use super::cluster::Cluster;
 use crate::connection::Connection;
 use crate::failure::{Failure, Fault, check};
-use crate::fetch::LATEST;
+use crate::fetch::{EARLIEST, LATEST};
 use crate::isolation::Isolation::{self, ReadCommitted, ReadUncommitted};
 use crate::topic::Topic;
 
@@ -45,6 +45,11 @@ impl<E: Fault> Cluster<E> {
         timestamp: i64,
     ) -> Result<Found, E> {
         self.isolated_offsets(topic, partitions, timestamp, self.isolation, Unavailable::Retry)
+    }
+
+    /// The log start offsets, without waiting for those that a leader has to read from its store.
+    pub fn known_starts(&mut self, topic: &Topic, partitions: &[i32]) -> Result<Found, E> {
+        self.isolated_offsets(topic, partitions, EARLIEST, ReadUncommitted, Unavailable::Skip)
     }
 
     /// The offsets of the next records, without waiting for those that a new leader withholds.

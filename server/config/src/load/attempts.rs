@@ -52,6 +52,7 @@ fn read(sources: &Sources, waivers: Waivers) -> Loader {
     let entries = loader.flags(&sources.flags);
     loader.level(entries, Names::Ours);
     loader.derive_as_images();
+    crate::remote::derive_default(&mut loader.settings);
     let listeners = loader.settings.origin("listeners");
     loader.notices.extend(kafka_environment::opened_everywhere(listeners));
     loader.problems.retain(|problem| !loader.waivers.covers(problem));

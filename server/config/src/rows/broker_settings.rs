@@ -6,6 +6,7 @@ use super::core_settings::{MEMORY_PER_CORE, SHARDS};
 use super::metadata_settings::METADATA;
 use super::network_settings::NETWORK;
 use super::operation_settings::OPERATION;
+use super::remote_settings::REMOTE;
 use super::security_settings::{ACCESS, SASL, TLS};
 use super::service_settings::SERVICES;
 use super::share_settings::SHARE;
@@ -29,6 +30,7 @@ pub(crate) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "Shards", rows: SHARDS },
     SettingGroup { title: "Topics", rows: TOPICS },
     SettingGroup { title: "Defaults of topic settings", rows: TOPIC_DEFAULTS },
+    SettingGroup { title: "Tiered storage and backups", rows: REMOTE },
     SettingGroup { title: "Producers and consumers", rows: CLIENTS },
     SettingGroup { title: "Consumer groups", rows: GROUPS },
     SettingGroup { title: "Share groups", rows: SHARE },

@@ -8,6 +8,7 @@ pub(crate) mod ignored_settings;
 pub(crate) mod metadata_settings;
 pub(crate) mod network_settings;
 pub(crate) mod operation_settings;
+pub(crate) mod remote_settings;
 pub(crate) mod security_settings;
 pub(crate) mod service_settings;
 pub(crate) mod share_settings;

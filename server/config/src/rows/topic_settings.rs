@@ -8,8 +8,6 @@ use crate::setting::{
     topic_row,
 };
 
-const NO_TIERS: Effect = Effect::Later("there is no tiered storage, all data is local");
-
 const TOPIC_NAME: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
 
 const STRATEGIES: Kind = Kind::Choice(&[
@@ -132,7 +130,6 @@ pub(crate) const TOPIC: &[Setting] = &[
         &[same("log.local.retention.bytes")],
     )
     .default("-2")
-    .effect(NO_TIERS)
     .doc("How much of a tiered partition stays on this disk; -2 follows `retention.bytes`."),
     topic_row(
         "local.retention.ms",
@@ -140,7 +137,6 @@ pub(crate) const TOPIC: &[Setting] = &[
         &[same("log.local.retention.ms")],
     )
     .default("-2")
-    .effect(NO_TIERS)
     .doc("How long records of a tiered partition stay on this disk; -2 follows `retention.ms`."),
     topic_row(
         "max.compaction.lag.ms",
@@ -235,28 +231,26 @@ pub(crate) const TOPIC: &[Setting] = &[
         &[same("log.remote.copy.lag.bytes")],
     )
     .default("-1")
-    .effect(NO_TIERS)
-    .doc("A segment is copied to tiered storage once so many bytes follow it."),
+    .doc(
+        "A segment is copied to tiered storage once so many bytes follow it; -1 follows \
+         `local.retention.bytes`.",
+    ),
     topic_row(
         "remote.copy.lag.ms",
         long(-1, LONG_MAX).of(Unit::Millis),
         &[same("log.remote.copy.lag.ms")],
     )
     .default("0")
-    .effect(NO_TIERS)
-    .doc("A segment is copied to tiered storage at this age."),
+    .doc("A segment is copied to tiered storage at this age; -1 follows `local.retention.ms`."),
     topic_row("remote.log.copy.disable", Kind::Bool, &[])
         .default("false")
-        .effect(NO_TIERS)
         .doc("Copy nothing more to tiered storage."),
     topic_row("remote.log.delete.on.disable", Kind::Bool, &[])
         .default("false")
-        .effect(NO_TIERS)
-        .doc("Delete what is in tiered storage when the topic leaves it."),
+        .doc("Allow turning tiering off, which deletes the records that are only remote."),
     topic_row("remote.storage.enable", Kind::Bool, &[])
         .default("false")
-        .effect(Effect::Later("there is no tiered storage, and `true` is refused"))
-        .doc("Keep old segments in tiered storage."),
+        .doc("Keep old segments in tiered storage. Not for compacted or internal topics."),
     topic_row(
         "retention.bytes",
         long(i64::MIN, LONG_MAX).of(Unit::Bytes),

@@ -15,6 +15,7 @@ mod kafka_environment;
 mod load;
 mod mirror;
 mod releases;
+mod remote;
 mod saved;
 mod security;
 mod services;

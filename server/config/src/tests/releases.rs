@@ -46,6 +46,8 @@ const CASES: &[(&str, Starts)] = &[
     ("listener.name.plaintext.max.connections=-1", WITH_DATA),
     ("max.decompressed.message.bytes=0", WITH_DATA),
     ("num.io.threads=0", WITH_DATA),
+    ("remote.log.storage.system.enable=yes remote.fetch.max.wait.ms=0", WITH_DATA),
+    ("remote.log.storage.url=bucket remote.log.backup.interval.ms=1000", WITH_DATA),
     ("KAFKA_NUM_PARTITIONS=0", WITH_DATA),
     ("KAFKA_CFG_NUM_PARTITIONS=0", WITH_DATA),
     ("KAFKA_CFG_ADVERTISED_LISTENERS=OUTSIDE://k:1", WITH_DATA),

@@ -15,6 +15,7 @@ fn topic(overrides: &[(&str, &str)]) -> TopicConfig {
 #[test]
 fn a_topic_that_sets_nothing() {
     let expected = TopicConfig {
+        tiering: corelog_core::log::LogConfig::default().tiering,
         cleanup: Cleanup::Delete,
         retention: Retention { ms: Some(604_800_000), bytes: None },
         compression: Compression::Producer,
@@ -71,6 +72,7 @@ fn its_own_settings_count() {
         ("unclean.leader.election.enable", "true"),
     ]);
     let expected = TopicConfig {
+        tiering: corelog_core::log::LogConfig::default().tiering,
         cleanup: Cleanup::CompactAndDelete,
         retention: Retention { ms: None, bytes: Some(1000) },
         compression: Compression::Gzip(4),
@@ -225,9 +227,9 @@ fn reasons_are_given() {
             "Invalid value x for configuration retention.ms: not a number of type LONG",
         ),
         (
-            &[("remote.storage.enable", "true")],
-            "Invalid value true for configuration remote.storage.enable: there is no tiered \
-             storage",
+            &[("remote.storage.enable", "true"), ("local.retention.ms", "-1")],
+            "Invalid configuration of a tiered topic: local.retention.ms is -1, and retention.ms \
+             is 604800000, which covers both tiers; lower the local retention",
         ),
         (
             &[("min.compaction.lag.ms", "2"), ("max.compaction.lag.ms", "1")],
@@ -264,4 +266,33 @@ fn settings_without_a_value_are_named() {
     assert_eq!(without_nulls(&entries(&[("a", Some("1"))])), Ok(map(&[("a", "1")])));
     let error = without_nulls(&entries(&[("b", None), ("a", None), ("c", Some(""))])).unwrap_err();
     assert_eq!(error.to_string(), "No value given for topic configs: a,b");
+}
+
+#[test]
+fn only_tiered_topics_have_rules_between_their_retentions() {
+    let config = toml("");
+    let rows = [
+        ("cleanup.policy=", ""),
+        ("cleanup.policy=compact", "compacted"),
+        ("cleanup.policy=delete,compact", "compacted"),
+        ("retention.*=5 local.retention.*=5 remote.copy.lag.*=5", ""),
+        ("retention.*=5 local.retention.*=6", "both tiers"),
+        ("retention.*=5 local.retention.*=-1", "both tiers"),
+        ("retention.*=-1 local.retention.*=-1 remote.copy.lag.*=6", ""),
+        ("retention.*=5 remote.copy.lag.*=6", "remote.copy.lag"),
+        ("local.retention.*=0 remote.copy.lag.*=1", "remote.copy.lag"),
+        ("remote.log.copy.disable=true retention.*=5", ""),
+        ("remote.log.copy.disable=true retention.*=5 local.retention.*=5", ""),
+        ("remote.log.copy.disable=true retention.*=-1 local.retention.*=5", "copy.disable"),
+    ];
+    for (words, expected) in rows {
+        for words in ["ms", "bytes"].map(|unit| words.replace('*', unit)) {
+            let mut pairs = Vec::from_iter(words.split(' ').filter_map(|it| it.split_once('=')));
+            assert!(TopicConfig::validate(&config, &map(&pairs)).is_ok(), "untiered: {words}");
+            pairs.push(("remote.storage.enable", "true"));
+            let error = TopicConfig::validate(&config, &map(&pairs)).err();
+            let found = error.map(|error| error.to_string().contains(expected));
+            assert_eq!(found, (!expected.is_empty()).then_some(true), "{words}");
+        }
+    }
 }

@@ -103,7 +103,9 @@ fn follower(event: &FollowerEvent) -> (Severity, String, &'static str) {
         ),
         FollowerEvent::Restarted { from, at } => (
             Severity::Info,
-            format!("has log end offset {from}, below the leader's log start offset {at}"),
+            format!(
+                "has log end offset {from}, below the leader's local log, and restarts at {at}"
+            ),
             "its log was dropped and is fetched from there",
         ),
         FollowerEvent::Rebuilding { from } => (
@@ -131,8 +133,8 @@ fn explain(fault: &FollowerFault) -> (String, &'static str) {
         "inspect the leader's segment with kafka-dump-log, or elect another leader";
     match fault {
         FollowerFault::Refused(PeerError::OffsetMovedToTieredStorage) => (
-            "its next records are in tiered storage, which Corelog does not support".to_owned(),
-            "reassign the replica to a broker that does",
+            "its next records are in Kafka's tiered storage, which Corelog cannot read".to_owned(),
+            "reassign the replica to an Apache Kafka broker",
         ),
         FollowerFault::Refused(error) => (
             format!("the leader responds with {}", PeerFailure::Refused(*error)),
@@ -163,6 +165,10 @@ fn explain(fault: &FollowerFault) -> (String, &'static str) {
         FollowerFault::Unappended(error) => (
             format!("its log refuses a batch: {error:?}"),
             "see the earlier messages of this broker",
+        ),
+        FollowerFault::Unseeded(stall) => (
+            format!("its next records are only in the object store, and {stall}"),
+            "see `corelog cluster status` for the remedy",
         ),
         FollowerFault::Untruncated(_) => (
             "its segments cannot be read for a truncation".to_owned(),

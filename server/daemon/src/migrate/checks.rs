@@ -11,6 +11,7 @@ use corelog_core::metadata::image::{Address, KRAFT_VERSION};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::admin::controller_features;
 use corelog_core::quorum::migration::{Election, OFFSET_LEAP};
+use corelog_core::tiered;
 
 use super::target::{PROTOCOLS, Target};
 use crate::refusal::Refusal;
@@ -134,7 +135,22 @@ impl Facts<'_> {
             let fact = format!("broker {} does not support {KRAFT_VERSION} 1", broker.id.0);
             Refusal::new(fact, "upgrade or decommission it")
         });
-        unsupported.chain(old).chain(self.mirror()).collect()
+        unsupported.chain(old).chain(self.mirror()).chain(self.tiering()).collect()
+    }
+
+    /// Apache's controllers hold no leaders, and would admit brokers that cannot read the store.
+    fn tiering(&self) -> Option<Refusal> {
+        let image = self.image();
+        tiered::owner(image).filter(|_| !self.target.is_corelog())?;
+        if tiered::is_restoring(image) {
+            return Some(Refusal::new("a restore is unfinished", "run `corelog cluster restore`"));
+        }
+        let topic = image.topics().find(|topic| tiered::is_tiered(topic))?;
+        Some(Refusal::new(
+            format!("the topic {} is tiered, which needs Corelog's controllers", topic.name),
+            "copy the records that you need to a local topic; then set remote.storage.enable=false \
+             and remote.log.delete.on.disable=true, which deletes the remote records",
+        ))
     }
 
     /// Apache's controllers can seal no copy, and would admit brokers that write to one.

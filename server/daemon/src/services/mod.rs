@@ -119,6 +119,11 @@ impl Services {
         })
     }
 
+    /// The listener for socket pairs, if the node has a broker.
+    pub(crate) fn local(&self) -> Option<Arc<LocalListener>> {
+        Some(self.0.as_ref()?.local.clone())
+    }
+
     /// The URL of the console, if that is on.
     pub(crate) fn console_url(&self) -> Option<&str> {
         self.0.as_ref()?.console_url.as_deref()

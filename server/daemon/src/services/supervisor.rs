@@ -312,6 +312,7 @@ impl Supervisor {
 /// output, which is the broker's log. Its own process group keeps Ctrl-C from it.
 fn spawn(kind: &Kind, control: OwnedFd, errors: OwnedFd) -> io::Result<Process> {
     let mut command = Command::new("/proc/self/exe");
+    corelog_store::hide_keys(&mut command);
     command.arg0("corelog").arg(kind.command).process_group(0);
     command.stdin(control).stdout(io::stderr()).stderr(errors).spawn().map(Process)
 }

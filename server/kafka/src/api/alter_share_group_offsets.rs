@@ -53,6 +53,9 @@ async fn alter(
     if group.is_empty() {
         return Err(ErrorCode::InvalidGroupId.into());
     }
+    if call.is_shut_out() {
+        return Err(ErrorCode::CoordinatorLoadInProgress.into());
+    }
     let (mut starts, mut found) = (BTreeMap::new(), Vec::new());
     for wanted in &request.topics {
         broker.shard.yield_if_needed().await;
@@ -60,7 +63,7 @@ async fn alter(
             true => image.topic(&wanted.topic_name).ok_or(ErrorCode::UnknownTopicOrPartition),
             false => Err(ErrorCode::TopicAuthorizationFailed),
         };
-        let topic = topic.and_then(|topic| mirror_rules::check_offsets(call, topic));
+        let topic = topic.and_then(|topic| mirror_rules::check_offsets(call, &image, topic));
         for one in &wanted.partitions {
             broker.shard.yield_if_needed().await;
             let partition = topic.and_then(|topic| topics::partition(topic, one.partition_index));

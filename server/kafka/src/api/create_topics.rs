@@ -28,6 +28,7 @@ use crate::cost::{Cost, ExtraMemory};
 use crate::limits::LogLimit;
 use crate::mirror_rules::{self, Sender};
 use crate::quotas::mutations::Mutations;
+use crate::tiering_rules;
 use crate::topic_creation;
 use crate::translate::{self, ApiError};
 use corelog_config::broker::Config;
@@ -143,7 +144,8 @@ pub(crate) fn check(
     // An invalid name is reported before invalid settings, and by the controller.
     let named = names.get(&wanted.name) == Some(&1) && name::check(&wanted.name).is_ok();
     let exists = image.topic(&wanted.name).is_some();
-    let checked = check_configs(call, config, wanted);
+    let checked = check_configs(call, config, wanted)
+        .and_then(|valid| tiering_rules::check(config, image, &wanted.name, valid.tiering));
     match checked.and_then(|()| mirror_rules::check_creation(call, image, wanted)) {
         // Kafka reports that a topic exists before it reports invalid settings. The controller
         // is not asked, since the topic could be deleted by then.
@@ -162,13 +164,13 @@ fn check_configs(
     call: &impl LogLimit,
     config: &Config,
     wanted: &CreatableTopic,
-) -> Result<(), ApiError> {
+) -> Result<TopicConfig, ApiError> {
     let invalid = |error: corelog_config::topic::TopicConfigError| {
         ApiError::new(ErrorCode::InvalidConfig, error.to_string())
     };
     check_count(call, wanted.configs.len(), ErrorCode::InvalidConfig)?;
     let configs = without_nulls(&configs(wanted)).map_err(invalid)?;
-    TopicConfig::validate(config, &configs).map(|_| ()).map_err(invalid)
+    TopicConfig::validate(config, &configs).map_err(invalid)
 }
 
 fn configs(wanted: &CreatableTopic) -> BTreeMap<String, Option<String>> {

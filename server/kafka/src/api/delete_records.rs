@@ -84,6 +84,7 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
                 true if partition.offset == DAMAGED_OFFSETS && count > 1 => {
                     Err(ErrorCode::InvalidRequest)
                 }
+                true if call.is_shut_out() => Err(ErrorCode::NotLeaderOrFollower),
                 true => deletion(broker, &topic.name, partition, is_copier),
                 false => Err(ErrorCode::TopicAuthorizationFailed),
             };

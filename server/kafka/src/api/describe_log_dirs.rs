@@ -8,9 +8,10 @@ use std::sync::Arc;
 
 use corelog_core::acl::Operation;
 use corelog_core::id::{DirectoryIndex, TopicPartition};
+use corelog_core::io::remote::RemoteFacts;
 use corelog_core::io::request::{Described, FutureLog};
 use corelog_core::log::ReadError;
-use corelog_core::metadata::record::BrokerId;
+use corelog_core::metadata::record::{BrokerId, LeaderRecovery};
 use corelog_core::metadata::{Image, Topic};
 use corelog_drive::{Answer, Close};
 use corelog_metrics::activity::signed;
@@ -19,7 +20,7 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsRequest,
     DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic, LogRetention,
-    VerifiedRange,
+    RemoteLogFacts, VerifiedRange,
 };
 use corelog_wire::text::Str;
 use rustix::fs::statvfs;
@@ -29,10 +30,10 @@ use crate::broker::Directory;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
 use crate::share::queues;
-use crate::{activity, findings, mirror_query, topics, verification};
+use crate::{activity, findings, mirror_query, restore, tiering_commands, topics, verification};
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
-const PARTITION: u64 = 896;
+const PARTITION: u64 = 1280;
 
 /// The logs that are described.
 struct Chosen {
@@ -41,6 +42,27 @@ struct Chosen {
     /// With how many of the partitions are theirs.
     topics: Vec<(Arc<Topic>, usize)>,
     partitions: Vec<TopicPartition>,
+}
+
+/// The tagged fields that a request wants for each log.
+#[derive(Clone, Copy)]
+struct Extras {
+    retention: bool,
+    cores: bool,
+    remote: bool,
+    /// Whether this broker makes backups.
+    backups: bool,
+}
+
+impl Extras {
+    fn of(request: &DescribeLogDirsRequest, call: &Call) -> Extras {
+        Extras {
+            retention: request.include_retention,
+            cores: request.include_cores,
+            remote: request.include_remote,
+            backups: call.broker.config.remote.backup_interval_ms.is_some(),
+        }
+    }
 }
 
 impl Handler for DescribeLogDirsRequest {
@@ -60,6 +82,9 @@ impl Handler for DescribeLogDirsRequest {
             let queues = Some(queues::report(&mut call, query).await);
             return call.respond(DescribeLogDirsResponse { queues, ..Default::default() }).await;
         }
+        if let Some(command) = self.tiering.take_if(|_| !wants_logs) {
+            return Box::pin(tiering_commands::answer(call, command)).await;
+        }
         if !call.access().allows_cluster(Operation::Describe) {
             let refuse = move || {
                 drop(self);
@@ -71,11 +96,15 @@ impl Handler for DescribeLogDirsRequest {
         if let Some(query) = self.mirrors.take_if(|_| !wants_logs) {
             return Box::pin(mirror_query::answer(call, query)).await;
         }
+        if let Some(order) = self.restore.take_if(|_| !wants_logs) {
+            return Box::pin(restore::answer(call, order)).await;
+        }
         describe(self, call).await
     }
 }
 
 async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer, Close> {
+    let extras = Extras::of(&request, &call);
     let (broker, charge) = (call.broker.clone(), call.charge);
     let image = broker.image();
     let host = broker.is_clustered().then(|| BrokerId(broker.id()));
@@ -88,7 +117,9 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
     let mut verified = None;
     if let Some(range) = &request.verify {
         let failed = |error_code| VerifiedRange { error_code, ..VerifiedRange::default() };
-        verified = Some(verification::verify(&call, range).await.unwrap_or_else(failed));
+        verified = Some(
+            verification::verify(&call, range, request.verify_remote).await.unwrap_or_else(failed),
+        );
     }
     let mut found = ShardFindings::default();
     if request.include_findings {
@@ -96,6 +127,7 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
         found = monitor.shard_findings().await;
         let mut of_shards = found.findings;
         of_shards.merge(monitor.survey_mirrors().await.findings);
+        of_shards.add_all(restore::finding(&broker).into_iter());
         broker.creations.add_findings(broker.shard.instant(), &broker.image(), &mut of_shards);
         found.findings = broker.shard.offload(move || monitor.with_file_findings(of_shards)).await;
     }
@@ -104,8 +136,7 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
         None => None,
     };
     call.respond_offloaded(move || {
-        let mut topics =
-            by_directory(chosen, logs, request.include_retention, request.include_cores);
+        let mut topics = by_directory(chosen, logs, extras);
         // Kafka lists only `log.dirs`, but partitions may have moved along with the metadata.
         directories.retain(|one| {
             Some(&one.path) != dedicated.as_ref()
@@ -197,8 +228,7 @@ fn offline(directory: &Path) -> DescribeLogDirsResult {
 fn by_directory(
     chosen: Chosen,
     logs: Vec<Result<Described, ReadError>>,
-    include_retention: bool,
-    include_cores: bool,
+    extras: Extras,
 ) -> BTreeMap<DirectoryIndex, Vec<DescribeLogDirsTopic>> {
     let mut logs = chosen.partitions.into_iter().zip(logs);
     let mut topics: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -206,7 +236,15 @@ fn by_directory(
         let mut rows: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (partition, log) in logs.by_ref().take(count) {
             let (index, Ok(log)) = (partition.index.0 as i32, log) else { continue };
-            let current = row(index, &log, include_retention, include_cores);
+            let mut current = row(index, &log, extras);
+            current.remote = log.remote.filter(|_| extras.remote).and_then(|facts| {
+                let state = topic.partition(partition.index)?;
+                Some(RemoteLogFacts {
+                    is_leader: chosen.host.is_none_or(|host| host == state.leader),
+                    is_held: facts.is_tiered && state.recovery == LeaderRecovery::Recovering,
+                    ..remote(&facts, extras.backups)
+                })
+            });
             rows.entry(log.directory).or_default().push(current);
             if let Some(future) = &log.future {
                 rows.entry(future.directory).or_default().push(future_row(index, future));
@@ -231,23 +269,36 @@ fn future_row(partition_index: i32, future: &FutureLog) -> DescribeLogDirsPartit
     }
 }
 
-fn row(
-    partition_index: i32,
-    described: &Described,
-    include_retention: bool,
-    include_cores: bool,
-) -> DescribeLogDirsPartition {
+fn row(partition_index: i32, described: &Described, extras: Extras) -> DescribeLogDirsPartition {
     DescribeLogDirsPartition {
         partition_index,
         partition_size: signed(described.log.bytes),
         // How far the log is behind the high watermark, which it never is.
         offset_lag: 0,
         is_future_key: false,
-        retention: match include_retention {
+        retention: match extras.retention {
             true => retention(described),
             false => LogRetention::default(),
         },
-        core: if include_cores { described.core.into() } else { -1 },
+        core: if extras.cores { described.core.into() } else { -1 },
+        remote: None,
+    }
+}
+
+fn remote(facts: &RemoteFacts, has_backups: bool) -> RemoteLogFacts {
+    let if_read = |number: u64| facts.end.map_or(-1, |_| signed(number));
+    RemoteLogFacts {
+        is_backup: !facts.is_tiered,
+        log_start_offset: facts.log_start.0,
+        local_start_offset: facts.local_start.0,
+        remote_end_offset: facts.end.map_or(-1, |end| end.0),
+        remote_bytes: if_read(facts.bytes),
+        total_bytes: if_read(facts.total_bytes),
+        objects: if_read(facts.objects),
+        lag_bytes: if_read(facts.lag_bytes),
+        lag_ms: signed(facts.lag_ms),
+        unsaved_ms: if has_backups { signed(facts.unsaved_ms) } else { -1 },
+        ..RemoteLogFacts::default()
     }
 }
 

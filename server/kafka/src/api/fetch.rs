@@ -36,6 +36,9 @@ const MAX_COUNTED_IDLE: usize = 16;
 /// Changes of parked partitions after which a fetch is answered, so that they cannot starve it.
 const MAX_RESTARTS: u8 = 2;
 
+/// The longest delay of a fetch that a restore shuts out.
+const SHUT_OUT_MS: u64 = 500;
+
 /// A response that waits for the engine's results.
 struct FetchDraft {
     response: FetchResponse,
@@ -49,6 +52,16 @@ struct FetchDraft {
     is_for_replica: bool,
     /// Aborted transactions in the response.
     aborted: usize,
+}
+
+/// The deadline of a fetch. One that is shut out pauses, since its consumer repeats it at once.
+async fn begin_wait(call: &Call, max_wait_ms: i32) -> Instant {
+    let shard = &call.broker.shard;
+    let deadline = shard.now().instant.plus_ms(max_wait_ms.max(0) as u64);
+    if call.is_shut_out() {
+        shard.sleep_until(deadline.min(shard.instant().plus_ms(SHUT_OUT_MS))).await;
+    }
+    deadline
 }
 
 impl Handler for FetchRequest {
@@ -76,7 +89,7 @@ impl Handler for FetchRequest {
             return Box::pin(unread(&call, self.topics, response)).await;
         };
         let reader = fetch_reader(call.broker.is_clustered(), call.header.version, &self);
-        let deadline = call.broker.shard.now().instant.plus_ms(self.max_wait_ms.max(0) as u64);
+        let deadline = begin_wait(&call, self.max_wait_ms).await;
         let mut restarts = 0;
         let (mut draft, fetch, (results, mut records_charge)) = loop {
             let (shard, (draft, parts)) = (&call.broker.shard, draft(&call, &self, &reader).await);

@@ -7,6 +7,7 @@ use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::command::PRODUCER_ID_BLOCK;
 use corelog_core::metadata::{Command, Outcome};
+use corelog_core::tiered;
 use corelog_core::transaction::request::{
     InitRequest, Reply as Given, Request as Question, TransactionError,
 };
@@ -35,6 +36,7 @@ impl Handler for InitProducerIdRequest {
         let (id, epoch) = (self.producer_id, self.producer_epoch);
         let response = match self.transactional_id.as_deref() {
             _ if (id == NONE) != (i64::from(epoch) == NONE) => failed(ErrorCode::InvalidRequest),
+            _ if call.broker.is_restoring() => failed(ErrorCode::CoordinatorLoadInProgress),
             Some("") => failed(ErrorCode::InvalidRequest),
             Some(name) => {
                 let knows_fenced = call.header.version >= FENCED_FROM;
@@ -76,6 +78,7 @@ async fn begin(
 
 /// Takes an id from this shard's block, or from a new one.
 async fn allocate(broker: &Broker) -> InitProducerIdResponse {
+    broker.producer_ids.borrow_mut().skip_to(tiered::first_producer_id(&broker.image()));
     if let Some(id) = broker.producer_ids.borrow_mut().take() {
         return given(id, ProducerEpoch(0));
     }

@@ -122,9 +122,11 @@ fn lookup(
 fn target(version: i16, timestamp: i64) -> Result<Target, ErrorCode> {
     match (timestamp, version) {
         (-1, _) => Ok(Target::Latest),
-        (-2, _) | (-4, 8..) => Ok(Target::Earliest),
+        (-2, _) => Ok(Target::Earliest),
         (-3, 7..) => Ok(Target::MaxTimestamp),
-        (-5, 9..) | (-6, 11..) => Ok(Target::Remote),
+        (-4, 8..) => Ok(Target::EarliestLocal),
+        (-5, 9..) => Ok(Target::LatestTiered),
+        (-6, 11..) => Ok(Target::PendingUpload),
         (0.., _) => Ok(Target::At(Timestamp(timestamp))),
         _ => Err(ErrorCode::UnsupportedVersion),
     }

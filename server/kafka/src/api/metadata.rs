@@ -121,7 +121,8 @@ fn partitions(image: &Image, request: &MetadataRequest) -> ExtraMemory {
 async fn create(call: &Call, names: Vec<Arc<str>>) -> BTreeMap<Arc<str>, ErrorCode> {
     let broker = &call.broker;
     let names = Box::pin(auto_creation::without_mirrored(broker, names)).await;
-    if names.is_empty() {
+    if names.is_empty() || broker.is_restoring() {
+        broker.shard.free(names).await;
         return BTreeMap::new();
     } else if broker.is_clustered() {
         Box::pin(auto_creation::create_topics(call, names)).await;

@@ -52,7 +52,8 @@ async fn commit(
             true => Err(ErrorCode::UnknownTopicId),
             false => call.find_topic(Operation::Read, &image, topic.topic_id, &topic.name),
         };
-        let found = found.and_then(|topic| mirror_rules::check_offsets(call, topic)).cloned();
+        let found =
+            found.and_then(|topic| mirror_rules::check_offsets(call, &image, topic)).cloned();
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for (nth, partition) in topic.partitions.into_iter().enumerate() {
             broker.shard.yield_if_needed().await;

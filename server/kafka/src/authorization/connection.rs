@@ -5,6 +5,7 @@ use std::sync::Arc;
 use corelog_core::acl::{Operation, ResourceType, host_text};
 use corelog_core::id::TopicId;
 use corelog_core::metadata::{Image, Topic};
+use corelog_core::mirror::CLIENT_ID;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
@@ -86,6 +87,12 @@ impl Call {
         })
     }
 
+    /// During a restore, only followers and the restore itself may use topics.
+    pub(crate) fn is_shut_out(&self) -> bool {
+        let is_restore = || *self.client_id == *CLIENT_ID && self.client.is_node();
+        self.broker.is_restoring() && !self.broker.serves_followers && !is_restore()
+    }
+
     /// The result of a search for a topic, if the client has a right on it. A missing topic is
     /// authorized by the requested name, so that a denial does not tell whether it exists.
     pub(crate) fn authorized<T: AsRef<Topic>>(
@@ -94,6 +101,14 @@ impl Call {
         found: Result<T, ErrorCode>,
         name: &str,
     ) -> Result<T, ErrorCode> {
+        if self.is_shut_out() {
+            return Err(match self.meter.api() {
+                ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit => {
+                    ErrorCode::CoordinatorLoadInProgress
+                }
+                _ => ErrorCode::NotLeaderOrFollower,
+            });
+        }
         if !self.has_authorizer() {
             return found;
         }

@@ -1,6 +1,6 @@
 //! The first requests of a connection: ApiVersions, and SASL requests outside a login.
 
-use corelog_core::io::cluster::{CORELOG_VERSION, MIRROR_LEVEL};
+use corelog_core::io::cluster::{CORELOG_VERSION, TIERING_LEVEL};
 use corelog_core::metadata::image::KRAFT_VERSION;
 use corelog_core::quorum::admin::controller_features;
 use corelog_wire::api::{ApiKey, Message, Served};
@@ -27,7 +27,7 @@ impl ControllerHandler for ApiVersionsRequest {
         let served = |api: &ApiKey| Some(row(*api, api.served_by_controller()?));
         // Tools would try to finalize this feature, so a voter asks for it by its client id.
         let release =
-            (*call.client_id == *CORELOG_VERSION).then_some((CORELOG_VERSION, 0..=MIRROR_LEVEL));
+            (*call.client_id == *CORELOG_VERSION).then_some((CORELOG_VERSION, 0..=TIERING_LEVEL));
         let features = controller_features()
             .chain(release)
             .filter(|(_, levels)| *levels.start() > 0 || call.version >= LEVEL_ZERO_FROM);

@@ -3,6 +3,7 @@
 
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, PartitionIndex, TopicId, TopicPartition};
 use corelog_core::io::peer::{CommittedIsr, IsrChange, PeerError};
+use corelog_core::metadata::Command;
 use corelog_core::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
 use corelog_core::quorum::request::{Request, Response};
 use corelog_wire::error_code::ErrorCode;
@@ -15,6 +16,7 @@ use corelog_wire::messages::assign_replicas_to_dirs::{
 use corelog_wire::uuid::Uuid;
 
 use crate::controller::call::{ControllerCall, ControllerHandler};
+use crate::tiering_commands;
 use crate::translate::ApiError;
 use crate::translate::controller::peer_code;
 
@@ -31,6 +33,14 @@ impl ControllerHandler for AlterPartitionRequest {
     }
 
     async fn answer(&self, call: &ControllerCall) -> Result<AlterPartitionResponse, ApiError> {
+        if let Some(command) = &self.tiering {
+            let command = Command::Tiering(tiering_commands::decode(command)?);
+            let tiering = match call.ask(Request::Admin(command)).await? {
+                Response::Admin(result) => Some(tiering_commands::verdict(result)),
+                other => unreachable!("a command has the response {other:?}"),
+            };
+            return Ok(AlterPartitionResponse { tiering, ..Default::default() });
+        }
         let mut changes = Vec::new();
         for topic in &self.topics {
             for part in &topic.partitions {

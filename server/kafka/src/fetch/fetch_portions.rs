@@ -62,7 +62,16 @@ impl FetchPortions {
     /// Waits for enough records or for the deadline, and returns a result for each partition.
     pub(crate) async fn read(&self, shard: &ShardHandle) -> Results {
         if self.rest.is_empty() {
-            return read(shard, self.first.clone()).await;
+            let since = shard.instant();
+            let results = read(shard, self.first.clone()).await;
+            let deadline = remote_wait_ms(&results).map(|ms| since.plus_ms(ms.into()));
+            return match deadline.filter(|deadline| *deadline > shard.instant()) {
+                Some(deadline) => {
+                    Box::pin(read(shard, Fetch { min_bytes: 1, deadline, ..self.first.clone() }))
+                        .await
+                }
+                None => results,
+            };
         }
         if self.first.min_bytes > 0 && self.first.deadline > shard.instant() {
             Box::pin(self.wait(shard)).await;
@@ -118,6 +127,13 @@ impl FetchPortions {
         }
         results
     }
+}
+
+/// How long a fetch that has only pending records waits for the object store, whatever its own
+/// `max_wait_ms` and `min_bytes` are.
+fn remote_wait_ms(results: &Results) -> Option<u32> {
+    let ms = results.iter().flatten().find_map(|fetched| fetched.pending_ms)?;
+    results.iter().all(|result| result.as_ref().is_ok_and(Fetched::is_empty)).then_some(ms)
 }
 
 async fn read(shard: &ShardHandle, fetch: Fetch) -> Results {

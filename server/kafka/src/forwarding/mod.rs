@@ -11,13 +11,14 @@ use bytes::{BufMut, Bytes, BytesMut};
 use corelog_core::io::peer::{Envelope, PeerFailure};
 use corelog_core::io::request::{Reply, Request as EngineRequest};
 use corelog_core::log::Piece;
+use corelog_core::metadata::Image;
 use corelog_drive::{Answer, Close, Response};
 use corelog_security::principal::Principal;
 use corelog_wire::api::{ApiKey, Request};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::header::{decode_response, encode_request};
 use corelog_wire::messages::alter_user_scram_credentials::AlterUserScramCredentialsRequest;
-use corelog_wire::messages::create_topics::CreateTopicsRequest;
+use corelog_wire::messages::create_topics::{CreatableTopicResult, CreateTopicsRequest};
 use corelog_wire::messages::{
     acls, alter_client_quotas, alter_partition_reassignments, create_partitions, delete_topics,
     describe_quorum, elect_leaders, list_partition_reassignments, unregister_broker,
@@ -33,6 +34,7 @@ use crate::cost::Cost;
 use crate::limits::Limit;
 use crate::mirror_rules::Sender;
 use crate::response::ResponseHeader;
+use crate::tiering_rules;
 use crate::translate::{self, ApiError};
 use principal::encode_principal;
 use refusals::Refuse;
@@ -134,11 +136,22 @@ pub(crate) async fn forward_whole<R: Refuse>(call: Call, request: R) -> Result<A
 /// The response is decoded, since some of its errors get an explanation.
 async fn create_topics(undecoded: UndecodedRequest) -> Result<Answer, Close> {
     let (request, call) = undecoded.admit(Cost::<CreateTopicsRequest>::DEFAULT).await?;
+    let image = call.broker.image();
+    let (call, (request, mut refused)) =
+        call.offload(move || without_tiered(&image, request)).await;
     let (call, request, response) = forward_decoded(call, request).await?;
     let mut response = match response {
         Ok(response) => response,
-        Err(error) => return call.respond_offloaded(|| request.refuse(error)).await,
+        Err(error) => {
+            let refuse = move || {
+                let mut response = request.refuse(error);
+                response.topics.append(&mut refused);
+                response
+            };
+            return call.respond_offloaded(refuse).await;
+        }
     };
+    response.topics.append(&mut refused);
     for topic in &mut response.topics {
         call.broker.shard.yield_if_needed().await;
         configs::explain(topic.error_code, &mut topic.error_message);
@@ -151,6 +164,29 @@ async fn create_topics(undecoded: UndecodedRequest) -> Result<Answer, Close> {
         header.answer(&response, charge)
     };
     broker.shard.offload(answer).await
+}
+
+/// Splits off the topics that ask for tiering, if the controllers lack it.
+fn without_tiered(
+    image: &Image,
+    mut request: CreateTopicsRequest,
+) -> (CreateTopicsRequest, Vec<CreatableTopicResult>) {
+    let mut refused = Vec::new();
+    request.topics.retain(|topic| {
+        let set = topic.configs.iter().filter_map(|it| Some((&*it.name, it.value.as_deref()?)));
+        let Err(error) = tiering_rules::check_forwarded(image, &topic.name, set) else {
+            return true;
+        };
+        let (name, error_code, error_message) = (topic.name.clone(), error.code, error.message);
+        refused.push(CreatableTopicResult {
+            name,
+            error_code,
+            error_message,
+            ..Default::default()
+        });
+        false
+    });
+    (request, refused)
 }
 
 /// Forwards a request under the client's header, and returns the encoded response.

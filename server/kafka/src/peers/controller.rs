@@ -5,12 +5,14 @@ use std::net::IpAddr;
 
 use bytes::Bytes;
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId, TopicPartition};
+use corelog_core::io::cluster::CONTROLLERS_LACK_TIERING;
 use corelog_core::io::log_end::LogEnd;
 use corelog_core::io::peer::{
     CommittedIsr, Envelope, Heartbeat, HeartbeatReply, IsrChange, PeerFailure, PeerResponse,
     Register,
 };
 use corelog_core::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
+use corelog_core::metadata::tiering::TieringCommand;
 use corelog_wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
 use corelog_wire::messages::alter_partition::{self as alter, AlterPartitionRequest};
 use corelog_wire::messages::assign_replicas_to_dirs::{
@@ -147,6 +149,7 @@ impl PeerCall for AlterPartition {
             broker_id: sender.id,
             broker_epoch: self.0.0,
             topics: topics.collect(),
+            tiering: None,
         }
     }
 
@@ -201,6 +204,23 @@ fn committed(part: alter::PartitionResponse) -> Result<CommittedIsr, PeerFailure
             state => return Err(malformed(format!("leader recovery state {state}"))),
         },
     })
+}
+
+pub(super) struct Tiering(pub(super) BrokerEpoch, pub(super) TieringCommand);
+
+impl PeerCall for Tiering {
+    type Request = AlterPartitionRequest;
+
+    fn request(&self, sender: &Sender, _: i16) -> Self::Request {
+        let (topics, tiering) = (Vec::new(), Some(self.1.encode()));
+        AlterPartitionRequest { broker_id: sender.id, broker_epoch: self.0.0, topics, tiering }
+    }
+
+    fn response(self, response: ResponseOf<Self>) -> Result<PeerResponse, PeerFailure> {
+        accepted(response.error_code)?;
+        let why = response.tiering.as_deref().unwrap_or(CONTROLLERS_LACK_TIERING);
+        Ok(PeerResponse::Tiering(if why.is_empty() { Ok(()) } else { Err(why.to_owned()) }))
+    }
 }
 
 pub(super) struct AllocateProducerIds(pub(super) BrokerEpoch);

@@ -37,6 +37,7 @@ const OVERSIZE_BYTES: usize = 1 << 30;
 /// The timestamps of ListOffsets that ask for the ends of a log.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
+const EARLIEST_LOCAL: i64 = -4;
 
 /// An empty Fetch that names the replica in the way of its version.
 pub(super) fn replica_request(sender: &Sender, epoch: BrokerEpoch, version: i16) -> FetchRequest {
@@ -175,7 +176,11 @@ impl PeerCall for ListOffsets {
                 let part = ListOffsetsPartition {
                     partition_index: *index,
                     current_leader_epoch: epoch.0,
-                    timestamp: if *bound == LogBound::Start { EARLIEST } else { LATEST },
+                    timestamp: match bound {
+                        LogBound::Start => EARLIEST,
+                        LogBound::LocalStart => EARLIEST_LOCAL,
+                        LogBound::End | LogBound::HighWatermark => LATEST,
+                    },
                 };
                 (&**name, part)
             });

@@ -17,7 +17,7 @@ use corelog_wire::writer::Piece;
 
 use crate::peer_versions::PeerVersions;
 use crate::peers::call::{PeerCall, ResponseOf, Sender};
-use crate::peers::controller::{AllocateProducerIds, AlterPartition, AssignDirectories};
+use crate::peers::controller::{AllocateProducerIds, AlterPartition, AssignDirectories, Tiering};
 use crate::peers::dead_letters::Produce;
 use crate::peers::errors::malformed;
 use crate::peers::identity::Identity;
@@ -170,6 +170,7 @@ impl Session {
             PeerRequest::AlterPartition(epoch, changes) => {
                 self.call(AlterPartition(epoch, changes), link).await
             }
+            PeerRequest::Tiering(epoch, command) => self.call(Tiering(epoch, command), link).await,
             PeerRequest::AllocateProducerIds(epoch) => {
                 self.call(AllocateProducerIds(epoch), link).await
             }

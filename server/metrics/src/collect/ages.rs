@@ -11,8 +11,9 @@ use corelog_core::log::Isolation;
 use corelog_core::metadata::Image;
 use corelog_core::record::BatchHeader;
 use corelog_core::record::batch::HEADER_LEN;
+use corelog_core::tiered::is_tiered;
 use corelog_drive::peek;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::disk;
 use super::groups::{Lag, PartitionLag};
@@ -22,6 +23,9 @@ use crate::monitor::Shards;
 
 /// How long a scrape reads headers. The next one need not read the same ones again.
 const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The pause between two reads of batches that are being downloaded.
+const POLL: Duration = Duration::from_millis(25);
 
 /// Bytes that are read at a time once a batch has been skipped.
 const SKIP_BYTES: u32 = 64 << 10;
@@ -41,6 +45,8 @@ enum Unread {
     Behind(Offset),
     /// The group is beyond the last stable offset, so it reads uncommitted records.
     Unstable,
+    /// The batch is on its way from the object store, for which a fetch waits so long.
+    Pending(Duration),
 }
 
 /// For the first record that a group has not read.
@@ -140,16 +146,25 @@ impl Ages {
         mut searches: VecDeque<Search<'_>>,
     ) -> bool {
         let mut is_complete = true;
-        while !searches.is_empty() {
+        let (mut pending, mut waited) = (VecDeque::new(), Duration::ZERO);
+        while !searches.is_empty() || !pending.is_empty() {
+            if searches.is_empty() {
+                sleep(POLL).await;
+                waited += POLL;
+                searches.append(&mut pending);
+            }
             let some: Vec<_> = searches.drain(..AT_ONCE.min(searches.len())).collect();
             let requests = some.iter().map(request).collect();
             let Ok(replies) = shards.submit(requests).await else { return false };
             for (search, reply) in some.into_iter().zip(replies) {
-                if let Some(unread) = unread(shards, reply, &search).await {
-                    searches.extend(self.advance(search, &unread, now));
-                } else {
-                    self.0.remove(&(search.lag.partition, search.lag.next));
-                    is_complete = false;
+                match unread(shards, reply, &search).await {
+                    Some(Unread::Pending(wait)) if waited < wait => pending.push_back(search),
+                    Some(Unread::Pending(_)) => is_complete = false,
+                    Some(unread) => searches.extend(self.advance(search, &unread, now)),
+                    None => {
+                        self.0.remove(&(search.lag.partition, search.lag.next));
+                        is_complete = false;
+                    }
                 }
             }
         }
@@ -202,6 +217,7 @@ impl Ages {
             Unread::Behind(at) => {
                 (Progress::SkippedTo(at), Some(Search { at, max_bytes: SKIP_BYTES, ..search }))
             }
+            Unread::Pending(_) => return None,
             Unread::Unstable => {
                 return Some(Search { isolation: Isolation::ReadUncommitted, ..search });
             }
@@ -245,6 +261,9 @@ async fn unread(shards: &Shards, reply: Reply, search: &Search<'_>) -> Option<Un
     if search.isolation == Isolation::ReadCommitted && search.lag.next > fetched.last_stable {
         return Some(Unread::Unstable);
     }
+    if let Some(ms) = fetched.pending_ms {
+        return Some(Unread::Pending(Duration::from_millis(ms.into())));
+    }
     if fetched.is_empty() {
         return Some(Unread::Nothing);
     }
@@ -264,7 +283,11 @@ async fn unread_at_leader(
         return Some(Unread::Unstable);
     }
     let bytes = data.records.as_ref().and_then(|records| records.as_bytes());
-    let Some(bytes) = bytes.filter(|bytes| !bytes.is_empty()) else { return Some(Unread::Nothing) };
+    let Some(bytes) = bytes.filter(|bytes| !bytes.is_empty()) else {
+        // Remote records may be on their way.
+        let topic = image.topic_by_id(search.lag.partition.topic)?;
+        return (!is_tiered(topic) || at.0 >= data.last_stable_offset).then_some(Unread::Nothing);
+    };
     let aborted = data.aborted_transactions.iter().flatten();
     let aborted = aborted.map(|one| (ProducerId(one.producer_id), Offset(one.first_offset)));
     first_unread(headers(bytes), at, aborted.collect())

@@ -217,6 +217,7 @@ impl Collector {
             directories,
             lag: lag.groups.iter().filter(|group| group.records > 0).cloned().collect(),
             replication: self.is_clustered.then(|| logs.replication.clone()),
+            remote: logs.remote,
         };
         let idle = previous.idle_until(&traffic);
         let pushed = self.monitor.telemetry.pushed(now.instant);

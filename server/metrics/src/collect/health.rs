@@ -49,7 +49,7 @@ pub(super) fn problems(
         let path = &directories[index].path;
         let reason = format!("the disk of {path} is full, and producers are refused");
         let remedy = "make room, delete topics or records, or lower retention.ms, retention.bytes \
-                      or disk.reserve.bytes";
+                      or disk.reserve.bytes; for a tiered topic, lower local.retention.ms instead";
         problems.push(Problem::new(Check::Disk, reason, remedy));
     }
     if let Some(first) = &logs.first_offline {

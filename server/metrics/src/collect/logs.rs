@@ -13,8 +13,9 @@ use super::largest::Largest;
 use super::leaders::Ranges;
 use super::replication::Leadership;
 use crate::monitor::Shards;
-use crate::report::{Problem, Replication, keep_example};
+use crate::report::{Problem, RemoteLogs, Replication, keep_example};
 use crate::shares::QueueTotals;
+use crate::store;
 
 /// Partitions of one request to the engine: a fraction of a millisecond.
 const AT_ONCE: usize = 500;
@@ -25,6 +26,7 @@ pub struct TopicLogs {
     pub bytes: u64,
     /// Whether this broker exports the series that a cluster has once for the topic.
     pub is_reporter: bool,
+    pub(crate) remote: Option<RemoteLogs>,
 }
 
 /// A partition that is online.
@@ -51,6 +53,7 @@ pub struct Logs {
     pub(crate) topic_count: u64,
     pub(crate) replication: Replication,
     pub(crate) queues: QueueTotals,
+    pub(crate) remote: Option<RemoteLogs>,
     /// The largest.
     pub topics: Vec<TopicLogs>,
     /// The largest.
@@ -70,13 +73,13 @@ pub(super) async fn survey(
     is_clustered: bool,
     most: usize,
 ) -> Result<Logs, Problem> {
-    let mut logs = served(shards).await?;
+    let mut logs = Logs { remote: store::without_logs(), ..served(shards).await? };
     let own = BrokerId(shards.identity.node_id);
     let (mut topics, mut partitions, mut missing) =
         (Largest::new(most), Largest::new(most), vec![]);
     for topic in image.topics() {
         let (before, replicas_before) = (logs.bytes, logs.replication.replicas);
-        let mut is_reporter = !is_clustered;
+        let (mut is_reporter, mut remote) = (!is_clustered, None);
         for partition in topic.partitions_from(0) {
             let Some(state) = topic.partition(partition.index) else { continue };
             is_reporter |= partition.index.0 == 0 && state.leader == own;
@@ -96,6 +99,10 @@ pub(super) async fn survey(
             if let Some(leadership) = &leadership {
                 leadership.count(&topic.name, partition.index.0, &mut logs.replication);
             }
+            if let Some(facts) = log.remote.filter(|_| !is_clustered || state.leader == own) {
+                remote.get_or_insert(RemoteLogs::EMPTY).add(bytes, &facts);
+                logs.remote.get_or_insert(RemoteLogs::EMPTY).add(bytes, &facts);
+            }
             if !is_clustered || state.isr.contains(&own) {
                 logs.current.insert(partition, (start, end));
             }
@@ -108,7 +115,8 @@ pub(super) async fn survey(
         if logs.replication.replicas > replicas_before {
             let bytes = logs.bytes - before;
             logs.topic_count += 1;
-            topics.add(bytes, TopicLogs { topic: topic.clone(), bytes, is_reporter });
+            let rank = bytes.max(remote.and_then(|remote| remote.bytes).unwrap_or(0));
+            topics.add(rank, TopicLogs { topic: topic.clone(), bytes, is_reporter, remote });
         }
     }
     (logs.topics, logs.partitions) = (topics.into_vec(), partitions.into_vec());

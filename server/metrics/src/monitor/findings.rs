@@ -70,7 +70,8 @@ fn disk_full(directory: Option<&Path>, shortage: Shortage) -> Finding {
         Evidence::Measured => (
             format!("the free space has fallen to the reserve of {} MiB", shortage.kept_back >> 20),
             "free or add disk space; while some of the reserve is left, you can also delete topics \
-             or records, or lower retention.ms; writes then resume by themselves",
+             or records, or lower retention.ms (local.retention.ms of a tiered topic); writes \
+             then resume by themselves",
         ),
         // The deletion of a topic needs a write too.
         Evidence::ByWrite => (

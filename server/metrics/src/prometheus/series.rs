@@ -11,7 +11,7 @@ use crate::collect::{
 };
 use crate::mirrors::{MirrorFigures, MirroredLag};
 use crate::monitor::{LoginEvent, Snapshot};
-use crate::report::{Directory, GroupLag};
+use crate::report::{Directory, GroupLag, RemoteLogs};
 use crate::traffic::{Counts, ShardTraffic};
 
 impl Samples<'_> {
@@ -52,6 +52,20 @@ impl Samples<'_> {
     pub(super) fn topics(&mut self, scrape: &Scrape, value: impl Fn(&TopicLogs) -> u64) {
         for logs in &scrape.logs.topics {
             self.add(&[&logs.topic.name], value(logs));
+        }
+    }
+
+    pub(super) fn remote<T: Display>(
+        &mut self,
+        scrape: &Scrape,
+        value: fn(RemoteLogs) -> Option<T>,
+    ) {
+        self.add_known(&[], scrape.logs.remote.and_then(value));
+    }
+
+    pub(super) fn remote_topics(&mut self, scrape: &Scrape, value: fn(RemoteLogs) -> Option<u64>) {
+        for logs in &scrape.logs.topics {
+            self.add_known(&[&logs.topic.name], logs.remote.and_then(value));
         }
     }
 

@@ -7,7 +7,7 @@ use corelog_core::id::PartitionIndex;
 use corelog_core::metadata::name::CONSUMER_OFFSETS;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
-use corelog_core::mirror::{GROUP, SEALED, Seal, mirror_of};
+use corelog_core::mirror::{GROUP, RESTORE, SEALED, Seal, mirror_of};
 use serde::{Deserialize, Serialize};
 
 use crate::assignment::MirroredTopic;
@@ -118,6 +118,7 @@ impl<'a> View<'a> {
 
     fn entry(&self, topic: &Topic) -> Option<Entry> {
         let (mirror, state) = match mirror_of(topic) {
+            Some(RESTORE) => return None,
             Some(mirror) => (mirror, TopicState::Mirrored(self.mirrored(topic))),
             None => {
                 let (mirror, seal) = Seal::parse(topic.configs.get(SEALED)?)?;

@@ -1,6 +1,9 @@
 //! AlterPartition: a leader asks the active controller to change ISRs (KIP-497, KIP-903).
 
+use bytes::Bytes;
+
 use crate::error_code::ErrorCode;
+use crate::text::Str;
 use crate::uuid::Uuid;
 
 messages! {
@@ -9,6 +12,8 @@ messages! {
         broker_id: i32,
         broker_epoch: i64 = -1,
         topics: Vec<TopicRequest>,
+        // Ours: a command for tiered storage, in place of proposals.
+        10_000 => tiering: Option<Bytes> [2..],
     }
 
     /// The partitions of one topic.
@@ -39,6 +44,8 @@ messages! {
         throttle_time_ms: i32,
         error_code: ErrorCode,
         topics: Vec<TopicResponse>,
+        // Why the command was refused; empty if it is done.
+        10_000 => tiering: Option<Str> [2..],
     }
 
     /// One topic's partitions.

@@ -20,6 +20,12 @@ messages! {
         10_004 => activity: Option<ActivityQuery> [2..],
         10_005 => queues: Option<QueueQuery> [2..],
         10_006 => mirrors: Option<Bytes> [2..],
+        10_007 => restore: Option<Bytes> [2..],
+        10_008 => include_remote: bool [2..],
+        // With `verify`: the offsets are read from the object store.
+        10_009 => verify_remote: bool [2..],
+        // A command for tiered storage, which the broker passes to its controller.
+        10_020 => tiering: Option<Bytes> [2..],
     }
 
     /// Corelog's own: offsets of a replica that the broker is to read from the device.
@@ -61,6 +67,9 @@ messages! {
         10_004 => activity: Option<BrokerActivity> [2..],
         10_005 => queues: Option<QueueReport> [2..],
         10_006 => mirrors: Option<Bytes> [2..],
+        10_007 => restore: Option<Bytes> [2..],
+        // Why the command was refused; empty if it is done.
+        10_020 => tiering: Option<Str> [2..],
     }
 
     /// A directory, and the logs in it.
@@ -91,6 +100,30 @@ messages! {
         10_000 => retention: LogRetention [2..],
         // Ours: the CPU number of the shard that serves it.
         10_001 => core: i32 [2..] = -1,
+        10_008 => remote: Option<RemoteLogFacts> [2..],
+    }
+
+    /// Corelog's own: what the object store has of a log. -1 stands for unknown.
+    struct RemoteLogFacts {
+        /// The objects are a backup of an untiered log.
+        is_backup: bool,
+        /// A follower's figures may be old.
+        is_leader: bool,
+        /// The leader serves nobody until it has compared its log with the store.
+        is_held: bool,
+        log_start_offset: i64 = -1,
+        local_start_offset: i64 = -1,
+        /// The first offset that is not uploaded.
+        remote_end_offset: i64 = -1,
+        remote_bytes: i64 = -1,
+        /// Of both tiers, each byte counted once.
+        total_bytes: i64 = -1,
+        objects: i64 = -1,
+        /// What is due for an upload, and for how long.
+        lag_bytes: i64 = -1,
+        lag_ms: i64 = -1,
+        /// The age of the oldest change that no backup has.
+        unsaved_ms: i64 = -1,
     }
 
     /// The oldest segment of a log, and its compaction. -1 stands for none.

@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 from cluster import CACHE
-from installer import PINS, Installer
+from installer import Installer
 from programs import installed
 
 HERE = Path(__file__).resolve().parent
@@ -14,10 +14,9 @@ archive, maven = INSTALLER.archive, INSTALLER.maven
 
 
 def conda(name):
-    pin = f"{name}={PINS['conda'][name]}"
-    return INSTALLER.install(name, pin, lambda directory: [
-        installed("micromamba"), "create", "--yes", "--quiet", "--prefix", directory,
-        "--override-channels", "--channel", "conda-forge", pin])
+    if not (INSTALLER.home / name).exists():
+        installed("micromamba")
+    return INSTALLER.conda(name)
 
 
 def pypi(name):

@@ -8,8 +8,8 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::record::{BatchHeader, Sequence};
 use corelog_core::replica::Role;
 
-use super::batch::{Batch, resolve};
 use super::replica::{Replica, View};
+use crate::sim::batch::{Batch, resolve};
 use crate::sim::cluster::controller::{Partition, Source};
 use crate::sim::cluster::ensure;
 use crate::sim::cluster::plan::{PLAIN, TopicPlan};
@@ -48,7 +48,7 @@ pub(crate) struct Ledger {
     sufficient_epoch: i32,
     written: BTreeMap<(LeaderEpoch, Offset), Written>,
     /// The batches below the highest high watermark, which is `end`.
-    pub(super) committed: Vec<Rc<Batch>>,
+    pub(crate) committed: Vec<Rc<Batch>>,
     pub(crate) end: Offset,
     /// The highest log start offset that any replica has had.
     pub(crate) highest_start: Offset,
@@ -63,6 +63,8 @@ pub(crate) struct Ledger {
     /// The replica whose disk was rolled back, until it leads or is in sync again.
     pub(crate) stale: Option<BrokerId>,
     excuse: Excuse,
+    /// Whether a rollback has ever excused an election, which may have looked clean.
+    pub(crate) was_rolled_back: bool,
     /// The checksum of the batch for which each offset was acknowledged with `acks=all`.
     acknowledged: BTreeMap<Offset, u32>,
 }
@@ -86,6 +88,7 @@ impl Ledger {
             forked: BTreeSet::new(),
             stale: None,
             excuse: Excuse::None,
+            was_rolled_back: false,
             acknowledged: BTreeMap::new(),
         }
     }
@@ -123,6 +126,7 @@ impl Ledger {
             self.forked = state.eligible.iter().copied().collect();
             (self.unclean_epoch, self.end) = (Some(state.leader_epoch), Offset::ZERO);
             self.committed.clear();
+            self.was_rolled_back |= self.is_excused(state);
             self.wiped.retain(|id| *id != state.leader || !is_empty);
         }
         self.forked.retain(|id| state.eligible.contains(id));
@@ -269,13 +273,15 @@ impl Ledger {
         partition_epoch: i32,
     ) -> Step<()> {
         let replica = &self.replicas[&broker];
-        let View { role, log_start, high_watermark: high, durable, .. } = replica.view;
-        self.highest_start = self.highest_start.max(log_start);
+        let View { role, log_start, start, high_watermark: high, durable, version, .. } =
+            replica.view;
+        self.highest_start = self.highest_start.max(start);
+        let is_restarted = self.topic.may_tier() && version != old.version && high == log_start;
         ensure!(log_start <= high, "K4: log start offset {log_start} is above the high watermark");
-        ensure!(log_start.0 == 0 || self.topic.expires(), "K1: the log start has moved");
+        ensure!(start.0 == 0 || self.topic.expires(), "K1: the log start has moved");
         if matches!(role, Role::Leader { .. }) {
             ensure!(high <= durable, "K8: the high watermark is above the durable end");
-            if role == old.role {
+            if role == old.role && !is_restarted {
                 ensure!(high >= old.high_watermark, "K4: the high watermark fell from {old:?}");
                 let may_move = self.sufficient_epoch >= partition_epoch;
                 ensure!(may_move || high == old.high_watermark, "K8: too few replicas are in sync");
@@ -284,6 +290,10 @@ impl Ledger {
         let is_current = |since| matches!(role, Role::Leader { epoch } if epoch >= since);
         if !self.unclean_epoch.is_none_or(is_current) {
             return Ok(());
+        }
+        if is_restarted && !self.is_clean() && role == old.role {
+            // The store's history replaces that of the elected leader.
+            (self.committed, self.end) = (Vec::new(), Offset::ZERO);
         }
         if let Some(batch) = replica.last_below(high.min(self.end)) {
             ensure!(self.has(batch), "K4: {:?} is below the high watermark", batch.header);
@@ -341,7 +351,8 @@ impl Ledger {
     pub(crate) fn has(&self, batch: &Batch) -> bool {
         match self.committed_at(batch.base()) {
             Some(committed) => committed.id() == batch.id(),
-            None => !self.is_clean() && (self.topic.is_compacted() || self.topic.expires()),
+            None if self.is_clean() => false,
+            None => self.topic.is_compacted() || self.topic.expires() || self.topic.may_tier(),
         }
     }
 
@@ -388,12 +399,12 @@ impl Ledger {
         if let Some((id, _)) = hosted.find(|(id, _)| !state.replicas.contains(id)) {
             return Some(format!("{id:?} keeps a replica that it has lost"));
         }
-        let start = self.replicas[&state.leader].view.log_start;
+        let start = self.replicas[&state.leader].view.start;
         for id in &state.replicas {
             let view = self.replicas.get(id).map(|replica| replica.view).unwrap_or_default();
             let is_level = view.end.offset == self.end && view.high_watermark == self.end;
             let is_open = ends_transactions && view.has_mirrored_open;
-            if !is_level || is_open || view.log_start < start || view.role == Role::None {
+            if !is_level || is_open || view.start < start || view.role == Role::None {
                 return Some(format!("{id:?} is at {view:?}, the leader at {start}..{}", self.end));
             }
         }

@@ -1,5 +1,7 @@
 //! K10: a published image is the controller's state at a committed offset.
 
+use std::collections::BTreeMap;
+
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::PartitionEpochs;
 
@@ -35,7 +37,9 @@ fn check_brokers(image: &Image, state: &State) -> Step<()> {
         });
         ensure!(is_same, "K10: the image has {found:?}, the controller {expected:?}");
     }
-    ensure!(*image.broker_configs(None) == state.configs, "K10: the brokers' configs differ");
+    let mut configs = BTreeMap::clone(&image.broker_configs(None));
+    configs.extend(image.tiering_configs().iter().map(|(name, it)| (name.clone(), it.clone())));
+    ensure!(configs == state.configs, "K10: the brokers' configs differ");
     ensure!(image.next_producer_id().0 == state.next_producer_id, "K10: the producer ids differ");
     Ok(())
 }

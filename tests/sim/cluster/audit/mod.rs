@@ -1,6 +1,5 @@
 //! The checks. A failure begins with the name of its check; `docs/design/simulator.md` lists them.
 
-pub(super) mod batch;
 mod ledger;
 pub(super) mod metadata;
 mod queues;
@@ -17,7 +16,6 @@ use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::position::Position;
 use corelog_core::replica::Role;
 
-use self::batch::{Batch, resolve};
 use self::ledger::Excuse;
 pub(super) use self::ledger::Ledger;
 use self::replica::View;
@@ -27,6 +25,7 @@ use super::controller::{self, Partition, Source, State};
 use super::counters::{Counters, Incident, Path};
 use super::ensure;
 use super::plan::{CONSUMER_OFFSETS, Plan, TopicPlan};
+use crate::sim::batch::{Batch, resolve};
 use crate::sim::queue::Queue;
 use crate::sim::world::env::Env;
 use crate::sim::world::{Halt, Step};
@@ -219,7 +218,7 @@ impl Audit {
                 let Some(replica) = ledger.replicas.get(&id) else { continue };
                 let log = replica.shard.and_then(|shard| broker.shard(shard).log(*partition));
                 let Some(log) = log else { continue };
-                let result = replica.check_derived_state(log, is_whole(ledger));
+                let result = replica.check_derived_state(log, whole(ledger));
                 within(|| format!("{partition:?} of {name} on {id:?} at rest"), result)?;
             }
         }
@@ -240,8 +239,11 @@ fn check_election(topic: &TopicPlan, new: &Partition, doubted: &BTreeSet<BrokerI
     Ok(())
 }
 
-fn is_whole(ledger: &Ledger) -> bool {
-    !ledger.topic.is_compacted() && !ledger.topic.expires()
+/// The committed batches, unless a replica may have had others that it no longer has.
+fn whole(ledger: &Ledger) -> Option<&[Rc<Batch>]> {
+    let is_known = ledger.is_clean() || !ledger.topic.may_tier();
+    (is_known && !ledger.topic.is_compacted() && !ledger.topic.expires())
+        .then_some(&ledger.committed[..])
 }
 
 /// Updates the copy of a replica, and checks the change.
@@ -278,14 +280,17 @@ fn update(
     }
     if is_rewritten || view.end != old.end {
         let from = if is_rewritten { Position::default() } else { old.end.position };
-        let bytes = broker.read(&log.pieces_from(from)).ok_or("a segment is missing".to_owned());
+        let bytes = broker
+            .node
+            .read_pieces(&log.pieces_from(from))
+            .ok_or("a segment is missing".to_owned());
         let batches = bytes.and_then(|bytes| Batch::parse_all(&bytes));
         for batch in batches.map_err(|why| Halt::Broken(format!("K3: {why}")))? {
             ledger.append(id, batch)?;
         }
     }
     if is_rewritten {
-        ledger.replicas[&id].check_derived_state(log, is_whole(ledger))?;
+        ledger.replicas[&id].check_derived_state(log, whole(ledger))?;
     }
     ledger.note_recovery();
     ledger.check_leader(view.role, id, broker.node.start)?;

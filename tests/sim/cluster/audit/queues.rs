@@ -7,8 +7,8 @@ use corelog_core::id::{Offset, TopicPartition};
 use corelog_core::metadata::name::{SHARE_GROUP_STATE, TRANSACTION_STATE};
 use corelog_core::metadata::record::BrokerId;
 
-use super::batch::{Batch, resolve};
 use super::{Audit, Ledger};
+use crate::sim::batch::{Batch, resolve};
 use crate::sim::cluster::counters::{Counters, Incident, Path, ShareRole};
 use crate::sim::cluster::ensure;
 use crate::sim::cluster::plan::DEAD_LETTERS;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use corelog_core::id::{Offset, ProducerId, ShardId};
-use corelog_core::log::Log;
+use corelog_core::log::{Log, Tiers};
 use corelog_core::position::{Boundary, Layout, LogVersion};
 use corelog_core::record::BatchHeader;
 use corelog_core::replica::Role;
 
-use super::batch::{Batch, resolve};
+use crate::sim::batch::{Batch, resolve};
 use crate::sim::cluster::ensure;
 use crate::sim::world::Step;
 
@@ -17,7 +17,10 @@ use crate::sim::world::Step;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct View {
     pub(crate) role: Role,
+    /// The first local offset.
     pub(crate) log_start: Offset,
+    /// The first offset of both tiers.
+    pub(super) start: Offset,
     pub(crate) high_watermark: Offset,
     pub(crate) durable: Offset,
     pub(crate) end: Boundary,
@@ -41,6 +44,7 @@ impl View {
         View {
             role,
             log_start: log.watermarks().log_start(),
+            start: Tiers(log).log_start(),
             high_watermark: log.high_watermark_offset(),
             durable: log.watermarks().durable().offset,
             end: log.watermarks().end(),
@@ -58,11 +62,17 @@ impl Replica {
         below.last().filter(|batch| batch.end() > self.view.log_start)
     }
 
-    /// K9: the epoch table and the producers are those that a scan of the log finds. `is_whole`:
-    /// neither retention nor compaction removes batches.
-    pub(super) fn check_derived_state(&self, log: &Log, is_whole: bool) -> Step<()> {
+    /// K9: the epoch table and the producers are those that a scan of the log finds. `whole` has
+    /// the committed batches, if none of them is ever removed from both tiers.
+    pub(super) fn check_derived_state(&self, log: &Log, whole: Option<&[Rc<Batch>]>) -> Step<()> {
+        let local = self.batches.first().map_or(self.view.log_start, |first| first.base());
+        let remote = whole.unwrap_or_default().iter().take_while(|batch| batch.base() < local);
+        let batches = Vec::from_iter(remote.chain(&self.batches).cloned());
+        let start = Tiers(log).known_start();
+        let is_whole = whole.is_some() && start.is_some();
+        let start = start.unwrap_or(self.view.log_start);
         let mut last = BTreeMap::<ProducerId, (BatchHeader, Option<BatchHeader>)>::new();
-        for batch in self.batches.iter().filter(|batch| batch.base() >= self.view.log_start) {
+        for batch in batches.iter().filter(|batch| batch.base() >= start) {
             let (header, epoch) = (batch.header, log.epoch_of(batch.base()));
             ensure!(
                 epoch == header.leader_epoch,
@@ -75,7 +85,7 @@ impl Replica {
                 data.take_if(|data| data.producer_epoch != header.producer_epoch);
             }
         }
-        let (_, open) = resolve(&self.batches);
+        let (_, open) = resolve(&batches);
         for producer in log.producers().iter() {
             let newest = producer.last.map(|batch| (batch.last, batch.last_offset));
             let is_ahead = newest.is_some_and(|(_, offset)| offset >= self.view.end.offset);

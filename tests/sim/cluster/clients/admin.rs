@@ -16,6 +16,7 @@ use crate::sim::cluster::ensure;
 use crate::sim::cluster::front::{Ask, Response};
 use crate::sim::cluster::plan::TRANSIENT;
 use crate::sim::rng::Rng;
+use crate::sim::tiers::plan::draw_change;
 use crate::sim::workload::pins::draw_pin;
 use crate::sim::world::Step;
 
@@ -52,6 +53,16 @@ impl Operator {
         let all = Vec::from_iter(cx.controller.state().topics.keys().copied());
         let topic = (!all.is_empty()).then(|| cx.rng.pick(&all))?;
         Some(Admin::Configure(Some(topic), PINNED_CORES, draw_pin(cx.rng)))
+    }
+
+    /// Turns tiering or its uploads on or off, or deletes a topic.
+    fn change_tiers(cx: &mut Context<'_>) -> Option<Admin> {
+        let (id, topic) = cx.rng.pick(&Vec::from_iter(&cx.controller.state().topics));
+        if topic.name == TRANSIENT && cx.rng.one_in(4) {
+            return Some(Admin::Delete(*id));
+        }
+        let (name, value) = draw_change(&topic.configs, cx.rng)?;
+        Some(Admin::Configure(Some(*id), name, Some(value.to_string())))
     }
 
     fn change(cx: &mut Context<'_>) -> Option<Admin> {
@@ -96,6 +107,7 @@ impl Client for Operator {
         let request = match Operator::create_missing(cx) {
             Some(request) => request,
             None if cx.is_healed => Admin::Configure(None, "num.io.threads", None),
+            None if cx.plan.has_tiers() && cx.rng.one_in(4) => Operator::change_tiers(cx)?,
             None if cx.rng.one_in(self.pin_odds) => Operator::pin(cx)?,
             None => cx.rng.one_in(self.odds).then(|| Operator::change(cx))??,
         };

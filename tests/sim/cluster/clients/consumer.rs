@@ -11,7 +11,7 @@ use corelog_core::log::{Isolation, ReadError};
 use corelog_core::metadata::record::BrokerId;
 
 use super::{Client, Context};
-use crate::sim::cluster::audit::batch::Batch;
+use crate::sim::batch::Batch;
 use crate::sim::cluster::front::{Ask, Read, Response};
 use crate::sim::cluster::plan::EXPIRING;
 use crate::sim::cluster::{Path, ensure};
@@ -48,7 +48,19 @@ impl Consumer {
         }
     }
 
-    fn fetch(&mut self, offset: Offset, rng: &mut Rng) -> Request {
+    /// From now on it reads only from leaders.
+    pub(super) fn seek(&mut self, partition: TopicPartition, offset: Offset) {
+        self.partition = partition;
+        self.positions.insert(partition, offset);
+        self.reads_followers = false;
+    }
+
+    /// The partition of the last request or seek, and the next offset there.
+    pub(super) fn position(&self) -> (TopicPartition, Offset) {
+        (self.partition, self.positions.get(&self.partition).copied().unwrap_or_default())
+    }
+
+    pub(super) fn fetch(&mut self, offset: Offset, rng: &mut Rng) -> Request {
         let (partition, max_bytes) = (self.partition, rng.pick(&[300, 1 << 20]));
         let (epoch, last_epoch, log_start) = (None, None, Offset(-1));
         let rack = rng.one_in(2).then(|| "rack-1".into());

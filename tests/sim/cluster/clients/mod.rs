@@ -4,6 +4,7 @@
 mod admin;
 mod consumer;
 mod groups;
+mod history;
 mod mirror;
 mod producer;
 mod worker;
@@ -21,13 +22,13 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::record::{BatchBuilder, BatchHeader, NewRecord};
 
 use super::audit::Audit;
-use super::audit::batch::fingerprint;
 use super::controllers::Controllers;
 use super::counters::Counters;
 use super::front::{Ask, Response};
 use super::network::Caller;
 use super::plan::{COMPACTED, CONSUMER_OFFSETS, Plan};
 use super::{Action, Cluster};
+use crate::sim::batch::fingerprint;
 use crate::sim::queue::WORKERS;
 use crate::sim::rng::Rng;
 use crate::sim::world::Step;
@@ -90,6 +91,9 @@ impl Clients {
                 all.push(Box::new(producer::Producer::new(topic.name, false)));
             }
             all.push(Box::new(consumer::Consumer::new(topic.name, &mut rng)));
+            if topic.may_tier() {
+                all.push(Box::new(history::HistoryReader::new(topic.name, &mut rng)));
+            }
         }
         for number in (0..2).filter(|_| plan.topic(CONSUMER_OFFSETS).is_some()) {
             all.push(Box::new(groups::Member::new(number)));
@@ -106,7 +110,11 @@ impl Clients {
         let slots = all.into_iter().map(|client| Slot {
             client,
             image: Arc::default(),
-            pause_us: rng.pick(&[50_000, 300_000, 300_000]),
+            pause_us: rng.pick(&[
+                if plan.has_tiers() { 150_000 } else { 50_000 },
+                300_000,
+                300_000,
+            ]),
             timeout_ms: rng.pick(&[300, 1_500]),
             is_finishing: false,
             is_finished: false,

@@ -79,6 +79,7 @@ impl Quorum {
                 open.partitions.extend(changes.iter().map(|change| change.partition));
                 Request::AlterPartition(from, epoch, changes)
             }
+            PeerRequest::Tiering(_, command) => Request::Admin(Command::Tiering(command)),
             PeerRequest::AllocateProducerIds(epoch) => Request::AllocateProducerIds(from, epoch),
             PeerRequest::AssignDirectories(epoch, all) => {
                 open.partitions.extend(all.iter().map(|(partition, _)| *partition));
@@ -351,6 +352,7 @@ fn peer_response(response: Response, partitions: Vec<TopicPartition>) -> PeerRes
         Response::AssignDirectories(all) => {
             PeerResponse::AssignDirectories(partitions.zip(all).collect())
         }
+        Response::Admin(Ok(Outcome::Tiering(result))) => PeerResponse::Tiering(result),
         other => panic!("a broker gets {other:?}"),
     }
 }

@@ -65,6 +65,7 @@ impl Node {
     /// That of the first directory.
     fn boot_plan(&mut self, env: &mut Env) -> BootPlan {
         let shards = self.geometry.shards.max(self.directories.count());
+        self.geometry.limits.remote = env.tiering.as_mut().map(|tiering| tiering.start(self.id));
         BootPlan {
             start: self.start,
             settled: self.directories[FIRST].settled,

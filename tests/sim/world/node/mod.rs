@@ -21,6 +21,7 @@ use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::io::setup::ShardSetup;
 use corelog_core::log::spares::SparePool;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_core::remote::catalog::Input;
 use corelog_core::shard::Shard;
 
 use self::files::Doing;
@@ -70,6 +71,7 @@ pub(crate) enum NodeDue {
     Space,
     /// A disk fills, or is freed.
     Fill(DirectoryIndex),
+    Catalog(Input),
 }
 
 /// A journal or segment write that ends.
@@ -289,6 +291,7 @@ impl Node {
             self.directories[on].is_clean = end == End::Clean;
         }
         env.queue.retain(|_, due| !matches!(due, Due::Node(id, _) if *id == self.id));
+        env.tiering.iter_mut().for_each(|tiering| tiering.end(self.id));
         self.lines = BTreeMap::new();
         self.hosts = Vec::new();
         self.told_of_loss.clear();
@@ -309,6 +312,10 @@ impl Node {
             NodeDue::File(shard) => self.file_done(env, shard)?,
             NodeDue::Space => self.tell_space(env),
             NodeDue::Fill(on) => self.fill(env, on),
+            NodeDue::Catalog(input) => env.with_tiering(|tiering, env| {
+                tiering.on_input(self, input, env);
+                Ok(())
+            })?,
         }
         Ok(None)
     }
@@ -334,12 +341,14 @@ impl Node {
             self.burn()?;
             arrived.reports.into_iter().for_each(|op| self.disk(id).report(op));
             Node::note_event(env, id, &arrived.event);
+            env.tiering.iter_mut().for_each(|tiering| tiering.on_event(self.id, &arrived.event));
             self.host(id).shard.step(now, arrived.event, &mut effects);
             self.host(id).shard.check();
         }
         self.host(id).shard.end_of_turn(now, &mut effects);
         self.host(id).shard.check();
         self.audit_loans(env, &effects)?;
+        env.with_tiering(|tiering, env| tiering.after_turn((&*self, id), &mut effects, env))?;
         Ok((effects, only_time))
     }
 
@@ -377,6 +386,7 @@ impl Node {
             Event::Done(id, _) => ("done", [shard, id.0]),
             Event::Finished(id, _) => ("finished", [shard, id.0]),
             Event::Peer(id, _) => ("peer", [shard, id.0]),
+            Event::Stored(id, _) => ("stored", [shard, id.0]),
             Event::DiskFree(bytes) => ("free", [shard, *bytes]),
             Event::MemoryFree(bytes) => ("memory", [shard, bytes.unsigned_abs()]),
             Event::Spare(offer) => ("offer", [shard, offer.len]),

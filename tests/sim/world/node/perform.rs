@@ -11,11 +11,12 @@ use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::io::job::{Job, RunJob};
 use corelog_core::io::message::{Answer, Message};
 use corelog_core::io::request::{AppendError, MetadataError};
+use corelog_core::log::Piece;
 use corelog_core::metadata::Command;
 use corelog_mem::{BLOCK, SlabSlice};
 
 use super::{Node, NodeDue, Written};
-use crate::sim::disk::{Landing, Name};
+use crate::sim::disk::{Disk, Inode, Landing, Name};
 use crate::sim::world::env::Env;
 use crate::sim::world::{Step, broken};
 
@@ -69,6 +70,13 @@ impl Node {
         }
         for read in effects.reads {
             self.start_read(env, shard, &read);
+        }
+        for request in effects.remote {
+            self.burn()?;
+            env.with_tiering(|tiering, env| {
+                tiering.send((self.id, Some(shard)), request, env);
+                Ok(())
+            })?;
         }
         for (to, message) in effects.messages {
             self.burn()?;
@@ -204,6 +212,30 @@ impl Node {
         };
         self.arrive(env, shard, Event::Done(id, outcome), reports);
         Ok(())
+    }
+
+    /// The bytes of these pieces; `None` if a file is gone or too short.
+    pub(crate) fn read_pieces(&self, pieces: &[Piece]) -> Option<Bytes> {
+        self.read_with(pieces, |disk, inode, at, len| Some(disk.read_as_written(inode, at, len)))
+    }
+
+    pub(crate) fn read_with(
+        &self,
+        pieces: &[Piece],
+        read: fn(&Disk, Inode, u64, u64) -> Option<Bytes>,
+    ) -> Option<Bytes> {
+        let mut bytes = BytesMut::new();
+        for piece in pieces {
+            match piece {
+                Piece::Memory(memory) => bytes.extend_from_slice(memory),
+                Piece::File { directory, segment, at, len, .. } => {
+                    let disk = &self.directories[*directory].disk;
+                    let read = read(disk, disk.find(Name::Segment(*segment))?, *at, *len)?;
+                    (read.len() as u64 == *len).then(|| bytes.extend_from_slice(&read))?;
+                }
+            }
+        }
+        Some(bytes.freeze())
     }
 
     fn start_read(&mut self, env: &mut Env, shard: ShardId, read: &ReadFile) {

@@ -9,7 +9,9 @@
 //! - `history`: where the epochs of a leader's log end
 //! - `loss`: states whose log, or whose own records, are partly lost
 //! - [`coordinator`]: batches in flight, cold snapshots and pruning
+//! - `backup`: the states for the restore of a cluster
 
+mod backup;
 mod batches;
 pub mod coordinator;
 mod decide;
@@ -21,6 +23,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+pub use backup::Backup;
 pub use coordinator::StateCoordinator;
 pub use decide::MAX_BATCHES;
 pub use history::LogHistory;

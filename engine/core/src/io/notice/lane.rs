@@ -3,9 +3,10 @@
 use std::ops::Range;
 
 use crate::id::{LeaderEpoch, Offset, TopicPartition};
+use crate::io::append_error::AppendError;
 use crate::io::failure::Failure;
+use crate::io::notice::remote::Stall;
 use crate::io::peer::{PeerError, PeerFailure};
-use crate::io::request::AppendError;
 use crate::log::ReadError;
 use crate::metadata::image::Address;
 use crate::metadata::record::BrokerId;
@@ -54,7 +55,7 @@ pub enum FollowerEvent {
         /// The high watermark before.
         high_watermark: Offset,
     },
-    /// The log was dropped, because it ended below the leader's log start offset.
+    /// The log was dropped, because it ended below the leader's first local offset.
     Restarted {
         /// The log end offset before.
         from: Offset,
@@ -99,4 +100,6 @@ pub enum FollowerFault {
     Unappended(AppendError),
     /// The log cannot be truncated.
     Untruncated(ReadError),
+    /// The log ends below the leader's local start, and cannot restart from the store.
+    Unseeded(Box<Stall>),
 }

@@ -4,6 +4,7 @@ pub mod coordinator;
 pub mod lane;
 pub mod lifecycle;
 pub mod observer;
+pub mod remote;
 pub mod repair;
 pub mod replica;
 

@@ -6,6 +6,7 @@ use std::ops::Range;
 use crate::file::SegmentId;
 use crate::id::Offset;
 use crate::io::failure::Failure;
+use crate::io::notice::remote::Stall;
 use crate::io::peer::PeerFailure;
 use crate::metadata::name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use crate::metadata::record::BrokerId;
@@ -13,8 +14,9 @@ use crate::metadata::record::BrokerId;
 /// A step in the repair of one replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RepairNotice {
-    /// A segment was replaced durably, with batches of these brokers in its damaged ranges.
-    Patched(SegmentId, Vec<BrokerId>),
+    /// A segment was replaced durably, with batches of these brokers in its damaged ranges, and
+    /// whether with batches of the object store.
+    Patched(SegmentId, Vec<BrokerId>, bool),
     /// All segments below this offset were replaced durably by a copy from this broker.
     Copied(Offset, BrokerId),
     /// A segment was replaced durably without these offsets, at the operator's request.
@@ -69,6 +71,8 @@ pub enum Obstacle {
     Compacted(Offset),
     /// A replica has not said whether it has the batch.
     Unavailable(BrokerId, PeerFailure),
+    /// The object store has not said whether it has the batch.
+    Store(Stall),
     /// Records that the repair would move are not committed, or their transaction is open.
     Undecided,
     /// The segment has more damage than was known, at this offset.
@@ -91,6 +95,7 @@ impl Obstacle {
             Obstacle::Unavailable(..) => "check that broker and the network. A Java broker or an \
                 older release needs an ACL that lets this broker read the topic"
                 .to_owned(),
+            Obstacle::Store(stall) => stall.remedy(topic, partition),
             Obstacle::Undecided => {
                 format!(
                     "see `corelog topic describe {topic}` for open transactions and the ISR; \
@@ -117,6 +122,7 @@ impl fmt::Display for Obstacle {
             Obstacle::Unavailable(broker, failure) => {
                 write!(f, "the fetch from broker {} fails: {failure}", broker.0)
             }
+            Obstacle::Store(stall) => write!(f, "{stall}"),
             Obstacle::Undecided => f.write_str("it has an open transaction or uncommitted records"),
             Obstacle::MoreDamage(offset) => write!(f, "offset {offset} is unreadable too"),
             Obstacle::Changed => f.write_str("the log has changed during the repair"),

@@ -72,7 +72,7 @@ fn is_at_least(text: &str, min: i32) -> bool {
 
 /// The records that clear the ELRs of the topics whose `min.insync.replicas` these records may
 /// lower.
-fn clear_elrs(image: &Image, records: &[Record]) -> Vec<Record> {
+pub(super) fn clear_elrs(image: &Image, records: &[Record]) -> Vec<Record> {
     let number = |text: Option<&String>| text.and_then(|text| text.trim().parse::<i32>().ok());
     let default = number(image.broker_configs(None).get(MIN_ISR));
     let may_fall = |old: Option<i32>, new: Option<i32>| old.is_none() || new < old;

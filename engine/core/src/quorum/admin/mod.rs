@@ -4,10 +4,12 @@
 //! - `placement`: the replicas of new partitions
 //! - `configs`: the configs that the controller itself reads
 //! - `features`: the levels that all nodes support
+//! - `tiering`: the brokers' commands for tiered storage
 
 mod configs;
 mod features;
 mod placement;
+mod tiering;
 
 #[cfg(test)]
 mod tests;
@@ -102,6 +104,10 @@ fn records(
         Command::Security(command) => {
             let (records, result) = security::decide(image, command);
             (records, Outcome::Security(result))
+        }
+        Command::Tiering(command) => {
+            let (records, result) = tiering::decide(&mut placer(), image, command, voters);
+            (records, Outcome::Tiering(result))
         }
         Command::AssignDirectories(_)
         | Command::AllocateProducerIds { .. }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::id::{BrokerEpoch, TopicId};
-use crate::io::cluster::knows_mirrors;
+use crate::io::cluster::{knows_mirrors, knows_tiering};
 use crate::io::notice::lifecycle::Return;
 use crate::io::peer::PeerError;
 use crate::metadata::Image;
@@ -16,6 +16,7 @@ use crate::quorum::partitions::{self, Departure};
 use crate::quorum::records;
 use crate::quorum::request::{BrokerRegistration, ControllerError, Refused};
 use crate::quorum::settings::{CORELOG_VERSION, KRAFT_LEVEL};
+use crate::tiered;
 
 /// Registered brokers, fenced or not.
 const MAX_BROKERS: usize = if cfg!(test) { 5 } else { 10_000 };
@@ -87,6 +88,7 @@ pub(super) fn register(
         .map_err(|why| refused(PeerError::InvalidRegistration, why))?;
     check_features(draft.image(), request)?;
     check_mirrors(draft.image(), request)?;
+    check_tiering(draft.image(), request)?;
     match how {
         Some(Return::Resumed) => {}
         Some(Return::Clean) => partitions::remove_broker(draft, request.id, Departure::Clean),
@@ -179,6 +181,20 @@ fn check_mirrors(image: &Image, request: &BrokerRegistration) -> Result<(), Refu
         return Err(refused(PeerError::UnsupportedVersion, why));
     }
     Ok(())
+}
+
+/// A broker without tiered storage would take its local start for the log start.
+fn check_tiering(image: &Image, request: &BrokerRegistration) -> Result<(), Refused> {
+    if knows_tiering(&request.features) || tiered::owner(image).is_none() {
+        return Ok(());
+    }
+    let why = match image.topics_by_id().find(|topic| tiered::is_tiered(topic)) {
+        Some(topic) => format!("the topic {} is tiered", topic.name),
+        None if tiered::is_restoring(image) => "the cluster is being restored".to_owned(),
+        None => return Ok(()),
+    };
+    let why = format!("{why}, and the broker lacks Corelog's tiered storage; upgrade the broker");
+    Err(refused(PeerError::UnsupportedVersion, why))
 }
 
 /// Takes a broker out of all ISRs and ELRs, and forgets it. Its replicas stay assigned.

@@ -16,6 +16,7 @@ use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::records;
 use crate::quorum::seed::Seed;
 use crate::quorum::voters::{ANY_DIRECTORY, Voter, VoterId};
+use crate::tiered;
 
 /// Offsets between the old log and the new one. A broker may hold uncommitted records beyond the
 /// chosen log, and a Java broker reads the voters only from a snapshot that is beyond those.
@@ -89,6 +90,10 @@ impl<'a> Election<'a> {
         // Kafka's snapshots omit a disabled feature, and a leader enables this one if it is absent.
         if !image.knows_feature(ELR_VERSION) {
             image.replay(&records::feature_level(ELR_VERSION, 0)).expect("level 0 is valid");
+        }
+        // Under Apache's controllers no broker may use the remote store.
+        for name in self.winner.image.tiering_configs().keys() {
+            image.replay(&tiered::config_record(name, None)).expect("a config can be removed");
         }
         let image = image.moved_to(self.winner.image.version() + OFFSET_LEAP);
         Seed::new(image, LeaderEpoch(self.epoch.0.saturating_add(EPOCH_LEAP)), now)

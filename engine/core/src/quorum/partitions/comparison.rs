@@ -6,6 +6,7 @@
 use crate::id::{BrokerEpoch, LeaderEpoch, TopicPartition};
 use crate::io::cluster::reports_log_ends;
 use crate::io::log_end::LogEnd;
+use crate::metadata::holds;
 use crate::metadata::record::BrokerId;
 use crate::placement::MIGRATING;
 use crate::quorum::draft::Draft;
@@ -110,6 +111,9 @@ fn decide(
     let mut plan = planner.plan(partition, target).expect("the partition gets a leader");
     assert_eq!(plan.built.change.leader, Some(leader), "the leader of {:?}", partition.id());
     plan.unclean = (!is_clean).then(|| (partition.topic.name.clone(), leader));
+    if !missing.is_empty() {
+        holds::mark(planner.image, &mut plan.built.change);
+    }
     plans.push(plan);
     Verdict::Elected { leader, missing, stale }
 }

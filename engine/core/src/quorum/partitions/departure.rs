@@ -1,11 +1,12 @@
 //! A broker, or some of its directories, leaves its partitions.
 
-use crate::metadata::Image;
-use crate::metadata::record::{BrokerId, DirectoryId};
+use crate::metadata::record::{BrokerId, DirectoryId, PartitionChange};
+use crate::metadata::{Image, Record, holds};
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::ChangeCause;
 use crate::quorum::partitions::planner::{Partition, Planner};
 use crate::quorum::partitions::writer::write_all;
+use crate::tiered;
 
 /// Why a broker leaves its partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +37,19 @@ pub fn remove_brokers(draft: &mut Draft<'_>, brokers: &[BrokerId], departure: De
         _ => ChangeCause::Departures(brokers.len()),
     };
     write_all(draft, cause, plans);
+    if is_unclean && tiered::owner(draft.image()).is_some() {
+        hold_last_member(draft, brokers[0]);
+    }
+}
+
+/// Without ELRs the last member stays in its ISR, and its next election looks clean.
+fn hold_last_member(draft: &mut Draft<'_>, broker: BrokerId) {
+    let kept = Partition::all(draft.image())
+        .filter(|one| one.state.isr.contains(&broker) && tiered::is_tiered(one.topic));
+    for mut change in Vec::from_iter(kept.map(|one| PartitionChange::of(one.topic.id, one.index))) {
+        holds::mark(draft.image(), &mut change);
+        draft.write(Record::PartitionChange(change));
+    }
 }
 
 /// Takes a broker out of the ISRs of its replicas in directories that have failed.

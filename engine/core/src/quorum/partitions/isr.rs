@@ -4,7 +4,7 @@ use crate::id::{BrokerEpoch, TopicPartition};
 use crate::io::peer::{CommittedIsr, IsrChange, PeerError};
 use crate::metadata::image::PartitionState;
 use crate::metadata::record::{BrokerId, ConfigResource, DirectoryId, LeaderRecovery};
-use crate::metadata::{Image, Record};
+use crate::metadata::{Image, Record, holds};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::brokers::is_online;
 use crate::quorum::partitions::builder::Target;
@@ -33,7 +33,11 @@ pub fn alter_isr(
         recovery: change.recovery,
         ..Target::of(&partition.state)
     };
-    if let Some(plan) = planner.plan(&partition, target) {
+    if change.recovery == LeaderRecovery::Recovered
+        && let Some(release) = holds::release(planner.image, change.partition, change.leader_epoch)
+    {
+        draft.write(release);
+    } else if let Some(plan) = planner.plan(&partition, target) {
         write(draft, plan);
     }
     let state = Partition::get(draft.image(), change.partition)?.state;

@@ -1,7 +1,7 @@
 //! Writes planned changes into the draft, and counts and logs them.
 
-use crate::metadata::Record;
 use crate::metadata::record::BrokerId;
+use crate::metadata::{Record, holds};
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::{ChangeCause, ControllerNotice, PartitionNotice};
 use crate::quorum::partitions::planner::Plan;
@@ -9,8 +9,9 @@ use crate::quorum::partitions::planner::Plan;
 /// The unclean elections of one decision that get a line each.
 pub(super) const LOGGED_UNCLEAN_ELECTIONS: u64 = if cfg!(test) { 2 } else { 20 };
 
-pub(super) fn write(draft: &mut Draft<'_>, plan: Plan) {
+pub(super) fn write(draft: &mut Draft<'_>, mut plan: Plan) {
     if let Some((topic, leader)) = plan.unclean {
+        holds::mark(draft.image(), &mut plan.built.change);
         let (count, index) = (draft.count_unclean_election(), plan.built.change.index);
         if count <= LOGGED_UNCLEAN_ELECTIONS {
             log(draft, PartitionNotice::UncleanElection { topic, index, leader });

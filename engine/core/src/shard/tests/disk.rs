@@ -380,7 +380,13 @@ fn a_verification_is_complete_although_the_log_grows_during_its_read() {
     assert_eq!(world.produce(append(0, 100)), Some(Ok(())));
     world.disk = Disk::Hangs;
     let (partition, from, until) = (partition(0), Offset::ZERO, Offset(i64::MAX));
-    world.ask(Request::Verify(Verify { partition, from, until, max_bytes: 1 << 20 }));
+    world.ask(Request::Verify(Verify {
+        partition,
+        from,
+        until,
+        max_bytes: 1 << 20,
+        is_remote: false,
+    }));
     assert_eq!(world.produce(append(0, 100)), None);
     world.disk = Disk::Works;
     world.settle();

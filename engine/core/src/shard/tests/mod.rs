@@ -19,6 +19,7 @@ mod persister;
 mod preconditions;
 mod rare_polls;
 mod registration;
+mod remote_reads;
 mod replicas;
 mod retries;
 mod transactions;

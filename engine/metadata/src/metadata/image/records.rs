@@ -78,6 +78,13 @@ impl Image {
         Image { version, topics_version: version, ..self }
     }
 
+    /// Whether the records that are not about topics are the same in `other`.
+    #[must_use]
+    pub fn equals_except_topics(&self, other: &Image) -> bool {
+        (&self.features, &self.quotas, self.next_producer_id, &self.kept)
+            == (&other.features, &other.quotas, other.next_producer_id, &other.kept)
+    }
+
     /// The topics that may differ in `other`. Fast if one image derives from the other.
     pub(in crate::metadata) fn changed_topics(&self, other: &Image) -> BTreeSet<TopicId> {
         let pairs = self.by_id.clone().compare(&other.by_id);

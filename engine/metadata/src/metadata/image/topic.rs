@@ -156,7 +156,7 @@ impl Topic {
         [topic].into_iter().chain(states).chain(configs.map(Record::Config))
     }
 
-    fn state(&self, index: PartitionIndex) -> PartitionRecord {
+    pub(in crate::metadata) fn state(&self, index: PartitionIndex) -> PartitionRecord {
         let PartitionEpochs { leader: leader_epoch, partition: partition_epoch } =
             self.epochs(index);
         let mut state = PartitionRecord::clone(&self.states[index.0 as usize]);

@@ -3,6 +3,7 @@
 use regex::Regex;
 use serde_json::Value;
 
+use super::remote::metrics_with_store;
 use super::watched::Watched;
 use crate::broker::{Directory, corelog, run};
 use crate::quorum::verify::{change_value, fill};
@@ -97,6 +98,7 @@ fn dashboard_and_alerts_read_only_series_that_there_are() {
     let mut scraped = watched.scrape();
     scraped.0 += &metrics_with_mirror(&watched);
     scraped.0 += &metrics_with_damage();
+    scraped.0 += &metrics_with_store();
     scraped.0 += &metrics_with_certificates();
     let [dashboard, alerts] = ["dashboard", "alerts"].map(|what| {
         let mut command = corelog();

@@ -10,4 +10,5 @@ mod io_backend;
 mod lag;
 mod metrics;
 mod recycling;
+mod remote;
 mod watched;

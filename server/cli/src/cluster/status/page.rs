@@ -14,6 +14,7 @@ use crate::cluster::size;
 use crate::cluster::survey::Survey;
 use crate::escape::Escaped;
 use crate::output::{Table, counted, duration};
+use crate::remote::Remote;
 
 /// Reassignments that the JSON lists.
 const LISTED_MOVES: usize = 1_000;
@@ -35,6 +36,9 @@ pub(super) struct Page {
     reassigning: Option<usize>,
     /// The first of them.
     reassignments: Vec<Move>,
+    /// Absent if no partition uses an object store.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    remote: Option<Remote>,
 }
 
 /// Null stands for a fact that is unknown, or that a controller does not have.
@@ -52,16 +56,21 @@ struct Node {
     bytes: Option<u64>,
     free_bytes: Option<u64>,
     directories: Vec<Directory>,
+    /// Of the partitions that it leads.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    remote: Option<Remote>,
 }
 
 impl Page {
     pub(super) fn new(survey: &Survey, findings: Vec<Finding>) -> Page {
+        let nodes = nodes(survey);
         Page {
             healthy: !findings.iter().any(|finding| finding.is_fault),
             cluster_id: survey.cluster_id.clone(),
             topics: survey.has_metadata.then_some(survey.topics.len()),
             partitions: survey.has_metadata.then(|| survey.partitions().count()),
-            nodes: nodes(survey),
+            remote: remote(survey, &nodes),
+            nodes,
             quorum: survey.control.quorum.clone(),
             findings,
             is_single_node: survey.is_single_node(),
@@ -69,6 +78,14 @@ impl Page {
             reassignments: in_progress(survey).into_iter().take(LISTED_MOVES).collect(),
         }
     }
+}
+
+/// The sizes are unknown while a partition has no leader that has reported.
+fn remote(survey: &Survey, nodes: &[Node]) -> Option<Remote> {
+    let has_reported = |id: i32| survey.brokers.get(&id).is_some_and(|one| one.report.is_ok());
+    let has_gap = survey.partitions().any(|(_, one)| !one.leader.is_some_and(has_reported));
+    let reported = nodes.iter().map(|node| node.remote).filter(Option::is_some);
+    Remote::total(reported.chain(has_gap.then_some(None)))
 }
 
 fn nodes(survey: &Survey) -> Vec<Node> {
@@ -86,6 +103,7 @@ fn nodes(survey: &Survey) -> Vec<Node> {
         node.bytes = report.map(|report| report.disks.bytes());
         node.free_bytes = report.and_then(|report| report.disks.free_bytes);
         node.directories = report.map_or_else(Vec::new, |report| report.disks.directories.clone());
+        node.remote = report.and_then(|report| report.disks.remote);
         nodes.insert(id, node);
     }
     for (_, partition) in survey.partitions() {
@@ -171,6 +189,7 @@ impl fmt::Display for Page {
             ];
             write!(f, "\n\n{}", table(head, self.nodes.iter().map(Node::row)))?;
         }
+        self.remote.iter().try_for_each(|remote| write!(f, "\n\nremote store: {remote}"))?;
         match &self.quorum {
             Some(Quorum { leader, epoch, high_watermark, voters, .. }) => {
                 let head = ["voter", "address", "state", "lag", "last contact"];

@@ -3,6 +3,7 @@
 
 mod committed;
 mod compare;
+mod remote;
 mod scan;
 
 use std::collections::BTreeMap;
@@ -35,6 +36,9 @@ const ATTEMPTS: usize = 3;
 pub(crate) struct VerifyArguments {
     /// Only this topic; without one, all topics, internal ones included
     topic: Option<String>,
+    /// Read the objects of tiered storage and backups instead of the replicas
+    #[arg(long)]
+    remote: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
@@ -76,6 +80,9 @@ pub(super) fn run(arguments: &VerifyArguments) -> Result<ExitCode, Failure> {
         Some(name) => vec![cluster.topic(name)?],
         None => cluster.topics()?,
     };
+    if arguments.remote {
+        return remote::run(&mut cluster, &topics, arguments);
+    }
     let total: usize = topics.iter().map(|topic| topic.partitions.len()).sum();
     let (mut verdict, mut scanner) = (Verdict::default(), Scanner::default());
     for Topic { name, .. } in &topics {
@@ -227,10 +234,14 @@ impl fmt::Display for Verdict {
             let replicas = counted(self.unsupported_replicas, "replica");
             write!(f, "\n{replicas} on brokers that cannot verify could only be compared")?;
         }
-        for Finding { topic, partition, broker, problem, remedy, .. } in &self.findings {
-            let (topic, problem, remedy) = (Escaped(topic), Escaped(problem), Escaped(remedy));
-            write!(f, "\n- broker {broker}, {topic}-{partition}: {problem}\n  {remedy}")?;
-        }
-        Ok(())
+        self.findings.iter().try_for_each(|finding| write!(f, "\n{finding}"))
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Finding { topic, partition, broker, problem, remedy, .. } = self;
+        let (topic, problem, remedy) = (Escaped(topic), Escaped(problem), Escaped(remedy));
+        write!(f, "- broker {broker}, {topic}-{partition}: {problem}\n  {remedy}")
     }
 }

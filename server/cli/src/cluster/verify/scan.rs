@@ -6,10 +6,13 @@ use std::ops::Range;
 use corelog_wire::messages::describe_log_dirs::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, VerifyRange,
 };
+use corelog_wire::messages::list_offsets::ListOffsetsRequest;
 
 use super::Target;
 use crate::client::{Cluster, EARLIEST, replica_offsets};
 use crate::failure::{Failure, check};
+
+const EARLIEST_LOCAL: i64 = -4;
 
 /// The scan of one replica.
 #[derive(Debug, Default)]
@@ -31,13 +34,17 @@ pub(super) struct Scanner {
     unreachable: BTreeSet<i32>,
 }
 
+/// The first offset on the broker's disk.
 pub(super) fn log_start(
     cluster: &mut Cluster,
     target: Target<'_>,
     broker: i32,
 ) -> Result<i64, Failure> {
     let index = target.partition.index;
-    let mut found = replica_offsets(cluster.broker(broker)?, target.topic, &[index], EARLIEST)?;
+    let broker = cluster.broker(broker)?;
+    let knows_tiers = broker.version::<ListOffsetsRequest>()? >= 8;
+    let bound = if knows_tiers { EARLIEST_LOCAL } else { EARLIEST };
+    let mut found = replica_offsets(broker, target.topic, &[index], bound)?;
     found.remove(&index).ok_or_else(|| Failure::Replica("the replica is offline".to_owned()))
 }
 
@@ -131,7 +138,7 @@ impl Scanner {
     }
 }
 
-fn request(target: Target<'_>, offsets: &Range<i64>) -> DescribeLogDirsRequest {
+pub(super) fn request(target: Target<'_>, offsets: &Range<i64>) -> DescribeLogDirsRequest {
     let verify = Some(VerifyRange {
         topic: target.topic.wire_name(),
         partition: target.partition.index,

@@ -278,8 +278,9 @@ fn of_topic(name: &str, value: Option<&str>) -> Option<Finding> {
         return differs(format!("{name} has no effect: Corelog has no such topic config"));
     };
     let value = value?;
+    let is_tiered = name == "remote.storage.enable" && value.trim().eq_ignore_ascii_case("true");
     match topic::accepts(name, value) {
-        false if name == "remote.storage.enable" => Some(StopsBrokers.finding(
+        _ if is_tiered => Some(StopsBrokers.finding(
             "tiered_topic",
             "a topic is tiered, and Corelog cannot read its remote segments",
             "copy the records that you need to a local topic; then set remote.storage.enable=false \

@@ -1,6 +1,6 @@
 //! The preconditions, and the settings of an Apache controller.
 
-use corelog_core::id::LeaderEpoch;
+use corelog_core::id::{LeaderEpoch, TopicId};
 use corelog_core::metadata::Record;
 use corelog_core::metadata::record::{ConfigRecord, ConfigResource};
 use corelog_core::quorum::migration::VoterLog;
@@ -44,6 +44,8 @@ fn an_apache_controllers_file_is_read_or_refused_by_its_cause() {
 struct Case {
     level: i16,
     has_mirror: bool,
+    /// That of a topic, in a cluster with a store.
+    tiering: &'static str,
     logs: usize,
     founder: i32,
     broker: Result<BrokerView, String>,
@@ -63,6 +65,16 @@ impl Case {
         image
             .replay(&Record::FeatureLevel { name: "metadata.version".into(), level: self.level })
             .unwrap();
+        let enable = Record::Config(ConfigRecord {
+            resource: ConfigResource::Topic,
+            resource_name: "t".to_owned(),
+            name: tiered::ENABLE.to_owned(),
+            value: Some(self.tiering.to_owned()),
+        });
+        let topic = Record::Topic { name: "t".into(), id: TopicId([7; 16]) };
+        for record in [tiered::config_record(tiered::OWNER, Some("a")), topic, enable] {
+            image.replay(&record).unwrap();
+        }
         if self.has_mirror {
             let config = ConfigRecord {
                 resource: ConfigResource::Broker,
@@ -94,13 +106,14 @@ impl Case {
 
 #[test]
 fn each_precondition_fails_alone() {
-    const MIGRATED: u64 = 1 + OFFSET_LEAP;
+    const MIGRATED: u64 = 4 + OFFSET_LEAP;
     const SILENT: Port = Port::Unreachable(String::new());
     type Change = fn(&mut Case);
     let rows: &[(Change, &str)] = &[
         (|_| {}, ""),
         (|it| it.level = 21, "features"),
         (|it| it.has_mirror = true, "features"),
+        (|it| it.tiering = "true", "features"),
         (|it| it.logs = 1, "majority"),
         (|it| (it.logs, it.founder) = (1, 2), ""),
         (|it| (it.port, it.skipped) = (Port::Open, &[2]), "stopped"),
@@ -110,7 +123,7 @@ fn each_precondition_fails_alone() {
         (|it| (it.level, it.founder, it.view().applied) = (21, 2, MIGRATED), ""),
         (|it| it.port = SILENT, "stopped"),
         (|it| (it.port, it.skipped) = (SILENT, &[2]), ""),
-        (|it| (it.view().applied, it.skipped) = (2, &[7]), "current"),
+        (|it| (it.view().applied, it.skipped) = (5, &[7]), "current"),
         (|it| it.view().applied = MIGRATED, "current"),
         (|it| it.broker = Err(String::new()), "brokers"),
         (|it| (it.broker, it.skipped) = (Err(String::new()), &[7]), ""),
@@ -125,6 +138,7 @@ fn each_precondition_fails_alone() {
         let mut case = Case {
             level: 30,
             has_mirror: false,
+            tiering: "false",
             logs: 2,
             founder: 1,
             broker,

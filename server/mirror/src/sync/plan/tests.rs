@@ -66,6 +66,8 @@ fn effective_configs_are_translated_and_the_others_listed() {
             "max.compaction.lag.ms=1",
         ),
         ("!remote.storage.enable=true !mirror.name=m", "", "", "remote.storage.enable=true"),
+        ("!local.retention.ms=5", "", "", "local.retention.ms=5"),
+        ("!remote.storage.enable=false", "remote.storage.enable=true", "", ""),
         ("!min.insync.replicas=2", "min.insync.replicas=1", "", ""),
         ("segment.jitter.ms=0", "", "", ""),
         ("segment.jitter.ms=0", "segment.jitter.ms=5", "segment.jitter.ms=0", ""),

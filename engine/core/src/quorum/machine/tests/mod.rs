@@ -8,6 +8,7 @@ mod observers;
 mod power_loss;
 mod probes;
 mod seeds;
+mod tiering;
 mod voters;
 
 use std::collections::{BTreeMap, VecDeque};

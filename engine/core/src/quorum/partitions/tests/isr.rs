@@ -39,6 +39,8 @@ fn a_leader_changes_its_isr() {
         ("min=3", "123 isr=1 leader=1 elr=23", "isr=13", "123 isr=13 leader=1 elr=2"),
         ("", "12 isr=1 leader=1 recovering", "isr=1", "12 isr=1 leader=1"),
         ("", "12 isr=1 leader=1 recovering", "isr=1 recovering", ""),
+("tiered min=2", "12 isr=1 leader=1 elr=2 recovering", "isr=1", "12 isr=1 leader=1 epoch=1"),
+("tiered", "12 isr=1 leader=1", "isr=12", "12 isr=12 leader=1"),
         ("", "123 isr=12 leader=1 add=3", "isr=123", "123 isr=123 leader=1"),
         ("", "132 isr=12 leader=1 add=3 remove=2", "isr=123", "13 isr=13 leader=1 epoch=1"),
         ("", "1342 isr=1 leader=1 add=34 remove=2", "isr=13",

@@ -2,10 +2,11 @@
 //!
 //! - A partition: `123 isr=12 leader=1 elr=3 last=1 add=3 remove=1 recovering epoch=1`. The first
 //!   word is the replicas, and `epoch` the leader epoch. Empty lists and epoch 0 are left out.
-//! - The cluster: `fenced=1 stopping=2 cordoned=3 drained=4 min=2 unclean no-elr`.
+//! - The cluster: `fenced=1 stopping=2 cordoned=3 drained=4 min=2 unclean no-elr tiered`.
 
 mod departure;
 mod elections;
+mod holds;
 mod isr;
 mod power_loss;
 mod reassignment;
@@ -21,6 +22,7 @@ use crate::quorum::draft::Draft;
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::settings::{ControllerSettings, DRAINED_NODES};
+use crate::tiered;
 
 const TOPIC: TopicId = TopicId([7; 16]);
 
@@ -46,6 +48,10 @@ impl Cluster {
         (0..).zip(partitions).for_each(|(index, words)| new.replay(partition(index, words)));
         if let Some(min) = value(cluster, "min") {
             new.configure("t", "min.insync.replicas", min);
+        }
+        if has(cluster, "tiered") {
+            new.configure("", tiered::OWNER, "a");
+            new.configure("t", tiered::ENABLE, "true");
         }
         if has(cluster, "unclean") {
             new.configure("t", "unclean.leader.election.enable", "true");

@@ -66,7 +66,13 @@ impl Pair {
         file[at + 65] ^= 1;
         file[at..at + zeros].fill(0);
         let (partition, from, until) = (pair.own[0], Offset::ZERO, Offset(99));
-        pair.world.ask(Request::Verify(Verify { partition, from, until, max_bytes: 1 << 20 }));
+        pair.world.ask(Request::Verify(Verify {
+            partition,
+            from,
+            until,
+            max_bytes: 1 << 20,
+            is_remote: false,
+        }));
         pair
     }
 

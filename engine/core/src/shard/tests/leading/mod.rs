@@ -8,6 +8,7 @@ mod mirrored;
 mod parking;
 mod reads;
 mod roles;
+mod tiering;
 
 use super::*;
 use crate::id::{BrokerEpoch, LeaderEpoch};

@@ -3,6 +3,7 @@
 import { byteRate, bytes, plural } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { Loaded, Page, Table } from "../../ui/index.js";
+import { withRemote } from "../../ui/remote.js";
 import { LoadMeter } from "./cores.js";
 import { DrainAction } from "./drain.js";
 import { figure } from "./figure.js";
@@ -92,7 +93,7 @@ function Nodes({ status, activity }) {
     <${Table}
       label="Nodes"
       rows=${nodes.map((node) => row(node, activity))}
-      columns=${isAlone ? COLUMNS : [...COLUMNS, ACTIONS]}
+      columns=${withRemote(isAlone ? COLUMNS : [...COLUMNS, ACTIONS], nodes)}
       rowKey=${(/** @type {Row} */ node) => String(node.id)}
     />
     <${Reassignments} status=${status} />

@@ -9,6 +9,7 @@ import { Badge, Meter } from "../../ui/display.js";
 import { bytes } from "../../lib/format.js";
 
 /** @typedef {import("../../lib/api.js").Int} Int */
+/** @typedef {import("../../ui/remote.js").Remote} Remote */
 /**
  * @typedef {{kind: string, is_fault: boolean, problem: string, remedy: string,
  *   node: number | null}} Finding
@@ -16,7 +17,7 @@ import { bytes } from "../../lib/format.js";
  *   free_bytes: Int | null, total_bytes: Int | null}} Directory
  * @typedef {{id: number, roles: string[], rack: string | null, address: string | null,
  *   state: string, drained: boolean, replicas: number | null, leaders: number | null,
- *   bytes: Int | null, free_bytes: Int | null, directories: Directory[]}} Node
+ *   bytes: Int | null, free_bytes: Int | null, directories: Directory[], remote?: Remote}} Node
  * @typedef {{id: number, address: string | null, state: string, lag: Int | null,
  *   last_contact_ms_ago: number | null}} Voter
  * @typedef {{leader: number, epoch: number, high_watermark: Int, voters: Voter[],
@@ -24,7 +25,7 @@ import { bytes } from "../../lib/format.js";
  * @typedef {{topic: string, partition: number, from: number[], to: number[], bytes: Int}} Move
  * @typedef {{healthy: boolean, cluster_id: string | null, topics: number, partitions: number,
  *   nodes: Node[], quorum: Quorum | null, findings: Finding[], is_single_node: boolean,
- *   reassigning: number | null, reassignments: Move[]}} Status
+ *   reassigning: number | null, reassignments: Move[], remote?: Remote}} Status
  * @typedef {import("../../lib/api.js").Query<Status>} StatusQuery
  */
 

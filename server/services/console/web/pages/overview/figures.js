@@ -4,6 +4,7 @@ import { byteRate, bytes, compact, duration, integer, plural, rate } from "../..
 import { html } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
 import { Stat, Stats } from "../../ui/index.js";
+import { RemoteStat } from "../../ui/remote.js";
 import { highest, latest, lowest } from "../nodes/series.js";
 
 /**
@@ -50,11 +51,14 @@ export function Figures({ status, activity }) {
       href: paths.groups(),
     },
     {
-      label: "Stored",
+      label: status?.remote ? "On disk" : "Stored",
       value: bytes(latest(activity, "log_bytes")),
       hint: free !== null && `${isAlone ? "free" : "least free"}: ${bytes(free)}`,
       href: paths.nodes(),
     },
   ];
-  return html`<${Stats}>${figures.map((figure) => html`<${Stat} ...${figure} />`)}<//>`;
+  return html`<${Stats}>
+    ${figures.map((figure) => html`<${Stat} ...${figure} />`)}
+    <${RemoteStat} remote=${status?.remote} />
+  <//>`;
 }

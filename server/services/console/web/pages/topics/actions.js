@@ -1,9 +1,10 @@
 // The changes of a whole topic: more partitions, other replicas, other cores, and its deletion.
 
-import { bytes, flag, percent, plural } from "../../lib/format.js";
+import { flag, percent, plural } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { navigate, paths } from "../../lib/router.js";
 import { Action, Facts, Notice, NumberField, TextField, useForm } from "../../ui/index.js";
+import { extent } from "./tiers.js";
 
 /** @typedef {import("./types.js").Topic} Topic */
 
@@ -109,7 +110,7 @@ export function Pin({ name, current = "", activity }) {
 
 /** @param {{name: string, topic?: Topic, mirror?: string}} props */
 export function DeleteTopic({ name, topic, mirror }) {
-  const size = topic?.bytes ? ` (${bytes(topic.bytes)})` : "";
+  const size = extent(topic);
   return html`<${Action}
     label="Delete"
     title="Delete topic"

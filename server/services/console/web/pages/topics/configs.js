@@ -9,6 +9,7 @@ import { Action, ConfigTable, Facts, Loaded, Notice, TextField, useForm } from "
 const UNIT_HINTS = { milliseconds: "Such as 30s, 12h or 7d. ", bytes: "Such as 512KiB or 1GiB. " };
 // A new value of these can delete records.
 const DELETING = ["retention.ms", "retention.bytes", "cleanup.policy"];
+const UNTIERING = "Turning tiering off deletes the records that are only in the object store.";
 const WARNING = "Records that the new setting does not keep are deleted for good.";
 
 /**
@@ -41,8 +42,17 @@ function defaultOf({ default: value, default_source: source, unit }) {
   return `${readable(value, unit) || "empty"}${source === "default" ? "" : `, from ${source}`}`;
 }
 
-/** @param {{topic: string, config: Config}} props */
-function Edit({ topic, config }) {
+/**
+ * @param {Config} config
+ * @param {string} size Of the topic's records, in parentheses.
+ */
+function warningOf({ name, value }, size) {
+  if (name === "remote.storage.enable" && value?.toLowerCase() === "true") return UNTIERING;
+  return DELETING.includes(name) && `${WARNING} The setting covers all records${size}.`;
+}
+
+/** @param {{topic: string, config: Config, warning: string | false}} props */
+function Edit({ topic, config, warning }) {
   const { name, unit, allowed } = config;
   const { values, field, reset } = useForm({ value: config.value ?? "" });
   return html`<${Action}
@@ -52,7 +62,7 @@ function Edit({ topic, config }) {
     small
     iconOnly
     args=${["topic", "alter", `--config=${name}=${values.value}`, "--", topic]}
-    confirm=${DELETING.includes(name) ? topic : undefined}
+    confirm=${warning ? topic : undefined}
     done="Changed ${name}"
     onOpen=${reset}
   >
@@ -64,12 +74,12 @@ function Edit({ topic, config }) {
       ...${field("value")}
     />
     <${Facts} items=${[["Default", defaultOf(config)]]} />
-    ${DELETING.includes(name) && html`<${Notice} tone="warn">${WARNING}<//>`}
+    ${warning && html`<${Notice} tone="warn">${warning}<//>`}
   <//>`;
 }
 
-/** @param {{topic: string, config: Config}} props */
-function Reset({ topic, config }) {
+/** @param {{topic: string, config: Config, warning: string | false}} props */
+function Reset({ topic, config, warning }) {
   const now = readable(config.value, config.unit);
   return html`<${Action}
     label="Reset ${config.name}"
@@ -78,17 +88,17 @@ function Reset({ topic, config }) {
     small
     iconOnly
     args=${["topic", "alter", `--unset=${config.name}`, "--", topic]}
-    confirm=${DELETING.includes(config.name) ? topic : undefined}
+    confirm=${warning ? topic : undefined}
     done="Reset ${config.name}"
   >
     <p>The topic follows the brokers' setting again.</p>
     <${Facts} items=${[["Now", now], ["Afterwards", defaultOf(config)]]} />
-    ${DELETING.includes(config.name) && html`<${Notice} tone="warn">${WARNING}<//>`}
+    ${warning && html`<${Notice} tone="warn">${warning}<//>`}
   <//>`;
 }
 
-/** @param {{name: string, query: import("./types.js").Configs}} props */
-export function Configs({ name: topic, query }) {
+/** @param {{name: string, size: string, query: import("./types.js").Configs}} props */
+export function Configs({ name: topic, size, query }) {
   /** @param {Config} config */
   const row = (config) => ({
     config,
@@ -101,10 +111,13 @@ export function Configs({ name: topic, query }) {
     doc: meaning(config),
   });
   /** @param {{config: Config}} row */
-  const action = ({ config }) => html`
-    ${config.source === "topic" && html`<${Reset} topic=${topic} config=${config} />`}
-    ${!config.read_only && html`<${Edit} topic=${topic} config=${config} />`}
-  `;
+  const action = ({ config }) => {
+    const props = { topic, config, warning: warningOf(config, size) };
+    return html`
+      ${config.source === "topic" && html`<${Reset} ...${props} />`}
+      ${!config.read_only && html`<${Edit} ...${props} />`}
+    `;
+  };
   return html`<${Loaded} query=${query} what="the configs">
     ${(/** @type {{configs: Config[]}} */ { configs }) =>
       html`<${ConfigTable} label="Configs" configs=${configs.map(row)} action=${action} />`}

@@ -6,6 +6,7 @@ import { html, useMemo } from "../../lib/html.js";
 import { paths, useParam } from "../../lib/router.js";
 import { Gaps, LoadingDetails } from "../../ui/gaps.js";
 import { Badge, CheckboxField, Empty, Loaded, Name, Page, Table } from "../../ui/index.js";
+import { withRemote } from "../../ui/remote.js";
 import { CreateTopic } from "./create.js";
 import { Health } from "./health.js";
 
@@ -40,6 +41,7 @@ const COLUMNS = [
     render: (row) => html`<span class="row">
       <${Name} text=${row.name} href=${paths.topic(row.name)} />
       ${isInternal(row) && html`<${Badge}>internal<//>`}
+      ${row.remote?.tiered && html`<${Badge}>tiered<//>`}
       ${row.mirror && html`<${Badge} tone="info" title="By ${row.mirror}">mirrored<//>`}
     </span>`,
   },
@@ -65,7 +67,8 @@ function totals(topics) {
   const partitions = sum(topics.map((topic) => topic.partitions));
   const words = [plural(topics.length, "topic"), plural(partitions, "partition")];
   const sizes = topics.map((topic) => topic.bytes ?? null);
-  if (sizes.length > 0 && !sizes.includes(null)) words.push(bytes(sum(sizes)));
+  const place = topics.some((topic) => topic.remote) ? " on disk" : "";
+  if (sizes.length > 0 && !sizes.includes(null)) words.push(bytes(sum(sizes)) + place);
   return words.join(" · ");
 }
 
@@ -101,7 +104,7 @@ export function TopicList() {
           search="Search topics"
           sort="name"
           rowKey=${(/** @type {Listed} */ row) => row.name}
-          ...${{ rows, toolbar, empty, columns: COLUMNS }}
+          ...${{ rows, toolbar, empty, columns: withRemote(COLUMNS, rows) }}
         />
       `}
     <//>

@@ -4,6 +4,7 @@ import { bytes, duration, MISSING, sum } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { href, paths } from "../../lib/router.js";
 import { Badge, Card, Table } from "../../ui/index.js";
+import { Tiers } from "./tiers.js";
 
 /** @typedef {import("./types.js").Partition} Partition */
 
@@ -112,6 +113,7 @@ export function Partitions({ topic, children }) {
         rowKey=${rowKey}
       />
     <//>
+    <${Tiers} partitions=${topic.partitions} />
     ${open.length > 0 &&
     html`<${Card}
       title="Open transactions"

@@ -6,6 +6,7 @@ import { html } from "../../lib/html.js";
 import { href } from "../../lib/router.js";
 import { Badge, Button, Card, Facts, Loaded, Notice, Table } from "../../ui/index.js";
 import { valueOf } from "./configs.js";
+import { Tiers } from "./tiers.js";
 
 /** @typedef {import("./types.js").Int} Int */
 /**
@@ -13,21 +14,25 @@ import { valueOf } from "./configs.js";
  *   bytes_until_too_large: Int | null}} Segment
  * @typedef {{dirty_ratio: number, last_ms_ago: Int | null, error: string | null}} Compaction
  * @typedef {{partition: number, bytes: Int | null, oldest_segment: Segment | null,
- *   compaction: Compaction | null}} Log
+ *   compaction: Compaction | null, remote?: import("../../ui/remote.js").Remote}} Log
  */
 
 /** @param {Log} log */
-function reason({ bytes: size, oldest_segment: segment, compaction }) {
+function reason({ bytes: size, oldest_segment: segment, compaction, remote }) {
   if (size === null) return html`<${Badge} tone="bad">Offline<//>`;
   if (!segment) return "The broker does not say.";
   const { expires_in_ms: ms, bytes_until_too_large: room } = segment;
   if (segment.bytes === 0) return "The segment is empty.";
-  if (ms === 0 || room === 0) return "The segment is due, and goes at the next check.";
+  if (ms === 0 || room === 0) {
+    if (!remote?.tiered) return "The segment is due, and goes at the next check.";
+    return "The segment is due, and leaves the disk once its copy in the store is checked.";
+  }
   const limits = [
     ms !== null && `its newest record is too old, in ${duration(ms)}`,
     room !== null && `the log has grown by ${bytes(room)}`,
   ].filter(Boolean);
-  if (limits.length > 0) return `Kept until ${limits.join(", or until ")}.`;
+  const kept = remote?.tiered ? "Kept on disk" : "Kept";
+  if (limits.length > 0) return `${kept} until ${limits.join(", or until ")}.`;
   return compaction ? "Compaction keeps each key's last record." : "No time or size limit is set.";
 }
 
@@ -71,12 +76,18 @@ function Limits({ name, configs }) {
   /** @type {(key: string, format: (value: number) => string) => string} */
   const limit = (key, format) => {
     const value = Number(valueOf(configs, key));
+    if (value === -2 && key.startsWith("local.")) return "The same";
     return value < 0 || value > Number.MAX_SAFE_INTEGER ? "No limit" : format(value);
   };
+  const local = [
+    ["Time limit on disk", limit("local.retention.ms", duration)],
+    ["Size limit on disk", limit("local.retention.bytes", bytes)],
+  ];
   const items = [
     ["Cleanup policy", valueOf(configs, "cleanup.policy")],
     ["Time limit", limit("retention.ms", duration)],
     ["Size limit per partition", limit("retention.bytes", bytes)],
+    ...(valueOf(configs, "remote.storage.enable") === "true" ? local : []),
     ["Segments", `${limit("segment.bytes", bytes)} or ${limit("segment.ms", duration)}`],
   ];
   const link = href("/topics", { name, tab: "configs", q: "retention" });
@@ -106,5 +117,6 @@ export function Retention({ name, configs }) {
         rowKey=${(/** @type {Log} */ row) => row.partition}
       />`}
     <//>
+    <${Tiers} partitions=${query.data?.partitions ?? []} />
   `;
 }

@@ -6,6 +6,7 @@ import { byteRate, bytes, integer, plural, rate, sum } from "../../lib/format.js
 import { html } from "../../lib/html.js";
 import { href, paths } from "../../lib/router.js";
 import { Badge, Button, Empty, Loaded, Page, Stat, Stats, Tabs, useTab } from "../../ui/index.js";
+import { RemoteStat } from "../../ui/remote.js";
 import { Acls } from "./acls.js";
 import { DeleteTopic, Grow, Pin, Replicate } from "./actions.js";
 import { Configs, valueOf } from "./configs.js";
@@ -13,6 +14,7 @@ import { Consumers } from "./consumers.js";
 import { Health } from "./health.js";
 import { Partitions, recordsOf } from "./partitions.js";
 import { Retention } from "./retention.js";
+import { extent } from "./tiers.js";
 import { Trim } from "./trim.js";
 
 /** @typedef {import("./types.js").Topic} Topic */
@@ -45,10 +47,11 @@ function Figures({ topic, activity }) {
       hint="By offsets"
     />
     <${Stat}
-      label="Size"
+      label=${topic.remote ? "Local" : "Size"}
       value=${bytes(topic.bytes)}
       hint=${topic.disk_bytes !== null && `${bytes(topic.disk_bytes)} with replicas`}
     />
+    <${RemoteStat} remote=${topic.remote} />
     <${Stat}
       label="In"
       value=${byteRate(rates?.bytes_in_per_second)}
@@ -62,12 +65,14 @@ function Figures({ topic, activity }) {
 function Badges({ topic, configs }) {
   const led = topic.partitions.filter(({ leader }) => leader !== null);
   const behind = led.filter(({ in_sync, replicas }) => in_sync.length < replicas.length);
+  const offline = topic.partitions.filter((one) => one.leader === null || one.remote?.held);
   const cores = valueOf(configs, "pinned.cores");
   const mirror = valueOf(configs, "mirror.name");
   return html`
-    <${Health} offline=${topic.partitions.length - led.length} underReplicated=${behind.length} />
+    <${Health} offline=${offline.length} underReplicated=${behind.length} />
     ${topic.internal && html`<${Badge}>internal<//>`}
     ${valueOf(configs, "cleanup.policy")?.includes("compact") && html`<${Badge}>compacted<//>`}
+    ${topic.remote?.tiered && html`<${Badge}>tiered<//>`}
     ${mirror &&
     html`<a href=${paths.mirrors(mirror)} title="Read-only until it is promoted">
       <${Badge} tone="info" icon="mirrors">Mirrored by ${mirror}<//>
@@ -104,7 +109,7 @@ export function TopicPage({ name }) {
   const actions = html`
     <${Button} kind="primary" icon="records" href=${paths.records(name)}>Records<//>
     <${Button} icon="schemas" href=${href(paths.schemas(), { q: `${name}-` })}>Schemas<//>
-    <${Trim} name=${name} />
+    <${Trim} name=${name} hasRemote=${Boolean(topic?.remote)} />
     <${DeleteTopic} name=${name} topic=${topic} mirror=${valueOf(configs, "mirror.name")} />
   `;
   const badges = topic && html`<${Badges} topic=${topic} configs=${configs} />`;
@@ -122,7 +127,7 @@ export function TopicPage({ name }) {
       <${Pin} name=${name} current=${valueOf(configs, "pinned.cores")} activity=${activity} />
     <//>`}
     ${tab === "consumers" && html`<${Consumers} name=${name} />`}
-    ${tab === "configs" && html`<${Configs} name=${name} query=${configs} />`}
+    ${tab === "configs" && html`<${Configs} name=${name} size=${extent(topic)} query=${configs} />`}
     ${tab === "retention" && html`<${Retention} name=${name} configs=${configs} />`}
     ${tab === "acls" && html`<${Acls} name=${name} />`}
   <//>`;

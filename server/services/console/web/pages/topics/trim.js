@@ -30,8 +30,8 @@ function renderPreview({ partitions }) {
   `;
 }
 
-/** @param {{name: string}} props */
-export function Trim({ name }) {
+/** @param {{name: string, hasRemote: boolean}} props */
+export function Trim({ name, hasRemote }) {
   const form = useForm({ ...NO_POSITION, position: "time" });
   const before = positionWord(form.values);
   const flags = [...flag("before", before), ...flag("partition", form.values.partition)];
@@ -51,6 +51,7 @@ export function Trim({ name }) {
     onOpen=${form.reset}
   >
     <p>The oldest records are deleted for good. The other records keep their offsets.</p>
+    ${hasRemote && html`<p>They are deleted from the object store too.</p>`}
     <${PositionFields} label="Delete" options=${POSITIONS} form=${form} />
   <//>`;
 }

@@ -1,6 +1,7 @@
 // The JSON of `corelog topic` and `corelog config get`, as far as the pages read it.
 
 /** @typedef {import("../../lib/api.js").Int} Int */
+/** @typedef {import("../../ui/remote.js").Remote} Remote */
 /**
  * A row of `topic list`. The optional fields come with `--details`.
  * @typedef {object} Listed
@@ -11,6 +12,7 @@
  * @property {string} [mirror]
  * @property {Int | null} [records]
  * @property {Int | null} [bytes]
+ * @property {Remote} [remote]
  * @property {number | null} [bytes_in_per_second]
  * @property {number | null} [bytes_out_per_second]
  * @property {number} [under_replicated_partitions]
@@ -28,13 +30,14 @@
  * @property {Int | null} earliest
  * @property {Int | null} latest
  * @property {Int | null} bytes
+ * @property {Remote} [remote]
  * @property {{broker: number, lag: Int | null}[]} followers
  * @property {{broker: number, core: number | null}[]} cores
  */
 /**
  * @typedef {{partition: number, start_offset: Int, open_ms: Int | null,
  *   producer_id: Int | null}} OpenTransaction
- * @typedef {{name: string, id: string, internal: boolean, bytes: Int | null,
+ * @typedef {{name: string, id: string, internal: boolean, bytes: Int | null, remote?: Remote,
  *   disk_bytes: Int | null, partitions: Partition[], open_transactions: OpenTransaction[]}} Topic
  */
 /**

@@ -96,7 +96,7 @@ impl Batch {
 
 /// The records of a log that a `read_committed` consumer gets in the end, and the first offsets of
 /// its open transactions.
-pub(super) fn resolve(log: &[Rc<Batch>]) -> (Vec<Record>, BTreeMap<ProducerId, Offset>) {
+pub(crate) fn resolve(log: &[Rc<Batch>]) -> (Vec<Record>, BTreeMap<ProducerId, Offset>) {
     let (mut visible, mut open) = (Vec::new(), BTreeMap::<ProducerId, Vec<&Batch>>::new());
     for batch in log {
         let producer = batch.header.producer_id;

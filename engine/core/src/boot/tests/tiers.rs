@@ -1,0 +1,94 @@
+//! The starts of a tiered log, in memory and after a replay of its manifest.
+
+use std::sync::Arc;
+
+use crate::boot::manifest::ManifestState;
+use crate::id::{LeaderEpoch, Offset, ShardId, TopicPartition};
+use crate::journal::commit::{Incarnation, Seq};
+use crate::log::{
+    Log, LogConfig, LogImage, ManifestEntry, ManifestUpdate, ReadError, Seed, Tiering, Tiers,
+    TiersMut,
+};
+use crate::manifest::record::{Header, Record, decode, encode};
+use crate::position::{Boundary, LogVersion};
+use crate::producer::Producers;
+
+const PARTITION: TopicPartition = TopicPartition::METADATA;
+const EPOCHS: [(LeaderEpoch, Offset); 2] =
+    [(LeaderEpoch(1), Offset(0)), (LeaderEpoch(2), Offset(8))];
+
+/// A log with the offsets 10 to 19, as a rescan finds it, and its manifest.
+fn rescanned() -> (Log, Vec<Record>) {
+    let mut image = LogImage::starting(LogVersion::default(), Offset(10));
+    image.synced.at = 4_096;
+    image.end = Boundary { offset: Offset(20), position: image.synced };
+    image.epochs.start(LeaderEpoch(2), Offset(10));
+    let tiering = Tiering { is_enabled: true, ..Tiering::OFF };
+    let config = Arc::new(LogConfig { tiering, ..LogConfig::default() });
+    let mut log = Log::new(PARTITION, image, config, LeaderEpoch(2), ManifestEntry::Missing);
+    let header =
+        Header { start: 1, shard: ShardId(0), shards: 1, incarnation: Incarnation([0; 16]) };
+    let mut records = vec![Record::Header(header), Record::Needed(Seq(1))];
+    record(&mut log, &mut records);
+    (log, records)
+}
+
+/// Records the log's changes, and checks that a crash would keep them.
+fn record(log: &mut Log, records: &mut Vec<Record>) {
+    let sync = log.recorded();
+    records.extend(log.records(sync, ManifestUpdate::Changes));
+    log.set_recorded(sync);
+    log.start_as_told();
+    assert!(!log.awaits_start());
+    let state =
+        ManifestState::replay(decode(&encode(records)).expect("records")).expect("a manifest");
+    let (image, tiers) = (&state.partitions[&PARTITION], Tiers(log));
+    assert_eq!((image.tiered_start, image.log_start), (tiers.tiered_start(), tiers.local_start()));
+    assert_eq!(&image.epochs, log.epochs());
+}
+
+#[test]
+fn the_local_start_is_never_taken_for_the_log_start() {
+    let (mut log, mut records) = rescanned();
+    let deleted = |start| ReadError::OutOfRange { start: Offset(start), end: Offset(20) };
+    // Each change, the two starts after it, and the result of a read at offset 5.
+    for (change, offset, starts, error) in [
+        ("local", 12, (0, 10), ReadError::OffsetNotAvailable),
+        ("raise", 2, (0, 10), ReadError::OffsetNotAvailable),
+        ("set", 3, (3, 10), ReadError::Remote),
+        ("local", 12, (3, 12), ReadError::Remote),
+        ("raise", 6, (6, 12), deleted(6)),
+        ("set", 3, (6, 12), deleted(6)),
+        ("raise", 15, (15, 15), deleted(15)),
+    ] {
+        match change {
+            "set" => TiersMut(&mut log).set_start(Offset(offset), &EPOCHS),
+            "raise" => TiersMut(&mut log).raise_start(Offset(offset)),
+            _ => TiersMut(&mut log).delete_local(Offset(offset)),
+        }
+        record(&mut log, &mut records);
+        let tiers = Tiers(&log);
+        assert_eq!((tiers.log_start().0, tiers.local_start().0), starts, "{change} {offset}");
+        assert_eq!(log.check_range(Offset(5)), Err(error), "{change} {offset}");
+        assert_eq!(
+            log.epochs().at(Offset(5)),
+            (error == ReadError::Remote).then_some(LeaderEpoch(1))
+        );
+    }
+}
+
+#[test]
+fn a_restart_is_one_append_and_keeps_records_that_differ() {
+    for (end, epochs, differs) in [(30, 2, false), (30, 1, true), (15, 2, true)] {
+        let (mut log, mut records) = rescanned();
+        let (epochs, producers) = (EPOCHS[..epochs].to_vec(), Producers::new(1));
+        let seed =
+            Seed { start: Offset(3), end: Offset(end), epochs, producers, keeps_records: false };
+        let (image, keeps) = Tiers(&log).seeded(&seed);
+        assert_eq!(keeps, differs, "{seed:?}");
+        log.begin_anew(image, None);
+        log.drop_empty_epochs();
+        record(&mut log, &mut records);
+        assert_eq!((Tiers(&log).log_start(), Tiers(&log).local_start()), (seed.start, seed.end));
+    }
+}

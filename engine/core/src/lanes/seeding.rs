@@ -1,0 +1,67 @@
+//! Restarts the followers that end below their leader's local start (KIP-405).
+
+use crate::id::{EffectId, Offset, TopicPartition};
+use crate::io::context::Context;
+use crate::io::notice::lane::FollowerFault;
+use crate::io::remote::RemoteLimits;
+use crate::lanes::Lanes;
+use crate::lanes::follower::Step;
+use crate::lanes::inquiry::{Inquiry, Restart, Verdict};
+use crate::partition::{Partitions, TierView};
+use crate::remote::store::StoreResult;
+
+impl Lanes {
+    pub(crate) fn set_remote_limits(&mut self, limits: Option<RemoteLimits>) {
+        self.remote = limits;
+    }
+
+    pub(crate) fn awaits_store(&self, id: EffectId) -> bool {
+        self.seeds.awaits(id) || self.old_logs.inquiries().awaits(id)
+    }
+
+    pub(super) fn seek_seed(
+        &mut self,
+        partition: TopicPartition,
+        local_start: Offset,
+        partitions: &Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let log = partitions.follower_log(partition).expect("the follower has a log");
+        let is_last = self.remote.is_some_and(|limits| limits.follows_from_last_tiered);
+        let restart = Some(Restart { local_start, is_last });
+        self.seeds.start(partition, Inquiry::new(partition, log.local_start..log.end, restart), cx);
+    }
+
+    pub(crate) fn on_stored(
+        &mut self,
+        id: EffectId,
+        result: StoreResult,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        if self.is_stopped {
+            return;
+        }
+        if !self.seeds.awaits(id) {
+            let retry_ms = self
+                .remote
+                .map_or(self.settings.fetch_backoff_ms, |limits| limits.task_interval_ms);
+            return self.old_logs.on_stored(id, result, retry_ms, cx);
+        }
+        let Some((partition, verdict)) = self.seeds.on_stored(id, result, cx) else { return };
+        let step = match verdict {
+            Ok(Verdict::Seed(seed)) => {
+                let log = partitions.follower_log(partition);
+                if log.is_some_and(|log| self.member(partition).follower.accept_seed(&seed, &log)) {
+                    self.calls
+                        .insert(TierView(partitions).restart(partition, *seed, cx), partition);
+                    return;
+                }
+                Step::BackOff(None)
+            }
+            Ok(Verdict::Covered(_)) => unreachable!("the follower has asked for a seed"),
+            Err(stall) => Step::BackOff(Some(FollowerFault::Unseeded(Box::new(stall)))),
+        };
+        self.perform(partition, step, partitions, cx);
+    }
+}

@@ -1,0 +1,144 @@
+//! The two starts of a tiered log. The watermarks have the *local start*. The *tiered start* is
+//! the log start offset that clients and followers see; only the store has the records between.
+
+use crate::id::{LeaderEpoch, Offset};
+use crate::log::{Epochs, Log, LogImage, ReadError};
+use crate::producer::Producers;
+
+/// A log, as tiered storage reads it.
+#[derive(Clone, Copy, Debug)]
+pub struct Tiers<'a>(pub &'a Log);
+
+/// A log, as tiered storage changes it. A new start counts once the manifest has it.
+#[derive(Debug)]
+pub struct TiersMut<'a>(pub &'a mut Log);
+
+/// The state with which a log restarts at the end of an object.
+#[derive(Clone, Debug)]
+pub struct Seed {
+    /// The log start offset.
+    pub start: Offset,
+    /// The object's end: the new local start and log end offset.
+    pub end: Offset,
+    /// The first offset of each leader epoch. Epochs outside `start..end` are ignored.
+    pub epochs: Vec<(LeaderEpoch, Offset)>,
+    /// The producers at `end`. The positions of their open transactions are never used.
+    pub producers: Producers,
+    /// Whether the local records are kept aside even if their epochs are those of the store.
+    pub keeps_records: bool,
+}
+
+impl Tiers<'_> {
+    /// Whether tiering is on, or the store still has a part of the log.
+    #[must_use]
+    pub fn is_tiered(self) -> bool {
+        self.0.config.tiering.is_enabled
+            || self.pending_start().is_some_and(|start| start < self.0.pending_start())
+    }
+
+    /// The durable tiered start; `None` if the log was never tiered, or has lost that start.
+    #[must_use]
+    pub fn tiered_start(self) -> Option<Offset> {
+        self.0.tiered_start
+    }
+
+    /// The tiered start once the pending changes are recorded.
+    #[must_use]
+    pub fn pending_start(self) -> Option<Offset> {
+        self.0.tiered_start.max(self.0.next_start.tiered)
+    }
+
+    /// The first offset on this broker's disk.
+    #[must_use]
+    pub fn local_start(self) -> Offset {
+        self.0.watermarks.log_start()
+    }
+
+    /// The log start offset; `None` while only the store or the leader can tell it.
+    #[must_use]
+    pub fn known_start(self) -> Option<Offset> {
+        let local = self.local_start();
+        let is_whole = local == Offset::ZERO || !self.0.config.tiering.is_enabled;
+        self.0.tiered_start.or(is_whole.then_some(local))
+    }
+
+    /// The log start offset for responses: 0 while it is unknown.
+    #[must_use]
+    pub fn log_start(self) -> Offset {
+        self.known_start().unwrap_or(Offset::ZERO)
+    }
+
+    /// Whether the log may have records below its local start.
+    #[must_use]
+    pub fn has_remote(self) -> bool {
+        self.log_start() < self.local_start()
+    }
+
+    /// Why an offset outside the local log is not read from it.
+    pub(super) fn refusal(self, offset: Offset) -> ReadError {
+        match self.known_start() {
+            _ if !(self.log_start()..self.local_start()).contains(&offset) => self.0.out_of_range(),
+            Some(_) => ReadError::Remote,
+            None => ReadError::OffsetNotAvailable,
+        }
+    }
+
+    /// The offset back to which the log keeps its leader epochs.
+    pub(super) fn epochs_from(self) -> Offset {
+        let local = self.local_start();
+        self.0.tiered_start.or(self.0.next_start.tiered).map_or(local, |start| start.min(local))
+    }
+
+    /// The log after a restart, and whether its present records must be kept aside.
+    #[must_use]
+    pub fn seeded(self, seed: &Seed) -> (LogImage, bool) {
+        let start = seed.start.max(self.log_start()).min(seed.end);
+        let mut epochs = Epochs::default();
+        epochs.prepend(&seed.epochs, seed.end);
+        epochs.trim_before(start);
+        epochs.end_at(seed.end);
+        let end = self.0.watermarks.end().offset;
+        let last = Offset(end.0 - 1);
+        let differs = end > seed.end || end > start && epochs.at(last) != self.0.epochs.at(last);
+        let (tiered_start, producers) = (Some(start), seed.producers.clone());
+        let image = LogImage { tiered_start, epochs, producers, ..self.0.starting_at(seed.end) };
+        (image, differs || seed.keeps_records)
+    }
+}
+
+impl TiersMut<'_> {
+    /// Takes the log start offset and the earlier epochs from the store. A known start only rises.
+    pub fn set_start(&mut self, start: Offset, epochs: &[(LeaderEpoch, Offset)]) {
+        let log = &mut *self.0;
+        let (local, pending) = (log.watermarks.log_start(), log.pending_start());
+        // A deletion from before the log was tiered has no copy in the store.
+        let known = Tiers(log).pending_start().or((pending > local).then_some(pending));
+        let start = known.map_or(start, |known| known.max(start));
+        log.next_start.tiered = Some(start);
+        log.delete_before(start);
+        if start < local && log.epochs.at(start).is_none() {
+            log.epochs.prepend(epochs, local);
+            log.epochs.trim_before(start);
+            log.next_start.has_earlier_epochs |= log.epochs.at(start).is_some();
+        }
+    }
+
+    /// Deletes the records below an offset from both tiers. An unknown start stays unknown unless
+    /// the offset reaches the local start.
+    pub fn raise_start(&mut self, offset: Offset) {
+        let log = &mut *self.0;
+        let is_learned = log.config.tiering.is_enabled && offset >= log.pending_start();
+        let known = Tiers(log).pending_start();
+        if known.is_some() || is_learned {
+            log.next_start.tiered = known.max(Some(offset));
+        }
+        log.delete_before(offset);
+    }
+
+    /// Deletes the local copy of the records below an offset, if the log has a tiered start.
+    pub fn delete_local(&mut self, offset: Offset) {
+        if Tiers(self.0).pending_start().is_some() {
+            self.0.delete_before(offset);
+        }
+    }
+}

@@ -1,0 +1,326 @@
+//! As owner: the parts of calls that the object store serves. A fetch is answered "pending" and
+//! woken like any long poll. Searches and verifications wait here.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use crate::finding::Findings;
+use crate::id::{EffectId, Instant, Offset, Timestamp, TopicPartition};
+use crate::io::context::Context;
+use crate::io::download::DownloadMessage;
+use crate::io::event::Event;
+use crate::io::job::{Finished, Goal, Job, Match, RunJob};
+use crate::io::message::{Answer, CallPart, Message, OwnerCall};
+use crate::io::remote::RemoteLimits;
+use crate::io::request::Fetched;
+use crate::io::verify::Verify;
+use crate::log::{Found, Log, Oversize, ReadError, Tiers, Want};
+use crate::partition::read::fetched;
+use crate::partition::{RemoteState, RemoteView, Search};
+use crate::remote::manifest::Manifest;
+use crate::remote_reads::{Miss, RemoteReads, RemoteSearch, RemoteVerify, RemoteWant};
+use crate::storage::LogSlot;
+
+/// Searches whose batches jobs hold at a time.
+const JOBS: usize = 8;
+
+#[derive(Debug)]
+enum Work {
+    /// With the log start at which it began.
+    Search(Search, Offset, RemoteSearch),
+    Verify(Verify),
+}
+
+#[derive(Debug)]
+struct Task {
+    partition: TopicPartition,
+    work: Work,
+    ticket: u64,
+    deadline: Instant,
+}
+
+/// The remote reads of a shard that has a store, and the calls that wait for them.
+#[derive(Debug)]
+pub(super) struct Remote {
+    pub(super) reads: RemoteReads,
+    /// How often readers have been woken.
+    pub(super) wakes: u64,
+    tasks: BTreeMap<CallPart, Task>,
+    /// The tasks that wait for a download, for a job, and for their turn to have a job.
+    pending: BTreeMap<TopicPartition, BTreeSet<CallPart>>,
+    jobs: BTreeMap<EffectId, CallPart>,
+    crowded: VecDeque<CallPart>,
+    deadlines: BTreeSet<(Instant, CallPart)>,
+}
+
+impl Remote {
+    pub(super) fn new(limits: RemoteLimits) -> Box<Remote> {
+        let (tasks, pending, jobs, crowded, deadlines) = Default::default();
+        let reads = RemoteReads::new(limits);
+        Box::new(Remote { reads, wakes: 0, tasks, pending, jobs, crowded, deadlines })
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        let first = self.deadlines.first().map(|(at, _)| *at);
+        first.into_iter().chain(self.reads.next_deadline()).min()
+    }
+
+    fn add(&mut self, key: CallPart, partition: TopicPartition, work: Work, now: Instant) {
+        let deadline = now.plus_ms(self.reads.limits().list_offsets_timeout_ms);
+        let ticket = self.reads.next_ticket();
+        self.deadlines.insert((deadline, key));
+        self.tasks.insert(key, Task { partition, work, ticket, deadline });
+    }
+
+    fn remove(&mut self, key: CallPart) -> Option<Task> {
+        let task = self.tasks.remove(&key)?;
+        self.deadlines.remove(&(task.deadline, key));
+        self.pending.get_mut(&task.partition).map(|waiting| waiting.remove(&key));
+        Some(task)
+    }
+
+    /// Ends the searches of a cancelled lookup.
+    pub(super) fn leave(&mut self, call: OwnerCall) {
+        while let Some((&key, _)) = self.tasks.range(call.parts()).next() {
+            self.remove(key);
+        }
+    }
+}
+
+impl<'a> RemoteState<'a> {
+    /// `None` without a store.
+    pub(crate) fn reads(self) -> Option<&'a RemoteReads> {
+        self.0.remote.as_ref().map(|remote| &remote.reads)
+    }
+
+    /// Whether the store may have batches of a log.
+    pub(crate) fn may_have(self, log: &Log) -> bool {
+        self.reads().is_some_and(|reads| {
+            Tiers(log).is_tiered()
+                || reads.limits().backup_interval_ms.is_some()
+                || reads.manifest(log.partition()).is_some()
+        })
+    }
+
+    /// Whether the last known manifest, of either purpose, has an offset.
+    pub(crate) fn has(self, partition: TopicPartition, offset: Offset) -> bool {
+        let manifest = self.reads().and_then(|reads| reads.manifest(partition));
+        manifest.is_some_and(|one| (one.log.start..one.log.end).contains(&offset))
+    }
+
+    pub(crate) fn awaits(self, event: &Event) -> bool {
+        let Some(remote) = &self.0.remote else { return false };
+        matches!(event, Event::Stored(id, _) | Event::Finished(id, _)
+            if remote.reads.awaits(*id) || remote.jobs.contains_key(id))
+    }
+
+    pub(crate) fn add_findings(self, findings: &mut Findings, cx: &Context<'_>) {
+        let Some(reads) = self.reads() else { return };
+        let log_start = |partition| Some(self.tiers(partition).ok()?.log_start());
+        reads.add_findings(log_start, findings, cx);
+    }
+
+    fn tiers(self, partition: TopicPartition) -> Result<Tiers<'a>, ReadError> {
+        let slot = self.0.slot(partition).ok_or_else(|| self.0.why_missing(partition))?;
+        self.0.storage.log(slot).map(Tiers)
+    }
+}
+
+impl RemoteView<'_> {
+    /// `None` without a store.
+    pub(crate) fn reads(&mut self) -> Option<&mut RemoteReads> {
+        self.0.remote.as_mut().map(|remote| &mut remote.reads)
+    }
+
+    fn remote(&mut self) -> &mut Remote {
+        self.0.remote.as_mut().expect("only a shard with a store has remote reads")
+    }
+
+    /// Takes a manifest that was read or written.
+    pub(crate) fn set_manifest(&mut self, partition: TopicPartition, manifest: Arc<Manifest>) {
+        if self.0.slot(partition).is_some() {
+            self.remote().reads.set_manifest(partition, manifest);
+        }
+    }
+
+    pub(crate) fn set_limits(&mut self, limits: &RemoteLimits) {
+        self.reads().into_iter().for_each(|reads| reads.set_limits(limits));
+    }
+
+    /// Another shard has downloaded so many bytes.
+    pub(crate) fn on_spent(&mut self, bytes: u64, cx: &Context<'_>) {
+        self.reads().into_iter().for_each(|reads| reads.on_spent(bytes, cx.now.instant));
+    }
+
+    pub(super) fn forget(&mut self, partition: TopicPartition) {
+        self.reads().into_iter().for_each(|reads| reads.forget(partition));
+    }
+
+    /// Reads below the local start; `None` if the first batch is too large.
+    pub(super) fn read(
+        &mut self,
+        slot: LogSlot,
+        want: Want,
+        cx: &mut Context<'_>,
+    ) -> Result<Option<Fetched>, ReadError> {
+        let (storage, log) = (&self.0.storage, self.0.storage.log(slot)?);
+        let reads = &mut self.0.remote.as_mut().ok_or(ReadError::Remote)?.reads;
+        let (local_start, readable) =
+            (Tiers(log).local_start(), log.readable(want.isolation).offset);
+        let empty = fetched(slot, None, Found::default(), storage)?;
+        if want.offset >= readable {
+            return Ok(Some(empty));
+        }
+        if want.max_bytes == 0 && want.oversize == Oversize::Nothing {
+            return Ok(None);
+        }
+        match reads.fetch(log.partition(), RemoteWant { want, local_start, readable }, cx) {
+            Ok(found) if found.pieces.is_empty() => {
+                Ok((want.oversize == Oversize::Whole).then_some(empty))
+            }
+            // As in Kafka, remote records do not wait for `fetch.min.bytes`.
+            Ok(Found { pieces, aborted }) => {
+                let found = Fetched { pieces, aborted, is_urgent: true, ..empty };
+                self.0.storage.count_read(slot, found.len());
+                Ok(Some(found))
+            }
+            Err(Miss::Pending) => {
+                let ms = u32::try_from(reads.limits().fetch_wait_ms).unwrap_or(u32::MAX);
+                Ok(Some(Fetched { pending_ms: Some(ms), ..empty }))
+            }
+            Err(Miss::Failed(..)) => Err(ReadError::Remote),
+        }
+    }
+
+    /// Searches the offsets below the local start. Without a match, the local search follows.
+    pub(super) fn search(&mut self, mut search: Search, cx: &mut Context<'_>) {
+        let log = self.0.storage.log(search.slot).expect("the search has just seen its log");
+        let (partition, key) = (log.partition(), search.key());
+        let (Some(start), Some(remote)) = (Tiers(log).known_start(), &mut self.0.remote) else {
+            return self.0.search_done(search, Err(ReadError::Remote), cx);
+        };
+        let (goal, from) = match search.goal {
+            Goal::At(_) => (search.goal, start.max(search.searched)),
+            Goal::Newest(_) => {
+                (Goal::Newest(log.newest_readable_timestamp().unwrap_or(Timestamp(0))), start)
+            }
+        };
+        search.searched = Tiers(log).local_start();
+        let work = Work::Search(search, start, RemoteSearch::new(goal, from..search.searched));
+        if key.0.from != cx.shard && remote.tasks.range(key.0.parts()).next().is_none() {
+            // An outage must not use up the credits that appends and local reads need.
+            cx.send(key.0.from, Message::Download(DownloadMessage::Deferred(key.0.id)));
+        }
+        remote.add(key, partition, work, cx.now.instant);
+        self.poll(key, cx);
+    }
+
+    pub(crate) fn on_verify(&mut self, call: OwnerCall, verify: Verify, cx: &mut Context<'_>) {
+        let Some(remote) = &mut self.0.remote else {
+            let answer = Answer::Verify(Err(ReadError::Remote));
+            return cx.send(call.from, Message::Answer(call.id, answer));
+        };
+        remote.add((call, 0), verify.partition, Work::Verify(verify), cx.now.instant);
+        self.poll((call, 0), cx);
+    }
+
+    fn poll(&mut self, key: CallPart, cx: &mut Context<'_>) {
+        let Some(&Task { partition, ticket, .. }) = self.remote().tasks.get(&key) else { return };
+        let required = match RemoteState(self.0).tiers(partition) {
+            Ok(tiers) => tiers.known_start().unwrap_or(tiers.local_start())..tiers.local_start(),
+            Err(error) => return self.end(key, Err(error), cx),
+        };
+        let Remote { reads, tasks, pending, jobs, crowded, .. } = self.remote();
+        match &mut tasks.get_mut(&key).expect("it was just found").work {
+            Work::Search(_, start, _) if *start != required.start => {
+                return self.end(key, Ok(None), cx);
+            }
+            Work::Search(..) if jobs.len() >= JOBS => return crowded.push_back(key),
+            Work::Search(.., search) => match reads.search((partition, ticket), search, cx) {
+                Ok(Some(find)) => {
+                    let id = cx.next_effect();
+                    jobs.insert(id, key);
+                    return cx.fx.jobs.push(RunJob { id, job: Job::Find(find) });
+                }
+                Ok(None) => return self.end(key, Ok(None), cx),
+                Err(Miss::Failed(..)) => return self.end(key, Err(ReadError::Remote), cx),
+                Err(Miss::Pending) => {}
+            },
+            Work::Verify(verify) => {
+                let verify = RemoteVerify { offsets: verify.from..verify.until, required };
+                if let Some(verified) = reads.verify((partition, ticket), &verify, cx) {
+                    self.remote().remove(key);
+                    let answer = Answer::Verify(Ok(verified));
+                    return cx.send(key.0.from, Message::Answer(key.0.id, answer));
+                }
+            }
+        }
+        pending.entry(partition).or_default().insert(key);
+    }
+
+    /// Ends a search, or fails a verification.
+    fn end(
+        &mut self,
+        key: CallPart,
+        result: Result<Option<(Offset, Timestamp)>, ReadError>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(Task { partition, work, .. }) = self.remote().remove(key) else { return };
+        let Work::Search(mut search, start, _) = work else {
+            let error = result.expect_err("a verification finds no record");
+            return cx.send(key.0.from, Message::Answer(key.0.id, Answer::Verify(Err(error))));
+        };
+        if RemoteState(self.0).tiers(partition).is_ok_and(|tiers| tiers.log_start() != start) {
+            // Records were deleted meanwhile.
+            search.searched = Offset::ZERO;
+        } else if result != Ok(None) {
+            return self.0.search_done(search, result, cx);
+        }
+        self.0.searches.restart(cx.now, search);
+    }
+
+    /// Takes an event that [`RemoteState::awaits`].
+    pub(crate) fn on_event(&mut self, event: Event, cx: &mut Context<'_>) {
+        let Event::Finished(id, Finished::Found(found)) = event else {
+            self.remote().reads.on_event(event, cx);
+            return self.wake(cx);
+        };
+        let key = self.remote().jobs.remove(&id).expect("the job is awaited");
+        match found {
+            Match::Record(offset, timestamp) => self.end(key, Ok(Some((offset, timestamp))), cx),
+            Match::Damaged => self.end(key, Err(ReadError::Damaged), cx),
+            Match::Nothing => self.remote().crowded.push_back(key),
+        }
+        while self.remote().jobs.len() < JOBS
+            && let Some(key) = self.remote().crowded.pop_front()
+        {
+            self.poll(key, cx);
+        }
+    }
+
+    pub(super) fn on_tick(&mut self, cx: &mut Context<'_>) {
+        let Some(reads) = self.reads() else { return };
+        reads.on_tick(cx);
+        while let Some(&(at, key)) = self.remote().deadlines.first()
+            && at <= cx.now.instant
+        {
+            let Remote { reads, tasks, .. } = self.remote();
+            reads.on_timeout(tasks[&key].partition, cx);
+            self.end(key, Err(ReadError::Remote), cx);
+        }
+        self.wake(cx);
+    }
+
+    fn wake(&mut self, cx: &mut Context<'_>) {
+        while let Some(partition) = self.remote().reads.next_woken() {
+            self.remote().wakes += 1;
+            match self.0.slot(partition) {
+                Some(slot) => self.0.wake_consumers(slot),
+                None => self.forget(partition),
+            }
+            for key in self.remote().pending.remove(&partition).unwrap_or_default() {
+                self.poll(key, cx);
+            }
+        }
+    }
+}

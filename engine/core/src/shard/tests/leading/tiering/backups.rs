@@ -1,0 +1,146 @@
+//! Tails, and copies of untiered logs.
+
+use super::*;
+
+const COMPACT: [(&str, &str); 2] =
+    [("min.cleanable.dirty.ratio", "0"), ("cleanup.policy", "compact")];
+
+#[test]
+fn a_tail_is_saved_each_interval_and_a_late_one_is_a_fault() {
+    for configs in [&[ON][..], &[]] {
+        let mut node = Node::with(with_backups(), configs);
+        node.write(5);
+        node.run(BACKUP_MS - 1_000);
+        node.assert_stored(0..4, configs);
+        assert!(node.facts().unsaved_ms >= BACKUP_MS - 2_000);
+        node.requests.clear();
+        node.run(2_000);
+        node.assert_stored(0..5, configs);
+        assert_eq!((node.facts().unsaved_ms, node.requests.len()), (0, 2));
+        node.set_down(true);
+        node.write(1);
+        node.run(3 * BACKUP_MS);
+        assert_eq!(node.findings(), ["backup_late", "remote_upload_stalled"]);
+    }
+}
+
+#[test]
+fn schemas_are_saved_after_each_change() {
+    let (mut node, topic) = (Node::with(with_backups(), &[]), TopicId([8; 16]));
+    let both = [0, 1].map(|index| TopicPartition { topic, index: PartitionIndex(index) });
+    let [first, second] = both.map(|one| Record::Partition(state(one, 1, &[1], &[1])));
+    node.cluster.publish(&[Record::Topic { name: "_schemas".into(), id: topic }, first, second]);
+    let schemas = both[usize::from(owner(both[0], 2) == ShardId(0))];
+    for end in 1..=3 {
+        node.write_to(schemas, 1);
+        node.run(limits().manifest_interval_ms);
+        assert_eq!(node.manifest_of(schemas).log.end.0, end);
+    }
+}
+
+#[test]
+fn the_log_wins_and_the_best_replaced_copy_stays_for_a_day() {
+    let mut node = Node::with(with_backups(), &[]);
+    node.write(9);
+    node.run(BACKUP_MS + 1_000);
+    for (epoch, batches) in [(1, 3), (2, 0), (3, 11)] {
+        let store = node.store;
+        node = Node::without_owner(Some(with_backups()), &[]);
+        node.elect(epoch, LeaderRecovery::Recovered);
+        node.write(batches);
+        node.own(store);
+        node.run(BACKUP_MS + 1_000);
+        node.assert_stored(0..batches as i64, epoch);
+        assert_eq!(node.manifest().previous.map(|(log, _)| log.end.0), Some(9));
+    }
+    node.run(DAY_MS);
+    assert_eq!((node.manifest().previous, node.orphans()), (None, 0));
+}
+
+#[test]
+fn a_backup_and_a_tiered_log_share_their_objects() {
+    let mut node = Node::with(with_backups(), &[]);
+    node.write(9);
+    node.run(BACKUP_MS + 1_000);
+    node.requests.clear();
+    for (configs, purpose, start) in [([ON, EVICT], Purpose::Tiered, 0), (OFF, Purpose::Backup, 8)]
+    {
+        node.configure(&configs);
+        node.run(3_000);
+        node.assert_stored(start..9, purpose);
+        assert_eq!((node.manifest().purpose, node.starts()), (purpose, (start, 8)));
+    }
+    assert_eq!(node.puts(".log"), 0);
+}
+
+#[test]
+fn a_copy_without_its_last_object_is_replaced() {
+    let mut node = Node::with(with_backups(), &[]);
+    node.write(3);
+    node.run(BACKUP_MS + 1_000);
+    node.store.objects.remove(&keys::object(own(), node.manifest().log.objects[1].name));
+    node.write(1);
+    node.elect(1, LeaderRecovery::Recovered);
+    node.run(1_000);
+    assert_eq!(node.uploaded(), [0, 1, 2, 3]);
+}
+
+/// Writes a record for each key.
+fn write_keys(node: &mut Node, keys: impl IntoIterator<Item = u8>) {
+    for key in keys {
+        node.next_key = key;
+        node.write(1);
+    }
+}
+
+#[test]
+fn compacted_records_do_not_return() {
+    type Then = fn(&mut Node);
+    // The number of distinct keys among nine records, what follows, and the first stored offset.
+    let rows: [(&str, u8, Then, i64); 4] = [
+        ("a little larger", 7, |_| {}, 0),
+        ("twice as large", 1, |_| {}, 7),
+        ("tiered", 7, |node| node.configure(&[("cleanup.policy", "delete"), ON]), 1),
+        (
+            "a missed tombstone",
+            9,
+            |node| {
+                node.set_down(true);
+                node.next_key = 0;
+                node.append(own(), BatchBuilder::new(Codec::None), None);
+                for first in [20, 30, 40] {
+                    write_keys(node, first..first + 5);
+                    node.run(2 * BACKUP_MS);
+                }
+                assert!(node.log().purged_offset() > Offset(9));
+                node.set_down(false);
+            },
+            1,
+        ),
+    ];
+    for (name, keys, then, first) in rows {
+        let mut node = Node::with(with_backups(), &[("delete.retention.ms", "1")]);
+        write_keys(&mut node, (0..9).map(|index| index % keys));
+        node.run(BACKUP_MS + 1_000);
+        node.configure(&COMPACT);
+        node.run(BACKUP_MS);
+        then(&mut node);
+        node.run(BACKUP_MS);
+        let uploaded = node.uploaded();
+        let ends = (uploaded[0], uploaded[uploaded.len() - 1] + 1);
+        assert_eq!((ends, node.orphans()), ((first, node.cluster.high()), 0), "{name}");
+    }
+}
+
+#[test]
+fn a_compacted_copy_is_listed_only_with_the_superseding_records() {
+    let limits = RemoteLimits { copy_bytes_per_second: 2_000, ..with_backups() };
+    let mut node = Node::without_owner(Some(limits), &COMPACT);
+    write_keys(&mut node, (0..15).chain([0, 20]));
+    node.run(BACKUP_MS);
+    node.own(MemoryStore::default());
+    for (ms, uploaded) in [(4_000, 0..0), (8_000, 1..17)] {
+        node.run(ms);
+        assert_eq!((node.uploaded(), node.puts(".log") > 2), (uploaded.collect(), true));
+    }
+}

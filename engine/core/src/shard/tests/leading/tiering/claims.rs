@@ -1,0 +1,174 @@
+//! Leaders and followers whose logs or claims differ from the store's.
+
+use super::*;
+use crate::remote::manifest::Name;
+
+/// A store with eight records of epoch 0.
+fn uploaded() -> Node {
+    let mut node = Node::new(&[ON]);
+    node.write(9);
+    node.run(3_000);
+    node
+}
+
+fn other_run() -> Node {
+    Node::without_owner(Some(RemoteLimits { incarnation: [2; 16], ..limits() }), &[ON])
+}
+
+fn is_released(node: &mut Node) -> bool {
+    node.cluster.proposals().iter().any(|change| change.recovery == LeaderRecovery::Recovered)
+}
+
+#[test]
+fn a_fenced_leader_changes_and_deletes_nothing() {
+    let rows: [fn(&mut Manifest); 3] = [
+        |manifest| manifest.owner = "them".into(),
+        |manifest| manifest.claim.epoch = LeaderEpoch(1),
+        |manifest| manifest.claim.incarnation = [2; 16],
+    ];
+    for edit in rows {
+        let mut node = uploaded();
+        node.edit_manifest(edit);
+        let before = node.manifest();
+        node.write(4);
+        node.run(2_000);
+        node.configure(&[EVICT, ("retention.bytes", "1")]);
+        node.run(5_000);
+        assert_eq!((node.manifest(), node.uploaded().len(), node.starts()), (before, 8, (0, 0)));
+        assert_eq!(node.findings(), ["remote_conflict"]);
+    }
+}
+
+#[test]
+fn only_a_held_leader_gives_way_to_the_store() {
+    // The log's epoch, first key and length; its end after a hold, and whether records are kept.
+    let rows = [
+        ("the same", (0, 0, 9), 9, false),
+        ("wiped", (0, 0, 0), 8, false),
+        ("shorter", (0, 0, 5), 8, false),
+        ("another epoch", (1, 0, 9), 8, true),
+        ("a reused epoch", (0, 100, 9), 8, true),
+    ];
+    for (name, (epoch, key, batches), end, keeps) in rows {
+        let mut node = other_run();
+        (1..=epoch).for_each(|epoch| node.elect(epoch, LeaderRecovery::Recovered));
+        node.next_key = key;
+        node.write(batches);
+        node.elect(2, LeaderRecovery::Recovered);
+        node.own(uploaded().store);
+        node.configure(&[EVICT]);
+        node.run(5_000);
+        let expected = if end == 9 { (8, vec![]) } else { (0, vec!["remote_conflict"]) };
+        assert_eq!((node.starts().1, node.findings()), expected, "{name}");
+
+        node.set_down(true);
+        node.elect(3, LeaderRecovery::Recovering);
+        node.run(5_000);
+        assert!(!is_released(&mut node) && node.findings() == ["remote_recovery_stalled"]);
+        node.set_down(false);
+        node.run(3_000);
+        assert!(is_released(&mut node), "{name}");
+        let has_kept = !node.cluster.world.kept.is_empty();
+        assert_eq!((node.starts(), node.cluster.high(), has_kept), ((0, 8), end, keeps), "{name}");
+
+        node.elect(4, LeaderRecovery::Recovered);
+        node.write(5);
+        node.run(3_000);
+        node.assert_stored(0..12, name);
+    }
+}
+
+#[test]
+fn a_transaction_is_uploaded_with_its_outcome_which_a_held_leader_repeats() {
+    let ends = [(TransactionEnd::Committed, 0), (TransactionEnd::Aborted, 1)];
+    for ((end, aborted), is_wiped) in ends.into_iter().flat_map(|end| [(end, true), (end, false)]) {
+        let (mut old, mut new) = (Node::new(&[ON]), other_run());
+        for node in [&mut old, &mut new].into_iter().take(if is_wiped { 1 } else { 2 }) {
+            node.write(5);
+            node.begin_transaction();
+            node.write(3);
+        }
+        old.run(3_000);
+        old.assert_stored(0..4, end);
+        old.end_transaction(end);
+        old.run(3_000);
+        old.assert_stored(0..8, end);
+        new.elect(1, LeaderRecovery::Recovered);
+        new.own(old.store);
+        new.elect(2, LeaderRecovery::Recovering);
+        new.run(3_000);
+        assert!(is_released(&mut new) && new.log().producers().oldest_open().is_none());
+        assert_eq!(new.log().aborted(Offset(5), Offset(10)).len(), aborted, "{end:?}, {is_wiped}");
+    }
+}
+
+#[test]
+fn a_follower_deletes_only_what_equals_the_store() {
+    for (key, local, findings) in [(0, 8, vec![]), (100, 0, vec!["remote_conflict"])] {
+        let mut node = other_run();
+        node.next_key = key;
+        node.write(13);
+        node.cluster.assign((2, 1), &[1, 2], &[1, 2]);
+        node.own(uploaded().store);
+        node.configure(&[EVICT]);
+        node.run(10_000);
+        assert_eq!((node.starts(), node.findings(), node.puts("")), ((0, local), findings, 0));
+        node.requests.clear();
+        node.run(100_000);
+        assert!(local == 0 || node.requests.len() <= 4, "{:?}", node.requests);
+    }
+}
+
+#[test]
+fn orphans_go_after_a_claim_and_daily_unless_their_epoch_is_later() {
+    for is_elected in [true, false] {
+        let mut node = uploaded();
+        let names = [(0, 0), (2, 0), (8, 0), (8, 5)].map(|(base, epoch)| Name {
+            base: Offset(base),
+            epoch: LeaderEpoch(epoch),
+            nonce: 1,
+        });
+        let strays = names.map(|name| [keys::object(own(), name), keys::page(own(), name)]);
+        node.store.objects.extend(strays.concat().into_iter().map(|key| (key, Bytes::new())));
+        if is_elected {
+            node.elect(1, LeaderRecovery::Recovered);
+        }
+        node.run(if is_elected { 1_000 } else { DAY_MS });
+        assert!(strays[3].iter().all(|key| node.store.objects.remove(key).is_some()));
+        node.assert_stored(0..8, is_elected);
+    }
+}
+
+#[test]
+fn a_lost_manifest_is_a_fault_until_its_records_are_given_up() {
+    let mut node = uploaded();
+    node.configure(&[EVICT]);
+    node.run(1_000);
+    node.store.objects.remove(&keys::manifest(own()));
+    node.write(4);
+    node.run(6_000);
+    assert_eq!((node.starts(), node.findings()), ((0, 8), vec!["remote_data_missing"]));
+    assert!(!node.requests.iter().any(|one| matches!(one, Operation::Delete(_))));
+    node.delete_before(8);
+    node.run(3_000);
+    assert_eq!((node.uploaded(), node.findings()), (vec![8, 9, 10, 11], vec![]));
+}
+
+#[test]
+fn an_unknown_log_start_comes_from_the_store() {
+    // The local start, and the first leader's log end when tiering began; then the log start.
+    let rows = [(4, 0, 0, vec![]), (12, 13, 12, vec![]), (12, 9, 0, vec!["remote_data_missing"])];
+    for (local, since, start, findings) in rows {
+        let mut node = Node::without_owner(Some(limits()), &[]);
+        node.write(13);
+        node.delete_before(local);
+        node.run(1_000);
+        node.configure(&[ON]);
+        node.elect(1, LeaderRecovery::Recovered);
+        node.own(uploaded().store);
+        node.edit_manifest(|manifest| manifest.log.tiered_since = Offset(since));
+        node.run(5_000);
+        assert_eq!((node.starts(), node.findings()), ((start, local), findings));
+        assert_eq!(node.manifest().log.start.0, start);
+    }
+}

@@ -1,0 +1,111 @@
+//! What removes history.
+
+use super::*;
+
+/// Eight records at 0 s and nine at 100 s. It is 103 s.
+fn aged(configs: Configs<'_>) -> Node {
+    let mut node = Node::new(&[configs, &[ON]].concat());
+    node.write(8);
+    node.run(100_000);
+    node.write(9);
+    node.run(3_000);
+    node
+}
+
+#[test]
+fn retention_covers_both_tiers_and_counts_each_byte_once() {
+    let batches = |count: u64, more: u64| (count * BATCH_BYTES + more).to_string();
+    let rows = [
+        ("retention.bytes", batches(15, 1), 0),
+        ("retention.bytes", batches(15, 0), 2),
+        ("retention.bytes", batches(3, 0), 14),
+        ("retention.ms", "50000".to_owned(), 8),
+        ("retention.ms", "1000".to_owned(), 17),
+    ];
+    for (name, value, start) in &rows {
+        for local in [EVICT, ("local.retention.bytes", "-1")] {
+            let mut node = aged(&[local]);
+            node.elect(1, LeaderRecovery::Recovered);
+            node.configure(&[(name, value)]);
+            node.run(5_000);
+            assert_eq!(node.starts().0, *start, "{name}={value}, {local:?}");
+            node.assert_stored(*start..16, (name, value, local));
+        }
+    }
+}
+
+#[test]
+fn without_the_manifest_only_the_local_log_proves_expiry() {
+    let local = ("local.retention.bytes", "6000");
+    let rows: [(Configs<'_>, _, _); 3] = [
+        (&[], ("retention.ms", "50000"), 8),
+        (&[local], ("retention.ms", "1000"), 0),
+        (&[local], ("retention.bytes", "5000"), 12),
+    ];
+    for (configs, limit, start) in rows {
+        let mut node = aged(configs);
+        node.set_down(true);
+        node.elect(1, LeaderRecovery::Recovered);
+        node.configure(&[limit]);
+        node.run(5_000);
+        assert_eq!(node.starts().0, start, "{limit:?}");
+    }
+}
+
+#[test]
+fn a_clock_jump_a_mirror_and_a_restore_expire_nothing() {
+    let rows: [fn(&mut Node); 3] = [
+        |node| node.cluster.world.now.wall.0 += 1 << 40,
+        |node| node.configure(&[("mirror.name", "m"), ("retention.bytes", "1")]),
+        |node| {
+            node.cluster.configure(ConfigResource::Broker, tiered::RESTORING, "yes");
+            node.configure(&[("retention.bytes", "1")]);
+        },
+    ];
+    for (row, local) in rows.into_iter().zip([16, 16, 0]) {
+        let mut node = aged(&[]);
+        row(&mut node);
+        node.configure(&[EVICT]);
+        node.run(5_000);
+        assert_eq!((node.starts(), node.uploaded().len()), ((0, local), 16));
+    }
+}
+
+#[test]
+fn uploads_continue_after_any_deletion_of_records() {
+    for before in [1, 6, 8, 11, 17] {
+        let mut node = Node::new(&[ON, EVICT]);
+        node.write(9);
+        node.run(3_000);
+        node.is_hanging = true;
+        node.write(8);
+        node.run(2_000);
+        node.delete_before(before);
+        node.write(4);
+        node.is_hanging = false;
+        node.run(3_000);
+        node.assert_stored(before..20, before);
+        assert_eq!(node.starts(), (before, 20));
+    }
+}
+
+#[test]
+fn tiering_goes_off_and_on_again() {
+    // Whether the store is down while tiering is off; the log start, and the store meanwhile.
+    let rows =
+        [(&OFF[..], false, 8, 0..0), (&OFF[..], true, 8, 0..16), (&OFF[1..], false, 0, 0..16)];
+    for (off, is_down, start, stored) in rows {
+        let mut node = aged(&[("local.retention.bytes", "6000")]);
+        node.set_down(is_down);
+        node.configure(off);
+        node.write(4);
+        node.run(3_000);
+        assert_eq!(node.starts(), (start, 8));
+        node.assert_stored(stored, (off, is_down));
+        node.configure(&[ON]);
+        node.set_down(false);
+        node.run(3_000);
+        node.assert_stored(start..20, (off, is_down));
+        assert_eq!((node.starts(), node.manifest().purpose), ((start, 12), Purpose::Tiered));
+    }
+}

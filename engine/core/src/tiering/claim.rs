@@ -1,0 +1,197 @@
+//! A leader's claim of its manifest, and its conditional writes.
+//!
+//! A failed write may have taken effect, or may still do so. So the leader reads the manifest and
+//! claims it again, after which the failed write's condition can no longer hold.
+
+use std::sync::Arc;
+
+use crate::id::{Instant, Offset};
+use crate::io::notice::remote::Stall;
+use crate::partition::{RemoteView, recovery};
+use crate::remote::manifest::{Claim, Manifest, ObjectRef, PageRef, Purpose, RemoteLog};
+use crate::remote::store::{Operation, PutMode, Response, Version};
+use crate::remote::{keys, page};
+use crate::tiered;
+use crate::tiering::objects::read_manifest;
+use crate::tiering::pool::Receiver;
+use crate::tiering::start;
+use crate::tiering::visit::{Halt, Step, Visit, failure};
+
+#[derive(Debug, Default)]
+enum State {
+    #[default]
+    Unknown,
+    Absent,
+    Writing(Write),
+    Claimed(Version),
+}
+
+#[derive(Debug)]
+struct Write {
+    /// Uploaded before the manifest.
+    pages: Vec<(PageRef, Vec<ObjectRef>)>,
+    manifest: Arc<Manifest>,
+    mode: PutMode,
+    is_claim: bool,
+}
+
+/// What a poll has achieved.
+#[derive(Debug)]
+pub(super) enum Progress {
+    /// The partition needs no manifest yet.
+    Absent,
+    Claimed {
+        is_new: bool,
+    },
+    /// A change has replaced this manifest.
+    Replaced(Arc<Manifest>),
+    Unchanged,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Writer {
+    state: State,
+    receiver: Receiver,
+    /// The last one that this leader has written.
+    manifest: Option<Arc<Manifest>>,
+    next_write: Instant,
+}
+
+impl Writer {
+    pub(super) fn manifest(&self) -> Option<&Arc<Manifest>> {
+        self.manifest.as_ref()
+    }
+
+    /// Whether no write of this leader can still take effect.
+    pub(super) fn is_settled(&self) -> bool {
+        matches!(self.state, State::Claimed(_))
+    }
+
+    pub(super) fn is_absent(&self) -> bool {
+        matches!(self.state, State::Absent)
+    }
+
+    /// Changes that are due earlier are merged.
+    pub(super) fn next_write(&self) -> Instant {
+        self.next_write
+    }
+
+    pub(super) fn poll(&mut self, v: &mut Visit<'_, '_>) -> Step<Progress> {
+        let step = self.advance(v);
+        if matches!(step, Err(Halt::Stall(_))) {
+            self.state = State::Unknown;
+        }
+        step
+    }
+
+    fn advance(&mut self, v: &mut Visit<'_, '_>) -> Step<Progress> {
+        loop {
+            self.state = match &mut self.state {
+                State::Unknown => match read_manifest(&mut self.receiver, v)? {
+                    Some((found, version)) => {
+                        State::Writing(Write::new(claimed(&found, v)?, Some(version), true, v))
+                    }
+                    None => State::Absent,
+                },
+                State::Absent => {
+                    self.manifest = None;
+                    start::learn(None, v)?;
+                    let has_records = v.log().watermarks().end().offset > Offset::ZERO;
+                    // A held leader also fences a predecessor that has yet to create the manifest.
+                    if !(v.is_held() || (v.policy.uploads && has_records)) {
+                        return Ok(Progress::Absent);
+                    }
+                    State::Writing(Write::new(first(v), None, true, v))
+                }
+                State::Writing(write) => {
+                    let version = write.poll(&mut self.receiver, v)?;
+                    RemoteView(v.partitions).set_manifest(v.partition, write.manifest.clone());
+                    let progress = match self.manifest.replace(write.manifest.clone()) {
+                        Some(old) if !write.is_claim => Progress::Replaced(old),
+                        _ => Progress::Claimed { is_new: write.mode == PutMode::Create },
+                    };
+                    self.next_write = v.now().plus_ms(v.limits().manifest_interval_ms);
+                    self.state = State::Claimed(version);
+                    return Ok(progress);
+                }
+                State::Claimed(_) => return Ok(Progress::Unchanged),
+            };
+        }
+    }
+
+    /// Begins a write, which the next polls complete.
+    pub(super) fn write(&mut self, manifest: Manifest, v: &mut Visit<'_, '_>) {
+        let State::Claimed(version) = std::mem::take(&mut self.state) else {
+            unreachable!("only a claimed manifest is changed");
+        };
+        self.state = State::Writing(Write::new(manifest, Some(version), false, v));
+        v.wake_in(0);
+    }
+}
+
+impl Write {
+    fn new(
+        mut manifest: Manifest,
+        over: Option<Version>,
+        is_claim: bool,
+        v: &mut Visit<'_, '_>,
+    ) -> Write {
+        manifest.writes += 1;
+        let (entries, epoch) = (v.limits().page_entries, manifest.claim.epoch);
+        let pages = std::iter::from_fn(|| manifest.log.spill(entries, epoch, v.nonce())).collect();
+        let mode = over.map_or(PutMode::Create, PutMode::Update);
+        Write { pages, manifest: Arc::new(manifest), mode, is_claim }
+    }
+
+    fn poll(&mut self, receiver: &mut Receiver, v: &mut Visit<'_, '_>) -> Step<Version> {
+        let partition = v.partition;
+        loop {
+            let next = self.pages.last();
+            let key = next
+                .map_or_else(|| keys::manifest(partition), |one| keys::page(partition, one.0.name));
+            let put = || {
+                let (bytes, mode) = match next {
+                    Some((page, objects)) => (page::encode(page, objects), PutMode::Immutable),
+                    None => (self.manifest.encode(partition), self.mode.clone()),
+                };
+                Operation::Put { key: key.clone(), parts: vec![bytes], mode }
+            };
+            match (v.request(receiver, put)?, self.pages.pop()) {
+                (Ok(Response::Written(version)), None) => return Ok(version),
+                (Ok(_), Some(_)) => {}
+                (other, _) => return Err(failure(&key, other)),
+            }
+        }
+    }
+}
+
+fn own_claim(v: &Visit<'_, '_>) -> Claim {
+    Claim { epoch: v.log().leader_epoch(), incarnation: v.limits().incarnation }
+}
+
+fn claimed(found: &Manifest, v: &mut Visit<'_, '_>) -> Step<Manifest> {
+    let claim = own_claim(v);
+    if found.claim != claim && found.claim.epoch >= claim.epoch {
+        if v.is_held() {
+            recovery::Holds(v.partitions).raise_epoch(v.partition, found.claim.epoch.next(), v.cx);
+        }
+        return Err(Halt::Stall(Stall::Fenced(found.claim.epoch)));
+    }
+    // The lost cluster may have turned tiering on without converting its backup.
+    let is_restored = found.claim.incarnation == [0; 16] && v.is_held();
+    let purpose = if is_restored { Purpose::Tiered } else { found.purpose };
+    Ok(Manifest { claim, purpose, ..found.clone() })
+}
+
+fn first(v: &Visit<'_, '_>) -> Manifest {
+    let tiered_since = v.log().watermarks().end().offset;
+    Manifest {
+        owner: tiered::owner(v.cx.placement.image()).expect("the store has an owner").to_owned(),
+        claim: own_claim(v),
+        // Above the count of a lost manifest, which readers may still have.
+        writes: u64::try_from(v.time.wall.0).unwrap_or(0),
+        purpose: if v.policy.is_tiered { Purpose::Tiered } else { Purpose::Backup },
+        log: RemoteLog { tiered_since, ..RemoteLog::starting_at(v.local_start()) },
+        previous: None,
+    }
+}

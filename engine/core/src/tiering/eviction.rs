@@ -1,0 +1,118 @@
+//! Deletes local segments that are past the local retention, once the store provably has them.
+
+use std::sync::Arc;
+
+use crate::id::Offset;
+use crate::io::notice::remote::Stall;
+use crate::remote::keys;
+use crate::remote::manifest::Manifest;
+use crate::tiering::local::{SpanReader, Verdict};
+use crate::tiering::objects::PageReader;
+use crate::tiering::policy;
+use crate::tiering::pool::Receiver;
+use crate::tiering::visit::{Halt, LISTED, Step, Visit};
+
+/// The end of the closed segments that are past the local retention, if there are any. Closes an
+/// active segment that is past it too.
+pub(super) fn due(v: &mut Visit<'_, '_>) -> Option<Offset> {
+    if !(v.policy.is_tiered && v.policy.uploads) {
+        return None;
+    }
+    let until = v.log().expired(v.log().config().local_retention(), v.time)?;
+    if v.is_round && until == v.log().watermarks().end().offset {
+        v.close_segment();
+    }
+    Some(policy::closed_until(v.log(), until)).filter(|until| *until > v.local_start())
+}
+
+/// The proof that the store has some segments: their objects exist, and the last equals the log.
+#[derive(Debug)]
+pub(super) struct Eviction {
+    manifest: Arc<Manifest>,
+    until: Offset,
+    is_compared: bool,
+    reader: SpanReader,
+    pages: PageReader,
+    /// The end of the objects that listings have shown, and the last key of a full listing.
+    listed: Offset,
+    after: String,
+    receiver: Receiver,
+}
+
+impl Eviction {
+    /// `None` if the manifest covers no segment up to `due`.
+    pub(super) fn new(
+        manifest: &Arc<Manifest>,
+        due: Offset,
+        v: &Visit<'_, '_>,
+    ) -> Option<Box<Self>> {
+        let until = policy::closed_until(v.log(), due.min(manifest.log.end));
+        let listed = v.local_start().max(manifest.log.start);
+        (until > listed && !v.log().awaits_start()).then(|| {
+            Box::new(Eviction {
+                manifest: manifest.clone(),
+                until,
+                is_compared: false,
+                reader: SpanReader::default(),
+                pages: PageReader::default(),
+                listed,
+                after: String::new(),
+                receiver: Receiver::default(),
+            })
+        })
+    }
+
+    /// Polls an eviction, and drops one that has ended.
+    pub(super) fn poll(eviction: &mut Option<Box<Eviction>>, v: &mut Visit<'_, '_>) -> Step<()> {
+        let step = eviction.as_mut().map_or(Ok(()), |eviction| eviction.advance(v));
+        if !matches!(step, Err(Halt::Wait)) {
+            *eviction = None;
+        }
+        step
+    }
+
+    fn advance(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
+        if !self.is_compared {
+            let remote = &self.manifest.log;
+            let last = self.pages.objects_from(remote, self.until.plus(-1), v)?[0];
+            match self.reader.compare(remote, &last, v)? {
+                Verdict::Same(_) => self.is_compared = true,
+                // A follower that is catching up.
+                Verdict::Shorter => return Ok(()),
+                Verdict::Differs => return Err(Halt::Stall(Stall::Diverged(last.end))),
+            }
+        }
+        while self.listed < self.until {
+            self.list(v)?;
+        }
+        // The local retention may have been raised meanwhile.
+        if let Some(due) = due(v) {
+            let (mut log, slot) = v.log_mut();
+            log.delete_local(slot, due.min(self.until));
+        }
+        Ok(())
+    }
+
+    fn list(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
+        let objects = self.pages.objects_from(&self.manifest.log, self.listed, v)?;
+        let after = v.key_before(objects[0].name.base).max(self.after.clone());
+        let found = v.list(&mut self.receiver, &after)?;
+        for object in objects.iter().take_while(|object| object.name.base < self.until) {
+            let key = keys::object(v.partition, object.name);
+            let why = match found.binary_search_by(|(other, _)| other.cmp(&key)) {
+                Ok(at) if found[at].1 == object.total_len() => {
+                    self.listed = object.end;
+                    continue;
+                }
+                Err(LISTED) => {
+                    self.after.clone_from(&found[LISTED - 1].0);
+                    break;
+                }
+                Ok(_) => "it has a wrong length",
+                Err(_) => "it is missing",
+            };
+            return Err(Halt::Stall(Stall::Object(key, why.to_owned())));
+        }
+        Ok(())
+    }
+}

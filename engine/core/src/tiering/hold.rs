@@ -1,0 +1,114 @@
+//! Brings a leader that may lack committed records up to the store, before it serves.
+
+use crate::id::Instant;
+use crate::io::effect::Notice;
+use crate::io::message::{Call, Message};
+use crate::io::notice::remote::RemoteNotice;
+use crate::io::request::Append;
+use crate::log::Seed;
+use crate::partition::{TierView, recovery};
+use crate::record::Marker;
+use crate::remote::keys;
+use crate::remote::manifest::RemoteLog;
+use crate::remote::object::EndState;
+use crate::tiering::local::Verdict;
+use crate::tiering::objects::read_state;
+use crate::tiering::pool::Receiver;
+use crate::tiering::visit::{Halt, POLL_MS, Step, Visit, malformed};
+
+/// Markers that one step makes.
+const MARKERS: usize = 500;
+
+/// Milliseconds between two requests to end the hold.
+const RELEASE_MS: u64 = 500;
+
+#[derive(Debug, Default)]
+pub(super) struct Hold {
+    receiver: Receiver,
+    state: Option<EndState>,
+    /// A restart or an append. The log tells whether it has succeeded.
+    call: Receiver,
+    next_call: Instant,
+    next_release: Instant,
+}
+
+impl Hold {
+    /// `Ok` once the log durably has all that the store knows. After a restart the log has a new
+    /// version, with which all duties begin again.
+    pub(super) fn catch_up(
+        &mut self,
+        remote: &RemoteLog,
+        verdict: Verdict,
+        v: &mut Visit<'_, '_>,
+    ) -> Step<()> {
+        if !self.call.is_idle() {
+            self.call.take().ok_or(Halt::Wait)?;
+        }
+        v.wait_until(self.next_call)?;
+        let (log, is_same) = (v.log(), matches!(verdict, Verdict::Same(_)));
+        if log.watermarks().durable().offset < log.watermarks().end().offset {
+            return v.wait_until(v.now().plus_ms(POLL_MS));
+        }
+        let has_open = log.producers().oldest_open().is_some_and(|(first, _)| first < remote.end);
+        // A mirror's source ends its transactions.
+        if is_same && (!has_open || log.config().is_mirrored) {
+            return Ok(());
+        }
+        if self.state.is_none() {
+            self.state = Some(read_state(&mut self.receiver, remote.objects.last(), v)?);
+        }
+        let state = self.state.as_ref().expect("the state has been read");
+        let call = if is_same {
+            let markers = markers(state, remote, v);
+            if markers.is_empty() {
+                return Ok(());
+            }
+            let call = v.cx.next_call();
+            v.cx.send(v.cx.shard, Message::Call(call, Call::Append(markers)));
+            call
+        } else {
+            let seed = seed(state, remote, verdict, v)?;
+            if self.next_call == Instant::default() {
+                v.cx.notice(Notice::Remote(v.partition, RemoteNotice::Restarted(remote.end)));
+            }
+            TierView(v.partitions).restart(v.partition, seed, v.cx)
+        };
+        (self.call, self.next_call) = (v.await_call(call), v.now().plus_ms(POLL_MS));
+        Err(Halt::Wait)
+    }
+
+    /// Asks the controller for a new epoch without the hold.
+    pub(super) fn release(&mut self, v: &mut Visit<'_, '_>) {
+        if self.next_release <= v.now() {
+            self.next_release = v.now().plus_ms(RELEASE_MS);
+            recovery::Holds(v.partitions).release(v.partition, v.cx);
+        }
+        v.wake_at(self.next_release);
+    }
+}
+
+fn seed(state: &EndState, remote: &RemoteLog, verdict: Verdict, v: &Visit<'_, '_>) -> Step<Seed> {
+    let producers = state.producers(v.log().config().producers.most).map_err(|why| {
+        let last = remote.objects.last().expect("an empty state is well-formed");
+        malformed(&keys::object(v.partition, last.name), why)
+    })?;
+    // A shorter log may have reused an epoch, and no CRC can be compared.
+    let has_records = v.local_start() < v.log().watermarks().end().offset;
+    let keeps_records =
+        verdict == Verdict::Differs || (has_records && !v.cx.placement.is_clustered());
+    let (start, end, epochs) = (remote.start, remote.end, remote.epochs.clone());
+    Ok(Seed { start, end, epochs, producers, keeps_records })
+}
+
+/// For the transactions that are open in the log, and whose outcome the last object has.
+fn markers(state: &EndState, remote: &RemoteLog, v: &Visit<'_, '_>) -> Vec<Append> {
+    let markers = v.log().producers().iter().filter_map(|producer| {
+        producer.open.filter(|first| *first < remote.end)?;
+        let outcome = state.open.iter().find(|outcome| outcome.producer == producer.id)?;
+        let coordinator_epoch = producer.coordinator_epoch.max(0);
+        let marker = Marker { coordinator_epoch, ..outcome.marker };
+        let (header, batch) = marker.batch(producer.id, producer.epoch, v.time.wall);
+        Some(recovery::marker(Append::new(v.partition, header, batch)))
+    });
+    markers.take(MARKERS).collect()
+}

@@ -1,0 +1,298 @@
+//! The duties of a leader, in one epoch and under one policy.
+
+use std::sync::Arc;
+
+use crate::id::{Instant, Offset};
+use crate::io::notice::remote::Stall;
+use crate::io::remote::RemoteFacts;
+use crate::log::{Log, Tiers};
+use crate::position::Boundary;
+use crate::remote::manifest::{Manifest, Purpose, RemoteLog};
+use crate::tiered;
+use crate::tiering::claim::{Progress, Writer};
+use crate::tiering::eviction::{self, Eviction};
+use crate::tiering::hold::Hold;
+use crate::tiering::local::{SpanReader, Verdict};
+use crate::tiering::objects::PageReader;
+use crate::tiering::schedule::Schedule;
+use crate::tiering::sweep::{EVERYTHING, Sweeper};
+use crate::tiering::troubles::{Duty, Troubles};
+use crate::tiering::upload::Uploader;
+use crate::tiering::visit::{Halt, POLL_MS, Step, Visit};
+use crate::tiering::{policy, revision, start};
+
+#[derive(Debug, Default)]
+pub(super) struct Leader {
+    writer: Writer,
+    reader: SpanReader,
+    /// How the log relates to the writer's manifest.
+    verdict: Option<Verdict>,
+    /// The store contradicts this leader, which then deletes nothing.
+    is_disputed: bool,
+    hold: Hold,
+    schedule: Schedule,
+    uploader: Option<Box<Uploader>>,
+    /// The end of the offsets that need no upload, and a local boundary near it.
+    saved: Offset,
+    position: Option<Boundary>,
+    trimmed_page: PageReader,
+    oldest_page: PageReader,
+    eviction: Option<Box<Eviction>>,
+    sweeper: Sweeper,
+}
+
+impl Leader {
+    pub(super) fn manifest(&self) -> Option<&Arc<Manifest>> {
+        self.writer.manifest()
+    }
+
+    pub(super) fn schedule(&self) -> &Schedule {
+        &self.schedule
+    }
+
+    pub(super) fn position(&self) -> Option<Boundary> {
+        self.position
+    }
+
+    pub(super) fn add_facts(&self, facts: &mut RemoteFacts, log: &Log, now: Instant) {
+        facts.end = facts.end.or(self.writer.is_absent().then_some(facts.local_start));
+        (facts.lag_ms, facts.unsaved_ms) =
+            (self.schedule.lag_ms(now), self.schedule.unsaved_ms(now));
+        let [saved, due] = [self.saved, self.schedule.target()];
+        if due > saved.max(facts.local_start) {
+            let [all, later] = [saved, due].map(|at| policy::bytes_from(log, at, self.position));
+            facts.lag_bytes = all.saturating_sub(later).max(1);
+        }
+    }
+
+    pub(super) fn poll(&mut self, troubles: &mut Troubles, v: &mut Visit<'_, '_>) {
+        if v.is_held() {
+            return troubles.attempt(Duty::Manifest, v, |v| self.recover(v));
+        }
+        if v.policy.is_restoring {
+            return;
+        }
+        let due = eviction::due(v);
+        if v.policy.uploads {
+            self.schedule.plan(v);
+        }
+        if tiered::owner(v.cx.placement.image()).is_some() {
+            troubles.attempt(Duty::Upload, v, |v| self.upload(v));
+            troubles.attempt(Duty::Manifest, v, |v| {
+                let step = self.maintain(v);
+                if let Err(Halt::Stall(Stall::Foreign | Stall::Fenced(_) | Stall::Diverged(_))) =
+                    step
+                {
+                    (self.is_disputed, self.uploader, self.eviction) = (true, None, None);
+                }
+                step
+            });
+        }
+        self.schedule.pass(self.saved.max(v.local_start()));
+        if !self.is_disputed {
+            self.delete(due, troubles, v);
+        }
+    }
+
+    fn delete(&mut self, due: Option<Offset>, troubles: &mut Troubles, v: &mut Visit<'_, '_>) {
+        let manifest = self.writer.manifest().filter(|_| self.verdict.is_some());
+        let tiered = manifest.filter(|one| one.purpose == Purpose::Tiered && self.agrees());
+        troubles.attempt(Duty::Expiry, v, |v| {
+            start::expire(tiered.map(|one| &one.log), (&mut self.oldest_page, self.position), v)
+        });
+        troubles.attempt(Duty::Eviction, v, |v| {
+            if self.eviction.is_none() && Tiers(v.log()).tiered_start().is_some() {
+                self.eviction = tiered.zip(due).and_then(|(one, due)| Eviction::new(one, due, v));
+            }
+            Eviction::poll(&mut self.eviction, v)
+        });
+        if let Some(manifest) = manifest.filter(|_| self.writer.is_settled()) {
+            let is_pending = |name| self.uploader.as_ref().is_some_and(|one| one.holds(name));
+            troubles.attempt(Duty::Sweep, v, |v| self.sweeper.poll(manifest, is_pending, v));
+        }
+        if v.log().awaits_start() {
+            v.wake_in(POLL_MS);
+        }
+    }
+
+    fn agrees(&self) -> bool {
+        matches!(self.verdict, Some(Verdict::Same(_)))
+    }
+
+    /// Claims the manifest, or completes a write. Returns whether a change has been written.
+    fn settle(&mut self, v: &mut Visit<'_, '_>) -> Step<bool> {
+        match self.writer.poll(v)? {
+            Progress::Claimed { is_new } => {
+                (self.verdict, self.reader) = (None, SpanReader::default());
+                if !is_new {
+                    self.sweeper.request(EVERYTHING);
+                }
+            }
+            Progress::Replaced(old) => {
+                let new = self.writer.manifest().expect("it has been written");
+                if (old.purpose, &old.previous) != (new.purpose, &new.previous)
+                    || self.verdict.is_none()
+                {
+                    self.sweeper.request(EVERYTHING);
+                } else if old.log.start < new.log.start {
+                    self.sweeper.request(Offset::ZERO..new.log.start);
+                }
+                return Ok(true);
+            }
+            Progress::Absent | Progress::Unchanged => {}
+        }
+        Ok(false)
+    }
+
+    fn compare(&mut self, remote: &RemoteLog, v: &mut Visit<'_, '_>) -> Step<Verdict> {
+        let verdict = match (self.verdict, remote.objects.last()) {
+            (Some(verdict), _) => return Ok(verdict),
+            (None, Some(last)) => self.reader.compare(remote, last, v)?,
+            (None, None) if v.log().watermarks().end().offset < remote.end => Verdict::Shorter,
+            (None, None) => Verdict::Same(None),
+        };
+        if let Verdict::Same(position) = verdict {
+            self.position = position;
+        }
+        (self.verdict, self.reader) = (Some(verdict), SpanReader::default());
+        Ok(verdict)
+    }
+
+    /// Offsets that neither tier has are no reason to withhold the others.
+    fn recover(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
+        let step = self.settle(v).and_then(|_| {
+            let manifest = self.manifest().expect("a held leader creates its manifest").clone();
+            if manifest.purpose == Purpose::Tiered {
+                let verdict = self.compare(&manifest.log, v)?;
+                self.hold.catch_up(&manifest.log, verdict, v)?;
+            }
+            start::learn(Some(&manifest), v)
+        });
+        if v.log().awaits_start() {
+            v.wake_in(POLL_MS);
+        } else if matches!(step, Ok(()) | Err(Halt::Stall(Stall::Uncovered(_)))) {
+            self.hold.release(v);
+        }
+        step
+    }
+
+    fn upload(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
+        if self.uploader.as_ref().is_some_and(|uploader| uploader.is_overtaken(v.log())) {
+            self.abandon_uploads();
+        }
+        let is_claimed = self.writer.is_settled();
+        let Some(uploader) = &mut self.uploader else { return Ok(()) };
+        // Objects do not pile up behind a manifest that cannot be written.
+        if is_claimed {
+            uploader.aim_at(self.schedule.target());
+        }
+        let step = uploader.poll(v);
+        let is_backup = self.writer.manifest().is_some_and(|one| one.purpose == Purpose::Backup);
+        if is_claimed && is_backup && matches!(step, Err(Halt::Stall(Stall::Object(..)))) {
+            // The copy has lost its last object, and the log has all that a new copy needs.
+            self.verdict = Some(Verdict::Differs);
+        }
+        step?;
+        if let Some(base) = uploader.take_litter() {
+            self.sweeper.request(base..EVERYTHING.end);
+        }
+        Ok(())
+    }
+
+    fn abandon_uploads(&mut self) {
+        if let Some(uploader) = self.uploader.take() {
+            self.sweeper.request(uploader.unlisted_from()..EVERYTHING.end);
+        }
+    }
+
+    /// Keeps the manifest up to date.
+    fn maintain(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
+        let was_settled = self.writer.is_settled();
+        let has_written = self.settle(v)?;
+        let Some(manifest) = self.manifest().cloned() else { return Ok(()) };
+        if !was_settled {
+            // The uploader takes its next target.
+            v.wake_in(0);
+        }
+        if has_written {
+            return Ok(());
+        }
+        self.compare(&manifest.log, v)?;
+        let is_retired = revision::is_retired(&manifest, v);
+        if manifest.purpose == Purpose::Tiered && !is_retired && !self.agrees() {
+            return Err(Halt::Stall(Stall::Diverged(manifest.log.end)));
+        }
+        self.is_disputed = false;
+        if is_retired {
+            return self.swap(revision::retired(&manifest, self.agrees(), v), v);
+        }
+        start::learn(Some(&manifest), v)?;
+        if self.uploader.as_mut().is_some_and(|uploader| !uploader.follow(&manifest.log)) {
+            self.abandon_uploads();
+        }
+        let is_replacing = self.uploader.as_ref().map(|uploader| uploader.is_replacement());
+        let is_stale = manifest.purpose == Purpose::Backup
+            && (!self.agrees()
+                || is_replacing == Some(true)
+                || revision::is_outdated(&manifest.log, is_replacing.is_some(), v));
+        if is_stale { self.replace(&manifest, v) } else { self.extend(&manifest, v) }
+    }
+
+    /// Writes a manifest whose log does not continue the present one.
+    fn swap(&mut self, manifest: Manifest, v: &mut Visit<'_, '_>) -> Step<()> {
+        v.wait_until(self.writer.next_write())?;
+        if manifest.log.objects.is_empty() {
+            self.uploader = None;
+        }
+        self.verdict = None;
+        self.writer.write(manifest, v);
+        Err(Halt::Wait)
+    }
+
+    /// Replaces a backup. The old copy stays in place until the new one is complete.
+    fn replace(&mut self, manifest: &Manifest, v: &mut Visit<'_, '_>) -> Step<()> {
+        if !self.agrees() {
+            self.saved = Offset::ZERO;
+        }
+        let copy = match self.uploader.as_ref().filter(|uploader| uploader.is_replacement()) {
+            _ if !v.policy.uploads || v.log().is_behind_epoch_start() => return Ok(()),
+            _ if v.policy.tail_ms.is_none() => RemoteLog::starting_at(v.local_start()),
+            Some(uploader) if uploader.is_ready() => {
+                let mut copy = RemoteLog::starting_at(uploader.unlisted_from());
+                uploader.append_to(&mut copy);
+                RemoteLog { saved: self.schedule.planned(), ..copy }
+            }
+            Some(_) => return Ok(()),
+            None => {
+                self.abandon_uploads();
+                self.uploader = Some(Box::new(Uploader::replacing(v.log())));
+                v.wake_in(0);
+                return Ok(());
+            }
+        };
+        self.swap(revision::replaced(manifest, copy, v), v)
+    }
+
+    fn extend(&mut self, manifest: &Manifest, v: &mut Visit<'_, '_>) -> Step<()> {
+        let (remote, is_backup) = (&manifest.log, manifest.purpose == Purpose::Backup);
+        let is_due = (v.local_start()..self.schedule.target()).contains(&remote.end);
+        // A topic that is off but keeps its history continues its objects as the backup.
+        if self.uploader.is_none() && is_due && !(is_backup && v.policy.is_tiered) {
+            self.uploader = Some(Box::new(Uploader::extending(remote, is_backup, v.log())));
+            v.wake_in(0);
+        }
+        let uploader = self.uploader.as_deref();
+        self.saved = uploader.map_or(remote.end, Uploader::listed_until);
+        self.position = uploader.and_then(Uploader::position).or(self.position);
+        let uploads = uploader.filter(|one| one.is_ready()).zip(Some(self.schedule.planned()));
+        if uploads.is_some() {
+            v.wait_until(self.writer.next_write())?;
+        }
+        let Some(next) = revision::continued(manifest, uploads, &mut self.trimmed_page, v)? else {
+            return Ok(());
+        };
+        v.wait_until(self.writer.next_write())?;
+        self.writer.write(next, v);
+        Err(Halt::Wait)
+    }
+}

@@ -1,0 +1,85 @@
+//! Reads of a partition's manifest, pages and producer states.
+
+use std::sync::Arc;
+
+use crate::id::Offset;
+use crate::io::notice::remote::Stall;
+use crate::partition::RemoteView;
+use crate::remote::manifest::{Located, Manifest, ObjectRef, PageRef, RemoteLog};
+use crate::remote::object::EndState;
+use crate::remote::store::{Operation, Response, StoreError, Version};
+use crate::remote::{keys, page};
+use crate::tiered;
+use crate::tiering::pool::Receiver;
+use crate::tiering::visit::{Halt, Step, Visit, failure, malformed};
+
+/// Reads this cluster's manifest, and passes it to the remote reader.
+pub(super) fn read_manifest(
+    receiver: &mut Receiver,
+    v: &mut Visit<'_, '_>,
+) -> Step<Option<(Arc<Manifest>, Version)>> {
+    let key = keys::manifest(v.partition);
+    let get = || Operation::Get { key: key.clone(), range: None };
+    let (bytes, version) = match v.request(receiver, get)? {
+        Ok(Response::Object(bytes, version)) => (bytes, version),
+        Err(StoreError::NotFound) => return Ok(None),
+        other => return Err(failure(&key, other)),
+    };
+    let manifest = Manifest::decode(v.partition, &bytes).map_err(|why| malformed(&key, why))?;
+    if tiered::owner(v.cx.placement.image()) != Some(manifest.owner.as_str()) {
+        return Err(Halt::Stall(Stall::Foreign));
+    }
+    let manifest = Arc::new(manifest);
+    RemoteView(v.partitions).set_manifest(v.partition, manifest.clone());
+    Ok(Some((manifest, version)))
+}
+
+/// Reads the producers at the end of an object. There are none before the first object.
+pub(super) fn read_state(
+    receiver: &mut Receiver,
+    object: Option<&ObjectRef>,
+    v: &mut Visit<'_, '_>,
+) -> Step<EndState> {
+    let Some(object) = object else { return Ok(EndState::default()) };
+    let key = keys::object(v.partition, object.name);
+    let bytes = v.get(receiver, &key, Some(object.state_range()))?;
+    EndState::decode(object, &bytes).map_err(|why| malformed(&key, why))
+}
+
+/// Holds the page that was asked for last.
+#[derive(Debug, Default)]
+pub(super) struct PageReader {
+    page: Option<PageRef>,
+    receiver: Receiver,
+    /// Empty until the page is read.
+    objects: Vec<ObjectRef>,
+}
+
+impl PageReader {
+    pub(super) fn read(&mut self, page: PageRef, v: &mut Visit<'_, '_>) -> Step<&[ObjectRef]> {
+        if self.page != Some(page) {
+            *self = PageReader { page: Some(page), ..PageReader::default() };
+        }
+        if self.objects.is_empty() {
+            let key = keys::page(v.partition, page.name);
+            let bytes = v.get(&mut self.receiver, &key, None)?;
+            self.objects = page::decode(&page, &bytes).map_err(|why| malformed(&key, why))?;
+        }
+        Ok(&self.objects)
+    }
+
+    /// The objects from an offset to the end of its page, or of the manifest's own list.
+    pub(super) fn objects_from<'a>(
+        &'a mut self,
+        remote: &'a RemoteLog,
+        offset: Offset,
+        v: &mut Visit<'_, '_>,
+    ) -> Step<&'a [ObjectRef]> {
+        let offset = offset.max(remote.start);
+        let objects = match remote.locate(offset) {
+            Some(Located::Page(page)) => self.read(page, v)?,
+            _ => &remote.objects[..],
+        };
+        Ok(&objects[objects.partition_point(|object| object.end <= offset)..])
+    }
+}

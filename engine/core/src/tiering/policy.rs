@@ -1,0 +1,116 @@
+//! What a partition's configs ask of the store, and which of its offsets are due.
+
+use crate::id::{AgingTime, Offset};
+use crate::io::remote::RemoteLimits;
+use crate::log::{Log, Spans, Tiers};
+use crate::metadata::Image;
+use crate::metadata::name::TRANSACTION_STATE;
+use crate::position::Boundary;
+use crate::tiered;
+
+/// The settings whose change restarts a partition's duties.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Policy {
+    /// Whether this broker has a store.
+    pub(super) has_store: bool,
+    pub(super) is_tiered: bool,
+    pub(super) uploads: bool,
+    /// Tiering is off, and the remote records are to be deleted.
+    pub(super) drops_history: bool,
+    /// The time between two uploads of the tail.
+    pub(super) tail_ms: Option<u64>,
+    pub(super) is_restoring: bool,
+}
+
+impl Policy {
+    /// `None` for a log that has nothing to do with the store.
+    pub(super) fn of(log: &Log, image: &Image, store: Option<&RemoteLimits>) -> Option<Policy> {
+        let (config, backup_ms) =
+            (log.config().tiering, store.and_then(|it| it.backup_interval_ms));
+        let was_tiered = config.deletes_on_disable || Tiers(log).pending_start().is_some();
+        if !(Tiers(log).is_tiered() || backup_ms.is_some() || (was_tiered && store.is_some())) {
+            return None;
+        }
+        let tail_ms = match &*image.topic_by_id(log.partition().topic)?.name {
+            TRANSACTION_STATE => return None,
+            // Records may name a schema as soon as it is registered.
+            "_schemas" => backup_ms.map(|_| 0),
+            _ => backup_ms,
+        };
+        let (is_tiered, is_restoring) = (config.is_enabled, tiered::is_restoring(image));
+        let uploads =
+            !is_restoring && if is_tiered { !config.is_copy_disabled } else { tail_ms.is_some() };
+        Some(Policy {
+            has_store: store.is_some(),
+            is_tiered,
+            uploads,
+            drops_history: !is_tiered && config.deletes_on_disable,
+            tail_ms: tail_ms.filter(|_| uploads),
+            is_restoring,
+        })
+    }
+}
+
+/// The end of the records that are both committed and on this broker's disk.
+pub(super) fn committed(log: &Log) -> Offset {
+    log.high_watermark_offset().min(log.watermarks().durable().offset)
+}
+
+/// The end of what may be uploaded: the markers of its transactions are [`committed`] too.
+pub(super) fn stable(log: &Log) -> Offset {
+    let end = committed(log);
+    let undecided = log.producers().first_unstable(end).map_or(end, |first| first.offset);
+    end.min(undecided).min(log.last_stable().offset)
+}
+
+/// The end of the closed segments that are stable, and past `remote.copy.lag.ms` or
+/// `remote.copy.lag.bytes`.
+pub(super) fn closed_due(log: &Log, time: AgingTime) -> Offset {
+    let (config, local) = (log.config().tiering, log.config().local_retention());
+    let lag = |lag: i64, local: Option<u64>| u64::try_from(lag).ok().or(local);
+    let (ms, bytes) = (lag(config.copy_lag_ms, local.ms), lag(config.copy_lag_bytes, local.bytes));
+    let is_immediate = !config.is_enabled || (ms.is_none() && bytes.is_none());
+    let (stable, mut newer, mut due) = (stable(log), log.size(), Offset::ZERO);
+    for segment in Spans(log).segments() {
+        let Some(end) = segment.end.filter(|end| end.next_offset <= stable) else { break };
+        newer -= end.bytes;
+        let is_old = ms.is_some_and(|ms| segment.age(time) >= ms);
+        if !(is_immediate || is_old || bytes.is_some_and(|bytes| newer >= bytes)) {
+            break;
+        }
+        due = end.next_offset;
+    }
+    due
+}
+
+/// The greatest end of a closed segment up to `limit`.
+pub(super) fn closed_until(log: &Log, limit: Offset) -> Offset {
+    let ends = Spans(log).segments().iter().filter_map(|segment| Some(segment.end?.next_offset));
+    ends.take_while(|end| *end <= limit).last().unwrap_or(Offset::ZERO)
+}
+
+/// A lower bound of the local bytes from an offset on. It is exact at a segment's base, and at the
+/// `known` boundary.
+pub(super) fn bytes_from(log: &Log, offset: Offset, known: Option<Boundary>) -> u64 {
+    let (segment, end) = (log.segment_of(offset), log.watermarks().end());
+    if offset >= end.offset {
+        return 0;
+    }
+    let before = match known.filter(|one| one.position.segment == segment.base) {
+        _ if offset <= segment.base => 0,
+        Some(known) if known.offset >= offset => known.position.at,
+        _ => {
+            let point = segment.index.find(|points| points.by_offset(offset)).ok();
+            let next =
+                point.and_then(|one| segment.index.first_from(one.map_or(0, |it| it.at) + 1));
+            next.map_or(segment.end.map_or(end.position.at, |end| end.bytes), |next| next.at)
+        }
+    };
+    log.size_from(offset).saturating_sub(before)
+}
+
+/// Whether compaction may have removed records of this log.
+pub(super) fn was_compacted(log: &Log) -> bool {
+    log.purged_offset() > log.watermarks().log_start()
+        || Spans(log).segments().iter().any(|segment| segment.generation.cleaning > 0)
+}

@@ -1,0 +1,147 @@
+//! The state of one replica's duties, and what it reports.
+
+use crate::finding::Finding;
+use crate::id::{Instant, TopicPartition};
+use crate::io::notice::remote::Stall;
+use crate::io::remote::RemoteFacts;
+use crate::io::role::Role;
+use crate::log::{Log, Tiers};
+use crate::position::LogVersion;
+use crate::storage::LogSlot;
+use crate::tiered;
+use crate::tiering::follower::Follower;
+use crate::tiering::leader::Leader;
+use crate::tiering::policy::{self, Policy};
+use crate::tiering::troubles::{Duty, Troubles};
+use crate::tiering::visit::Visit;
+
+/// A shorter delay of a backup is no fault, whatever the interval.
+const LEAST_LATE_MS: u64 = 10_000;
+
+/// What the duties assume. When any of it changes, they begin again, and abandon their requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Tenure {
+    pub(super) slot: LogSlot,
+    pub(super) version: LogVersion,
+    pub(super) role: Role,
+    pub(super) is_held: bool,
+    pub(super) policy: Policy,
+}
+
+#[derive(Debug)]
+enum Duties {
+    Leader(Box<Leader>),
+    Follower(Box<Follower>),
+}
+
+#[derive(Debug)]
+pub(super) struct Replica {
+    tenure: Tenure,
+    duties: Duties,
+    troubles: Troubles,
+    next_round: Instant,
+}
+
+impl Replica {
+    pub(super) fn new(tenure: Tenure) -> Replica {
+        let duties = match tenure.role {
+            Role::Leader { .. } => Duties::Leader(Box::default()),
+            _ => Duties::Follower(Box::default()),
+        };
+        Replica { tenure, duties, troubles: Troubles::default(), next_round: Instant(0) }
+    }
+
+    pub(super) fn tenure(&self) -> Tenure {
+        self.tenure
+    }
+
+    pub(super) fn stall(&self) -> Option<&Stall> {
+        self.troubles.lasting()
+    }
+
+    /// The next visit counts as a periodic one.
+    pub(super) fn hasten(&mut self) {
+        self.next_round = Instant(0);
+    }
+
+    pub(super) fn poll(&mut self, v: &mut Visit<'_, '_>) {
+        v.is_round = self.next_round <= v.now();
+        if v.is_round {
+            self.next_round = v.now().plus_ms(v.limits().task_interval_ms.max(1));
+        }
+        v.wake_at(self.next_round);
+        let local = v.local_start();
+        if v.policy.drops_history && Tiers(v.log()).pending_start().is_some_and(|at| at < local) {
+            let (mut log, slot) = v.log_mut();
+            log.raise_start(slot, local);
+        }
+        let has_owner = tiered::owner(v.cx.placement.image()).is_some();
+        match &mut self.duties {
+            Duties::Leader(leader) => leader.poll(&mut self.troubles, v),
+            Duties::Follower(follower) if has_owner && !v.policy.is_restoring => {
+                self.troubles.attempt(Duty::Eviction, v, |v| follower.poll(v));
+            }
+            Duties::Follower(_) => {}
+        }
+        // Frees an active segment whose records are all deleted.
+        if v.is_round && v.policy.is_tiered && local == v.log().watermarks().end().offset {
+            v.close_segment();
+        }
+    }
+
+    pub(super) fn facts(&self, log: &Log, now: Instant) -> Option<RemoteFacts> {
+        let tiers = Tiers(log);
+        let (manifest, position) = match &self.duties {
+            _ if !tiers.is_tiered() && !self.tenure.policy.uploads => return None,
+            Duties::Leader(leader) => (leader.manifest(), leader.position()),
+            Duties::Follower(follower) => (follower.manifest(), None),
+        };
+        let mut facts = RemoteFacts {
+            is_tiered: tiers.is_tiered(),
+            log_start: tiers.log_start(),
+            local_start: tiers.local_start(),
+            total_bytes: log.size(),
+            ..RemoteFacts::default()
+        };
+        if let Some(remote) = manifest.map(|manifest| &manifest.log) {
+            facts.end = Some(remote.end);
+            (facts.bytes, facts.objects) = (remote.bytes, remote.object_count());
+            if tiers.has_remote() {
+                facts.total_bytes = remote.bytes + policy::bytes_from(log, remote.end, position);
+            }
+        }
+        if let Duties::Leader(leader) = &self.duties {
+            leader.add_facts(&mut facts, log, now);
+        }
+        Some(facts)
+    }
+
+    /// Whether a change has been unsaved for two intervals.
+    pub(super) fn is_late(&self, interval_ms: u64, now: Instant) -> bool {
+        let most = interval_ms.saturating_mul(2).max(LEAST_LATE_MS);
+        matches!(&self.duties, Duties::Leader(leader) if leader.schedule().unsaved_ms(now) > most)
+    }
+
+    /// The kind of its finding, if it has one.
+    pub(super) fn finding_kind(&self) -> Option<&'static str> {
+        Some(match self.stall()? {
+            _ if self.tenure.is_held => "remote_recovery_stalled",
+            Stall::Store(..) | Stall::Unreadable(_) => "remote_upload_stalled",
+            Stall::Foreign | Stall::Fenced(_) | Stall::Diverged(_) => "remote_conflict",
+            Stall::Uncovered(_) | Stall::Object(..) => "remote_data_missing",
+        })
+    }
+
+    pub(super) fn finding(&self, partition: TopicPartition, topic: &str) -> Option<Finding> {
+        let (kind, stall) = (self.finding_kind()?, self.stall()?);
+        let effect = match self.tenure.is_held {
+            true => "the leader serves no client until it has compared its log with the store",
+            false => "uploads or deletions wait",
+        };
+        let mut remedy = stall.remedy(topic, partition.index.0);
+        if self.tenure.is_held {
+            remedy += "; turning the topic's tiering off ends the wait, and deletes its history";
+        }
+        Some(Finding::fault(kind, format!("{effect}: {stall}"), remedy).of(partition))
+    }
+}

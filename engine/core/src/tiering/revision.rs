@@ -1,0 +1,99 @@
+//! The next content of a leader's manifest.
+
+use std::borrow::Cow;
+
+use crate::id::Timestamp;
+use crate::log::Tiers;
+use crate::remote::manifest::{Manifest, Purpose, RemoteLog};
+use crate::tiering::objects::PageReader;
+use crate::tiering::policy;
+use crate::tiering::upload::Uploader;
+use crate::tiering::visit::{Step, Visit};
+
+/// Whether the objects of a tiered log are a part of that log no more.
+pub(super) fn is_retired(manifest: &Manifest, v: &Visit<'_, '_>) -> bool {
+    let is_local = Tiers(v.log()).pending_start() >= Some(v.local_start());
+    manifest.purpose == Purpose::Tiered
+        && !v.policy.is_tiered
+        && (v.policy.drops_history || is_local)
+}
+
+/// Whether a backup that agrees with its log must be replaced all the same.
+pub(super) fn is_outdated(copy: &RemoteLog, is_extended: bool, v: &Visit<'_, '_>) -> bool {
+    let log = v.log();
+    if v.policy.is_tiered {
+        // Readers must find the same records in both tiers.
+        let is_compacted = copy.compacted > copy.start || policy::was_compacted(log);
+        return copy.start > v.local_start() || (is_compacted && !copy.objects.is_empty());
+    }
+    let misses_purged = !is_extended && copy.end < log.purged_offset();
+    let is_bloated = log.config().compaction.compacts
+        && copy.bytes > 2 * log.size() + u64::from(v.limits().interval_bytes);
+    !copy.objects.is_empty() && (misses_purged || is_bloated)
+}
+
+/// Makes `copy` the manifest's log, and keeps the replaced one.
+pub(super) fn replaced(old: &Manifest, copy: RemoteLog, v: &Visit<'_, '_>) -> Manifest {
+    // The copy of a wiped replica must not push out the copy from before the loss.
+    let is_worse = old.previous.as_ref().is_some_and(|(previous, _)| previous.end > old.log.end);
+    let previous = match is_worse || old.log.objects.is_empty() {
+        true => old.previous.clone(),
+        false => Some((old.log.clone(), v.time.wall)),
+    };
+    let mut next = Manifest { log: copy, previous, ..old.clone() };
+    if v.policy.is_tiered {
+        begin_tiering(&mut next, v);
+    }
+    next
+}
+
+/// Ends tiering. Objects that agree with the log stay if they are needed as its backup.
+pub(super) fn retired(old: &Manifest, agrees: bool, v: &Visit<'_, '_>) -> Manifest {
+    let log = match agrees && v.policy.uploads {
+        true => old.log.clone(),
+        false => RemoteLog::starting_at(v.local_start()),
+    };
+    Manifest { purpose: Purpose::Backup, log, previous: None, ..old.clone() }
+}
+
+fn begin_tiering(manifest: &mut Manifest, v: &Visit<'_, '_>) {
+    manifest.purpose = Purpose::Tiered;
+    manifest.log.tiered_since = v.log().watermarks().end().offset;
+}
+
+/// The changes of a manifest that agrees with the log; `None` if there are none.
+pub(super) fn continued(
+    old: &Manifest,
+    uploads: Option<(&Uploader, Timestamp)>,
+    pages: &mut PageReader,
+    v: &mut Visit<'_, '_>,
+) -> Step<Option<Manifest>> {
+    let mut next = Cow::Borrowed(old);
+    if let Some((uploader, planned)) = uploads {
+        uploader.append_to(&mut next.to_mut().log);
+        next.to_mut().log.saved = planned;
+    }
+    let start = match old.purpose {
+        Purpose::Tiered => Tiers(v.log()).tiered_start().unwrap_or(old.log.start),
+        Purpose::Backup => v.local_start(),
+    };
+    if start > old.log.start
+        && let Err(page) = next.to_mut().log.trim(start, &[])
+    {
+        match pages.read(page, v) {
+            Ok(objects) => _ = next.to_mut().log.trim(start, objects).expect("this is its page"),
+            // A damaged page must not hold up uploads.
+            Err(_) if uploads.is_some() => {}
+            Err(halt) => return Err(halt),
+        }
+    }
+    if old.purpose == Purpose::Backup && v.policy.is_tiered {
+        begin_tiering(next.to_mut(), v);
+    }
+    let kept_ms = v.limits().sweep_interval_ms;
+    let age_ms = |at| u64::try_from(v.time.for_delay(kept_ms).ms_since(at)).unwrap_or(0);
+    if old.previous.as_ref().is_some_and(|(_, replaced)| age_ms(*replaced) >= kept_ms) {
+        next.to_mut().previous = None;
+    }
+    Ok(if let Cow::Owned(next) = next { Some(next) } else { None })
+}

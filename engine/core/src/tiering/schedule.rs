@@ -1,0 +1,90 @@
+//! Which offsets a leader must upload, and for how long they have waited.
+
+use std::collections::VecDeque;
+
+use crate::id::{Instant, Offset, Timestamp};
+use crate::tiering::policy;
+use crate::tiering::visit::Visit;
+
+/// Beyond so many marks, later offsets count as old as the last mark.
+const MARKS: usize = 32;
+
+/// Ascending offsets, each with the time since which the records below it have waited.
+#[derive(Debug, Default)]
+struct Marks(VecDeque<(Offset, Instant)>);
+
+impl Marks {
+    fn note(&mut self, offset: Offset, since: Instant) {
+        let is_full = self.0.len() == MARKS;
+        match self.0.back_mut() {
+            Some((last, _)) if is_full || *last >= offset => *last = offset.max(*last),
+            _ => self.0.push_back((offset, since)),
+        }
+    }
+
+    fn pass(&mut self, saved: Offset) {
+        self.0.retain(|(offset, _)| *offset > saved);
+    }
+
+    fn age_ms(&self, now: Instant) -> u64 {
+        self.0.front().map_or(0, |(_, since)| now.ms_since(*since))
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Schedule {
+    target: Offset,
+    planned: Timestamp,
+    next_tail: Instant,
+    due: Marks,
+    unsaved: Marks,
+}
+
+impl Schedule {
+    /// The end of the offsets that are due.
+    pub(super) fn target(&self) -> Offset {
+        self.target
+    }
+
+    /// When the target was set.
+    pub(super) fn planned(&self) -> Timestamp {
+        self.planned
+    }
+
+    pub(super) fn lag_ms(&self, now: Instant) -> u64 {
+        self.due.age_ms(now)
+    }
+
+    pub(super) fn unsaved_ms(&self, now: Instant) -> u64 {
+        self.unsaved.age_ms(now)
+    }
+
+    pub(super) fn plan(&mut self, v: &mut Visit<'_, '_>) {
+        let (log, now) = (v.log(), v.now());
+        // Compaction may shrink a closed segment before the next tail is due.
+        let waits = log.config().compaction.compacts;
+        let mut target = if waits { Offset::ZERO } else { policy::closed_due(log, v.time) };
+        if let Some(ms) = v.policy.tail_ms {
+            let stable = policy::stable(log);
+            self.unsaved.note(stable, now);
+            if self.next_tail <= now {
+                // A new leader's high watermark has yet to cover its predecessor's records.
+                let ms = if log.is_behind_epoch_start() { ms.min(1_000) } else { ms };
+                (target, self.next_tail) = (stable, now.plus_ms(ms));
+            }
+            if ms > 0 {
+                v.wake_at(self.next_tail);
+            }
+        }
+        if target > self.target {
+            (self.target, self.planned) = (target, v.time.wall);
+        }
+        self.due.note(self.target, now);
+    }
+
+    /// The records below this offset are in the manifest, or deleted.
+    pub(super) fn pass(&mut self, saved: Offset) {
+        self.due.pass(saved);
+        self.unsaved.pass(saved);
+    }
+}

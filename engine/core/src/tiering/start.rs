@@ -1,0 +1,119 @@
+//! The log start offset of a leader: what the manifest says of it, and what retention does to it.
+
+use crate::id::{AgingTime, Offset, Timestamp};
+use crate::io::notice::remote::Stall;
+use crate::log::{Expired, Retention, Segment, Tiers};
+use crate::position::Boundary;
+use crate::remote::manifest::{Manifest, ObjectRef, Purpose, RemoteLog};
+use crate::storage::ExpiryView;
+use crate::tiering::objects::PageReader;
+use crate::tiering::policy;
+use crate::tiering::visit::{Halt, Step, Visit};
+
+/// Gives the log the higher of its own start and the manifest's. Stalls if neither tier has some
+/// later offsets.
+pub(super) fn learn(manifest: Option<&Manifest>, v: &mut Visit<'_, '_>) -> Step<()> {
+    let (known, local) = (Tiers(v.log()).pending_start(), v.local_start());
+    let remote = manifest.filter(|one| one.purpose == Purpose::Tiered).map(|one| &one.log);
+    let start = match remote {
+        // Replicas delete on their own while tiering is off, and this one was ahead.
+        Some(remote) if remote.end < local && local <= remote.tiered_since => local,
+        Some(_) if v.policy.drops_history => local,
+        Some(remote) => remote.start,
+        None if known.is_none() && (!v.policy.is_tiered || local == Offset::ZERO) => return Ok(()),
+        None if manifest.is_some() => local,
+        None => known.unwrap_or(local),
+    };
+    let start = start.max(known.unwrap_or(start));
+    if known != Some(start) || (start < local && v.log().epochs().at(start).is_none()) {
+        let (mut log, slot) = v.log_mut();
+        log.set_start(slot, start, remote.map_or(&[], |remote| &remote.epochs));
+    }
+    let covered = remote.map_or(start, |remote| remote.end.max(start));
+    if covered < local { Err(Halt::Stall(Stall::Uncovered(covered..local))) } else { Ok(()) }
+}
+
+/// Applies retention to both tiers. `position` is a local boundary at or after the remote end.
+///
+/// Without the manifest or its first page, as in an outage, only those records go that expire
+/// whatever the store has.
+pub(super) fn expire(
+    remote: Option<&RemoteLog>,
+    (pages, position): (&mut PageReader, Option<Boundary>),
+    v: &mut Visit<'_, '_>,
+) -> Step<()> {
+    let (log, retention) = (v.log(), v.log().config().retention);
+    let is_limited = retention.deletes && (retention.ms.is_some() || retention.bytes.is_some());
+    if !is_limited || !Tiers(log).is_tiered() || log.awaits_start() {
+        return Ok(());
+    }
+    let from = Tiers(log).log_start();
+    let mut expired = Expired {
+        partition: v.partition,
+        from,
+        until: from,
+        bytes: 0,
+        retention_ms: None,
+        retention_bytes: None,
+    };
+    let step = remote.filter(|_| Tiers(log).tiered_start().is_some()).map_or(Ok(()), |remote| {
+        let objects = pages.objects_from(remote, remote.start, v)?;
+        expire_objects((remote, objects), position, &mut expired, v);
+        Ok(())
+    });
+    expire_segments(&mut expired, v);
+    if expired.until > from {
+        let (mut log, slot) = v.log_mut();
+        log.raise_start(slot, expired.until);
+        ExpiryView(v.partitions.storage_mut()).report(expired, v.cx);
+    }
+    step
+}
+
+fn expire_objects(
+    (remote, objects): (&RemoteLog, &[ObjectRef]),
+    position: Option<Boundary>,
+    expired: &mut Expired,
+    v: &Visit<'_, '_>,
+) {
+    let (log, retention) = (v.log(), v.log().config().retention);
+    let (durable, committed) = (log.watermarks().durable(), policy::committed(log));
+    // What a crash may take does not push out what is there.
+    let volatile = policy::bytes_from(log, durable.offset, Some(durable));
+    let only_local = policy::bytes_from(log, remote.end, position).saturating_sub(volatile);
+    let size = remote.bytes + only_local;
+    let mut excess = retention.bytes.map_or(0, |most| size.saturating_sub(most));
+    for object in objects.iter().take_while(|object| object.end <= committed) {
+        let bytes = u64::from(object.bytes);
+        if object.end > expired.from {
+            match retention.ms.filter(|most| age(object, remote.saved, v.time) > *most) {
+                Some(ms) => expired.retention_ms = Some(ms),
+                None if excess >= bytes => expired.retention_bytes = retention.bytes,
+                None => break,
+            }
+            (expired.until, expired.bytes) = (object.end, expired.bytes + bytes);
+        }
+        excess = excess.saturating_sub(bytes);
+    }
+}
+
+/// The age of a segment says nothing about earlier records that only the store has.
+fn expire_segments(expired: &mut Expired, v: &mut Visit<'_, '_>) {
+    let (log, retention) = (v.log(), v.log().config().retention);
+    let ms = retention.ms.filter(|_| expired.until >= v.local_start());
+    let until = log.expired(Retention { ms, ..retention }, v.time).filter(|_| v.is_round);
+    let Some(until) = until else { return };
+    if until == log.watermarks().end().offset {
+        v.close_segment();
+    }
+    if let Some(local) = v.log().describe_expired(until, v.time).filter(|_| until > expired.until) {
+        *expired = Expired { from: expired.from, bytes: expired.bytes.max(local.bytes), ..local };
+    }
+}
+
+/// As that of a segment. An untrusted clock counts only for the time since the last upload.
+fn age(object: &ObjectRef, saved: Timestamp, time: AgingTime) -> u64 {
+    let (max_timestamp, appended) = (object.max_timestamp, object.aged_from);
+    let segment = Segment { max_timestamp, appended, ..Segment::new(object.name.base) };
+    segment.age(AgingTime { since_jump_ms: time.elapsed_ms(saved), ..time })
+}

@@ -1,0 +1,280 @@
+//! Reads `cluster`, and on the keeper creates and renews it. A read precedes every write, so a
+//! failed write needs no verdict.
+
+use corelog_base::id::{EffectId, Instant, TopicId};
+use corelog_metadata::tiered;
+
+use super::context::{CLAIMED, Context, Output, Task};
+use super::problem::Problem;
+use crate::cluster::{ClusterObject, Revision, SnapshotRef};
+use crate::frame::Malformed;
+use crate::keys;
+use crate::store::{Operation, PutMode, Response, StoreError, StoreResult};
+
+/// The ticks for which an image or a keeper may lag before that is reported.
+const GRACE_TICKS: u64 = 60;
+/// The ticks between reads while something is wrong.
+const RECHECK_TICKS: u64 = 10;
+
+/// The state of the catalog's other parts.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Progress {
+    pub(super) is_probed: bool,
+    pub(super) uploaded: Option<SnapshotRef>,
+    /// Whether a `topic` object is newer than the image.
+    pub(super) is_behind: bool,
+}
+
+#[derive(Debug, Default)]
+enum Seen {
+    #[default]
+    Unread,
+    Missing,
+    Unreadable(Malformed),
+    Object(Box<ClusterObject>),
+}
+
+#[derive(Debug)]
+enum Step {
+    Read,
+    ListFolders,
+    ReadAdoption(PutMode),
+    Write(Box<ClusterObject>),
+    Configure,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Ownership {
+    task: Task<Step>,
+    seen: Seen,
+    /// Whether the image has changed since the last read began.
+    is_outdated: bool,
+    was_probed: bool,
+    read_at: Instant,
+    renewal: Instant,
+    /// The finding of the last read, and the time from which it is reported.
+    finding: Option<(Problem, Instant)>,
+}
+
+impl Ownership {
+    /// The object, if it names this cluster.
+    pub(super) fn owned(&self, cx: &Context) -> Option<&ClusterObject> {
+        match &self.seen {
+            Seen::Object(cluster) if tiered::owner(&cx.image) == Some(cluster.owner.as_str()) => {
+                Some(cluster.as_ref())
+            }
+            _ => None,
+        }
+    }
+
+    /// Nothing is written to another cluster's store, or to one that may not be mounted.
+    pub(super) fn allows_probe(&self, cx: &Context) -> bool {
+        self.owned(cx).is_some() || self.is_new(cx)
+    }
+
+    fn is_new(&self, cx: &Context) -> bool {
+        matches!(self.seen, Seen::Missing) && !cx.has_claimed()
+    }
+
+    pub(super) fn problem(&self, cx: &Context) -> Option<Problem> {
+        let finding = self.finding.clone().filter(|(_, from)| cx.now.instant >= *from);
+        self.task.problem().or(finding.map(|(problem, _)| problem))
+    }
+
+    pub(super) fn read_again(&mut self) {
+        self.is_outdated = true;
+    }
+
+    pub(super) fn poll(&mut self, progress: Progress, cx: &mut Context) {
+        let wait_ms = match self.owned(cx) {
+            _ if self.is_outdated || matches!(self.seen, Seen::Unread) => 0,
+            _ if self.was_probed != progress.is_probed => 0,
+            Some(cluster) if self.must_write(cluster, progress, cx) => 0,
+            Some(_) if self.finding.is_none() && !progress.is_behind => cx.settings.check_ms,
+            None if tiered::is_restoring(&cx.image) => cx.settings.settle_ms,
+            _ => cx.settings.check_ms.min(cx.settings.settle_ms * RECHECK_TICKS),
+        };
+        if self.task.is_ready(cx) && cx.now.instant >= self.read_at.plus_ms(wait_ms) {
+            (self.is_outdated, self.was_probed) = (false, progress.is_probed);
+            self.task.wait(cx.get(keys::CLUSTER.to_owned()), Step::Read);
+        }
+    }
+
+    fn must_write(&self, cluster: &ClusterObject, progress: Progress, cx: &Context) -> bool {
+        // The second condition holds once the interval has been shortened.
+        let is_due =
+            cx.now.instant >= self.renewal || self.renewal > cx.after(cx.settings.renew_ms());
+        progress.is_probed && cx.is_keeper() && (is_due || publishable(cluster, progress).is_some())
+    }
+
+    pub(super) fn on_configured(
+        &mut self,
+        id: EffectId,
+        result: &Result<(), String>,
+        cx: &Context,
+    ) {
+        match (self.task.take(id), result) {
+            (None, _) => {}
+            (_, Ok(())) => self.task.succeed(),
+            (_, Err(why)) => self.fail(Problem::Metadata(why.clone()), cx),
+        }
+    }
+
+    pub(super) fn on_stored(
+        &mut self,
+        id: EffectId,
+        result: &StoreResult,
+        progress: Progress,
+        cx: &mut Context,
+    ) {
+        let Some(step) = self.task.take(id) else { return };
+        match (step, result) {
+            (Step::Read, Ok(Response::Object(bytes, version))) => {
+                self.seen = ClusterObject::decode(bytes)
+                    .map(Box::new)
+                    .map_or_else(Seen::Unreadable, Seen::Object);
+                self.on_read(PutMode::Update(version.clone()), progress, cx);
+            }
+            // The keeper may have created the object since this read began.
+            (Step::Read, Err(StoreError::NotFound)) if self.is_outdated => {}
+            (Step::Read, Err(StoreError::NotFound)) if cx.owner().is_empty() => {
+                let id = cx.request(|id| Output::Store(id, Operation::Folders(String::new())));
+                self.task.wait(id, Step::ListFolders);
+            }
+            (Step::ListFolders, Ok(_)) if self.is_outdated => {}
+            // A claim would delete the snapshots of a cluster that has lost only this object.
+            (Step::ListFolders, Ok(Response::Folders(names))) if is_foreign(names, cx) => {
+                self.seen = Seen::Unreadable(Malformed::Invalid);
+                self.on_read(PutMode::Create, progress, cx);
+            }
+            (Step::Read, Err(StoreError::NotFound)) | (Step::ListFolders, Ok(_)) => {
+                self.seen = Seen::Missing;
+                self.on_read(PutMode::Create, progress, cx);
+            }
+            (Step::ReadAdoption(mode), Ok(_)) => self.adopt(mode, cx),
+            (Step::ReadAdoption(mode), Err(StoreError::NotFound)) => {
+                self.advance(mode, progress, cx)
+            }
+            (Step::Write(cluster), Ok(_)) => {
+                self.renewal = cx.after(cluster.renew_ms);
+                self.seen = Seen::Object(cluster);
+                self.diagnose(progress, cx);
+                self.confirm_claim(cx);
+            }
+            _ => self.fail(Problem::of(result), cx),
+        }
+    }
+
+    fn fail(&mut self, problem: Problem, cx: &Context) {
+        self.is_outdated = true;
+        self.task.fail(problem, cx);
+    }
+
+    fn on_read(&mut self, mode: PutMode, progress: Progress, cx: &mut Context) {
+        self.read_at = cx.now.instant;
+        self.diagnose(progress, cx);
+        let may_adopt =
+            cx.is_keeper() && !cx.owner().is_empty() && !tiered::is_restoring(&cx.image);
+        match &self.finding {
+            Some((Problem::Missing(key) | Problem::Damaged(key) | Problem::Behind(key), _))
+                if may_adopt =>
+            {
+                self.task.wait(cx.get(key.clone()), Step::ReadAdoption(mode));
+            }
+            _ => self.advance(mode, progress, cx),
+        }
+    }
+
+    fn diagnose(&mut self, progress: Progress, cx: &Context) {
+        let key = keys::adoption(cx.owner());
+        let problem = match &self.seen {
+            Seen::Missing if cx.has_claimed() => Some(Problem::Missing(key)),
+            Seen::Unread | Seen::Missing => Some(Problem::NoKeeper),
+            Seen::Unreadable(newer @ Malformed::Newer(_)) => Some(Problem::Newer(*newer)),
+            Seen::Unreadable(_) if cx.owner().is_empty() => {
+                Some(Problem::Foreign("unreadable".to_owned()))
+            }
+            Seen::Unreadable(_) => Some(Problem::Damaged(key)),
+            Seen::Object(cluster) if self.owned(cx).is_none() => {
+                Some(Problem::Foreign(cluster.cluster_id.clone()))
+            }
+            Seen::Object(cluster) if cx.is_keeper() => {
+                let is_behind = progress.is_behind || cluster.revision.offset > cx.image.version();
+                is_behind.then_some(Problem::Behind(key))
+            }
+            Seen::Object(cluster) => (cluster.expires() < cx.now.wall).then_some(Problem::NoKeeper),
+        };
+        if problem.as_ref() != self.finding.as_ref().map(|(known, _)| known) {
+            let may_pass = matches!(problem, Some(Problem::NoKeeper | Problem::Behind(_)));
+            let from = cx.after(if may_pass { cx.settings.settle_ms * GRACE_TICKS } else { 0 });
+            self.finding = problem.map(|problem| (problem, from));
+        }
+    }
+
+    /// A new store takes three steps: the owner's name, the object, then [`CLAIMED`].
+    fn advance(&mut self, mode: PutMode, progress: Progress, cx: &mut Context) {
+        match self.owned(cx) {
+            _ if !progress.is_probed || !cx.is_keeper() => self.task.succeed(),
+            Some(cluster) if self.must_write(cluster, progress, cx) => {
+                let mut next = cluster.clone();
+                if let Some(snapshot) = publishable(cluster, progress) {
+                    next.previous = next.snapshot.replace(snapshot);
+                }
+                self.write(next, mode, cx);
+            }
+            Some(_) => self.confirm_claim(cx),
+            None if !self.is_new(cx) => self.task.succeed(),
+            None if cx.owner().is_empty() => {
+                self.configure(tiered::OWNER, format!("{:032x}", cx.seed), cx)
+            }
+            None => self.write(ClusterObject::default(), mode, cx),
+        }
+    }
+
+    fn confirm_claim(&mut self, cx: &mut Context) {
+        if cx.image.tiering_configs().contains_key(CLAIMED) {
+            self.task.succeed();
+        } else {
+            self.configure(CLAIMED, "true".to_owned(), cx);
+        }
+    }
+
+    fn configure(&mut self, name: &str, value: String, cx: &mut Context) {
+        let id = cx.request(|id| Output::Configure(id, vec![(name.to_owned(), Some(value))]));
+        self.task.wait(id, Step::Configure);
+    }
+
+    /// The generation of a lost object is unknown. The clock's minutes are higher.
+    fn adopt(&mut self, mode: PutMode, cx: &mut Context) {
+        let cluster = self.owned(cx).cloned().unwrap_or_default();
+        let minutes = u32::try_from(cx.now.wall.0 / 60_000).unwrap_or(0);
+        let generation = cluster.revision.generation.saturating_add(1).max(minutes);
+        self.write(
+            ClusterObject { revision: Revision { generation, offset: 0 }, ..cluster },
+            mode,
+            cx,
+        );
+    }
+
+    fn write(&mut self, mut cluster: ClusterObject, mode: PutMode, cx: &mut Context) {
+        cluster.owner = cx.owner().to_owned();
+        cluster.cluster_id.clone_from(&cx.settings.cluster_id);
+        cluster.writes = cluster.writes.wrapping_add(1);
+        (cluster.renewed, cluster.renew_ms) = (cx.now.wall, cx.settings.renew_ms());
+        cluster.revision.offset = cluster.revision.offset.max(cx.image.version());
+        let id = cx.put(keys::CLUSTER.to_owned(), cluster.encode(), mode);
+        self.task.wait(id, Step::Write(Box::new(cluster)));
+    }
+}
+
+fn is_foreign(folders: &[String], cx: &Context) -> bool {
+    let is_new = |id| cx.image.topic_by_id(id).is_none() && !cx.image.was_removed(id);
+    folders.iter().any(|name| name == keys::SNAPSHOTS || TopicId::parse(name).is_some_and(is_new))
+}
+
+fn publishable(cluster: &ClusterObject, progress: Progress) -> Option<SnapshotRef> {
+    progress.uploaded.filter(|new| {
+        new.revision.generation == cluster.revision.generation
+            && cluster.snapshot.is_none_or(|old| old.revision < new.revision)
+    })
+}

@@ -1,0 +1,187 @@
+//! Catalogs against a faulty store.
+
+mod world;
+
+use bytes::Bytes;
+use corelog_metadata::tiered;
+
+use self::world::{World, id};
+use super::Problem;
+use crate::cluster::TopicObject;
+use crate::keys;
+use crate::store::PutMode;
+
+const HEALTHY: (bool, Vec<Problem>) = (true, Vec::new());
+
+/// A cluster that has saved topic 0.
+fn running() -> World {
+    let mut world = World::new(1, 1);
+    world.create(0);
+    world.upload(0);
+    world.run(10);
+    assert_eq!((world.status(), world.count(id(0)), world.count(keys::PROBES)), (HEALTHY, 5, 0));
+    world
+}
+
+fn adoption(world: &World) -> String {
+    keys::adoption(tiered::owner(&world.image).unwrap())
+}
+
+#[test]
+fn a_store_that_ignores_either_condition_is_refused() {
+    let kinds: [fn(&PutMode) -> bool; 2] =
+        [|mode| *mode == PutMode::Create, |mode| *mode != PutMode::Create];
+    for ignores in kinds {
+        let mut world = World::new(1, 1);
+        world.ignores = Some(ignores);
+        world.run(10);
+        assert_eq!(world.status(), (false, vec![Problem::IgnoresConditions]));
+        assert_eq!((world.count(""), tiered::owner(&world.image)), (0, None));
+    }
+}
+
+#[test]
+fn an_empty_cluster_with_the_same_id_writes_nothing() {
+    let (old, mut new) = (running(), World::new(2, 1));
+    new.store = old.store.clone();
+    new.run(100);
+    assert_eq!(new.status(), (false, vec![Problem::Foreign("id".into())]));
+    assert_eq!((&new.store, tiered::owner(&new.image)), (&old.store, None));
+}
+
+#[test]
+fn a_lost_or_damaged_store_is_used_only_after_an_adoption() {
+    for is_lost in [true, false] {
+        let mut world = running();
+        let key = adoption(&world);
+        world.store.update_creates = true;
+        world.store.objects.insert(keys::CLUSTER.into(), Bytes::new());
+        world.store.objects.retain(|_, _| !is_lost);
+        let before = world.store.clone();
+        let problem = if is_lost { Problem::Missing } else { Problem::Damaged };
+        for _ in 0..2 {
+            world.run(310);
+            assert_eq!(world.status(), (false, vec![problem(key.clone())]));
+            assert_eq!(world.store, before);
+            world.restart(1);
+        }
+        world.store.objects.insert(key.clone(), Bytes::new());
+        world.run(20);
+        assert_eq!((world.status(), world.count(key)), (HEALTHY, 0));
+        assert_eq!((world.saved().topic_count(), world.count(keys::topic(id(0)))), (1, 1));
+    }
+}
+
+#[test]
+fn older_metadata_delete_and_replace_nothing() {
+    let mut world = running();
+    let (old, key) = (world.image.clone(), adoption(&world));
+    world.create(1);
+    world.upload(1);
+    world.delete(0);
+    world.run(10);
+    assert_eq!(world.count(id(0)), 0);
+    world.image = old;
+    world.upload(0);
+    world.restart(1);
+    world.run(100);
+    let flag = keys::deleted(id(0), tiered::owner(&world.image).unwrap());
+    let problems = [
+        Problem::Behind(key.clone()),
+        Problem::Revived("0".into(), flag),
+        Problem::Unknown(1, id(1)),
+    ];
+    assert_eq!(world.status(), (true, problems.to_vec()));
+    assert!(world.saved().topic("1").is_some());
+    world.store.objects.insert(key, Bytes::new());
+    world.run(20);
+    assert_eq!(world.status(), (true, problems[1..].to_vec()));
+    assert!(world.saved().topic("0").is_some());
+    assert_eq!((world.count(id(0)), world.count(id(1))), (5, 5));
+}
+
+#[test]
+fn a_restore_fences_the_old_cluster_and_saves_nothing_until_it_ends() {
+    let (mut old, mut new) = (running(), World::new(2, 1));
+    let taken = old.cluster().unwrap().taken_over("new", "other", old.now.wall);
+    old.store.objects.insert(keys::CLUSTER.into(), taken.encode());
+    old.delete(0);
+    old.run(20);
+    assert_eq!(old.status(), (false, vec![Problem::Foreign("other".into())]));
+    new.store = old.store;
+    new.set("", tiered::OWNER, Some("new"));
+    new.set("", tiered::RESTORING, Some("true"));
+    new.run(20);
+    assert_eq!((new.status(), new.cluster().unwrap().snapshot), (HEALTHY, taken.snapshot));
+    new.create(0);
+    new.set("", tiered::RESTORING, None);
+    new.run(2);
+    assert_eq!(tiered::owner(&new.saved()), Some("new"));
+    assert_eq!((new.status(), new.count(id(0)), new.count(keys::DELETED)), (HEALTHY, 5, 0));
+}
+
+#[test]
+fn late_uploads_of_a_deleted_topic_are_swept() {
+    let mut world = running();
+    world.delete(0);
+    for seconds in [1, 300, 86_400] {
+        world.upload(0);
+        world.tick(seconds);
+        assert_eq!((world.count(id(0)), tiered::deleted(&world.image).count()), (0, 0));
+    }
+}
+
+#[test]
+fn an_idle_day_costs_no_request_for_a_topic() {
+    let mut world = running();
+    (1..10_000).for_each(|number| world.create(number));
+    for (interval, requests) in [(Some(300_000), 288 + 288 + 3), (None, 288 + 24 + 3)] {
+        world.catalogs[0].set_backup_interval(interval);
+        world.tick(3_600);
+        assert_eq!(world.count(id(9_999)), 1);
+        world.requests = 0;
+        (0..1_440).for_each(|_| world.tick(60));
+        assert_eq!((world.requests, world.status()), (requests, HEALTHY));
+    }
+}
+
+#[test]
+fn two_lagging_keepers_converge_through_faults() {
+    for seed in 0..40 {
+        let mut world = World::new(seed, 2);
+        (world.is_faulty, world.store.update_creates) = (true, seed < 20);
+        let mut created = 0;
+        for round in 0..200 {
+            let number = world.below(created + 1);
+            let exists = world.image.topic_by_id(id(number)).is_some();
+            match world.below(60) {
+                0 => world.restart(2),
+                1..8 => {
+                    world.create(created);
+                    world.upload(created);
+                    created += 1;
+                }
+                8..14 if exists => world.delete(number),
+                14..30 if exists => {
+                    world.set(&number.to_string(), "retention.ms", Some(&round.to_string()))
+                }
+                _ => {}
+            }
+            world.tick(1);
+        }
+        world.is_faulty = false;
+        world.run(100);
+        world.tick(86_400);
+        world.run(30);
+        assert_eq!(world.status(), HEALTHY, "seed {seed}");
+        assert!(world.saved().topics().eq(world.image.topics()), "seed {seed}");
+        assert_eq!(tiered::deleted(&world.image).count(), 0, "seed {seed}");
+        for id in (0..created).map(id) {
+            let expected = world.image.topic_by_id(id).map(|topic| &*topic.configs);
+            let stored = world.store.objects.get(&keys::topic(id));
+            let stored = stored.map(|bytes| TopicObject::decode(id, bytes).unwrap().configs);
+            assert_eq!(stored.as_ref(), expected, "seed {seed}");
+            assert_eq!(world.count(id), expected.map_or(0, |_| 5), "seed {seed}");
+        }
+    }
+}

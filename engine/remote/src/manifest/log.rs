@@ -1,0 +1,148 @@
+//! Searches and changes of a list of objects.
+
+use corelog_base::id::{LeaderEpoch, Offset, Timestamp};
+
+use super::{ObjectRef, PageRef, RemoteLog};
+
+/// The result of a search in a manifest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Located {
+    /// The object itself.
+    Object(ObjectRef),
+    /// The page in which the search continues.
+    Page(PageRef),
+}
+
+/// What may be deleted once the trimmed manifest is written.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Trimmed {
+    /// Whole pages, each with all objects that it lists.
+    pub pages: Vec<PageRef>,
+    /// The other objects.
+    pub objects: Vec<ObjectRef>,
+}
+
+impl RemoteLog {
+    /// A log without objects.
+    #[must_use]
+    pub fn starting_at(start: Offset) -> RemoteLog {
+        RemoteLog { start, end: start, ..RemoteLog::default() }
+    }
+
+    /// Whether the pages and objects cover `start..end` without a gap, and the epochs ascend.
+    #[must_use]
+    pub fn is_valid(&self) -> bool {
+        let pages = self.pages.iter().map(|one| (one.name.base, one.end));
+        let spans = pages.chain(self.objects.iter().map(|one| (one.name.base, one.end)));
+        let first = spans
+            .rev()
+            .try_fold(self.end, |next, (base, end)| (end == next && base < end).then_some(base));
+        let bytes =
+            self.pages.iter().try_fold(0i64, |sum, one| sum.checked_add_unsigned(one.bytes));
+        first.is_some_and(|first| Offset::ZERO <= first && first <= self.start)
+            && self.start <= self.end
+            && bytes.is_some()
+            && (self.pages.is_empty() || !self.objects.is_empty())
+            && self.epochs.is_sorted_by(|a, b| a.0 < b.0 && a.1 <= b.1)
+    }
+
+    /// The number of objects, with any that the first page lists before `start`.
+    #[must_use]
+    pub fn object_count(&self) -> u64 {
+        self.pages.iter().map(|one| u64::from(one.objects)).sum::<u64>() + self.objects.len() as u64
+    }
+
+    /// The leader epoch of an offset in `start..end`.
+    #[must_use]
+    pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
+        let at = self.epochs.partition_point(|(_, first)| *first <= offset).checked_sub(1)?;
+        (self.start..self.end).contains(&offset).then_some(self.epochs[at].0)
+    }
+
+    /// Appends an object, and the ascending `epochs` that are new and begin before its end.
+    ///
+    /// # Panics
+    /// If the object does not begin at the log's end.
+    pub fn push(&mut self, object: ObjectRef, epochs: &[(LeaderEpoch, Offset)]) {
+        assert_eq!(object.name.base, self.end, "objects are consecutive");
+        for &(epoch, first) in epochs.iter().filter(|(_, first)| *first < object.end) {
+            if self.epochs.last().is_none_or(|(last, _)| *last < epoch) {
+                let first = first.max(self.end);
+                self.epochs.retain(|(_, other)| *other < first);
+                self.epochs.push((epoch, first));
+            }
+        }
+        self.end = object.end;
+        self.bytes += u64::from(object.bytes);
+        self.objects.push(object);
+    }
+
+    /// Moves the oldest `entries` objects to a page, if there are more than that. The page must be
+    /// uploaded before the manifest.
+    pub fn spill(
+        &mut self,
+        entries: usize,
+        epoch: LeaderEpoch,
+        nonce: u64,
+    ) -> Option<(PageRef, Vec<ObjectRef>)> {
+        let (_, older) = self.objects.split_last()?;
+        let page = PageRef::of(older.get(..entries)?, epoch, nonce)?;
+        self.pages.push(page);
+        Some((page, self.objects.drain(..entries).collect()))
+    }
+
+    /// Where an offset is; `None` outside `start..end`.
+    #[must_use]
+    pub fn locate(&self, offset: Offset) -> Option<Located> {
+        self.locate_time(Timestamp(i64::MIN), offset).filter(|_| offset >= self.start)
+    }
+
+    /// The first page or object that ends after `from` and has a timestamp of at least `time`. That
+    /// timestamp may lie before `from` or `start`: then search again from the result's end.
+    #[must_use]
+    pub fn locate_time(&self, time: Timestamp, from: Offset) -> Option<Located> {
+        let from = from.max(self.start);
+        let pages = &self.pages[self.pages.partition_point(|one| one.end <= from)..];
+        let objects = &self.objects[self.objects.partition_point(|one| one.end <= from)..];
+        match pages.iter().find(|one| one.max_timestamp >= time) {
+            Some(page) => Some(Located::Page(*page)),
+            None => {
+                objects.iter().find(|one| one.max_timestamp >= time).copied().map(Located::Object)
+            }
+        }
+    }
+
+    /// Raises the start, and with it an end that is lower.
+    ///
+    /// # Errors
+    /// The new start lies within this page, and `page` is not its content. Nothing has changed.
+    pub fn trim(&mut self, start: Offset, page: &[ObjectRef]) -> Result<Trimmed, PageRef> {
+        if start <= self.start {
+            return Ok(Trimmed::default());
+        }
+        let dropped = self.pages.partition_point(|one| one.end <= start);
+        let within: &[ObjectRef] = match self.pages.get(dropped).filter(|one| one.name.base < start)
+        {
+            None => &[],
+            Some(one) if PageRef::of(page, one.name.epoch, one.name.nonce) == Some(*one) => {
+                &page[..page.partition_point(|object| object.end <= start)]
+            }
+            Some(one) => return Err(*one),
+        };
+        let mut objects: Vec<_> =
+            within.iter().filter(|one| one.end > self.start).copied().collect();
+        let inline = self.objects.partition_point(|one| one.end <= start);
+        objects.extend(self.objects.drain(..inline));
+        let pages = self.pages.drain(..dropped).collect();
+        let sum = |all: &[ObjectRef]| all.iter().map(|one| u64::from(one.bytes)).sum::<u64>();
+        self.bytes =
+            self.pages.iter().map(|one| one.bytes).sum::<u64>() + sum(&self.objects) - sum(within);
+        let first = self.epoch_at(start).map(|epoch| (epoch, start));
+        self.epochs = first
+            .into_iter()
+            .chain(self.epochs.iter().copied().filter(|(_, at)| *at > start))
+            .collect();
+        (self.start, self.end) = (start, self.end.max(start));
+        Ok(Trimmed { pages, objects })
+    }
+}

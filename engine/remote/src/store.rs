@@ -1,0 +1,112 @@
+//! The operations of an object store. Keys are relative to the URL's prefix.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+/// One request. Requests are in no order with each other. Each gets one result, within a timeout.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Operation {
+    /// Reads an object, or exactly this range of it; answered [`Response::Object`].
+    Get {
+        /// The object.
+        key: String,
+        /// Its bytes.
+        range: Option<Range<u64>>,
+    },
+    /// Writes an object atomically; answered [`Response::Written`].
+    Put {
+        /// The object.
+        key: String,
+        /// Its consecutive bytes.
+        parts: Vec<Bytes>,
+        /// What must hold.
+        mode: PutMode,
+    },
+    /// Lists the objects below a folder, at any depth, by key; answered [`Response::Objects`].
+    List {
+        /// Without a slash at its end.
+        folder: String,
+        /// Only greater keys are listed.
+        after: Option<String>,
+        /// A shorter result is the last.
+        limit: usize,
+    },
+    /// Lists the names of the folders in a folder; answered [`Response::Folders`].
+    Folders(String),
+    /// Deletes at most 1,000 objects; answered [`Response::Deleted`]. A missing one is no error.
+    Delete(Vec<String>),
+}
+
+/// How an object is written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PutMode {
+    /// The key never has other bytes. The write succeeds only once it has been read back.
+    Immutable,
+    /// Only if the key has no object.
+    Create,
+    /// Only over this version. Some stores also create a missing object.
+    Update(Version),
+}
+
+/// The store's name for one content of a key.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Version {
+    /// The ETag.
+    pub tag: Option<String>,
+    /// GCS conditions on this instead.
+    pub generation: Option<String>,
+}
+
+/// The result of an operation that has succeeded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Response {
+    /// The requested bytes.
+    Object(Bytes, Version),
+    /// The object is durable.
+    Written(Version),
+    /// Whole keys, with their objects' lengths.
+    Objects(Vec<(String, u64)>),
+    /// Names, without their folder.
+    Folders(Vec<String>),
+    /// The objects are gone.
+    Deleted,
+}
+
+/// Why an operation has failed. A failed write may have taken effect, or may still do so.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StoreError {
+    /// The store has no such object.
+    NotFound,
+    /// The object ends before the requested range does.
+    TooShort,
+    /// The condition of a write does not hold.
+    Conflict,
+    /// Any other cause, with a text for the operator that has no secret.
+    Unavailable(Outage, Arc<str>),
+}
+
+/// The kinds of [`StoreError::Unavailable`], each with its own remedy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Outage {
+    /// This node has no store.
+    NotConfigured,
+    /// This node has not verified that the store is sound and belongs to its cluster.
+    Unverified,
+    /// No connection, or an error of the server.
+    Unreachable,
+    /// No result in time, or a request to slow down.
+    Slow,
+    /// Wrong keys, or a missing right.
+    Denied,
+    /// The bucket or the directory does not exist.
+    NoBucket,
+    /// No space, or an exceeded quota.
+    Full,
+    /// A write was read back with other bytes.
+    Corrupt,
+}
+
+/// The result of an [`Operation`].
+pub type StoreResult = Result<Response, StoreError>;

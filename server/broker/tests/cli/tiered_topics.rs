@@ -1,0 +1,98 @@
+//! The configs of tiered topics, and `corelog topic reclaim`, on a single node.
+
+use std::path::Path;
+use std::process::{Command, Output};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use crate::broker::{BrokerProcess, Directory};
+use crate::{printed, text};
+
+pub(crate) const CREATE: &str = "topic create t --config remote.storage.enable=true";
+
+pub(crate) fn start(data: &Directory, store: &Directory) -> BrokerProcess {
+    let settings = [
+        &*format!("remote.log.storage.url=file://{}", store.0.display()),
+        "remote.log.storage.system.enable=true",
+        "remote.log.manager.task.interval.ms=50",
+        "log.segment.delete.delay.ms=0",
+    ];
+    BrokerProcess::start_with(data, &settings)
+}
+
+pub(crate) fn ask(broker: &BrokerProcess, line: &str) -> Output {
+    broker.ask(&Vec::from_iter(line.split(' ')))
+}
+
+/// Whether a file of a partition 0 below this directory has the record.
+fn has(topics: &Path, value: &str) -> bool {
+    let topics = fs::read_dir(topics).into_iter().flatten().flatten();
+    let files = topics.filter_map(|topic| fs::read_dir(topic.path().join("0")).ok());
+    let mut contents = files.flatten().flatten().filter_map(|file| fs::read(file.path()).ok());
+    contents.any(|bytes| bytes.windows(value.len()).any(|some| some == value.as_bytes()))
+}
+
+/// Produces a record, and waits until only the store has it.
+pub(crate) fn upload(broker: &BrokerProcess, [data, store]: [&Directory; 2], value: &str) {
+    printed(broker.feed(&["produce", "t"], value.as_bytes()));
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while !has(&store.0, value) || has(&data.0.join("topics"), value) {
+        assert!(Instant::now() < deadline, "{value}: {:?}", ask(broker, "cluster status"));
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+#[test]
+fn tiering_is_turned_on_and_off_by_kafkas_rules() {
+    let (data, store) = (Directory::new(), Directory::new());
+    fs::create_dir_all(&store.0).expect("a store");
+    let broker = BrokerProcess::start(&data);
+    assert!(text(&ask(&broker, CREATE).stderr).contains("remote.log.storage.system.enable"));
+    assert!(broker.terminate().0.success());
+    let broker = start(&data, &store);
+    for (line, refusal) in [
+        ("topic create __consumer_offsets --config remote.storage.enable=true", "internal"),
+        (&*format!("{CREATE} --config cleanup.policy=compact"), "compacted"),
+        (CREATE, ""),
+        ("config set topic t cleanup.policy=compact", "compacted"),
+        ("config set topic t local.retention.ms=-1", "both tiers"),
+        ("config set topic t remote.storage.enable=false", "delete.on.disable"),
+        ("topic reclaim t --partition 9", "9"),
+        ("config set topic t remote.storage.enable=false remote.log.delete.on.disable=true", ""),
+        ("topic reclaim t", "was not reclaimed"),
+        ("config set topic t remote.storage.enable=true", ""),
+    ] {
+        let output = ask(&broker, line);
+        assert_eq!(output.status.success(), refusal.is_empty(), "{line}: {output:?}");
+        assert!(text(&output.stderr).contains(refusal), "{line}: {output:?}");
+    }
+}
+
+#[test]
+fn a_node_with_old_files_serves_without_its_store_and_reclaims_the_remote_log() {
+    let [data, old, store, absent] = [(); 4].map(|()| Directory::new());
+    fs::create_dir_all(&store.0).expect("a store");
+    let broker = start(&data, &store);
+    printed(ask(&broker, &format!("{CREATE} --config local.retention.ms=1")));
+    upload(&broker, [&data, &store], "oldest");
+    // A kill.
+    drop(broker);
+    let copied = Command::new("cp").arg("-aT").args([&data.0, &old.0]).status();
+    assert!(copied.expect("cp runs").success());
+
+    let broker = start(&data, &store);
+    for value in ["second", "third"] {
+        printed(ask(&broker, "topic reclaim t"));
+        upload(&broker, [&data, &store], value);
+    }
+    drop(broker);
+
+    let broker = start(&old, &absent);
+    printed(broker.feed(&["produce", "t"], b"diverged"));
+    drop(broker);
+    let broker = start(&old, &store);
+    assert!(printed(ask(&broker, "topic reclaim t")).starts_with("reclaimed t-0"));
+    upload(&broker, [&old, &store], "newest");
+    let records = printed(ask(&broker, "consume t"));
+    assert_eq!(records, "oldest\nsecond\nthird\nnewest\n");
+}

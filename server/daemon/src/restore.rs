@@ -1,0 +1,143 @@
+//! Gives a restore this broker's store, metadata and connections.
+
+use std::os::unix::net;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use corelog_client::nonblocking::{BoxFuture, Broker, Connection, Connector, Identity};
+use corelog_client::{ClientError, Options};
+use corelog_config::broker::Config;
+use corelog_core::id::Timestamp;
+use corelog_core::io::request::{Reply, Request};
+use corelog_core::metadata::tiering::TieringCommand;
+use corelog_core::metadata::{Command, Image, Outcome};
+use corelog_core::mirror::CLIENT_ID;
+use corelog_core::remote::store::{Operation, StoreResult};
+use corelog_kafka::{Actor, LocalListener};
+use corelog_metrics::monitor::Monitor;
+use corelog_metrics::version::VERSION;
+use corelog_restore::Jobs;
+use corelog_restore::host::{Host, Node, Operator};
+use corelog_restore::report::Order;
+use corelog_security::endpoint::NodeSecurity;
+use corelog_store::Store;
+use corelog_wire::messages::api_versions::ApiVersionsRequest;
+use tokio::net::UnixStream;
+use tokio::time::timeout;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+struct BrokerHost {
+    config: Arc<Config>,
+    /// The monitor owns this host.
+    monitor: Weak<Monitor>,
+    security: Arc<NodeSecurity>,
+    store: Store,
+    local: Arc<LocalListener>,
+}
+
+/// Lets the broker take orders.
+pub(crate) fn enable(
+    config: &Arc<Config>,
+    monitor: &Arc<Monitor>,
+    security: &Arc<NodeSecurity>,
+    (store, local): (Store, Arc<LocalListener>),
+) {
+    let (config, security) = (config.clone(), security.clone());
+    let host = BrokerHost { config, monitor: Arc::downgrade(monitor), security, store, local };
+    let jobs = Jobs::new(Arc::new(host));
+    let answer = move |order: &[u8], principal: &str, host: String| {
+        let (answer, started) = jobs.answer(order, Operator { principal: principal.into(), host });
+        (answer, started.filter(|order| !order.dry_run).map(audit_line))
+    };
+    assert!(monitor.restore.set(Box::new(answer)).is_ok(), "a process has one broker");
+}
+
+fn audit_line(Order { take_over, skip_damaged, .. }: Order) -> String {
+    format!("ordered a restore of the cluster, take-over={take_over}, skip-damaged={skip_damaged}")
+}
+
+impl Host for BrokerHost {
+    fn node(&self) -> Node {
+        let (config, monitor) = (&self.config, self.monitor.upgrade());
+        let identity = monitor.as_ref().and_then(|monitor| monitor.identity());
+        Node {
+            id: config.node_id,
+            cluster_id: identity.map(|own| own.cluster_id.clone()).unwrap_or_default(),
+            url: self.store.url().to_owned(),
+            has_backups: config.remote.backup_interval_ms.is_some(),
+            internal_replicas: config.groups.topic.replication_factor.unsigned_abs(),
+            policy: config.security.authorizer.clone(),
+        }
+    }
+
+    fn spawn(&self, work: Box<dyn FnOnce() + Send>) {
+        self.store.runtime().spawn_blocking(work);
+    }
+
+    fn now(&self) -> Timestamp {
+        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        Timestamp(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+    }
+
+    fn image(&self) -> BoxFuture<'_, Option<Arc<Image>>> {
+        let monitor = self.monitor.upgrade().filter(|monitor| monitor.identity().is_some());
+        Box::pin(async move { monitor?.image().await })
+    }
+
+    fn perform(&self, operation: Operation) -> BoxFuture<'_, StoreResult> {
+        Box::pin(self.store.perform(operation))
+    }
+
+    fn command(&self, command: TieringCommand) -> BoxFuture<'_, Option<Result<(), String>>> {
+        Box::pin(async move {
+            let monitor = self.monitor.upgrade()?;
+            let reply = monitor.request(0, Request::Metadata(Command::Tiering(command)));
+            match timeout(TIMEOUT, reply).await.ok()?? {
+                Reply::Metadata(Ok(Outcome::Tiering(decision))) => Some(decision),
+                _ => None,
+            }
+        })
+    }
+}
+
+impl BrokerHost {
+    async fn connect_here(&self) -> Result<Connection, ClientError> {
+        let id = self.config.node_id;
+        let own = net::UnixStream::pair().and_then(|(own, brokers)| {
+            own.set_nonblocking(true)?;
+            brokers.set_nonblocking(true)?;
+            self.local.accept(brokers.into(), Actor::Node(id));
+            UnixStream::from_std(own)
+        });
+        let failed = |error| ClientError::Unreachable { address: format!("node {id}"), error };
+        Connection::over(own.map_err(failed)?, Options::new(CLIENT_ID, TIMEOUT)).await
+    }
+
+    async fn connect_to(&self, broker: &Broker) -> Result<Connection, ClientError> {
+        let options = Options::new(CLIENT_ID, TIMEOUT).secured(&self.security.to_brokers);
+        let mut connection = Connection::open(&broker.address(), options).await?;
+        let request = ApiVersionsRequest {
+            client_software_name: CLIENT_ID.into(),
+            client_software_version: VERSION.into(),
+            acting_node_id: self.config.node_id,
+            ..ApiVersionsRequest::default()
+        };
+        connection.call(&request).await?;
+        Ok(connection)
+    }
+}
+
+impl Connector for BrokerHost {
+    fn connect<'a>(
+        &'a self,
+        broker: Option<&'a Broker>,
+        identity: &'a Identity,
+    ) -> BoxFuture<'a, Result<Connection, ClientError>> {
+        assert_eq!(*identity, Identity::Node, "a restore acts for no caller");
+        match broker.filter(|broker| broker.id != self.config.node_id) {
+            Some(broker) => Box::pin(self.connect_to(broker)),
+            None => Box::pin(self.connect_here()),
+        }
+    }
+}

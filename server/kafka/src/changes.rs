@@ -1,0 +1,31 @@
+//! The changes that a request makes to the configs of one resource.
+
+use corelog_config::alteration::AlterOp;
+
+/// Changes of a resource's settings.
+pub(crate) enum Changes {
+    /// Changes these, and keeps the others.
+    Some(Vec<(String, AlterOp)>),
+    /// Replaces all settings by these.
+    All(Vec<(String, String)>),
+}
+
+impl Changes {
+    /// The configs that get a new value as a whole.
+    pub(crate) fn assignments(&self) -> Vec<(&str, &str)> {
+        match self {
+            Changes::Some(some) => Vec::from_iter(some.iter().filter_map(|(name, op)| match op {
+                AlterOp::Set(value) => Some((name.as_str(), value.as_str())),
+                _ => None,
+            })),
+            Changes::All(all) => all.iter().map(|(name, value)| (&**name, &**value)).collect(),
+        }
+    }
+
+    pub(crate) fn names(&self) -> Vec<&str> {
+        match self {
+            Changes::Some(some) => some.iter().map(|(name, _)| name.as_str()).collect(),
+            Changes::All(all) => all.iter().map(|(name, _)| name.as_str()).collect(),
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! The counters of the object store, which its threads share.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use corelog_core::remote::store::{Outage, StoreError};
+
+use crate::report::RemoteLogs;
+
+/// By operation. Empty without a store.
+static COUNTS: Mutex<BTreeMap<&'static str, Counts>> = Mutex::new(BTreeMap::new());
+
+/// The age of the oldest admin change that no backup has.
+pub static UNSAVED_METADATA_MS: AtomicU64 = AtomicU64::new(0);
+
+/// The finished requests of one operation.
+#[derive(Default)]
+pub(crate) struct Counts {
+    pub(crate) requests: u64,
+    pub(crate) bytes: u64,
+    pub(crate) time: Duration,
+    /// By cause.
+    pub(crate) errors: BTreeMap<&'static str, u64>,
+}
+
+/// Counts a request, with the bytes that it has moved or with its error.
+pub fn count(operation: &'static str, time: Duration, result: Result<u64, &StoreError>) {
+    let mut all = counts();
+    let counts = all.entry(operation).or_default();
+    counts.requests += 1;
+    counts.time += time;
+    match result {
+        Ok(bytes) => counts.bytes += bytes,
+        Err(StoreError::Unavailable(outage, _)) => {
+            *counts.errors.entry(cause(*outage)).or_default() += 1;
+        }
+        // The answers of a working store.
+        Err(StoreError::NotFound | StoreError::TooShort | StoreError::Conflict) => {}
+    }
+}
+
+pub(crate) fn counts() -> MutexGuard<'static, BTreeMap<&'static str, Counts>> {
+    COUNTS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A broker's figures before its logs are added; `None` if it has never asked a store.
+pub(crate) fn without_logs() -> Option<RemoteLogs> {
+    let unsaved_ms = UNSAVED_METADATA_MS.load(Ordering::Relaxed);
+    (!counts().is_empty()).then_some(RemoteLogs { unsaved_ms, ..RemoteLogs::EMPTY })
+}
+
+fn cause(outage: Outage) -> &'static str {
+    match outage {
+        Outage::NotConfigured => "not_configured",
+        Outage::Unverified => "unverified",
+        Outage::Unreachable => "unreachable",
+        Outage::Slow => "slow",
+        Outage::Denied => "denied",
+        Outage::NoBucket => "no_bucket",
+        Outage::Full => "full",
+        Outage::Corrupt => "corrupt",
+    }
+}

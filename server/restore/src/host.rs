@@ -1,0 +1,57 @@
+//! What a restore needs of its broker.
+
+use std::sync::Arc;
+
+use corelog_client::nonblocking::{BoxFuture, Connector};
+use corelog_core::acl::Policy;
+use corelog_core::id::Timestamp;
+use corelog_core::metadata::Image;
+use corelog_core::metadata::tiering::TieringCommand;
+use corelog_core::remote::store::{Operation, StoreResult};
+
+/// A running broker. Its connections have the client id of a mirror's copier.
+pub trait Host: Connector {
+    /// Its settings.
+    fn node(&self) -> Node;
+
+    /// Runs a function on a thread that is not pinned to a shard's core.
+    fn spawn(&self, work: Box<dyn FnOnce() + Send>);
+
+    /// The wall clock.
+    fn now(&self) -> Timestamp;
+
+    /// Its metadata; `None` while it starts or stops.
+    fn image(&self) -> BoxFuture<'_, Option<Arc<Image>>>;
+
+    /// One request to the store, whichever cluster owns the store.
+    fn perform(&self, operation: Operation) -> BoxFuture<'_, StoreResult>;
+
+    /// The controller's decision; `None` if there was none in time.
+    fn command(&self, command: TieringCommand) -> BoxFuture<'_, Option<Result<(), String>>>;
+}
+
+/// A broker's settings.
+#[derive(Clone, Debug, Default)]
+pub struct Node {
+    /// Its `node.id`.
+    pub id: i32,
+    /// Its cluster's id.
+    pub cluster_id: String,
+    /// Its `remote.log.storage.url`.
+    pub url: String,
+    /// Whether it has `remote.log.backup.interval.ms`.
+    pub has_backups: bool,
+    /// Its `offsets.topic.replication.factor`.
+    pub internal_replicas: u16,
+    /// Its authorizer's settings.
+    pub policy: Option<Arc<Policy>>,
+}
+
+/// The sender of an order, as ACLs name it.
+#[derive(Clone, Debug, Default)]
+pub struct Operator {
+    /// Such as `User:admin`.
+    pub principal: String,
+    /// Its address.
+    pub host: String,
+}

@@ -1,0 +1,12 @@
+//! Restores a cluster from its object store. `docs/design/tiering.md` describes the design.
+//!
+//! `plan` decides, and has no I/O. `run` reads the store and writes to the cluster.
+
+mod error;
+pub mod host;
+mod jobs;
+mod plan;
+pub mod report;
+mod run;
+
+pub use jobs::Jobs;

@@ -1,0 +1,121 @@
+//! Replays the coordinators' logs into offsets and share state, and lowers both to the restored
+//! ends: a position beyond an end would skip new records.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use corelog_core::group::record::{self as group, Committed, OffsetKey};
+use corelog_core::id::{Offset, ProducerId};
+use corelog_core::mirror::GROUP;
+use corelog_core::record::compress::MAX_DECOMPRESSED;
+use corelog_core::record::{Marker, Record, Records, TransactionEnd, split};
+use corelog_core::share::ShareKey;
+use corelog_core::share::state::Backup;
+use corelog_core::share::state::record::{self as share, Progress};
+
+use super::topics::Planned;
+
+/// A commit or a deletion, with the offset of its record. The later record wins.
+type Entry = (Offset, Option<Committed>);
+
+/// One partition of `__consumer_offsets` or of `__share_group_state`.
+#[derive(Default)]
+pub(crate) struct Replay {
+    offsets: BTreeMap<OffsetKey, Entry>,
+    pending: BTreeMap<ProducerId, BTreeMap<OffsetKey, Entry>>,
+    shares: Option<Backup>,
+}
+
+/// What a replayed partition restores.
+#[derive(Default)]
+pub(crate) struct Positions {
+    /// Sorted. Each has its topic's id.
+    pub(crate) offsets: Vec<(OffsetKey, Committed)>,
+    pub(crate) shares: Vec<(ShareKey, Progress)>,
+    /// The groups with an offset beyond a restored end.
+    pub(crate) lowered: Vec<String>,
+}
+
+impl Replay {
+    pub(crate) fn of_shares() -> Replay {
+        Replay { shares: Some(Backup::default()), ..Replay::default() }
+    }
+
+    /// Takes the next batches, but no record below `start`.
+    pub(crate) fn add(&mut self, batches: &Bytes, start: Offset) -> Result<(), String> {
+        for batch in split(batches) {
+            let (header, batch) = batch.map_err(|why| why.to_string())?;
+            if let Some(marker) = Marker::of(&header, &batch) {
+                self.end(header.producer_id, marker.end);
+            }
+            if header.is_control() || header.count() == 0 {
+                continue;
+            }
+            let records = Records::open(&header, &batch, MAX_DECOMPRESSED);
+            let records = records.map_err(|why| why.to_string())?;
+            for record in records.iter() {
+                let record = record.map_err(|why| why.to_string())?;
+                if record.offset >= start {
+                    self.record(&record, header.is_transactional().then_some(header.producer_id))
+                        .map_err(|why| format!("offset {}: {why}", record.offset))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn record(
+        &mut self,
+        record: &Record<'_>,
+        within: Option<ProducerId>,
+    ) -> Result<(), group::DecodeError> {
+        let Some(key) = record.key else { return Ok(()) };
+        if let Some(shares) = &mut self.shares {
+            share::Record::decode(key, record.value)?.iter().for_each(|one| shares.apply(one));
+        } else if let Some(group::Record::Offset(key, value)) =
+            group::Record::decode(key, record.value)?
+        {
+            let table = match within {
+                Some(producer) => self.pending.entry(producer).or_default(),
+                None => &mut self.offsets,
+            };
+            table.insert(key, (record.offset, value));
+        }
+        Ok(())
+    }
+
+    /// Ends a producer's transaction.
+    pub(crate) fn end(&mut self, producer: ProducerId, end: TransactionEnd) {
+        let pending = self.pending.remove(&producer).filter(|_| end == TransactionEnd::Committed);
+        for (key, entry) in pending.into_iter().flatten() {
+            if self.offsets.get(&key).is_none_or(|(at, _)| *at < entry.0) {
+                self.offsets.insert(key, entry);
+            }
+        }
+    }
+
+    /// The positions in these topics, which are sorted by name.
+    pub(crate) fn positions(self, topics: &[Planned]) -> Positions {
+        let mut positions = Positions::default();
+        for (key, (_, committed)) in self.offsets {
+            let at = topics.binary_search_by(|topic| topic.name().cmp(&key.topic));
+            let (Some(mut committed), Ok(at)) = (committed, at) else { continue };
+            let topic = &topics[at];
+            let log = usize::try_from(key.partition).ok().and_then(|index| topic.logs.get(index));
+            let is_same_topic = *committed.topic.get_or_insert(topic.id) == topic.id;
+            let Some(log) = log.filter(|_| is_same_topic) else { continue };
+            // The checkpoints of mirrors are offsets at their sources.
+            if committed.offset > log.end && key.group.as_str() != GROUP {
+                committed.offset = log.end;
+                positions.lowered.push(key.group.to_string());
+            }
+            positions.offsets.push((key, committed));
+        }
+        if let Some(shares) = self.shares {
+            let logs = BTreeMap::from_iter(topics.iter().map(|topic| (topic.id, &topic.logs)));
+            positions.shares =
+                shares.lowered(|one| Some(logs.get(&one.topic)?.get(one.index.0 as usize)?.end));
+        }
+        positions
+    }
+}

@@ -1,0 +1,78 @@
+//! Whether this cluster may take the store.
+
+use corelog_core::id::Timestamp;
+use corelog_core::metadata::Image;
+use corelog_core::remote::cluster::ClusterObject;
+use corelog_core::tiered::{self, RESTORING};
+
+use super::{SCHEMAS, some};
+
+/// How far a restore has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// The cluster is empty, and another one owns the store.
+    New,
+    /// The cluster is closed, and has yet to take the store.
+    Closed,
+    /// The cluster is closed, and owns the store.
+    Taken,
+    /// The cluster serves, and owns the store.
+    Open,
+}
+
+/// The owner from which an unfinished restore takes the store.
+pub(crate) fn former_owner(image: &Image) -> Option<String> {
+    image.tiering_configs().get(RESTORING).cloned()
+}
+
+pub(crate) fn stage(image: &Image, cluster: &ClusterObject) -> Result<Stage, String> {
+    let is_own = tiered::owner(image) == Some(&*cluster.owner);
+    match former_owner(image) {
+        Some(_) if is_own => Ok(Stage::Taken),
+        Some(former) if former == cluster.owner => Ok(Stage::Closed),
+        Some(_) => Err(format!(
+            "cluster {} has taken the store during this restore; use that cluster, or empty the \
+             data directories of this one and restore again",
+            cluster.cluster_id
+        )),
+        None if is_own => Ok(Stage::Open),
+        None => check_empty(image).map(|()| Stage::New),
+    }
+}
+
+fn check_empty(image: &Image) -> Result<(), String> {
+    let topics = image.topics().filter(|topic| !topic.is_internal() && *topic.name != *SCHEMAS);
+    match &Vec::from_iter(topics.map(|topic| &*topic.name))[..] {
+        [] => Ok(()),
+        names => Err(not_empty(&format!("the topics {}", some(names)))),
+    }
+}
+
+pub(crate) fn not_empty(content: &str) -> String {
+    format!(
+        "this cluster is not empty: it has {content}; restore into a new cluster, or stop the \
+         clients and use `corelog topic delete`"
+    )
+}
+
+/// Why the store may be taken only with `--take-over`.
+pub(crate) fn live_owner(cluster: &ClusterObject, now: Timestamp) -> Option<String> {
+    if cluster.renewed == Timestamp::NONE {
+        return Some("the store's owner may still run; stop it, and pass --take-over".to_owned());
+    }
+    let seconds = |ms: i64| ms.max(0).unsigned_abs().div_ceil(1000);
+    (now < cluster.expires()).then(|| {
+        format!(
+            "cluster {} wrote to the store {} s ago, and may still run; stop that cluster and wait \
+             {} s, or pass --take-over, which ends its uploads for good",
+            cluster.cluster_id,
+            seconds(now.ms_since(cluster.renewed)),
+            seconds(cluster.expires().ms_since(now))
+        )
+    })
+}
+
+/// The broker that runs restores: the lowest unfenced one.
+pub(crate) fn runner(image: &Image) -> Option<i32> {
+    image.brokers().filter(|broker| !broker.is_fenced).map(|broker| broker.id.0).min()
+}

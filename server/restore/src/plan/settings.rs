@@ -1,0 +1,185 @@
+//! The users, ACLs, quotas and configs to restore. What the new cluster has set itself stays.
+
+use std::collections::BTreeSet;
+
+use corelog_config::mirror::split_key;
+use corelog_core::acl::{
+    Acl, CLUSTER, Decision, Operation, PatternType, Permission, Policy, ResourceType, Subject,
+};
+use corelog_core::id::ProducerId;
+use corelog_core::metadata::image::acl_record;
+use corelog_core::metadata::record::{BrokerId, ConfigRecord, ConfigResource, NO_BROKER_EPOCH};
+use corelog_core::metadata::{Image, Record};
+
+use super::topics::{MIN_ISR, lower};
+use crate::host::Operator;
+use crate::report::Report;
+
+/// More producer ids than a cluster hands out between two snapshots.
+const PRODUCER_LEAP: i64 = 1_000_000_000;
+
+/// The rights that a restore needs. With them the operator can grant all others.
+const RIGHTS: [Operation; 3] = [Operation::Describe, Operation::Alter, Operation::AlterConfigs];
+
+/// The metadata of the lost cluster, and of this one.
+#[derive(Clone, Copy)]
+pub(crate) struct Settings<'a> {
+    pub(crate) old: &'a Image,
+    pub(crate) new: &'a Image,
+}
+
+impl Settings<'_> {
+    /// One leap for each restore since the snapshot, whose cluster may have used ids too.
+    pub(crate) fn producer_ids(self, restores: u32) -> Option<Record> {
+        let leap = PRODUCER_LEAP * i64::from(restores.max(1));
+        let next = ProducerId(self.old.next_producer_id().0.saturating_add(leap));
+        let (broker, broker_epoch) = (BrokerId::NONE, NO_BROKER_EPOCH);
+        let record = Record::ProducerIds { broker, broker_epoch, next };
+        (next > self.new.next_producer_id()).then_some(record)
+    }
+
+    /// The cluster's configs but those of mirrors, the configs of groups and client metrics, and
+    /// the quotas.
+    pub(crate) fn configs(self, brokers: u16, report: &mut Report) -> Vec<Record> {
+        let Settings { old, new } = self;
+        let (mut records, own) = (Vec::new(), new.broker_configs(None));
+        for (name, value) in old.broker_configs(None).iter() {
+            let mut value = value.clone();
+            let is_lowered = name == MIN_ISR && lower(&mut value, brokers);
+            match own.get(name) {
+                Some(own) if *own != value => {
+                    report.changed.insert(format!("{name} keeps this cluster's value"));
+                }
+                None if split_key(name).is_none() => {
+                    let note = || format!("the cluster's {MIN_ISR} is lowered to {brokers}");
+                    report.changed.extend(is_lowered.then(note));
+                    records.push(config(ConfigResource::Broker, "", name, Some(&value)));
+                }
+                _ => {}
+            }
+        }
+        records.extend(old.records().filter(|record| match record {
+            Record::ClientQuota(one) => {
+                new.quotas().of(&one.entity).is_none_or(|own| !own.contains_key(&one.key))
+            }
+            Record::Config(ConfigRecord { resource, resource_name, name, .. }) => {
+                let own = match resource {
+                    ConfigResource::Group => new.group_configs(resource_name),
+                    ConfigResource::ClientMetrics => new.client_metrics().get(resource_name),
+                    _ => return false,
+                };
+                own.is_none_or(|own| !own.contains_key(name))
+            }
+            _ => false,
+        }));
+        report.quotas = old.quotas().count();
+        if old.brokers().any(|broker| !old.broker_configs(Some(broker.id)).is_empty()) {
+            report.lost.insert("the dynamic configs of single brokers".to_owned());
+        }
+        records
+    }
+
+    /// The mirrors, which start to copy once they exist.
+    pub(crate) fn mirrors(self) -> Vec<Record> {
+        let (old, own) = (self.old.broker_configs(None), self.new.broker_configs(None));
+        let new = old.iter().filter(|(key, _)| split_key(key).is_some() && !own.contains_key(*key));
+        new.map(|(name, value)| config(ConfigResource::Broker, "", name, Some(value))).collect()
+    }
+
+    /// A user with a password in this cluster gets no old one, under any mechanism.
+    pub(crate) fn users(self, report: &mut Report) -> Vec<Record> {
+        let Settings { old, new } = self;
+        let record = |image: &Image, user: &str, mechanism| {
+            image.scram_credential(user, mechanism).map(|credential| credential.record())
+        };
+        let own = new.scram_credentials();
+        let own =
+            own.filter(|(user, kind, _)| record(new, user, *kind) != record(old, user, *kind));
+        let own = BTreeSet::from_iter(own.map(|(user, ..)| user));
+        let (mut records, mut users) = (Vec::new(), BTreeSet::new());
+        for (user, mechanism, _) in old.scram_credentials() {
+            if own.contains(&user) {
+                report.changed.insert(format!("user {user} keeps this cluster's password"));
+            } else {
+                records.extend(record(old, &user, mechanism));
+            }
+            users.insert(user);
+        }
+        report.users = users.len();
+        report.lost.extend((old.token_count() > 0).then(|| "delegation tokens".to_owned()));
+        records
+    }
+
+    /// The ACLs of the cluster resource come first, so that they share a batch: a part of them
+    /// could lock out the operator or the nodes. ACL ids count up from `random`.
+    pub(crate) fn acls(
+        self,
+        policy: Option<&Policy>,
+        operator: &Operator,
+        random: u128,
+        report: &mut Report,
+    ) -> Result<Vec<Record>, String> {
+        report.acls = self.old.acls().len();
+        let missing = self.old.acls().iter().filter(|acl| !self.new.acls().contains(acl));
+        let mut missing = Vec::from_iter(missing);
+        if missing.is_empty() {
+            return Ok(Vec::new());
+        }
+        let policy = policy.ok_or(
+            "the backup has ACLs, which this cluster would not enforce; set authorizer.class.name \
+             and super.users on every node",
+        )?;
+        missing.sort_by_key(|acl| acl.resource_type != ResourceType::Cluster);
+        let mut id = random;
+        let mut record = |acl: &Acl| {
+            id = id.wrapping_add(1);
+            acl_record(id.to_be_bytes(), acl)
+        };
+        let mut records = Vec::from_iter(missing.into_iter().map(&mut record));
+        let mut merged = self.new.clone();
+        for one in &records {
+            merged.replay(one).map_err(|why| format!("an ACL cannot be restored: {why}"))?;
+        }
+        let subject = Subject { principal: &operator.principal, host: &operator.host };
+        for right in RIGHTS {
+            match merged.acls().authorize(policy, subject, right, ResourceType::Cluster, CLUSTER) {
+                decision if decision.is_allowed() => {}
+                Decision::Acl(acl) => {
+                    let principal = subject.principal;
+                    return Err(format!(
+                        "the backup's ACL {acl} would lock out {principal}; restore as another \
+                         user, or add this one to super.users"
+                    ));
+                }
+                _ => {
+                    let grant = grant(operator, right);
+                    report.changed.insert(format!("a new ACL keeps your right: {grant}"));
+                    records.insert(0, record(&grant));
+                }
+            }
+        }
+        Ok(records)
+    }
+}
+
+pub(super) fn grant(operator: &Operator, operation: Operation) -> Acl {
+    Acl {
+        resource_type: ResourceType::Cluster,
+        resource_name: CLUSTER.to_owned(),
+        pattern_type: PatternType::Literal,
+        principal: operator.principal.clone(),
+        host: operator.host.clone(),
+        operation,
+        permission: Permission::Allow,
+    }
+}
+
+pub(crate) fn config(
+    resource: ConfigResource,
+    of: &str,
+    name: &str,
+    value: Option<&String>,
+) -> Record {
+    let (resource_name, name, value) = (of.to_owned(), name.to_owned(), value.cloned());
+    Record::Config(ConfigRecord { resource, resource_name, name, value })
+}

@@ -1,0 +1,248 @@
+//! The plan of a restore.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use corelog_core::acl::{Acl, Operation, Permission, Policy};
+use corelog_core::group::record::{self as group, Committed, OffsetKey};
+use corelog_core::id::{
+    LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Timestamp, TopicId,
+    TopicPartition,
+};
+use corelog_core::metadata::image::{StoredCredential, acl_record};
+use corelog_core::metadata::record::ConfigResource;
+use corelog_core::metadata::{Image, Record};
+use corelog_core::record::{
+    BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split,
+};
+use corelog_core::remote::cluster::{ClusterObject, Revision, TopicObject};
+use corelog_core::remote::manifest::{Claim, Manifest, Purpose, RemoteLog};
+use corelog_core::remote::object::Outcome;
+use corelog_core::share::ShareKey;
+use corelog_core::share::state::record::{self as share, Progress};
+use corelog_core::share::state::{DeliveryState, StateBatch};
+use corelog_core::tiered::{OWNER, RESTORING};
+
+use super::batches::{markers, next_run};
+use super::groups::Replay;
+use super::ownership::{Stage, stage};
+use super::settings::{Settings, config, grant};
+use super::topics::{Destination, Planned, Saved};
+use crate::host::Operator;
+use crate::report::Report;
+
+const ID: TopicId = TopicId([7; 16]);
+
+fn image(records: impl IntoIterator<Item = Record>) -> Image {
+    let mut image = Image::default();
+    records.into_iter().for_each(|record| image.replay(&record).expect("a valid record"));
+    image
+}
+
+fn set(name: &str, value: &str) -> Record {
+    config(ConfigResource::Broker, "", name, Some(&value.to_owned()))
+}
+
+fn topic(name: &str, id: u8) -> Record {
+    Record::Topic { name: name.into(), id: TopicId([id; 16]) }
+}
+
+fn pairs(text: &str) -> BTreeMap<String, String> {
+    let pairs = text.split(' ').filter_map(|pair| pair.split_once('='));
+    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+/// A topic of three replicas that ends at 10, for two brokers, after a lost restore.
+fn planned(name: &str, configs: &str, purpose: Purpose) -> Planned {
+    let (name, configs) = (name.to_owned(), pairs(configs));
+    let saved = TopicObject { name, partitions: 2, replicas: 3, configs, ..Default::default() };
+    let claim = Claim { epoch: LeaderEpoch(5), incarnation: [1; 16] };
+    let (owner, log) = (String::new(), RemoteLog::starting_at(Offset(10)));
+    let manifest = Manifest { owner, claim, writes: 1, purpose, log, previous: None };
+    let to = Destination { brokers: 2, internal_replicas: 3, generation: 2 };
+    Planned::new((ID, saved), vec![Some(manifest), None], to)
+}
+
+fn batch(offset: i64, producer: Option<i64>, key: &[u8], value: Option<&[u8]>) -> Bytes {
+    let mut builder = BatchBuilder::new(Codec::None).base_offset(Offset(offset));
+    if let Some(id) = producer {
+        builder = builder.producer(ProducerId(id), ProducerEpoch(0), Sequence(0)).transactional();
+    }
+    builder.append(NewRecord { key: Some(key), value, ..NewRecord::default() });
+    builder.build().expect("a small batch")
+}
+
+fn marker(offset: i64, end: TransactionEnd) -> Bytes {
+    let (producer, epoch) = (ProducerId(1), ProducerEpoch(0));
+    let marker = Marker { end, coordinator_epoch: 0 };
+    let open = [Outcome { producer, epoch, first: Offset::ZERO, marker }];
+    markers(&open, Offset(offset)..Offset(offset + 1), Timestamp(1))
+}
+
+#[test]
+fn only_an_empty_or_restoring_cluster_takes_the_store() {
+    let restoring = || vec![set(OWNER, "new"), set(RESTORING, "old"), topic("t", 1)];
+    for (records, owner, expected) in [
+        (vec![topic("_schemas", 1), topic("__consumer_offsets", 2)], "old", Some(Stage::New)),
+        (vec![topic("t", 1)], "old", None),
+        (restoring(), "old", Some(Stage::Closed)),
+        (restoring(), "new", Some(Stage::Taken)),
+        (restoring(), "third", None),
+        (vec![set(OWNER, "new"), topic("t", 1)], "new", Some(Stage::Open)),
+    ] {
+        let cluster = ClusterObject { owner: owner.to_owned(), ..ClusterObject::default() };
+        assert_eq!(stage(&image(records), &cluster).ok(), expected, "{owner}");
+    }
+}
+
+#[test]
+fn the_newest_description_of_a_name_wins_unless_its_owner_has_deleted_it() {
+    let revision = |offset| Revision { generation: 1, offset };
+    for (name, offset, flag, ids, lost) in [
+        ("u", 11, "", vec![1, 7], 0),
+        ("t", 11, "", vec![7], 0),
+        ("u", 11, "old", vec![1], 0),
+        ("u", 11, "fenced", vec![1, 7], 0),
+        ("u", 9, "", vec![1], 1),
+        ("u", 9, "old", vec![1], 0),
+    ] {
+        let (owner, name) = ("old".to_owned(), name.to_owned());
+        let object = TopicObject { owner, name, revision: revision(offset), ..Default::default() };
+        let saved = Saved {
+            snapshot: image([set(OWNER, "old"), topic("t", 1)]),
+            revision: revision(10),
+            objects: [(ID, object)].into(),
+            flags: [(ID, flag.to_owned())].into(),
+        };
+        let mut report = Report::default();
+        let found = Vec::from_iter(saved.topics("old", &mut report).iter().map(|(id, _)| id.0[0]));
+        assert_eq!((found, report.lost.len()), (ids, lost), "{offset} {flag}");
+    }
+}
+
+#[test]
+fn configs_fit_the_new_cluster() {
+    use Purpose::{Backup, Tiered};
+    let tiered = "remote.storage.enable=true";
+    for (name, before, purpose, after, is_loaded) in [
+        ("t", "min.insync.replicas=3 pinned.cores=9", Backup, "min.insync.replicas=2", true),
+        ("t", tiered, Tiered, tiered, false),
+        ("t", tiered, Backup, tiered, false),
+        ("t", "", Tiered, "", true),
+        ("_schemas", "mirror.failovers=1", Backup, "mirror.failovers=3", true),
+        ("_schemas", "mirror.name=m", Backup, "mirror.name=m", true),
+        ("__consumer_offsets", "", Backup, "", false),
+    ] {
+        let topic = planned(name, before, purpose);
+        assert_eq!((topic.replicas, topic.first_epoch), (2, LeaderEpoch(200_005)));
+        assert_eq!((topic.is_loaded(), topic.configs), (is_loaded, pairs(after)), "{before}");
+    }
+}
+
+#[test]
+fn offsets_follow_their_transactions_and_stop_at_the_end() {
+    // `t` commits in a transaction, `x` deletes, and `o` names another topic id.
+    for (log, expected) in [
+        ("p3 p5", Some(5)),
+        ("p99", Some(10)),
+        ("p3 x0", None),
+        ("o3", None),
+        ("p3 t5", Some(3)),
+        ("p3 t5 C0", Some(5)),
+        ("p3 t5 A0 C0", Some(3)),
+        ("t5 p3 C0", Some(3)),
+        ("t5 x0 C0", None),
+    ] {
+        let mut replay = Replay::default();
+        for (at, (kind, number)) in (0..).zip(log.split(' ').map(|step| step.split_at(1))) {
+            let committed = (kind != "x").then(|| Committed {
+                offset: Offset(number.parse().expect("a number")),
+                epoch: None,
+                metadata: "".into(),
+                time: Timestamp(1),
+                expires: None,
+                topic: (kind == "o").then_some(TopicId([8; 16])),
+            });
+            let key = OffsetKey { group: "g".into(), topic: "t".into(), partition: 0 };
+            let stored = group::Record::Offset(key, committed).encode();
+            let bytes = match kind {
+                "C" => marker(at, TransactionEnd::Committed),
+                "A" => marker(at, TransactionEnd::Aborted),
+                _ => batch(at, (kind == "t").then_some(1), &stored.key, stored.value.as_deref()),
+            };
+            replay.add(&bytes, Offset::ZERO).expect("valid records");
+        }
+        let positions = replay.positions(&[planned("t", "", Purpose::Backup)]);
+        assert_eq!(positions.offsets.first().map(|(_, one)| one.offset.0), expected, "{log}");
+    }
+}
+
+#[test]
+fn share_state_stops_at_the_end() {
+    for (start, first, expected) in [(2, 4, (2, 3)), (2, 8, (2, 2)), (12, 14, (10, 0))] {
+        let (first, last, state) = (Offset(first), Offset(first + 2), DeliveryState::Acknowledged);
+        let progress = Progress {
+            snapshot_epoch: 0,
+            leader_epoch: LeaderEpoch(0),
+            log_epoch: None,
+            start: Offset(start),
+            delivery_complete_count: 3,
+            batches: vec![StateBatch { first, last, state, delivery_count: 1 }],
+        };
+        let partition = TopicPartition { topic: ID, index: PartitionIndex(0) };
+        let record = share::Record::Update(ShareKey { group: "q".into(), partition }, progress);
+        let ((key, value), mut replay) = (record.encode(), Replay::of_shares());
+        replay.add(&batch(0, None, &key, value.as_deref()), Offset::ZERO).expect("a record");
+        let (_, found) = replay.positions(&[planned("t", "", Purpose::Backup)]).shares.remove(0);
+        assert_eq!((found.start.0, found.delivery_complete_count), expected);
+    }
+}
+
+#[test]
+fn a_load_resumes_at_any_end() {
+    let value = vec![0; 600 << 10];
+    let mut object = Vec::from([0, 1, 5].map(|at| batch(at, Some(1), b"k", Some(&value))));
+    object.push(marker(6, TransactionEnd::Committed));
+    for from in 0..=7 {
+        let (mut rest, mut end, mut found) = (object.concat().into(), Offset(from), Vec::new());
+        while let Some(run) = next_run(&mut rest, end, Timestamp(1)).expect("valid batches") {
+            for (header, _) in split(&run.batches).flatten() {
+                assert_eq!(header.base_offset, end);
+                found.extend((header.count() > 0).then_some(end.0));
+                end = header.next_offset();
+            }
+        }
+        assert_eq!(found, Vec::from_iter([0, 1, 5, 6].into_iter().filter(|at| *at >= from)));
+    }
+}
+
+#[test]
+fn the_operator_keeps_its_rights() {
+    let user = |name| Operator { principal: format!("User:{name}"), host: "*".to_owned() };
+    let policy = Policy { super_users: ["User:root".to_owned()].into(), allows_without_acl: true };
+    for (of, permission, operator, policy, expected) in [
+        ("a", Permission::Allow, "a", Some(&policy), Some(1)),
+        ("a", Permission::Allow, "b", Some(&policy), Some(4)),
+        ("*", Permission::Deny, "root", Some(&policy), Some(1)),
+        ("*", Permission::Deny, "b", Some(&policy), None),
+        ("a", Permission::Allow, "a", None, None),
+    ] {
+        let acl = Acl { permission, ..grant(&user(of), Operation::All) };
+        let both = Settings { old: &image([acl_record([1; 16], &acl)]), new: &Image::default() };
+        let records = both.acls(policy, &user(operator), 0, &mut Report::default());
+        assert_eq!(records.ok().map(|all| all.len()), expected, "{acl}, as {operator}");
+    }
+}
+
+#[test]
+fn a_new_password_wins_under_all_mechanisms() {
+    let login = |user: &str, mechanism, key| {
+        let (user, [salt, stored_key, server_key]) = (user.to_owned(), [key; 3].map(|n| vec![n]));
+        StoredCredential { user, mechanism, salt, stored_key, server_key, iterations: 4096 }
+            .record()
+    };
+    let old = &image([login("a", 1, 1), login("a", 2, 1), login("b", 1, 1), login("b", 2, 1)]);
+    let new = &image([login("a", 1, 9), login("b", 1, 1)]);
+    let records = Settings { old, new }.users(&mut Report::default());
+    assert_eq!(records, [login("b", 1, 1), login("b", 2, 1)]);
+}

@@ -1,0 +1,106 @@
+//! What the command and a broker exchange, as JSON.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+/// A command's request, which it repeats until the answer is final.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Order {
+    /// Random for each command.
+    pub id: u64,
+    /// Nothing is written.
+    pub dry_run: bool,
+    /// The store is taken even from an owner that may still run.
+    pub take_over: bool,
+    /// The contents of damaged and missing objects are given up.
+    pub skip_damaged: bool,
+}
+
+/// A broker's answer.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Answer {
+    /// Only this other broker runs a restore.
+    Elsewhere(i32),
+    /// The restore runs.
+    Working(Progress),
+    /// The restore has stopped, for this reason.
+    Failed(String),
+    /// The restore, or its dry run, is complete.
+    Done(Report),
+}
+
+/// How far a restore is.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Progress {
+    /// The current step.
+    pub step: String,
+    /// Its finished work.
+    pub done: u64,
+    /// All its work, or 0.
+    pub total: u64,
+    /// A failure that is being retried.
+    pub obstacle: Option<String>,
+}
+
+/// What a restore has brought back, or would.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Report {
+    /// Nothing was written.
+    pub dry_run: bool,
+    /// An earlier command has completed the restore.
+    pub was_complete: bool,
+    /// When the previous owner last renewed its ownership; -1 if that is unknown.
+    pub last_seen_ms: i64,
+    /// When the metadata snapshot was taken.
+    pub metadata_ms: Option<i64>,
+    /// All but the coordinators' topics, by name.
+    pub topics: Vec<TopicReport>,
+    /// The number of SCRAM users.
+    pub users: usize,
+    /// The number of ACLs.
+    pub acls: usize,
+    /// The number of entities with quotas.
+    pub quotas: usize,
+    /// The number of groups with offsets.
+    pub groups: usize,
+    /// The number of share groups.
+    pub queues: usize,
+    /// How the cluster differs from the lost one.
+    pub changed: BTreeSet<String>,
+    /// What is lost besides the changes after the times above.
+    pub lost: BTreeSet<String>,
+}
+
+/// A restored topic.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct TopicReport {
+    /// Its name.
+    pub name: String,
+    /// Its id, as before.
+    pub id: String,
+    /// Its records stay in the store.
+    pub tiered: bool,
+    /// In this cluster.
+    pub replication_factor: u16,
+    /// In the lost cluster.
+    pub former_replication_factor: u16,
+    /// In order.
+    pub partitions: Vec<PartitionReport>,
+}
+
+/// A restored partition.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PartitionReport {
+    /// Its index.
+    pub partition: u32,
+    /// Its log start offset.
+    pub start_offset: i64,
+    /// The first offset that the store lacks.
+    pub end_offset: i64,
+    /// The size of its batches.
+    pub bytes: u64,
+    /// The time of its last upload.
+    pub saved_ms: Option<i64>,
+}

@@ -1,0 +1,73 @@
+//! Takes the store from its previous owner, whose conditional writes then fail.
+
+use bytes::Bytes;
+use corelog_core::id::{LeaderEpoch, TopicPartition};
+use corelog_core::remote::cluster::ClusterObject;
+use corelog_core::remote::keys;
+use corelog_core::remote::manifest::{Claim, Manifest, Purpose, RemoteLog};
+
+use super::bucket::Bucket;
+use super::context::{Context, all};
+use super::objects::Source;
+use super::survey;
+use crate::error::{Error, Result};
+use crate::plan::ownership::{Stage, stage};
+use crate::plan::topics::Planned;
+
+/// Fails if a third cluster has taken the store.
+pub(super) async fn take_cluster(cx: &Context, owner: &str) -> Result<()> {
+    let (image, known) = (cx.image().await?, survey::cluster(cx).await?);
+    let change = |bytes: Option<Bytes>| {
+        let found = bytes.and_then(|bytes| ClusterObject::decode(&bytes).ok());
+        let cluster = found.as_ref().unwrap_or(&known);
+        let is_due = stage(&image, cluster).map_err(Error::Final)? == Stage::Closed;
+        Ok(is_due
+            .then(|| cluster.taken_over(owner, &cx.host.node().cluster_id, cx.host.now()).encode()))
+    };
+    Bucket(cx).update(keys::CLUSTER, change).await
+}
+
+/// Gives every partition a manifest of this owner. The previous owner may have changed a manifest
+/// since the plan, so the plan must be made again.
+pub(super) async fn take_manifests(cx: &Context, owner: &str, topics: &[Planned]) -> Result<()> {
+    cx.step("taking the manifests", topics.iter().map(|topic| topic.logs.len() as u64).sum());
+    let sources = topics.iter().flat_map(|topic| Source::all(cx, topic));
+    all(sources.map(|source| take_manifest(source, owner))).await.map(drop)
+}
+
+async fn take_manifest(source: Source<'_>, owner: &str) -> Result<()> {
+    let Source { cx, topic, partition, log } = source;
+    let purpose = if topic.is_tiered { Purpose::Tiered } else { Purpose::Backup };
+    let change = |bytes: Option<Bytes>| {
+        let key = keys::manifest(partition);
+        let mut manifest = match bytes.map(|bytes| Manifest::decode(partition, &bytes)) {
+            Some(Ok(manifest)) if manifest.owner == owner => return Ok(None),
+            Some(Ok(manifest)) => manifest,
+            _ if log.end.0 > 0 => return Err(Error::Transient(format!("{key} cannot be read"))),
+            _ => {
+                let claim = Claim { epoch: LeaderEpoch(0), incarnation: [0; 16] };
+                let (owner, log) = Default::default();
+                Manifest { owner, claim, writes: 0, purpose, log, previous: None }
+            }
+        };
+        (manifest.owner, manifest.purpose) = (owner.to_owned(), purpose);
+        (manifest.claim.incarnation, manifest.writes) = ([0; 16], manifest.writes + 1);
+        Ok(Some(manifest.encode(partition)))
+    };
+    Bucket(cx).update(&keys::manifest(partition), change).await.inspect(|()| cx.advance(1))
+}
+
+/// Removes the skipped end of a tiered log from its manifest.
+pub(super) async fn shorten(
+    cx: &Context,
+    owner: &str,
+    (partition, log): (TopicPartition, RemoteLog),
+) -> Result<()> {
+    let change = |bytes: Option<Bytes>| {
+        let found = bytes.and_then(|bytes| Manifest::decode(partition, &bytes).ok());
+        Ok(found.filter(|one| one.owner == owner && one.log != log).map(|one| {
+            Manifest { writes: one.writes + 1, log: log.clone(), ..one }.encode(partition)
+        }))
+    };
+    Bucket(cx).update(&keys::manifest(partition), change).await
+}

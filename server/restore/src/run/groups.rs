@@ -1,0 +1,178 @@
+//! Restores the offsets of groups and the state of queues, through their coordinators.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use corelog_client::nonblocking::Target;
+use corelog_core::group::name::partition_of;
+use corelog_core::group::record::{Committed, OffsetKey};
+use corelog_core::metadata::Image;
+use corelog_core::metadata::name::{SHARE_GROUP_STATE, is_internal};
+use corelog_core::mirror::GROUP;
+use corelog_core::remote::object::Outcome;
+use corelog_core::share::ShareKey;
+use corelog_core::share::state::record::Progress;
+use corelog_wire::messages::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterSharePartition, AlterShareTopic,
+};
+use corelog_wire::messages::offset_commit::{
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use corelog_wire::messages::share_group_state::{
+    ReadShareGroupStateSummaryRequest, ReadStatePartition, ReadStateTopic, StateBatch,
+    WriteShareGroupStateRequest, WriteStatePartition, WriteStateTopic,
+};
+use corelog_wire::uuid::Uuid;
+
+use super::context::{Context, all};
+use super::objects::{Object, Source};
+use crate::error::{Error, Result, check};
+use crate::plan::groups::{Positions, Replay};
+use crate::plan::some;
+use crate::plan::topics::Planned;
+
+/// Partitions in one request.
+const PARTITIONS: usize = 200;
+
+type Share = (ShareKey, Progress);
+
+/// Replays the backups of the coordinators' topics.
+pub(super) async fn read(cx: &Context, topics: &[Planned]) -> Result<Positions> {
+    let internal = || topics.iter().filter(|topic| is_internal(topic.name()));
+    let sources = || internal().flat_map(|topic| Source::all(cx, topic));
+    cx.step("reading the groups", sources().map(|source| source.log.bytes).sum());
+    let (mut found, mut lowered) = (Positions::default(), BTreeSet::new());
+    for one in all(sources().map(|source| replay(source, topics))).await? {
+        found.offsets.extend(one.offsets);
+        found.shares.extend(one.shares);
+        lowered.extend(one.lowered);
+    }
+    let mut groups = BTreeSet::from_iter(found.offsets.iter().map(|(key, _)| key.group.as_str()));
+    groups.remove(GROUP);
+    // The two topics were saved at different times, so an id may be in both.
+    found.shares.retain(|(key, _)| !groups.contains(&*key.group));
+    let mut report = cx.report.borrow_mut();
+    report.groups = groups.len();
+    report.queues = BTreeSet::from_iter(found.shares.iter().map(|(key, _)| &key.group)).len();
+    if !lowered.is_empty() {
+        let names = some(&Vec::from_iter(lowered));
+        report.changed.insert(format!("offsets are lowered to the restored ends: {names}"));
+    }
+    Ok(found)
+}
+
+async fn replay(source: Source<'_>, topics: &[Planned]) -> Result<Positions> {
+    let has_shares = source.topic.name() == SHARE_GROUP_STATE;
+    let mut replay = if has_shares { Replay::of_shares() } else { Replay::default() };
+    let (mut read, mut open) = (source.log.start, Vec::<Outcome>::new());
+    let take = async |object: Object| {
+        if read < object.offsets.start {
+            open.iter().for_each(|one| replay.end(one.producer, one.marker.end));
+        }
+        (read, open) = (object.offsets.end, object.open);
+        replay.add(&object.batches, source.log.start).map_err(|why| {
+            Error::Final(format!("{}: {why}; use the lost cluster's release", source.name()))
+        })
+    };
+    source.download(&source.objects().await?, take).await?;
+    open.iter().for_each(|one| replay.end(one.producer, one.marker.end));
+    Ok(replay.positions(topics))
+}
+
+pub(super) async fn write(cx: &Context, positions: Positions) -> Result<()> {
+    let Positions { offsets, shares, .. } = positions;
+    cx.step("restoring the groups", (offsets.len() + shares.len()) as u64);
+    let topics = offsets.chunk_by(|(a, _), (b, _)| a.group == b.group && a.topic == b.topic);
+    let parts = topics.flat_map(|topic| topic.chunks(PARTITIONS));
+    all(parts.map(|part| cx.retry(async move || commit(cx, part).await))).await?;
+    let mut queues = BTreeMap::<_, Vec<Share>>::new();
+    shares.into_iter().for_each(|one| queues.entry(one.0.group.clone()).or_default().push(one));
+    let image = cx.image().await?;
+    all(queues.into_values().map(|shares| queue(cx, &image, shares))).await.map(drop)
+}
+
+/// Commits offsets of one group in one topic.
+async fn commit(cx: &Context, offsets: &[(OffsetKey, Committed)]) -> Result<()> {
+    let partitions = offsets.iter().map(|(key, committed)| OffsetCommitRequestPartition {
+        partition_index: key.partition,
+        committed_offset: committed.offset.0,
+        // Loaded batches have new epochs.
+        committed_leader_epoch: -1,
+        committed_metadata: Some((*committed.metadata).into()),
+    });
+    let (OffsetKey { group, topic, .. }, first) = &offsets[0];
+    let topics = vec![OffsetCommitRequestTopic {
+        name: (**topic).into(),
+        topic_id: Uuid(first.topic.expect("a position has its topic's id").0),
+        partitions: partitions.collect(),
+    }];
+    let group = group.as_str();
+    let request = OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() };
+    let response = cx.client.call(Target::Group(group), &request).await?;
+    for one in response.topics.iter().flat_map(|topic| &topic.partitions) {
+        check(one.error_code, None, format_args!("group {group}"))?;
+    }
+    cx.advance(offsets.len() as u64);
+    Ok(())
+}
+
+/// Restores one share group: its start offsets, and then the delivery states above them.
+async fn queue(cx: &Context, image: &Image, mut shares: Vec<Share>) -> Result<()> {
+    shares.sort_by_key(|(key, _)| key.partition);
+    let topics = shares.chunk_by(|(a, _), (b, _)| a.partition.topic == b.partition.topic);
+    for part in topics.flat_map(|topic| topic.chunks(PARTITIONS)) {
+        let Some(topic) = image.topic_by_id(part[0].0.partition.topic) else { continue };
+        cx.retry(async || set_starts(cx, &topic.name, part).await).await?;
+        for share in part.iter().filter(|(_, progress)| !progress.batches.is_empty()) {
+            cx.retry(async || set_states(cx, image, share).await).await?;
+        }
+        cx.advance(part.len() as u64);
+    }
+    Ok(())
+}
+
+async fn set_starts(cx: &Context, topic: &str, shares: &[Share]) -> Result<()> {
+    let partitions = shares.iter().map(|(key, progress)| AlterSharePartition {
+        partition_index: key.partition.index.0.cast_signed(),
+        start_offset: progress.start.0,
+    });
+    let (group, partitions) = (&*shares[0].0.group, partitions.collect());
+    let topics = vec![AlterShareTopic { topic_name: topic.into(), partitions }];
+    let request = AlterShareGroupOffsetsRequest { group_id: group.into(), topics };
+    let response = cx.client.call(Target::Group(group), &request).await?;
+    let what = format!("share group {group}");
+    check(response.error_code, response.error_message.as_ref(), &what)?;
+    let mut results = response.responses.iter().flat_map(|topic| &topic.partitions);
+    results.try_for_each(|one| check(one.error_code, one.error_message.as_ref(), &what))
+}
+
+async fn set_states(cx: &Context, image: &Image, (key, progress): &Share) -> Result<()> {
+    let count = image.topic(SHARE_GROUP_STATE).map_or(1, |topic| topic.partitions);
+    let at = Target::Leader(SHARE_GROUP_STATE, partition_of(&key.to_string(), count).cast_signed());
+    let (topic_id, partition) = (Uuid(key.partition.topic.0), key.partition.index.0.cast_signed());
+    let partitions = vec![ReadStatePartition { partition, ..Default::default() }];
+    let topics = vec![ReadStateTopic { topic_id, partitions }];
+    let request = ReadShareGroupStateSummaryRequest { group_id: (*key.group).into(), topics };
+    let (summary, what) = (cx.client.call(at, &request).await?, format!("share state {key}"));
+    let summary = summary.results.first().and_then(|topic| topic.partitions.first());
+    let summary = summary.ok_or_else(|| Error::Transient(format!("{what}: no response")))?;
+    check(summary.error_code, summary.error_message.as_ref(), &what)?;
+    let batches = progress.batches.iter().map(|batch| StateBatch {
+        first_offset: batch.first.0,
+        last_offset: batch.last.0,
+        delivery_state: batch.state as i8,
+        delivery_count: batch.delivery_count,
+    });
+    let partitions = vec![WriteStatePartition {
+        partition,
+        state_epoch: summary.state_epoch,
+        leader_epoch: summary.leader_epoch,
+        start_offset: progress.start.0,
+        delivery_complete_count: progress.delivery_complete_count,
+        state_batches: batches.collect(),
+    }];
+    let topics = vec![WriteStateTopic { topic_id, partitions }];
+    let request = WriteShareGroupStateRequest { group_id: request.group_id, topics };
+    let response = cx.client.call(at, &request).await?;
+    let mut results = response.results.iter().flat_map(|topic| &topic.partitions);
+    results.try_for_each(|one| check(one.error_code, one.error_message.as_ref(), &what))
+}

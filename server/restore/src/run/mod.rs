@@ -1,0 +1,176 @@
+//! The steps of a restore. Each may be repeated, so a resumed restore starts from the top.
+
+mod bucket;
+mod context;
+mod fence;
+mod groups;
+mod journal;
+mod load;
+mod metadata;
+mod objects;
+mod survey;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use corelog_core::metadata::Record;
+use corelog_core::remote::cluster::ClusterObject;
+use corelog_core::tiered;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use self::context::{Context, all, random};
+use crate::error::{Error, Result};
+use crate::host::{Host, Operator};
+use crate::plan::ownership::{self, Stage};
+use crate::plan::settings::Settings;
+use crate::plan::topics::{self, Destination, Planned};
+use crate::report::{Answer, Order, Progress, Report};
+
+/// How often a broker checks that it is still the one to run the restore.
+const WATCH_INTERVAL: Duration = Duration::from_millis(100);
+
+struct Plan {
+    topics: Vec<Planned>,
+    to: Destination,
+    /// Written before the topics exist, so that no default deletes or exposes their records.
+    settings: Vec<Record>,
+    mirrors: Vec<Record>,
+}
+
+pub(crate) async fn run(
+    host: Arc<dyn Host>,
+    order: Order,
+    operator: Operator,
+    progress: watch::Sender<Progress>,
+) -> Answer {
+    let cx = &Context::new(host, order, progress);
+    let other = async || ownership::runner(&*cx.host.image().await?).filter(|id| *id != cx.node.id);
+    let replaced = async {
+        loop {
+            sleep(WATCH_INTERVAL).await;
+            if let Some(broker) = other().await {
+                return broker;
+            }
+        }
+    };
+    if let Some(broker) = other().await {
+        return Answer::Elsewhere(broker);
+    }
+    let result = tokio::select! {
+        broker = replaced => return Answer::Elsewhere(broker),
+        result = Box::pin(restore(cx, &operator)) => result,
+    };
+    let Err(Error::Final(mut why) | Error::Transient(mut why)) = result else {
+        return Answer::Done(Report { dry_run: order.dry_run, ..cx.report.take() });
+    };
+    if cx.host.image().await.is_some_and(|image| tiered::is_restoring(&image)) {
+        tracing::error!(why, "the restore has stopped");
+        why.push_str(". The cluster stays closed until `corelog cluster restore` completes");
+    }
+    Answer::Failed(why)
+}
+
+async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
+    let (image, cluster) = (cx.image().await?, survey::cluster(cx).await?);
+    let stage = ownership::stage(&image, &cluster).map_err(Error::Final)?;
+    let earlier = if stage == Stage::New { None } else { journal::read(cx).await? };
+    if stage == Stage::Open {
+        let report = earlier.ok_or_else(|| survey::nothing_to_restore(cx))?;
+        *cx.report.borrow_mut() = Report { was_complete: true, ..report };
+        return Ok(());
+    }
+    let last_seen_ms = cluster.renewed.0;
+    cx.report.replace(earlier.unwrap_or_else(|| Report { last_seen_ms, ..Report::default() }));
+    if stage == Stage::New {
+        metadata::check_schemas(cx, &image).await?;
+        check_owner(cx, &cluster)?;
+    }
+    // What can be foreseen stops the restore before its first write.
+    if stage == Stage::New || cx.order.dry_run {
+        let mut plan = plan(cx, operator, &cluster).await?;
+        survey::check(cx, &mut plan.topics).await?;
+        if cx.order.dry_run {
+            topics::describe(&plan.topics, plan.to.brokers, &mut cx.report.borrow_mut());
+            return groups::read(cx, &plan.topics).await.map(drop);
+        }
+        check_owner(cx, &survey::cluster(cx).await?)?;
+        metadata::close(cx, &cluster.owner).await?;
+    }
+    Box::pin(write(cx, operator)).await
+}
+
+fn check_owner(cx: &Context, cluster: &ClusterObject) -> Result<()> {
+    match ownership::live_owner(cluster, cx.host.now()).filter(|_| !cx.order.take_over) {
+        Some(why) if cx.order.dry_run => _ = cx.report.borrow_mut().changed.insert(why),
+        Some(why) => return Err(Error::Final(why)),
+        None => {}
+    }
+    Ok(())
+}
+
+async fn plan(cx: &Context, operator: &Operator, cluster: &ClusterObject) -> Result<Plan> {
+    let (image, saved) = (cx.image().await?, survey::metadata(cx, cluster).await?);
+    let is_taken = tiered::owner(&image) == Some(&*cluster.owner);
+    let to = Destination {
+        brokers: u16::try_from(image.brokers().count()).unwrap_or(u16::MAX).max(1),
+        internal_replicas: cx.node.internal_replicas,
+        generation: cluster.revision.generation.saturating_add(u32::from(!is_taken)),
+    };
+    let former = ownership::former_owner(&image).unwrap_or_else(|| cluster.owner.clone());
+    let both = Settings { old: &saved.snapshot, new: &image };
+    let (mut topics, settings) = {
+        let report = &mut *cx.report.borrow_mut();
+        let acls = both.acls(cx.node.policy.as_deref(), operator, random(), report);
+        let mut records = acls.map_err(Error::Final)?;
+        records.extend(both.users(report));
+        records.extend(both.configs(to.brokers, report));
+        records.extend(both.producer_ids(to.generation.saturating_sub(saved.revision.generation)));
+        let setting = "remote.log.backup.interval.ms";
+        let is_set = [both.old, both.new].map(|one| one.broker_configs(None).contains_key(setting));
+        if !cx.node.has_backups && !is_set.contains(&true) {
+            report.changed.insert(format!("this cluster makes no backups; set {setting}"));
+        }
+        (saved.topics(&former, report), records)
+    };
+    topics.retain(|(id, _)| !image.was_removed(*id));
+    Ok(Plan {
+        topics: survey::topics(cx, topics, to).await?,
+        to,
+        settings,
+        mirrors: both.mirrors(),
+    })
+}
+
+/// Restores a closed cluster.
+async fn write(cx: &Context, operator: &Operator) -> Result<()> {
+    let image = cx.image().await?;
+    let owner = tiered::owner(&image).unwrap_or_default();
+    fence::take_cluster(cx, owner).await?;
+    let Plan { topics, to, settings, mirrors } =
+        plan(cx, operator, &survey::cluster(cx).await?).await?;
+    journal::write(cx).await?;
+    fence::take_manifests(cx, owner, &topics).await?;
+    let topics = topics.into_iter().map(|topic| (topic.id, topic.saved));
+    let mut topics = survey::topics(cx, topics.collect(), to).await?;
+    if cx.order.skip_damaged {
+        let shortened = survey::check(cx, &mut topics).await?;
+        journal::write(cx).await?;
+        all(shortened.into_iter().map(|log| fence::shorten(cx, owner, log))).await?;
+    }
+    cx.step("restoring users, ACLs and configs", 0);
+    metadata::write(cx, &settings).await?;
+    metadata::create(cx, &topics).await?;
+    load::records(cx, &topics).await?;
+    groups::write(cx, groups::read(cx, &topics).await?).await?;
+    let image = cx.image().await?;
+    for topic in &mut topics {
+        topic.replicas = image.topic_by_id(topic.id).map_or(0, |own| own.replication_factor);
+    }
+    topics::describe(&topics, to.brokers, &mut cx.report.borrow_mut());
+    fence::take_cluster(cx, owner).await?;
+    journal::write(cx).await?;
+    metadata::open(cx, &topics, &mirrors).await?;
+    tracing::info!("the restore is complete");
+    Ok(())
+}

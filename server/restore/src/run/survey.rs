@@ -1,0 +1,172 @@
+//! Reads the metadata and the manifests in the store.
+
+use corelog_core::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
+use corelog_core::metadata::snapshot;
+use corelog_core::record::BatchHeader;
+use corelog_core::remote::Malformed;
+use corelog_core::remote::cluster::{ClusterObject, Revision, SnapshotRef, TopicObject};
+use corelog_core::remote::keys::{self, Key};
+use corelog_core::remote::manifest::{Manifest, RemoteLog};
+use corelog_core::tiered;
+
+use super::bucket::Bucket;
+use super::context::{Context, all};
+use super::objects::Source;
+use crate::error::{Error, Result};
+use crate::plan::topics::{Destination, Planned, Saved};
+
+pub(super) async fn cluster(cx: &Context) -> Result<ClusterObject> {
+    let bucket = Bucket(cx);
+    let found = bucket.get(keys::CLUSTER, None).await?;
+    let fault = match found.map(|(bytes, _)| ClusterObject::decode(&bytes)) {
+        Some(Ok(cluster)) => return Ok(cluster),
+        failed => failed.and_then(Result::err),
+    };
+    let snapshots = bucket.list(keys::SNAPSHOTS).await?;
+    let newest = snapshots.keys().filter_map(|key| snapshot_name(key)).max();
+    let has_topics = bucket.folders("").await?.iter().any(|name| TopicId::parse(name).is_some());
+    if newest.is_none() && !has_topics {
+        return Err(nothing_to_restore(cx));
+    }
+    bucket.damaged(keys::CLUSTER, fault, "the time when the cluster was last seen")?;
+    rebuild_cluster(cx, newest).await
+}
+
+/// The revision and the nonce in a snapshot's key.
+fn snapshot_name(key: &str) -> Option<(Revision, u64)> {
+    let Key::Snapshot(revision) = keys::parse(key)? else { return None };
+    let nonce = key.rsplit(['-', '.']).nth(1)?;
+    Some((revision, u64::from_str_radix(nonce, 16).ok()?))
+}
+
+/// What the other objects say of the owner, which counts as running.
+async fn rebuild_cluster(cx: &Context, newest: Option<(Revision, u64)>) -> Result<ClusterObject> {
+    let (cluster_id, renewed) = ("(unknown)".to_owned(), Timestamp::NONE);
+    let mut cluster = ClusterObject { cluster_id, renewed, renew_ms: 60_000, ..Default::default() };
+    if let Some((revision, nonce)) = newest {
+        let named = SnapshotRef { revision, nonce, taken: renewed, bytes: 0, checksum: 0 };
+        let bytes = Bucket(cx).get(&keys::snapshot(&named), None).await?.unwrap_or_default().0;
+        let taken = BatchHeader::parse(&bytes).map_or(renewed, |first| first.max_timestamp);
+        let (checksum, bytes) = (crc32c::crc32c(&bytes), bytes.len() as u64);
+        cluster.snapshot = Some(SnapshotRef { taken, bytes, checksum, ..named });
+    }
+    let saved = metadata(cx, &cluster).await?;
+    let writers = saved.objects.values().map(|object| (object.revision, &*object.owner));
+    let latest = writers.chain(tiered::owner(&saved.snapshot).map(|it| (saved.revision, it))).max();
+    let (revision, owner) = latest.ok_or_else(|| nothing_to_restore(cx))?;
+    Ok(ClusterObject { revision, owner: owner.to_owned(), ..cluster })
+}
+
+pub(super) fn nothing_to_restore(cx: &Context) -> Error {
+    Error::Final(format!(
+        "{} has no other cluster to restore; start an empty cluster with the lost one's \
+         remote.log.storage.url",
+        cx.node.url
+    ))
+}
+
+pub(super) async fn metadata(cx: &Context, cluster: &ClusterObject) -> Result<Saved> {
+    cx.step("reading the metadata", 0);
+    let (bucket, mut saved, mut taken) = (Bucket(cx), Saved::default(), None);
+    for one in [cluster.snapshot, cluster.previous].into_iter().flatten() {
+        let (key, loss) = (keys::snapshot(&one), "the admin changes that only this snapshot has");
+        let read = bucket.read((&key, None), loss, |bytes| {
+            one.verify(&bytes)?;
+            snapshot::decode(None, &bytes).map_err(|_| Malformed::Invalid)
+        });
+        if let Some(image) = read.await? {
+            (saved.snapshot, saved.revision, taken) = (image, one.revision, Some(one.taken.0));
+            break;
+        }
+    }
+    cx.report.borrow_mut().metadata_ms = taken;
+    if taken.is_none() {
+        let loss = "users, ACLs, quotas and the cluster's configs, and all that is not listed: the \
+                    store has no snapshot, which needs remote.log.backup.interval.ms";
+        cx.report.borrow_mut().lost.insert(loss.to_owned());
+    }
+    for key in bucket.list(keys::DELETED).await?.keys() {
+        if let Some(Key::Deleted(id, owner)) = keys::parse(key) {
+            saved.flags.insert((id, owner.to_owned()));
+        }
+    }
+    let folders = bucket.folders("").await?;
+    let ids = folders.iter().filter_map(|name| TopicId::parse(name));
+    let objects = all(ids.map(|id| topic_object(cx, &saved, id))).await?;
+    saved.objects.extend(objects.into_iter().flatten());
+    Ok(saved)
+}
+
+async fn topic_object(
+    cx: &Context,
+    saved: &Saved,
+    id: TopicId,
+) -> Result<Option<(TopicId, TopicObject)>> {
+    let (key, known) = (keys::topic(id), saved.snapshot.topic_by_id(id));
+    let is_deleted = saved.snapshot.was_removed(id)
+        || saved.flags.range((id, String::new())..).next().is_some_and(|flag| flag.0 == id);
+    let loss = match known {
+        Some(topic) => format!("the changes of topic {} since the snapshot", topic.name),
+        None => format!("the topic with the id {id}"),
+    };
+    match Bucket(cx).get(&key, None).await?.map(|(bytes, _)| TopicObject::decode(id, &bytes)) {
+        Some(Ok(object)) => return Ok(Some((id, object))),
+        Some(Err(fault)) if !is_deleted => Bucket(cx).damaged(&key, Some(fault), &loss)?,
+        // Leaders may write before the topic's object exists.
+        None if !is_deleted && known.is_none() => {
+            cx.report.borrow_mut().lost.insert(format!("{loss}, whose name was never saved"));
+        }
+        _ => {}
+    }
+    Ok(None)
+}
+
+/// The topics with their manifests.
+pub(super) async fn topics(
+    cx: &Context,
+    topics: Vec<(TopicId, TopicObject)>,
+    to: Destination,
+) -> Result<Vec<Planned>> {
+    cx.step("reading the manifests", topics.iter().map(|one| u64::from(one.1.partitions)).sum());
+    let reads = topics.iter().flat_map(|(id, saved)| {
+        let partition = move |n| TopicPartition { topic: *id, index: PartitionIndex(n) };
+        (0..saved.partitions).map(move |n| manifest(cx, &saved.name, partition(n)))
+    });
+    let mut manifests = all(reads).await?.into_iter();
+    let planned = topics.into_iter().map(|topic| {
+        let own = manifests.by_ref().take(topic.1.partitions as usize).collect();
+        Planned::new(topic, own, to)
+    });
+    Ok(planned.collect())
+}
+
+async fn manifest(cx: &Context, name: &str, partition: TopicPartition) -> Result<Option<Manifest>> {
+    let (bucket, key) = (Bucket(cx), keys::manifest(partition));
+    let found = bucket.get(&key, None).await?;
+    cx.advance(1);
+    match found.map(|(bytes, _)| Manifest::decode(partition, &bytes)) {
+        Some(Ok(manifest)) => Ok(Some(manifest)),
+        // A leader writes the manifest before any object.
+        None if bucket.list(&keys::folder(partition)).await?.is_empty() => Ok(None),
+        _ => {
+            let loss = format!("all records of {name}-{}", partition.index.0);
+            bucket.read((&key, None), &loss, |bytes| Manifest::decode(partition, &bytes)).await
+        }
+    }
+}
+
+/// Checks the objects of all topics, and shortens the logs whose ends are skipped. Returns those.
+pub(super) async fn check(
+    cx: &Context,
+    topics: &mut [Planned],
+) -> Result<Vec<(TopicPartition, RemoteLog)>> {
+    cx.step("checking the objects", topics.iter().map(|topic| topic.logs.len() as u64).sum());
+    let sources = topics.iter().flat_map(|topic| Source::all(cx, topic));
+    let checks = sources.map(|one| async move { one.check().await.inspect(|_| cx.advance(1)) });
+    let shortened = Vec::from_iter(all(checks).await?.into_iter().flatten());
+    for (partition, log) in &shortened {
+        let topic = topics.iter_mut().find(|topic| topic.id == partition.topic);
+        topic.expect("it was checked").logs[partition.index.0 as usize] = log.clone();
+    }
+    Ok(shortened)
+}

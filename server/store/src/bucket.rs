@@ -1,0 +1,188 @@
+//! Operations on a bucket of S3, GCS or Azure.
+
+use std::ops::Range;
+use std::time::Instant;
+
+use bytes::Bytes;
+use corelog_config::remote::Bucket;
+use corelog_core::remote::store::{
+    Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
+};
+use futures_util::{StreamExt, stream};
+use object_store::path::Path;
+use object_store::{GetOptions, GetResult, PutPayload, UpdateVersion};
+use tokio::sync::OnceCell;
+
+use crate::clients::Clients;
+use crate::environment::Environment;
+use crate::failure::{of_bucket, outage};
+use crate::limits::Timeout;
+use crate::read_back::{ReadBack, differs};
+
+/// A response that announces more gets its memory only as its bytes arrive.
+const RESERVED_BYTES: u64 = 64 << 20;
+
+/// A prefix in a bucket.
+pub(crate) struct BucketStore {
+    bucket: Bucket,
+    environment: Environment,
+    timeout: Timeout,
+    /// Built at the first use, and again after a failure: a missing file may appear.
+    clients: OnceCell<Clients>,
+}
+
+impl BucketStore {
+    pub(crate) fn new(bucket: Bucket, environment: Environment, timeout: Timeout) -> BucketStore {
+        BucketStore { bucket, environment, timeout, clients: OnceCell::new() }
+    }
+
+    pub(crate) async fn perform(&self, operation: Operation) -> StoreResult {
+        let result = match operation {
+            Operation::Get { key, range } => self.get(&key, range).await,
+            Operation::Put { key, parts, mode } => self.put(&key, &parts, mode).await,
+            Operation::List { folder, after, limit } => self.list(&folder, after, limit).await,
+            Operation::Folders(folder) => self.folders(&folder).await,
+            Operation::Delete(keys) => self.delete(&keys).await,
+        };
+        result.map_err(|error| match error {
+            StoreError::Unavailable(kind, why) => outage(kind, self.environment.redact(&why)),
+            other => other,
+        })
+    }
+
+    async fn clients(&self) -> Result<&Clients, StoreError> {
+        let build = || std::future::ready(Clients::new(&self.bucket, &self.environment));
+        self.clients.get_or_try_init(build).await
+    }
+
+    fn path(&self, key: &str) -> Result<Path, StoreError> {
+        Path::parse(format!("{}{key}", self.bucket.prefix)).map_err(|it| of_bucket(it.into()))
+    }
+
+    async fn open(&self, key: &str, range: Option<Range<u64>>) -> Result<GetResult, StoreError> {
+        let (client, path) = (&self.clients().await?.general, self.path(key)?);
+        let options = GetOptions { range: range.map(Into::into), ..GetOptions::default() };
+        self.timeout.limit(0, client.get_opts(&path, options)).await?.map_err(of_bucket)
+    }
+
+    /// Passes each piece of a response to `take`.
+    async fn receive(
+        &self,
+        response: GetResult,
+        mut take: impl FnMut(&[u8]) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let bytes = response.range.end - response.range.start;
+        let mut pieces = response.into_stream();
+        let all = async move {
+            while let Some(piece) = pieces.next().await {
+                take(&piece.map_err(of_bucket)?)?;
+            }
+            Ok::<(), StoreError>(())
+        };
+        self.timeout.limit(bytes, all).await?
+    }
+
+    async fn get(&self, key: &str, range: Option<Range<u64>>) -> StoreResult {
+        let response = self.open(key, range.clone()).await?;
+        if range.is_some_and(|range| range != response.range) {
+            return Err(StoreError::TooShort);
+        }
+        let (meta, length) = (&response.meta, response.range.end - response.range.start);
+        let version = Version { tag: meta.e_tag.clone(), generation: meta.version.clone() };
+        let mut bytes = Vec::with_capacity(length.min(RESERVED_BYTES) as usize);
+        let take = |piece: &[u8]| {
+            bytes.extend_from_slice(piece);
+            Ok(())
+        };
+        self.receive(response, take).await?;
+        if bytes.len() as u64 != length {
+            return Err(outage(Outage::Unreachable, "a response differs from its stated length"));
+        }
+        Ok(Response::Object(bytes.into(), version))
+    }
+
+    async fn put(&self, key: &str, parts: &[Bytes], mode: PutMode) -> StoreResult {
+        let (clients, path) = (self.clients().await?, self.path(key)?);
+        let (client, condition) = match mode.clone() {
+            PutMode::Immutable => (&clients.uploads, object_store::PutMode::Overwrite),
+            PutMode::Create => (&clients.general, object_store::PutMode::Create),
+            PutMode::Update(Version { tag, generation }) => {
+                let version = UpdateVersion { e_tag: tag, version: generation };
+                (&clients.general, object_store::PutMode::Update(version))
+            }
+        };
+        let payload = PutPayload::from_iter(parts.iter().cloned());
+        let bytes = payload.content_length() as u64;
+        let written = self.timeout.limit(bytes, client.put_opts(&path, payload, condition.into()));
+        let written = match written.await?.map_err(of_bucket) {
+            Err(StoreError::NotFound) => return Err(StoreError::Conflict),
+            other => other?,
+        };
+        if mode == PutMode::Immutable {
+            let began = Instant::now();
+            let result = self.read_back(key, parts).await;
+            let moved = result.as_ref().map(|()| bytes);
+            corelog_metrics::store::count("read_back", began.elapsed(), moved);
+            result?;
+        }
+        Ok(Response::Written(Version { tag: written.e_tag, generation: written.version }))
+    }
+
+    async fn read_back(&self, key: &str, parts: &[Bytes]) -> Result<(), StoreError> {
+        let response = match self.open(key, None).await {
+            Err(StoreError::NotFound) => return Err(differs()),
+            other => other?,
+        };
+        let mut expected = ReadBack::of(parts);
+        self.receive(response, |piece: &[u8]| expected.compare(piece)).await?;
+        expected.finish()
+    }
+
+    async fn list(&self, folder: &str, after: Option<String>, limit: usize) -> StoreResult {
+        let (client, path) = (&self.clients().await?.general, self.path(folder)?);
+        let mut all = match &after {
+            Some(key) => client.list_with_offset(Some(&path), &self.path(key)?),
+            None => client.list(Some(&path)),
+        };
+        let mut found: Vec<(String, u64)> = Vec::new();
+        while found.len() < limit {
+            let Some(object) = self.timeout.limit(0, all.next()).await? else { break };
+            let object = object.map_err(of_bucket)?;
+            let key = object.location.as_ref().strip_prefix(self.bucket.prefix.as_str());
+            if let Some(key) = key.filter(|_| key > after.as_deref()) {
+                found.push((key.to_owned(), object.size));
+            }
+        }
+        // Other tools store a folder as an empty object, whose key loses its slash here.
+        if !found.iter().filter(|(_, bytes)| *bytes > 0).is_sorted() {
+            return Err(outage(Outage::Unreachable, "the store does not list its keys in order"));
+        }
+        Ok(Response::Objects(found))
+    }
+
+    async fn folders(&self, folder: &str) -> StoreResult {
+        let (client, path) = (&self.clients().await?.general, self.path(folder)?);
+        let listed = self.timeout.limit(0, client.list_with_delimiter(Some(&path))).await?;
+        let folders = listed.map_err(of_bucket)?.common_prefixes;
+        let names = folders.iter().filter_map(Path::filename);
+        Ok(Response::Folders(names.map(str::to_owned).collect()))
+    }
+
+    async fn delete(&self, keys: &[String]) -> StoreResult {
+        let mut paths: Vec<object_store::Result<Path>> = Vec::new();
+        for key in keys {
+            paths.push(Ok(self.path(key)?));
+        }
+        let mut results = self.clients().await?.general.delete_stream(stream::iter(paths).boxed());
+        while let Some(result) = self.timeout.limit(0, results.next()).await? {
+            match result {
+                Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
+                Err(error) => match of_bucket(error) {
+                    StoreError::NotFound => {}
+                    error => return Err(error),
+                },
+            }
+        }
+        Ok(Response::Deleted)
+    }
+}

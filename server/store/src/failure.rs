@@ -1,0 +1,99 @@
+//! Classifies errors. No text repeats a URL or a whole response: both may hold a key.
+
+use std::error::Error;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::Arc;
+use std::{fmt, iter};
+
+use corelog_core::remote::store::{Outage, StoreError};
+use corelog_security::tls::{self, rustls};
+use http::StatusCode;
+
+pub(crate) fn outage(kind: Outage, why: impl Into<Arc<str>>) -> StoreError {
+    StoreError::Unavailable(kind, why.into())
+}
+
+/// A response that is no success. All three clouds explain theirs in the same XML elements.
+#[derive(Debug)]
+pub(crate) struct Rejection {
+    status: StatusCode,
+    code: String,
+    message: String,
+}
+
+impl Rejection {
+    pub(crate) fn new(status: StatusCode, body: &str) -> Rejection {
+        let element = |tag: &str| {
+            let (_, rest) = body.split_once(tag).unwrap_or_default();
+            rest.split(['<', '\n']).next().unwrap_or_default().trim_end_matches('.').to_owned()
+        };
+        Rejection { status, code: element("<Code>"), message: element("<Message>") }
+    }
+
+    fn classify(&self) -> StoreError {
+        const REGION: &str = " (see remote.log.storage.region and remote.log.storage.endpoint)";
+        let (kind, hint) = match (self.status.as_u16(), self.code.as_str()) {
+            // Any other 404 may come from a proxy, or from a server that is no store.
+            (404, "NoSuchKey" | "BlobNotFound") => return StoreError::NotFound,
+            (304 | 412, _) | (409, "ConditionalRequestConflict" | "BlobAlreadyExists") => {
+                return StoreError::Conflict;
+            }
+            (416, _) => return StoreError::TooShort,
+            (300..=399, _) | (_, "AuthorizationHeaderMalformed") => (Outage::NoBucket, REGION),
+            (404, _) | (_, "InvalidBucketName") => (Outage::NoBucket, ""),
+            (status, code) if status == 507 || code.contains("Quota") => (Outage::Full, ""),
+            (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken") => (Outage::Denied, ""),
+            (408 | 429, _) | (_, "SlowDown" | "ServerBusy") => (Outage::Slow, ""),
+            (400, "") => (Outage::Unreachable, " (the endpoint may need https, or another port)"),
+            _ => (Outage::Unreachable, ""),
+        };
+        let words = [&self.code, &self.message].into_iter().filter(|text| !text.is_empty());
+        let words = String::from_iter(words.flat_map(|text| [": ", text.as_str()]));
+        outage(kind, format!("{self}{words}{hint}"))
+    }
+}
+
+impl fmt::Display for Rejection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "HTTP {}", self.status)
+    }
+}
+
+impl Error for Rejection {}
+
+/// Classifies by the innermost cause.
+pub(crate) fn of_bucket(error: object_store::Error) -> StoreError {
+    let outermost: &(dyn Error + 'static) = &error;
+    let cause = iter::successors(Some(outermost), |it| cause_of(*it)).last().unwrap_or(outermost);
+    if let Some(rejection) = cause.downcast_ref::<Rejection>() {
+        return rejection.classify();
+    }
+    if let Some(error) = cause.downcast_ref::<rustls::Error>() {
+        let why = format!("TLS: {} (see remote.log.storage.ca.location)", tls::explain(error));
+        return outage(Outage::Unreachable, why);
+    }
+    // A bulk deletion reports the error of each key inside a successful response.
+    let why = cause.to_string();
+    outage(if why.contains("AccessDenied") { Outage::Denied } else { Outage::Unreachable }, why)
+}
+
+/// `io::Error::source` skips the error that it wraps.
+fn cause_of<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'static)> {
+    match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
+        Some(wrapped) => Some(wrapped),
+        None => error.source(),
+    }
+}
+
+pub(crate) fn of_file(path: &Path) -> impl Fn(io::Error) -> StoreError + Copy {
+    move |error| {
+        let kind = match error.kind() {
+            ErrorKind::StorageFull | ErrorKind::QuotaExceeded => Outage::Full,
+            ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem => Outage::Denied,
+            ErrorKind::TimedOut | ErrorKind::WouldBlock => Outage::Slow,
+            _ => Outage::Unreachable,
+        };
+        outage(kind, format!("{}: {error}", path.display()))
+    }
+}

@@ -1,0 +1,316 @@
+//! The directory against the store in memory, and the three protocols against a scripted server.
+
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{env, fs};
+
+use bytes::Bytes;
+use corelog_config::remote::{Bucket, Cloud};
+use corelog_core::remote::memory::MemoryStore;
+use corelog_core::remote::store::{
+    Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
+};
+use futures_util::FutureExt;
+use futures_util::future::join_all;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpListener;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+use crate::bucket::BucketStore;
+use crate::clients::Clients;
+use crate::directory::DirectoryStore;
+use crate::environment::Environment;
+use crate::gate::{Gate, GatedStore};
+use crate::limits::{Queues, Timeout};
+use crate::store::{Backend, Store};
+
+const LONG: Timeout = Timeout(Duration::from_secs(60));
+const SECRET: &str = "aHVudGVyMg==";
+
+struct Root(PathBuf);
+
+impl Root {
+    fn new(test: &str) -> Root {
+        let path = env::temp_dir().join(format!("corelog-{test}-{}", std::process::id()));
+        fs::create_dir(&path).unwrap();
+        Root(path)
+    }
+
+    fn store(&self, reserve: u64) -> Store {
+        let directory = Arc::new(DirectoryStore::new(self.0.clone(), reserve, LONG));
+        Store::new("", Backend::Directory(directory), LONG, Handle::current())
+    }
+}
+
+impl Drop for Root {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
+
+fn get(key: &str, range: Option<Range<u64>>) -> Operation {
+    Operation::Get { key: key.into(), range }
+}
+
+/// `|` separates the parts.
+fn put(key: &str, text: &str, mode: PutMode) -> Operation {
+    let parts = text.split('|').map(|part| Bytes::from(part.to_owned())).collect();
+    Operation::Put { key: key.into(), parts, mode }
+}
+
+fn list(folder: &str, after: Option<&str>, limit: usize) -> Operation {
+    Operation::List { folder: folder.into(), after: after.map(Into::into), limit }
+}
+
+/// Without versions and texts.
+fn shown(result: StoreResult) -> String {
+    match result {
+        Ok(Response::Object(bytes, _)) => String::from_utf8_lossy(&bytes).into(),
+        Ok(Response::Written(_)) => "Written".into(),
+        Ok(other) => format!("{other:?}"),
+        Err(StoreError::Unavailable(outage, _)) => format!("{outage:?}"),
+        Err(other) => format!("{other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn a_directory_answers_like_the_store_in_memory() {
+    let root = Root::new("alike");
+    let (store, mut memory) = (root.store(0), MemoryStore::default());
+    fs::create_dir_all(root.0.join("empty/0")).unwrap();
+    for operation in [
+        get("t/1/a", None),
+        put("t/1/a", "ab||cd", PutMode::Immutable),
+        put("t/1/a", "abcd", PutMode::Immutable),
+        put("t/10/a", "", PutMode::Create),
+        put("t/10/a", "x", PutMode::Create),
+        put("t/10/a", "x", PutMode::Update(Version::default())),
+        put("t/1-a", "x", PutMode::Create),
+        put("tt/a", "x", PutMode::Create),
+        get("t/10/a", None),
+        get("t/1/a", Some(1..4)),
+        get("t/1/a", Some(1..5)),
+        list("t", None, 9),
+        list("t", Some("t/1-a"), 1),
+        list("t", Some("t/1/"), 9),
+        list("t", Some("t/1/a"), 9),
+        list("none", None, 9),
+        Operation::Folders(String::new()),
+        Operation::Delete(vec!["t/1/a".into(), "none/a".into()]),
+        Operation::Folders("t".into()),
+    ] {
+        let (found, expected) =
+            (store.perform(operation.clone()).await, memory.perform(&operation));
+        assert_eq!(shown(found), shown(expected), "{operation:?}");
+    }
+    assert!(!root.0.join("t/1").exists());
+}
+
+#[tokio::test]
+async fn a_race_for_a_file_has_one_winner() {
+    let (root, mut mode) = (Root::new("race"), PutMode::Create);
+    let stores = [0; 8].map(|reserve| root.store(reserve));
+    for round in 0..10 {
+        let write = |at: usize| put("t/manifest", &format!("{round}|{at}"), mode.clone());
+        let mut results = join_all((0..8).map(|at| stores[at].perform(write(at)))).await;
+        results.retain(|result| *result != Err(StoreError::Conflict));
+        let [Ok(Response::Written(written))] = &results[..] else { panic!("{results:?}") };
+        let read = stores[0].perform(get("t/manifest", None)).await;
+        assert!(matches!(read, Ok(Response::Object(_, version)) if version == *written));
+        mode = PutMode::Update(written.clone());
+    }
+}
+
+#[tokio::test]
+async fn a_full_or_vanished_directory_is_an_outage() {
+    let root = Root::new("vanished");
+    let store = root.store(u64::MAX);
+    for (operation, expected) in [
+        (put("a", "x", PutMode::Immutable), "Full"),
+        (put("a", "x", PutMode::Create), "Written"),
+        (get("t/../a", None), "Denied"),
+    ] {
+        assert_eq!(shown(store.perform(operation).await), expected);
+    }
+    for change in [fs::remove_dir_all::<PathBuf>, fs::create_dir] {
+        change(root.0.clone()).unwrap();
+        for operation in [get("a", None), put("a", "", PutMode::Create), list("t", None, 1)] {
+            assert_eq!(shown(store.perform(operation).await), "NoBucket");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_closed_gate_passes_only_reads_that_find_their_object() {
+    let root = Root::new("gate");
+    let (verdict, gate) = watch::channel(Gate::Open);
+    let store = GatedStore { store: root.store(0), gate };
+    for (operation, closed, open) in [
+        (get("a", None), "Unverified", "NotFound"),
+        (list("t", None, 1), "Unverified", "Objects([])"),
+        (put("a", "x", PutMode::Create), "Unverified", "Written"),
+        (get("a", None), "x", "x"),
+        (Operation::Delete(vec!["a".into()]), "Unverified", "Deleted"),
+    ] {
+        for (gate, expected) in [(Gate::Closed("".into()), closed), (Gate::Open, open)] {
+            verdict.send_replace(gate);
+            assert_eq!(shown(store.clone().perform(operation.clone()).await), expected);
+        }
+    }
+}
+
+#[test]
+fn only_uploads_wait_behind_uploads() {
+    let (queues, upload) = (Queues::new(2), put("a", "", PutMode::Immutable));
+    let slots = [(); 3].map(|()| queues.admit(&upload).now_or_never());
+    assert_eq!(slots.each_ref().map(Option::is_some), [true, true, false]);
+    for other in [get("a", None), get("a", Some(0..1)), put("a", "", PutMode::Create)] {
+        assert!(queues.admit(&other).now_or_never().is_some(), "{other:?}");
+    }
+}
+
+fn bucket(cloud: Cloud, server: SocketAddr) -> Bucket {
+    let (name, prefix, endpoint) = ("b".into(), "p/".into(), Some(format!("http://{server}")));
+    Bucket { cloud, name, prefix, endpoint, region: None, ca_file: None, uses_instance: false }
+}
+
+fn environment(words: &str) -> Environment {
+    let pairs = words.split(' ').filter_map(|word| word.split_once('='));
+    Environment::new(pairs.map(|(name, value)| (name.into(), value.into())))
+}
+
+fn with_keys(cloud: Cloud, server: &TcpListener, timeout: Timeout) -> BucketStore {
+    let keys = match cloud {
+        Cloud::S3 => format!("AWS_ACCESS_KEY_ID=test-key AWS_SECRET_ACCESS_KEY={SECRET}"),
+        Cloud::Azure => format!("AZURE_STORAGE_ACCOUNT_NAME=a AZURE_STORAGE_ACCOUNT_KEY={SECRET}"),
+        Cloud::Google => format!(
+            "GOOGLE_BEARER_TOKEN={SECRET} GOOGLE_SERVICE_ACCOUNT_KEY={}",
+            r#"{"private_key":"","private_key_id":"","client_email":"","disable_oauth":true}"#
+        ),
+    };
+    BucketStore::new(bucket(cloud, server.local_addr().unwrap()), environment(&keys), timeout)
+}
+
+/// Otherwise runs the test again in a network namespace of its own, without any proxy.
+fn is_isolated(test: &str) -> bool {
+    if env::var_os("ISOLATED").is_some() {
+        return true;
+    }
+    let script = r#"ip link set lo up && exec env -i ISOLATED=1 "$0" --exact "$1""#;
+    let mut command = Command::new("unshare");
+    command.args(["--map-root-user", "--net", "sh", "-c", script]);
+    let output = command.arg(env::current_exe().unwrap()).arg(test).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains(" 1 passed"), "{output:?}");
+    false
+}
+
+/// Gives every request the same response.
+async fn serve(server: &TcpListener, status: u16, body: &str) -> StoreResult {
+    let response = format!(
+        "HTTP/1.1 {status} X\r\nConnection: close\r\nETag: \"1\"\r\nContent-Range: bytes 0-3/4\r\n\
+         Last-Modified: Thu, 01 Jan 1970 00:00:00 GMT\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    loop {
+        let (mut socket, _) = server.accept().await.unwrap();
+        let _ = socket.read_u8().await;
+        let _ = socket.write_all(response.as_bytes()).await;
+        let _ = socket.read_to_end(&mut Vec::new()).await;
+    }
+}
+
+#[tokio::test]
+async fn responses_are_classified_without_keys() {
+    if !is_isolated("tests::responses_are_classified_without_keys") {
+        return;
+    }
+    let (read, create) = (get("a", None), put("a", "x", PutMode::Create));
+    let version = Version { tag: Some("1".into()), generation: Some("1".into()) };
+    let (update, upload) =
+        (put("a", "x", PutMode::Update(version)), put("a", "a||bcd", PutMode::Immutable));
+    for cloud in Cloud::ALL {
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let store = with_keys(cloud, &server, LONG);
+        for (operation, status, text, expected) in [
+            (&read, 200, "abcd", "abcd"),
+            (&read, 404, "NoSuchKey", "NotFound"),
+            (&read, 404, "BlobNotFound", "NotFound"),
+            (&read, 404, "NoSuchBucket", "NoBucket"),
+            (&read, 404, "ContainerNotFound", "NoBucket"),
+            (&read, 404, "", "NoBucket"),
+            (&read, 301, "PermanentRedirect", "NoBucket"),
+            (&read, 403, "SignatureDoesNotMatch", "Denied"),
+            (&get("a", Some(0..4)), 206, "abcd", "abcd"),
+            (&get("a", Some(0..4)), 206, "abc", "Unreachable"),
+            (&get("a", Some(0..5)), 206, "abcd", "TooShort"),
+            (&get("a", Some(4..5)), 416, "InvalidRange", "TooShort"),
+            (&create, 412, "PreconditionFailed", "Conflict"),
+            (&create, 409, "BlobAlreadyExists", "Conflict"),
+            (&create, 503, "SlowDown", "Slow"),
+            (&create, 507, "XMinioStorageFull", "Full"),
+            (&update, 404, "NoSuchKey", "Conflict"),
+            (&update, 404, "NoSuchBucket", "NoBucket"),
+            (&upload, 200, "abcd", "Written"),
+            (&upload, 200, "abxd", "Corrupt"),
+            (&upload, 200, "abc", "Corrupt"),
+            (&upload, 200, "abcde", "Corrupt"),
+            (&list("t", None, 1), 404, "NoSuchBucket", "NoBucket"),
+            (&Operation::Delete(vec!["a".into()]), 404, "NoSuchBucket", "NoBucket"),
+        ] {
+            let error = format!("<Error><Code>{text}</Code><Message>{SECRET}</Message></Error>");
+            let result = tokio::select! {
+                result = store.perform(operation.clone()) => result,
+                result = serve(&server, status, if status < 300 { text } else { &error }) => result,
+            };
+            let case = format!("{cloud:?} {operation:?} {status} {text}: {result:?}");
+            assert!(shown(result) == expected && !case.contains(SECRET), "{case}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_closed_connection_is_retried_and_a_silent_one_times_out() {
+    if !is_isolated("tests::a_closed_connection_is_retried_and_a_silent_one_times_out") {
+        return;
+    }
+    for cloud in Cloud::ALL {
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let store = with_keys(cloud, &server, LONG);
+        let closes_once = async {
+            drop(server.accept().await);
+            serve(&server, 200, "").await
+        };
+        let result = tokio::select! {
+            result = store.perform(put("a", "x", PutMode::Create)) => result,
+            result = closes_once => result,
+        };
+        assert_eq!(shown(result), "Written", "{cloud:?}");
+        let impatient = with_keys(cloud, &server, Timeout(Duration::from_millis(10)));
+        assert_eq!(shown(impatient.perform(get("a", None)).await), "Slow");
+    }
+}
+
+/// Only builds clients, which sends no request.
+#[test]
+fn missing_keys_are_named() {
+    for (cloud, words, named) in [
+        (Cloud::S3, "", "AWS_ACCESS_KEY_ID"),
+        (Cloud::S3, "AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=", "AWS_SECRET_ACCESS_KEY"),
+        (Cloud::S3, "AWS_ROLE_ARN=a", "credentials=instance"),
+        (Cloud::S3, "AWS_ACCESS_KEY_ID=a\nb AWS_SECRET_ACCESS_KEY=c", "control character"),
+        (Cloud::Google, "", "GOOGLE_APPLICATION_CREDENTIALS"),
+        (Cloud::Azure, "", "AZURE_STORAGE_ACCOUNT_NAME"),
+        (Cloud::Azure, "AZURE_STORAGE_ACCOUNT_NAME=a AZURE_CLIENT_ID=b", "ACCOUNT_KEY"),
+    ] {
+        let bucket = bucket(cloud, ([127, 0, 0, 1], 0).into());
+        match Clients::new(&bucket, &environment(words)).err() {
+            Some(StoreError::Unavailable(Outage::Denied, why)) if why.contains(named) => {}
+            other => panic!("{words}: {other:?}"),
+        }
+    }
+}

@@ -1,0 +1,345 @@
+"""`corelog cluster restore` from a directory. `RESTORE_FULL=1` adds the long cases."""
+
+import json
+import os
+import shutil
+import subprocess
+
+from check_mirrored_schemas import LEAP, new_id
+from check_queues import ask, fields, fill, queue, work
+from check_takeover import has
+from confluent_kafka import Consumer, Producer, TopicPartition
+from connection import Connection
+from loss_support import SETTINGS
+from report import eventually, expect, side_by_side
+
+RESTORE = ("cluster", "restore", "--take-over")
+TOPICS = {
+    "plain": "retention.ms=-1",
+    "table": "cleanup.policy=compact",
+    "tiered": "remote.storage.enable=true",
+}
+NOT_LEADER, TIMED_OUT, LOADING = 6, 7, 14
+
+
+def settings(site, name):
+    (site.directory / name).mkdir(exist_ok=True)
+    return SETTINGS | {
+        "remote.log.storage.system.enable": "true",
+        "remote.log.storage.url": f"file://{site.directory / name}",
+        "remote.log.backup.interval.ms": 500,
+    }
+
+
+def transact(node, *outcomes):
+    """A record in each topic for each transaction, which also moves the group's offset."""
+    producer = Producer(node.kafka_config() | {"transactional.id": "ledger"})
+    consumer = Consumer(node.kafka_config() | {"group.id": "readers"})
+    producer.init_transactions(30)
+    producer.list_topics(timeout=30)
+    for at, outcome in enumerate(outcomes, 3):
+        producer.begin_transaction()
+        for topic in TOPICS:
+            producer.produce(topic, f"{outcome}-{at}", os.urandom(4).hex(), partition=0)
+        offsets = [TopicPartition("plain", 0, at)]
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 30)
+        producer.flush(30)
+        getattr(producer, f"{outcome}_transaction")(30)
+    consumer.close()
+
+
+def populate(node):
+    node.cli("user", "add", "app", "--password-file", "-", input="old-password")
+    node.allow("alice", "--consumer", "--topic", "plain", "--group", "readers")
+    node.cli("quota", "set", "--user", "app", "producer_byte_rate=1000000")
+    for topic, config in TOPICS.items():
+        node.cli("topic", "create", topic, "--partitions", "2", "--config", config)
+    fill(node, "plain", range(3), "--partition", "0")
+    node.cli("topic", "delete-records", "plain", "--partition", "0", "--before", "2", "--yes")
+    fill(node, queue(node, "jobs"), range(5))
+    expect(work(node, "jobs", "-n", "2"), ["0", "1"], "the first jobs")
+    expect(new_id(node, "first"), 1, "the schema's id")
+    transact(node, "commit", "abort", "commit", "abort")
+
+
+def records(node, topic):
+    flags = ("--from", "earliest", "--isolation-level", "read_committed", "-o", "json")
+    lines = node.cli("consume", topic, *flags).splitlines()
+    names = ("partition", "offset", "timestamp", "key", "value")
+    return sorted(fields(json.loads(line), *names) for line in lines)
+
+
+def contents(node):
+    consumer = Consumer(node.kafka_config() | {"group.id": "readers"})
+    offset = consumer.committed([TopicPartition("plain", 0)], 30)[0].offset
+    consumer.close()
+    found = {kind: ask(node, kind, "list") for kind in ("user", "acl", "quota")}
+    return found | {topic: records(node, topic) for topic in TOPICS} | {"offset": offset}
+
+
+def await_backup(node, spare):
+    """Until the dry run of an empty node shows a quota and a group that are made last."""
+    topics = [row["name"] for row in ask(node, "topic", "list")["topics"] if not row["internal"]]
+    mark = f"mark-{spare.name}"
+    node.cli("quota", "set", "--user", mark, "producer_byte_rate=1000000")
+    node.cli("group", "reset", mark, "--topic", "plain", "--to", "earliest")
+
+    def ends(topics, field):
+        return {one["name"]: [it[field] for it in one["partitions"]] for one in topics}
+
+    def saved():
+        done = spare.attempt(*RESTORE, "--dry-run", "-o", "json")
+        if done.returncode:
+            return done.stderr
+        report = json.loads(done.stdout)
+        groups = report["groups"] + report["queues"]
+        return ends(report["topics"], "end_offset"), report["quotas"], groups
+
+    described = [ask(node, "topic", "describe", topic) for topic in topics]
+    counts = [len(ask(node, kind, "list")[f"{kind}s"]) for kind in ("quota", "group")]
+    eventually(saved, (ends(described, "latest"), *counts), "the backup")
+
+
+def refused(node, *arguments, user="admin"):
+    done = node.attempt(*arguments, user=user)
+    assert done.returncode, done.stdout
+    return done.stderr
+
+
+def flip(path, at=70):
+    data = bytearray(path.read_bytes())
+    data[at] ^= 1
+    path.write_bytes(data)
+
+
+def folder(store, node, topic):
+    return store / ask(node, "topic", "describe", topic)["id"]
+
+
+def files(store):
+    paths = (path for path in store.rglob("*") if path.is_file() and "probe" not in path.parts)
+    return {path: path.read_bytes() for path in paths}
+
+
+def check_a_node_through_damage_and_a_kill(site):
+    store, own = site.directory / "store", settings(site, "store")
+    old = site.node("restore-old", own, is_secured=True)
+    populate(old)
+    new = site.node("restore-new", own, is_secured=True)
+    await_backup(old, new)
+    has(refused(new, "cluster", "restore"), "may still run", "--take-over")
+    has(refused(new, *RESTORE, user="alice"), "CLUSTER_AUTHORIZATION_FAILED")
+    has(refused(old, *RESTORE), "no other cluster")
+    before, last = contents(old), max(folder(store, old, "plain").glob("0/*.log"))
+    old.kill()
+
+    untouched = files(store)
+    has(new.cli(*RESTORE, "--dry-run"), "would restore 5 topics, 2 groups, 1 queue, 1 user")
+    new.cli("topic", "create", "early")
+    has(refused(new, *RESTORE), "not empty", "early")
+    expect(files(store), untouched, "the store")
+    new.cli("group", "reset", "early", "--topic", "early", "--to", "earliest")
+    new.cli("topic", "delete", "early", "--yes")
+    new.cli("topic", "create", "_schemas", "--partitions", "1")
+
+    flip(last)
+    has(refused(new, *RESTORE), last.name, "--skip-damaged")
+    new.kill()
+    new.start()
+    has(new.attempt("cluster", "status").stdout, "a restore is unfinished")
+    flip(last)
+    report = ask(new, "cluster", "restore")
+    expect((report["lost"], contents(new)), ([], before), "the losses and the contents")
+    expect(ask(new, *RESTORE), report | {"was_complete": True}, "a repeated command")
+    expect(work(new, "jobs", "-n", "3"), ["2", "3", "4"], "the remaining jobs")
+    expect([new_id(new, "first"), new_id(new, "second")], [1, LEAP + 2], "the schema ids")
+    transact(new, "commit")
+    for topic in TOPICS:
+        expect(records(new, topic)[:-1], before[topic], f"{topic} with a new record")
+    assert "unknown topics" not in new.logged(), "the restore has left a folder behind"
+    new.kill()
+
+
+def kill_at_each_step(nodes):
+    """Kills the command and a node whenever the command shows a step for the first time."""
+    seen = set()
+    while True:
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        with subprocess.Popen(nodes[-1].command(*RESTORE), text=True, **pipes) as process:
+            steps = (line.split(":")[1].strip() for line in process.stderr)
+            step = next((step for step in steps if step not in seen), None)
+            if step is None:
+                return nodes[-1].cli(*RESTORE)
+            process.kill()
+        node = nodes[len(seen) % 2 % len(nodes)]
+        seen.add(step)
+        node.kill()
+        node.start()
+
+
+def kill_the_runner(nodes):
+    """The command goes on with the next broker."""
+    command = nodes[-1].command(*RESTORE)
+    with subprocess.Popen(command, text=True, stdout=subprocess.PIPE) as process:
+        nodes[0].await_log("restore: loading the records")
+        nodes[0].kill()
+        text = process.communicate()[0]
+    expect(process.returncode, 0, "the exit code")
+    nodes[0].start()
+    return text
+
+
+def between_sizes(site):
+    """From three nodes to three, to one, and past a half-restored node to three."""
+    own = settings(site, "sizes")
+    old = site.new_cluster("sizes-a", own)
+    populate(old[0])
+    old[0].cli("config", "set", "topic", "plain", "min.insync.replicas=2")
+    for count, name in enumerate(("three", "one", "again"), 1):
+        fill(old[0], "plain", [os.urandom(5000).hex() for _ in range(1000)], "--partition", "1")
+        name = f"sizes-{name}"
+        new = [site.node(name, own, True)] if count == 2 else site.new_cluster(name, own)
+        await_backup(old[0], new[0])
+        before, plain = contents(old[0]), folder(site.directory / "sizes", old[0], "plain")
+        side_by_side([node.kill for node in old])
+        if count == 3:
+            half, objects = site.node("sizes-half", own, True), list(plain.glob("1/*.log"))
+            list(map(flip, objects))
+            has(refused(half, *RESTORE), "stays closed")
+            list(map(flip, objects))
+        text = kill_the_runner(new) if count == 1 else kill_at_each_step(new)
+        expect("the replication factor is lowered to 1" in text, count == 2, text)
+        expect(contents(new[0]), before, f"the contents of {name}")
+        expect(work(new[0], "jobs", "-n", "1"), [str(count + 1)], "the next job")
+        assert new_id(new[0], f"s{count}") > count * LEAP, "a schema id is used again"
+        transact(new[0], "abort", "commit")
+        expect(records(new[0], "tiered")[:-1], before["tiered"], "a new record")
+        old = new
+    has(refused(half, *RESTORE), "has taken the store")
+    side_by_side([node.kill for node in (half, *old)])
+
+
+def closed_errors(node):
+    send = Connection(("127.0.0.1", node.ports["client"])).send
+    topics = [{"Name": "plain", "Partitions": [{}]}]
+    fetched = [{"Topic": "plain", "Partitions": [{"FetchOffset": 99}]}]
+    produced = [{"Name": "plain", "PartitionData": [{}]}]
+    parts = [
+        send("Produce", 9, Acks=1, TopicData=produced)["Responses"][0]["PartitionResponses"][0],
+        send("Fetch", 12, Topics=fetched)["Responses"][0]["Partitions"][0],
+        send("ListOffsets", 7, ReplicaId=-1, Topics=topics)["Topics"][0]["Partitions"][0],
+        send("OffsetCommit", 9, GroupId="g", Topics=topics)["Topics"][0]["Partitions"][0],
+        send("OffsetFetch", 7, GroupId="g", Topics=None),
+        send("InitProducerId", 4, TransactionalId=None),
+        send("CreateTopics", 7, Topics=[{"Name": "new", "NumPartitions": 1}])["Topics"][0],
+    ]
+    return [part["ErrorCode"] for part in parts]
+
+
+def each_damage(site):
+    """Three objects in each topic, and a mirror that must continue."""
+    store, old = site.directory / "sound", site.node("restore-sound", settings(site, "sound"))
+    site.plain.cli("topic", "create", "upstream", "--partitions", "1")
+    fill(site.plain, "upstream", "a")
+    old.cli("mirror", "create", "m", "--from", site.plain.bootstrap, "--topics", "upstream")
+    ids = {}
+    for topic in ("plain", "tiered"):
+        old.cli("topic", "create", topic, "--partitions", "1", "--config", TOPICS[topic])
+        own = folder(store, old, topic)
+        ids[topic] = own.name
+        for count, value in enumerate("abc", 1):
+            fill(old, topic, value)
+            eventually(lambda own=own: len(list(own.glob("0/*.log"))), count, "the objects")
+    spare = site.node("spare", settings(site, "sound"))
+    await_backup(old, spare)
+    side_by_side([old.kill, spare.kill])
+    fill(site.plain, "upstream", "b")
+
+    def spoil(path):
+        flip(path, -2)
+
+    rows = [
+        ("{plain}/0/*.log", 1, spoil, "ac abcd"),
+        ("{plain}/0/*.log", 2, os.unlink, "ab abc"),
+        ("{tiered}/0/*.log", 2, spoil, "abc ab"),
+        ("{plain}/0/manifest", 0, os.unlink, " abc"),
+        ("{tiered}/0/manifest", 0, spoil, "abc "),
+        ("{tiered}/topic", 0, spoil, "abc abc"),
+        ("cluster", 0, spoil, "abc abc"),
+        ("cluster", 0, os.unlink, "abc abc"),
+    ]
+    for at, (pattern, index, damage, left) in enumerate(rows):
+        copy = shutil.copytree(store, site.directory / f"damaged-{at}")
+        damage(path := sorted(copy.glob(pattern.format(**ids)))[index])
+        new = site.node(f"restore-{at}", settings(site, copy.name))
+        has(refused(new, *RESTORE), path.name, "--skip-damaged")
+        if at == 0:
+            expect(closed_errors(new), [NOT_LEADER] * 3 + [LOADING] * 3 + [TIMED_OUT], "errors")
+            waiting = Producer(new.kafka_config() | {"enable.idempotence": True, "log_level": 0})
+            waiting.produce("tiered", "d")
+            expect(waiting.flush(2), 1, "the records that wait for the restore")
+        has(" ".join(ask(new, *RESTORE, "--skip-damaged")["lost"]), path.name)
+        waiting.flush(30)
+        found = ("".join(one[-1] for one in records(new, topic)) for topic in ids)
+        expect(" ".join(found), left, f"the records without {pattern}")
+        eventually(lambda new=new: len(records(new, "upstream")), 2, "the mirrored records")
+        new.kill()
+
+
+def open_ends(site):
+    """The backup ends within transactions, since a later one is open. `table` has gaps."""
+    own = settings(site, "ends")
+    old = site.node("ends-old", own | {"remote.log.backup.interval.ms": None})
+    for topic, config in TOPICS.items():
+        old.cli("topic", "create", topic, "--partitions", "1", "--config", config)
+    old.cli("config", "set", "topic", "table", "segment.ms=1", "min.cleanable.dirty.ratio=0")
+
+    def is_compacted():
+        fill(old, "table", "abc", "--key", "k")
+        return records(old, "table")[0][1] > 5
+
+    eventually(is_compacted, True, "the compaction")
+    old.cli("config", "set", "topic", "table", "min.compaction.lag.ms=3600000")
+    fill(old, queue(old, "jobs"), range(3))
+    work(old, "jobs", "-n", "2", "--exec", "[ $RECORD_OFFSET = 0 ] || exit 75")
+    consumer, producers = Consumer(old.kafka_config() | {"group.id": "readers"}), []
+    for at, name in enumerate(("committed", "aborted", "open"), 1):
+        producers.append(producer := Producer(old.kafka_config() | {"transactional.id": name}))
+        producer.init_transactions(30)
+        producer.begin_transaction()
+        for topic in TOPICS:
+            producer.produce(topic, name, name)
+        offsets = [TopicPartition("plain", 0, at)]
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 30)
+        producer.flush(30)
+    producers[0].commit_transaction(30)
+    producers[1].abort_transaction(30)
+    consumer.close()
+    del producer, producers
+    before = {topic: records(old, topic) for topic in TOPICS}
+    old.kill()
+    old.configure(own)
+    old.start()
+    new = site.node("ends-new", own)
+
+    def saved():
+        report = ask(new, *RESTORE, "--dry-run")
+        ends = [topic["partitions"][0]["end_offset"] for topic in report["topics"]]
+        return [*ends, report["groups"], report["queues"]]
+
+    eventually(saved, [3, 2, before["table"][-1][1] + 2, 2, 1, 1], "the backup")
+    old.kill()
+    new.cli(*RESTORE)
+    for topic in TOPICS:
+        fill(new, topic, "z", "--key", "z")
+        expect(records(new, topic)[:-1], before[topic], f"{topic} with a new record")
+    consumer = Consumer(new.kafka_config() | {"group.id": "readers"})
+    expect(consumer.committed([TopicPartition("plain", 0)], 30)[0].offset, 1, "the offset")
+    consumer.close()
+    counts = work(new, "jobs", "-n", "1", "--exec", "echo $RECORD_OFFSET $RECORD_DELIVERY_COUNT")
+    expect(counts, ["1 2"], "the released job and its delivery count")
+    new.kill()
+
+
+if os.environ.get("RESTORE_FULL"):
+    check_open_ends, check_each_damage, check_between_sizes = open_ends, each_damage, between_sizes

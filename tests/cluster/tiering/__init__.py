@@ -1,0 +1,1 @@
+"""Tiered storage, backups and restores. See "Tiered storage" in ../README.md."""

@@ -1,0 +1,60 @@
+"""The cases of `scripts/cluster tiering`."""
+
+import contextlib
+import functools
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from protocol import Unsupported
+from report import Report, side_by_side
+
+from .. import upgrading
+from ..stage import Options, Stage
+from . import directory, disasters, neighbours, remedies, s3
+from .sites import BACKUPS, SINGLE, THREE
+from .stores import install_minio
+
+Test = Callable[[Stage], None]
+
+
+def install(only: str, is_quick: bool) -> None:
+    with contextlib.suppress(Unsupported):  # each test reports that
+        install_minio()
+    if not is_quick and Report(only).wants("tiering/neighbours/earlier-release"):
+        upgrading.built(neighbours.EARLIER)
+
+
+def named(test: Test) -> str:
+    return test.__name__.replace("_", "-")
+
+
+def play(report: Report, options: Options, name: str, tests: Iterable[Test],
+         **arguments: Any) -> None:
+    with Stage(report, options, f"tiering/{name}", **arguments) as stage:
+        for test in tests:
+            stage.test(named(test), test, is_checked=len(arguments["kinds"]) > 1)
+
+
+def prepared(test: Test, stage: Stage) -> None:
+    disasters.prepare(stage)
+    test(stage)
+
+
+def run_quick(report: Report, options: Options) -> None:
+    side_by_side([lambda: play(report, options, "directory", directory.TESTS, **SINGLE),
+                  lambda: play(report, options, "s3", s3.TESTS, **SINGLE, has_minio=True)])
+
+
+def run(report: Report, options: Options) -> None:
+    run_quick(report, options)
+    play(report, options, "remedies/single", remedies.OF_SINGLE_NODES, **SINGLE,
+         corelog_settings=BACKUPS)
+    play(report, options, "remedies/cluster", remedies.OF_CLUSTERS, **THREE, has_minio=True)
+    play(report, options, "neighbours", neighbours.TESTS, **THREE, has_minio=True)
+    for name, faults, end in (("ledger", disasters.FAULTS, disasters.restore),
+                              ("one-node", (), disasters.interrupted_restore),
+                              ("one-node", (), disasters.planted_loss)):
+        with Stage(report, options, f"tiering/{name}", **THREE | {"is_loaded": True},
+                   has_minio=True, has_logins=True, corelog_settings=BACKUPS) as stage:
+            for test in (*faults, end):
+                stage.test(named(test), functools.partial(prepared, test), test is not end)

@@ -1,0 +1,146 @@
+"""Stock clients of a single node with its default store."""
+
+import contextlib
+import json
+from pathlib import Path
+from urllib.request import ProxyHandler, build_opener
+
+from confluent_kafka import ShareConsumer, TopicPartition
+
+from ..admin import EARLIEST, EARLIEST_LOCAL, PATIENCE_S, require, until
+from ..migration.applications import retrying
+from ..mirroring.logs import COMMITTED, ends
+from ..operating import corelog
+from ..quorum import UNHEALTHY, await_health
+from ..remedies import await_finding
+from ..replica_remedies import damage, segments
+from ..stage import Stage
+from ..upgrading import expect_refusal
+from .history import RECORDS, History, Record, expect_records
+from .sites import attempt, await_offsets, await_upload, expect_store_errors, restart, tier
+
+VERIFY = "cluster verify --remote"
+
+
+def write_transactions(history: History) -> list[Record]:
+    """Each spans objects, and has other records before its marker. Returns the aborted records."""
+    producer = history.producer({"transactional.id": history.topic})
+    retrying(producer.init_transactions)
+    written = []
+    for end in (producer.abort_transaction, producer.commit_transaction):
+        producer.begin_transaction()
+        written.append(history.write(producer))
+        history.write()
+        retrying(end)
+    return written[0]
+
+
+def work(history: History, count: int) -> list[Record]:
+    """The records that a new share group gets."""
+    stage, found = history.stage, []
+    corelog(stage, "config set group workers share.auto.offset.reset=earliest "
+                   f"share.isolation.level={COMMITTED}")
+    worker = ShareConsumer({"bootstrap.servers": stage.cluster.bootstrap, "group.id": "workers",
+                            "fetch.wait.max.ms": 50})
+
+    def poll() -> None:
+        found.extend(map(Record.of, worker.poll(0.2)))
+        require(len(found) >= count, f"the share group has {len(found)} of {count} records")
+
+    with contextlib.closing(worker):
+        worker.subscribe([history.topic])
+        until(poll, pause_s=0)
+    return sorted(found)
+
+
+def through_proxy(history: History) -> list[tuple[int, bytes]]:
+    address, found = history.stage.cluster.broker(1).settings["rest.listener"], []
+    url = f"http://{address}/topics/{history.topic}/records?format=string"
+    while True:
+        with build_opener(ProxyHandler({})).open(url, timeout=PATIENCE_S) as response:
+            page = json.load(response)
+        if not page["data"]:
+            return found
+        found += [(one["offset"], one["value"]["data"].encode()) for one in page["data"]]
+        url = page["metadata"]["next"]
+
+
+def readers(stage: Stage) -> None:
+    """Tiering is turned on for a topic that has records."""
+    history, node = History(stage, "read"), stage.cluster.broker(1)
+    aborted = write_transactions(history)
+    history.offload()
+    history.write()
+    node.kill()
+    node.start()
+    committed = [one for one in history.records if one not in aborted]
+    expect_records(work(history, len(committed)), committed)
+    history.check()
+    for start in (0, aborted[-7].offset):
+        expect_records(history.read(history.consumer(COMMITTED, start)),
+                       [one for one in committed if one.offset >= start])
+    assert through_proxy(history) == [(one.offset, one.value) for one in history.records]
+    with contextlib.closing(history.consumer()) as consumer:
+        # The markers have later times than all records.
+        for one in history.records[:2 * RECORDS:13]:
+            place = TopicPartition(history.topic, 0, one.timestamp - 1)
+            found, = consumer.offsets_for_times([place], PATIENCE_S)
+            assert found.offset == one.offset, f"the time of offset {one.offset} gives {found}"
+
+
+def unusable_objects(stage: Stage) -> None:
+    """A consumer waits at a missing object and at a damaged one, and skips nothing."""
+    history = History.in_both_tiers(stage, "harmed")
+    expect_store_errors(stage)
+    missing, damaged = history.objects()[1:3]
+    originals = {path: path.read_bytes() for path in (missing, damaged)}
+    missing.unlink()
+    damage(damaged)
+    consumer = history.consumer()
+    for path, original in originals.items():
+        await_finding(stage, "remote_read_failed", path.name, VERIFY)
+        done = attempt(stage, VERIFY)
+        assert done.returncode == UNHEALTHY and path.name in done.stdout, done
+        path.write_bytes(original)
+    expect_records(history.read(consumer), history.records)
+    corelog(stage, VERIFY)
+    await_health(stage)
+
+
+def repair(stage: Stage) -> None:
+    """The store has the only sound copy of a local segment."""
+    history, node = History(stage, "repaired"), stage.cluster.broker(1)
+    stage.expect_errors(node, "repaired-0")
+    tier(stage, history.topic, local_ms=86_400_000, segment_ms=1)
+    history.write()
+    history.write()
+    await_upload(stage, history.topic, RECORDS)
+    restart(node)
+    damage(segments(stage, node, history.topic)[0])
+    history.check()
+    until(lambda: require(attempt(stage, "cluster verify repaired").returncode == 0, "no repair"))
+    assert ends(stage, history.topic, EARLIEST_LOCAL) == [0]
+    await_health(stage)
+
+
+def removal(stage: Stage) -> None:
+    """DeleteRecords, off, on again, and the topic's deletion."""
+    history, off = History.in_both_tiers(stage, "gone"), "remote.storage.enable=false"
+    first = history.objects()[0]
+    corelog(stage, f"topic delete-records gone --before {RECORDS - 3}")
+    del history.records[:RECORDS - 3]
+    until(lambda: require(not first.exists(), f"{first} remains"))
+    expect_refusal(stage, f"config set topic gone {off}", "remote.log.delete.on.disable")
+    history.check()
+    corelog(stage, f"config set topic gone {off} remote.log.delete.on.disable=true")
+    await_offsets(stage, "gone", EARLIEST, [RECORDS])
+    del history.records[:3]
+    until(lambda: require(not history.objects(), f"{history.objects()} remain"))
+    history.offload()
+    history.check()
+    stage.admin.delete("gone")
+    until(lambda: require(not any(map(Path.is_file, history.folder.parent.rglob("*"))),
+                          f"{history.folder.parent} has files"))
+
+
+TESTS = (readers, unusable_objects, repair, removal)

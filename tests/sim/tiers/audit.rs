@@ -1,0 +1,385 @@
+//! The checks T1 to T6 of `docs/design/simulator.md`, after each turn of a shard and each change of
+//! the store.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use corelog_core::id::{Offset, ShardId, TopicPartition};
+use corelog_core::io::effect::{Effects, Notice};
+use corelog_core::io::notice::remote::{RemoteNotice, Stall};
+use corelog_core::io::request::{DeletedRange, Deletion};
+use corelog_core::log::{Log, Tiers};
+use corelog_core::metadata::Image;
+use corelog_core::metadata::name::TRANSACTION_STATE;
+use corelog_core::metadata::record::BrokerId;
+use corelog_core::position::{Boundary, Layout, LogVersion, Position};
+use corelog_core::remote::cluster::ClusterObject;
+use corelog_core::remote::keys::{self, Key};
+use corelog_core::remote::manifest::Manifest;
+use corelog_core::remote::memory::MemoryStore;
+use corelog_core::remote::store::Operation;
+use corelog_core::replica::Role;
+use corelog_core::tiered::{self, ENABLE};
+
+use super::history::History;
+use super::listing::{Listing, Parsed};
+use super::plan::{COPY_DISABLE, is_set, may_tier};
+use super::store::Fate;
+use crate::sim::batch::Batch;
+use crate::sim::model::Check;
+use crate::sim::world::env::Env;
+use crate::sim::world::node::{Node, WALL};
+
+/// Something that a run with tiered storage may reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TierPath {
+    /// An operation was sent to the store.
+    Store(Fate),
+    /// The catalog's gate has refused a shard's write.
+    Gated,
+    /// A write has taken effect after the end of its sender's process.
+    WriteAfterCrash,
+    /// The condition of a manifest's write has failed.
+    Conflict,
+    /// The same after the claim of a later leader.
+    Fenced,
+    /// A page was uploaded.
+    Page,
+    /// A part of an object was read.
+    RangeRead,
+    /// A replica has deleted the local copy of live batches.
+    LocalDeletion,
+    /// A follower has restarted its log at the end of an object.
+    FollowerRestart,
+    /// A leader has done so.
+    LeaderRestart,
+    /// Retention has deleted records of a tiered log.
+    Expired,
+    /// An object that no manifest had listed was deleted.
+    Orphan,
+    /// An object of a deleted topic was deleted.
+    Swept,
+    /// Tiering was turned off for a partition with objects.
+    TurnedOff,
+    /// A backup was listed from which compaction had removed batches.
+    CompactedBackup,
+    /// A backup was replaced.
+    BackupReplaced,
+}
+
+/// The state of a log at the end of a turn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct View {
+    start: Offset,
+    local: Offset,
+    committed: Offset,
+    end: Boundary,
+    version: LogVersion,
+    layout: Layout,
+}
+
+/// The copy of a log.
+#[derive(Debug, Default)]
+struct Replica {
+    view: Option<View>,
+    batches: Vec<Rc<Batch>>,
+}
+
+/// Everything that is known of the logs and of the store.
+#[derive(Debug, Default)]
+pub(super) struct Audit {
+    pub(super) reached: Vec<TierPath>,
+    /// The newest that any shard has published.
+    image: Arc<Image>,
+    pub(super) histories: BTreeMap<TopicPartition, History>,
+    replicas: BTreeMap<(BrokerId, ShardId, TopicPartition), Replica>,
+    parsed: Parsed,
+}
+
+fn wall(env: &Env) -> i64 {
+    WALL + (env.now / 1_000) as i64
+}
+
+fn diverged(notice: &Notice) -> Option<TopicPartition> {
+    match notice {
+        Notice::Remote(partition, RemoteNotice::Stalled(Stall::Diverged(_))) => Some(*partition),
+        _ => None,
+    }
+}
+
+impl View {
+    fn of(log: &Log) -> View {
+        View {
+            start: Tiers(log).log_start(),
+            local: Tiers(log).local_start(),
+            committed: log.high_watermark_offset().min(log.watermarks().durable().offset),
+            end: log.watermarks().end(),
+            version: log.version(),
+            layout: log.layout(),
+        }
+    }
+}
+
+impl Replica {
+    /// Copies the new batches, unless a disk fault has taken them.
+    fn copy(&mut self, (node, log): (&Node, &Log), history: &mut History, wall: i64) -> Check {
+        let view = View::of(log);
+        let old = self.view.take().filter(|old| {
+            (old.version, old.layout) == (view.version, view.layout)
+                && old.end.position <= view.end.position
+        });
+        if old.is_none() {
+            self.batches.clear();
+        }
+        let from = old.map_or(Position::default(), |old| old.end.position);
+        let bytes = node.read_pieces(&log.pieces_from(from));
+        let Some(Ok(new)) = bytes.as_ref().map(Batch::parse_all) else { return Ok(()) };
+        for batch in new.into_iter().map(Rc::new) {
+            history.add(&batch, self.batches.last().map(Rc::as_ref), wall)?;
+            self.batches.push(batch);
+        }
+        let known = old.map_or(Offset::ZERO, |old| old.committed);
+        self.ending_within(known, view.committed).iter().for_each(|batch| history.commit(batch));
+        self.view = Some(view);
+        Ok(())
+    }
+
+    fn ending_within(&self, after: Offset, until: Offset) -> &[Rc<Batch>] {
+        let count = |offset: Offset| self.batches.partition_point(|one| one.end() <= offset);
+        &self.batches[count(after.min(until))..count(until)]
+    }
+
+    /// T1 and T2 for a log whose starts may have moved.
+    fn check_starts(
+        &self,
+        (view, role): (View, Role),
+        history: &mut History,
+        wall: i64,
+    ) -> Result<Option<TierPath>, String> {
+        if !history.may_start_at(view.start, wall) {
+            return Err(format!("T2: the log starts at {}, not {}", view.start, history.deletable));
+        }
+        let old = self.view.unwrap_or(view);
+        let is_restarted = old.version != view.version;
+        let deleted = self.ending_within(old.local.max(view.start), view.local);
+        history.check_copied(view.local, if is_restarted { &[] } else { deleted }, wall)?;
+        Ok(match role {
+            _ if view.local <= old.local.max(view.start) => None,
+            _ if !is_restarted => Some(TierPath::LocalDeletion),
+            Role::Leader { .. } => None,
+            _ => Some(TierPath::FollowerRestart),
+        })
+    }
+}
+
+impl Audit {
+    pub(super) fn on_end(&mut self, broker: BrokerId) {
+        self.replicas.retain(|(id, ..), _| *id != broker);
+    }
+
+    /// A client has asked for these deletions.
+    pub(super) fn on_delete(&mut self, parts: &[Deletion]) {
+        for Deletion { partition, range } in parts {
+            if let (Some(history), DeletedRange::Before(before)) =
+                (self.histories.get_mut(partition), range)
+            {
+                history.deletable = history.deletable.max(before.unwrap_or(Offset(i64::MAX)));
+            }
+        }
+    }
+
+    pub(super) fn after_turn(
+        &mut self,
+        (node, shard): (&Node, ShardId),
+        effects: &Effects,
+        env: &mut Env,
+    ) -> Check {
+        effects.published.iter().for_each(|image| self.follow(image));
+        self.reached.extend(effects.notices.iter().filter_map(|notice| match notice {
+            Notice::Remote(_, RemoteNotice::Restarted(_)) => Some(TierPath::LeaderRestart),
+            Notice::Expired(one) => {
+                self.histories.get(&one.partition)?.tiered().map(|_| TierPath::Expired)
+            }
+            _ => None,
+        }));
+        let core = &node.hosts[usize::from(shard.0)].shard;
+        for (partition, history) in &mut self.histories {
+            let Some(log) = core.log(*partition) else {
+                self.replicas.remove(&(node.id, shard, *partition));
+                continue;
+            };
+            if effects.notices.iter().any(|notice| diverged(notice) == Some(*partition)) {
+                history.diverged_in = history.diverged_in.max(Some(log.leader_epoch()));
+            }
+            let replica = self.replicas.entry((node.id, shard, *partition)).or_default();
+            let (view, place) =
+                (View::of(log), |why| format!("{why}; {partition:?} on {:?}", node.id));
+            let starts = |view: View| (view.start, view.local);
+            if replica.view.map(starts) != Some(starts(view)) && may_tier(&history.configs) {
+                env.trace.note(env.now, "starts", &[], &(partition, starts(view)));
+                let path = replica.check_starts((view, core.role(*partition)), history, wall(env));
+                self.reached.extend(path.map_err(place)?);
+            }
+            if replica.view != Some(view) {
+                replica.copy((node, log), history, wall(env)).map_err(place)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn follow(&mut self, image: &Arc<Image>) {
+        if image.version() <= self.image.version() {
+            return;
+        }
+        self.image = image.clone();
+        self.histories.retain(|partition, _| image.topic_by_id(partition.topic).is_some());
+        for topic in image.topics().filter(|topic| *topic.name != *TRANSACTION_STATE) {
+            for partition in topic.partitions_from(0) {
+                let history = self.histories.entry(partition).or_default();
+                let old = std::mem::replace(&mut history.configs, topic.configs.clone());
+                let has_objects = history.tiered().is_some_and(|one| !one.batches.is_empty());
+                if has_objects && is_set(&old, ENABLE) && !is_set(&topic.configs, ENABLE) {
+                    self.reached.push(TierPath::TurnedOff);
+                }
+            }
+        }
+    }
+
+    /// An operation has succeeded.
+    pub(super) fn on_performed(
+        &mut self,
+        operation: &Operation,
+        store: &MemoryStore,
+        env: &mut Env,
+    ) -> Check {
+        match operation {
+            Operation::Put { key, .. } => match keys::parse(key) {
+                Some(Key::Manifest(id)) => {
+                    self.relist(id, store, env).map_err(|why| format!("{why}; {id:?}"))?;
+                }
+                Some(Key::Page(..)) => self.reached.push(TierPath::Page),
+                Some(Key::Cluster) => check_snapshots(store)?,
+                _ => {}
+            },
+            Operation::Delete(all) => {
+                all.iter().try_for_each(|key| self.on_deleted(key))?;
+                check_snapshots(store)?;
+            }
+            Operation::Get { range: Some(_), .. } => self.reached.push(TierPath::RangeRead),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// The path of a conditional write that has failed.
+    pub(super) fn conflict(&self, key: &str, bytes: &[u8]) -> Option<TierPath> {
+        let Key::Manifest(partition) = keys::parse(key)? else { return None };
+        let claimed = self.histories.get(&partition)?.listing.as_ref()?.manifest.claim.epoch;
+        let is_deposed = Manifest::decode(partition, bytes).ok()?.claim.epoch < claimed;
+        Some(if is_deposed { TierPath::Fenced } else { TierPath::Conflict })
+    }
+
+    fn relist(&mut self, partition: TopicPartition, store: &MemoryStore, env: &mut Env) -> Check {
+        let Some(history) = self.histories.get_mut(&partition) else { return Ok(()) };
+        let new = Listing::read(partition, store, &mut self.parsed)?;
+        let (manifest, log) = (&new.manifest, &new.manifest.log);
+        let about = (partition, manifest.purpose, manifest.claim.epoch, log.start..log.end);
+        env.trace.note(env.now, "listed", &[manifest.writes], &about);
+        let replaced = history.listing.as_ref().and_then(|old| old.manifest.previous.as_ref());
+        if manifest.previous.is_some() && manifest.previous.as_ref() != replaced {
+            self.reached.push(TierPath::BackupReplaced);
+        }
+        self.reached.extend(new.gap().map(|_| TierPath::CompactedBackup));
+        history.relist(new, wall(env))
+    }
+
+    /// T3: nothing that is listed is deleted before its topic.
+    fn on_deleted(&mut self, key: &str) -> Check {
+        let parsed = keys::parse(key);
+        let Some(Key::Manifest(id) | Key::Object(id, _) | Key::Page(id, _)) = parsed else {
+            return Ok(());
+        };
+        match self.histories.get(&id).map(|history| &history.listing) {
+            None => self.reached.push(TierPath::Swept),
+            Some(Some(listing)) if listing.keys.contains(key) => {
+                return Err(format!("T3: {key} is deleted while it is listed"));
+            }
+            _ if matches!(parsed, Some(Key::Object(..))) && !self.parsed.contains_key(key) => {
+                self.reached.push(TierPath::Orphan);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// T6: an upload or a local deletion that a node has yet to make.
+    pub(super) fn lag(&self, node: &Node, has_backups: bool) -> Option<String> {
+        self.histories.iter().find_map(|(partition, history)| {
+            let why = node.hosts.iter().find_map(|host| {
+                let (log, role) = (host.shard.log(*partition)?, host.shard.role(*partition));
+                lag((log, role), history, has_backups)
+            })?;
+            Some(format!("{why}; {partition:?} on {:?}", node.id))
+        })
+    }
+
+    /// T6: an object of a deleted topic, or an unlisted one of an earlier leader.
+    pub(super) fn leftover(&self, store: &MemoryStore) -> Option<String> {
+        if let Some(topic) = tiered::deleted(&self.image).next() {
+            return Some(format!("the deletion of {topic} is still in the metadata"));
+        }
+        let is_deleted = |topic| self.image.topic_by_id(topic).is_none();
+        let is_left = |key: &&String| match keys::parse(key) {
+            Some(Key::Topic(topic)) => is_deleted(topic),
+            Some(Key::Manifest(id)) => is_deleted(id.topic),
+            Some(Key::Object(id, name) | Key::Page(id, name)) => {
+                let Some(history) = self.histories.get(&id) else { return true };
+                let listing = history.tiered().filter(|_| is_set(&history.configs, ENABLE));
+                listing.is_some_and(|one| {
+                    name.epoch < one.manifest.claim.epoch && !one.keys.contains(*key)
+                })
+            }
+            _ => false,
+        };
+        store.objects.keys().find(is_left).map(|key| format!("{key} is left over"))
+    }
+}
+
+fn lag((log, role): (&Log, Role), history: &History, has_backups: bool) -> Option<String> {
+    let (View { start, local, end, .. }, configs) = (View::of(log), &history.configs);
+    let is_tiered = is_set(configs, ENABLE);
+    let listing = history.listing.as_ref().filter(|one| one.is_tiered() == is_tiered);
+    let listed = listing.map_or(start..start, |one| one.manifest.log.start..one.manifest.log.end);
+    if start < local && (!is_tiered || listed.start > start || listed.end < local) {
+        return Some(format!("{start}..{local} is not local, and {listed:?} is listed"));
+    }
+    // A transaction that stays open holds back the uploads.
+    if is_set(configs, COPY_DISABLE) || log.last_stable().offset < end.offset {
+        return None;
+    }
+    let closed = end.position.segment;
+    let keeps_little = configs.get("local.retention.ms").is_some_and(|ms| ms == "1");
+    if is_tiered && keeps_little && local < closed && closed <= listed.end {
+        return Some(format!("{local}..{closed} is still local"));
+    }
+    let due = match (has_backups, is_tiered) {
+        (true, _) => end.offset,
+        (false, true) if matches!(role, Role::Leader { .. }) => closed,
+        (false, _) => return None,
+    };
+    (listed.end < due && start < due).then(|| format!("{listed:?} is listed, {due} is due"))
+}
+
+/// T3: the store has the metadata snapshots that `cluster` names.
+fn check_snapshots(store: &MemoryStore) -> Check {
+    let Some(bytes) = store.objects.get(keys::CLUSTER) else { return Ok(()) };
+    let cluster = ClusterObject::decode(bytes).map_err(|why| format!("T3: cluster is {why:?}"))?;
+    for snapshot in cluster.snapshot.iter().chain(&cluster.previous) {
+        let bytes = store.objects.get(&keys::snapshot(snapshot));
+        if bytes.is_none_or(|bytes| snapshot.verify(bytes).is_err()) {
+            return Err(format!("T3: {snapshot:?} is missing or damaged"));
+        }
+    }
+    Ok(())
+}

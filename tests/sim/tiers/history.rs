@@ -1,0 +1,206 @@
+//! Every batch that a replica of one partition has had, against which the store is checked.
+
+use std::collections::BTreeMap;
+use std::iter::successors;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use corelog_core::id::{LeaderEpoch, Offset};
+
+use super::listing::Listing;
+use super::plan::{Configs, may_drop};
+use crate::sim::batch::{Batch, Record, resolve};
+use crate::sim::model::Check;
+
+/// The most by which two clocks differ.
+const SKEW_MS: i64 = 400;
+
+/// A batch as it was first seen.
+#[derive(Debug)]
+struct Written {
+    batch: Rc<Batch>,
+    /// The batch that ends where this one begins, if its log still had that.
+    parent: Option<(LeaderEpoch, Offset)>,
+    /// The earliest time from which its age may count.
+    aged_from: i64,
+    /// Whether it has been durable and below the high watermark of some replica.
+    is_committed: bool,
+}
+
+/// The history of a partition. After an unclean election it has several branches.
+#[derive(Debug, Default)]
+pub(super) struct History {
+    pub(super) configs: Arc<Configs>,
+    pub(super) listing: Option<Listing>,
+    /// The log start offset may rise to here.
+    pub(super) deletable: Offset,
+    /// Whether a rollback of a disk has lost committed records.
+    pub(super) was_rolled_back: bool,
+    /// The last epoch in which a replica has reported that it differs from the store.
+    pub(super) diverged_in: Option<LeaderEpoch>,
+    written: BTreeMap<(LeaderEpoch, Offset), Written>,
+    committed_end: Offset,
+    /// Whether two batches were committed at one offset.
+    is_forked: bool,
+}
+
+impl History {
+    pub(super) fn is_compacted(&self) -> bool {
+        self.configs.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+    }
+
+    /// Whether a leader that lacks uploaded records may have served without a hold.
+    pub(super) fn may_diverge(&self) -> bool {
+        self.was_rolled_back || may_drop(&self.configs)
+    }
+
+    /// The listing, if its objects are part of the log.
+    pub(super) fn tiered(&self) -> Option<&Listing> {
+        self.listing.as_ref().filter(|listing| listing.is_tiered())
+    }
+
+    /// A log has `batch` after `previous`. T4: only a fenced leader reuses a tiered offset.
+    pub(super) fn add(&mut self, batch: &Rc<Batch>, previous: Option<&Batch>, wall: i64) -> Check {
+        if self.written.contains_key(&batch.id()) {
+            return Ok(());
+        }
+        if let Some(Listing { manifest, .. }) = self.tiered().filter(|_| !self.may_diverge())
+            && batch.base() < manifest.log.end
+            && batch.id().0 >= manifest.claim.epoch
+        {
+            return Err(format!("T4: {:?} is appended below {}", batch.id(), manifest.log.end));
+        }
+        let parent = previous.filter(|one| one.end() == batch.base()).map(Batch::id);
+        let aged_from = batch.header.max_timestamp.0.min(wall);
+        let written = Written { batch: batch.clone(), parent, aged_from, is_committed: false };
+        self.written.insert(batch.id(), written);
+        Ok(())
+    }
+
+    pub(super) fn commit(&mut self, batch: &Batch) {
+        let written = self.written.get_mut(&batch.id()).expect("the batch was added");
+        if !std::mem::replace(&mut written.is_committed, true) {
+            self.is_forked |= batch.base() < self.committed_end;
+            self.committed_end = self.committed_end.max(batch.end());
+        }
+    }
+
+    /// Whether a deletion, or retention on any branch, allows this log start offset.
+    pub(super) fn may_start_at(&mut self, start: Offset, wall: i64) -> bool {
+        if start <= self.deletable {
+            return true;
+        }
+        let limit = |name: &str| self.configs.get(name)?.parse::<i64>().ok().filter(|it| *it >= 0);
+        let (bytes, ms) = (limit("retention.bytes"), limit("retention.ms"));
+        let mut all = Vec::from_iter(self.written.values());
+        all.sort_by_key(|one| one.batch.base());
+        let mut left: i64 = all.iter().map(|one| one.batch.header.total_len() as i64).sum();
+        for Written { batch, aged_from, .. } in all {
+            left -= batch.header.total_len() as i64;
+            let has_expired = bytes.is_some_and(|bytes| left >= bytes)
+                || ms.is_some_and(|ms| wall + SKEW_MS - aged_from > ms);
+            if has_expired && batch.base() <= self.deletable {
+                self.deletable = self.deletable.max(batch.end());
+            }
+        }
+        start <= self.deletable
+    }
+
+    /// T1: a replica lacks the offsets below `local`, and has just deleted `batches`.
+    pub(super) fn check_copied(
+        &mut self,
+        local: Offset,
+        batches: &[Rc<Batch>],
+        wall: i64,
+    ) -> Check {
+        let end = self.tiered().map(|listing| listing.manifest.log.end);
+        if end < Some(local) && !self.may_start_at(local, wall) {
+            return Err(format!("T1: the local log starts at {local}, the store ends at {end:?}"));
+        }
+        for batch in batches {
+            let is_listed = self.tiered().is_some_and(|listing| listing.has(batch));
+            if !is_listed && !self.may_start_at(batch.end(), wall) {
+                return Err(format!("T1: {:?} is deleted without a copy", batch.id()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the manifest that has just been written.
+    pub(super) fn relist(&mut self, new: Listing, wall: i64) -> Check {
+        self.check_committed(&new)?;
+        let (start, end) = (new.manifest.log.start, new.manifest.log.end);
+        if let Some(old) = self.listing.as_ref().map(|old| old.manifest.claim)
+            && new.manifest.claim.epoch < old.epoch
+        {
+            return Err(format!("T4: {:?} replaces {old:?}", new.manifest.claim));
+        }
+        let unlisted = self.tiered().and_then(|old| old.batches.iter().rfind(|one| !new.has(one)));
+        if let Some(last) = unlisted.cloned().filter(|last| !self.may_start_at(last.end(), wall)) {
+            return Err(format!("T2: the manifest of {start}..{end} has lost {:?}", last.id()));
+        }
+        if !new.is_tiered() {
+            self.check_backup(&new)?;
+        } else if !self.may_start_at(start, wall) {
+            return Err(format!("T2: the manifest starts at {start}, not {}", self.deletable));
+        } else if may_drop(&self.configs) {
+            self.deletable = self.deletable.max(end);
+        }
+        self.listing = Some(new);
+        Ok(())
+    }
+
+    /// T3: the listed batches are committed, lie on one branch, and have the manifest's epochs.
+    fn check_committed(&self, listing: &Listing) -> Check {
+        let (log, is_compacted) = (&listing.manifest.log, self.is_compacted());
+        if let Some(gap) = listing.gap().filter(|_| !is_compacted) {
+            return Err(format!("T3: no listed batch has offset {gap}"));
+        }
+        let mut previous = None;
+        for batch in &listing.batches {
+            let written = self.written.get(&batch.id()).filter(|one| one.is_committed);
+            let Some(written) = written.filter(|one| batch.is_copy_of(&one.batch, is_compacted))
+            else {
+                return Err(format!("T3: the listed {:?} is not committed", batch.header));
+            };
+            let parents = previous.replace(batch.id()).zip(written.parent);
+            if parents.is_some_and(|(listed, parent)| listed != parent) && !is_compacted {
+                return Err(format!("T3: {:?} has the parents {parents:?}", batch.id()));
+            }
+            if log.epoch_at(batch.header.last_offset()) != Some(batch.id().0) {
+                return Err(format!("T3: {:?} is listed with {:?}", batch.id(), log.epochs));
+            }
+        }
+        Ok(())
+    }
+
+    /// T5: a compacted log's backup replays to the state that the log had at the backup's end.
+    fn check_backup(&self, listing: &Listing) -> Check {
+        let is_checked = self.is_compacted() && !self.is_forked;
+        let Some(last) = listing.batches.last().filter(|_| is_checked) else { return Ok(()) };
+        let branch = successors(self.written.get(&last.id()), |one| self.written.get(&one.parent?));
+        let mut branch = Vec::from_iter(branch.map(|one| one.batch.clone()));
+        branch.reverse();
+        let start = listing.manifest.log.start.max(branch[0].base());
+        // A restore ends the open transactions as their later markers have.
+        let later = self.written.range(last.id()..).skip(1).map(|(_, one)| one);
+        let markers = later.filter(|one| one.is_committed && one.batch.header.is_control());
+        let markers = Vec::from_iter(markers.map(|one| one.batch.clone()));
+        let state = |log: &[Rc<Batch>]| replay(&[log, &markers[..]].concat(), start);
+        let (found, expected) = (state(&listing.batches), state(&branch));
+        let keys = expected.keys().chain(found.keys());
+        match keys.map(|key| (found.get(key), expected.get(key))).find(|(a, b)| a != b) {
+            Some((found, expected)) => {
+                Err(format!("T5: at {} the backup has {found:?}, not {expected:?}", last.end()))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+/// The last committed record of each key that has a value.
+fn replay(log: &[Rc<Batch>], start: Offset) -> BTreeMap<u64, Record> {
+    let mut latest = BTreeMap::from_iter(resolve(log).0.into_iter().map(|one| (one.key, one)));
+    latest.retain(|_, record| !record.is_tombstone() && record.offset >= start);
+    latest
+}

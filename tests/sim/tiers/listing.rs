@@ -1,0 +1,104 @@
+//! The batches that a remote manifest lists, read from the store.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use bytes::Bytes;
+use corelog_core::id::{Offset, TopicPartition};
+use corelog_core::remote::manifest::{Manifest, ObjectRef, Purpose, RemoteLog};
+use corelog_core::remote::memory::MemoryStore;
+use corelog_core::remote::{keys, page};
+
+use crate::sim::batch::Batch;
+
+/// The batches of each object that has been read, by key.
+pub(super) type Parsed = BTreeMap<String, Vec<Rc<Batch>>>;
+
+/// A manifest with its contents.
+#[derive(Debug)]
+pub(super) struct Listing {
+    pub(super) manifest: Manifest,
+    /// Those that end after the manifest's start.
+    pub(super) batches: Vec<Rc<Batch>>,
+    /// The objects and pages that must exist, including those of a replaced backup.
+    pub(super) keys: BTreeSet<String>,
+}
+
+fn get<'a>(store: &'a MemoryStore, key: &str) -> Result<&'a Bytes, String> {
+    store.objects.get(key).ok_or_else(|| format!("T3: {key} is listed, but missing"))
+}
+
+/// The objects that end after the start. Their keys and those of the pages are added to `used`.
+fn objects(
+    (partition, log): (TopicPartition, &RemoteLog),
+    store: &MemoryStore,
+    used: &mut BTreeSet<String>,
+) -> Result<Vec<ObjectRef>, String> {
+    let mut all = Vec::new();
+    for one in &log.pages {
+        let key = keys::page(partition, one.name);
+        all.extend(
+            page::decode(one, get(store, &key)?).map_err(|it| format!("T3: {key}: {it:?}"))?,
+        );
+        used.insert(key);
+    }
+    all.extend(&log.objects);
+    all.retain(|one: &ObjectRef| one.end > log.start);
+    for one in &all {
+        let key = keys::object(partition, one.name);
+        if get(store, &key)?.len() as u64 != one.total_len() {
+            return Err(format!("T3: {key} has another length than {one:?}"));
+        }
+        used.insert(key);
+    }
+    let bytes: u64 = all.iter().map(|one| u64::from(one.bytes)).sum();
+    if bytes == log.bytes { Ok(all) } else { Err(format!("T3: {bytes} bytes are in {log:?}")) }
+}
+
+impl Listing {
+    /// T3: everything that the manifest lists is in the store.
+    pub(super) fn read(
+        partition: TopicPartition,
+        store: &MemoryStore,
+        parsed: &mut Parsed,
+    ) -> Result<Listing, String> {
+        let manifest = Manifest::decode(partition, get(store, &keys::manifest(partition))?);
+        let manifest = manifest.map_err(|why| format!("T3: the manifest is {why:?}"))?;
+        let (mut used, mut batches) = (BTreeSet::from([keys::manifest(partition)]), Vec::new());
+        if let Some((previous, _)) = &manifest.previous {
+            objects((partition, previous), store, &mut used)?;
+        }
+        for object in objects((partition, &manifest.log), store, &mut used)? {
+            let key = keys::object(partition, object.name);
+            if !parsed.contains_key(&key) {
+                let all = Batch::parse_all(&get(store, &key)?.slice(..object.bytes as usize));
+                let all = all.map_err(|why| format!("T3: {why} in {key}"))?;
+                parsed.insert(key.clone(), all.into_iter().map(Rc::new).collect());
+            }
+            let live = parsed[&key].iter().filter(|batch| batch.end() > manifest.log.start);
+            batches.extend(live.cloned());
+        }
+        Ok(Listing { manifest, batches, keys: used })
+    }
+
+    pub(super) fn is_tiered(&self) -> bool {
+        self.manifest.purpose == Purpose::Tiered
+    }
+
+    pub(super) fn has(&self, batch: &Batch) -> bool {
+        let at = self.batches.binary_search_by_key(&batch.base(), |listed| listed.base());
+        at.is_ok_and(|at| self.batches[at].header == batch.header)
+    }
+
+    /// The first offset of the manifest's range that no batch has.
+    pub(super) fn gap(&self) -> Option<Offset> {
+        let mut next = self.manifest.log.start;
+        for batch in &self.batches {
+            if batch.base() > next {
+                break;
+            }
+            next = batch.end();
+        }
+        (next < self.manifest.log.end).then_some(next)
+    }
+}
