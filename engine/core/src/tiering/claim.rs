@@ -24,6 +24,8 @@ enum State {
     Absent,
     Writing(Write),
     Claimed(Version),
+    /// Claimed, but the operator may have put back another version since.
+    Doubted(Version),
 }
 
 #[derive(Debug)]
@@ -62,13 +64,20 @@ impl Writer {
         self.manifest.as_ref()
     }
 
-    /// Whether no write of this leader can still take effect.
+    /// Whether the manifest is not doubted, and no write of this leader can still take effect.
     pub(super) fn is_settled(&self) -> bool {
         matches!(self.state, State::Claimed(_))
     }
 
     pub(super) fn is_absent(&self) -> bool {
         matches!(self.state, State::Absent)
+    }
+
+    /// The next poll reads the manifest, and claims it again if it has changed.
+    pub(super) fn doubt(&mut self) {
+        if let State::Claimed(version) = &self.state {
+            self.state = State::Doubted(version.clone());
+        }
     }
 
     /// Changes that are due earlier are merged.
@@ -115,6 +124,10 @@ impl Writer {
                     return Ok(progress);
                 }
                 State::Claimed(_) => return Ok(Progress::Unchanged),
+                State::Doubted(known) => match read_manifest(&mut self.receiver, v)? {
+                    Some((_, version)) if version == *known => State::Claimed(version),
+                    _ => State::Unknown,
+                },
             };
         }
     }

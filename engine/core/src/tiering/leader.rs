@@ -226,7 +226,8 @@ impl Leader {
         if is_retired {
             return self.swap(revision::retired(&manifest, self.agrees(), v), v);
         }
-        start::learn(Some(&manifest), v)?;
+        // A manifest that lacks offsets may be an old version. A sweep would delete their objects.
+        start::learn(Some(&manifest), v).inspect_err(|_| self.writer.doubt())?;
         if self.uploader.as_mut().is_some_and(|uploader| !uploader.follow(&manifest.log)) {
             self.abandon_uploads();
         }

@@ -58,7 +58,13 @@ impl Stall {
                  local start with DeleteRecords"
                     .to_owned()
             }
-            Stall::Uncovered(_) | Stall::Object(..) => {
+            Stall::Uncovered(_) => {
+                "check remote.log.storage.url, and restore the objects of this partition with the \
+                 version of its manifest that lists those offsets; or give them up with \
+                 DeleteRecords"
+                    .to_owned()
+            }
+            Stall::Object(..) => {
                 "check remote.log.storage.url and the bucket's lifecycle rules, and restore the \
                  objects that `corelog cluster verify --remote` names; or give up their offsets \
                  with DeleteRecords"

@@ -2,6 +2,7 @@
 
 mod backups;
 mod claims;
+mod losses;
 mod retention;
 mod uploads;
 
