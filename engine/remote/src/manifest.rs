@@ -57,8 +57,12 @@ pub struct RemoteLog {
     pub bytes: u64,
     /// When the last upload was planned.
     pub saved: Timestamp,
-    /// The leader's log end when tiering began. A local start up to here may date from before.
+    /// The leader's log end when tiering began. A log without a tiered start may have deleted
+    /// records up to here before that.
     pub tiered_since: Offset,
+    /// The uploaded end when tiering was last turned off. A replica that has missed this may have
+    /// a local start up to here, and the objects below it are gone.
+    pub dropped_until: Offset,
     /// Batches below this offset may have been compacted, and so differ between replicas.
     pub compacted: Offset,
     /// The first offset of each leader epoch with a record in `start..end`.

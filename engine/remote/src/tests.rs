@@ -66,6 +66,7 @@ fn version_1_of_a_partition_is_stable() {
         bytes: 200,
         saved: Timestamp(99),
         tiered_since: Offset(13),
+        dropped_until: Offset(11),
         compacted: Offset(14),
         epochs: vec![(EPOCH, Offset(12))],
         pages: vec![first_page()],

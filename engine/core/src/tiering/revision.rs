@@ -40,7 +40,8 @@ pub(super) fn replaced(old: &Manifest, copy: RemoteLog, v: &Visit<'_, '_>) -> Ma
         true => old.previous.clone(),
         false => Some((old.log.clone(), v.time.wall)),
     };
-    let mut next = Manifest { log: copy, previous, ..old.clone() };
+    let log = RemoteLog { dropped_until: old.log.dropped_until, ..copy };
+    let mut next = Manifest { log, previous, ..old.clone() };
     if v.policy.is_tiered {
         begin_tiering(&mut next, v);
     }
@@ -49,10 +50,11 @@ pub(super) fn replaced(old: &Manifest, copy: RemoteLog, v: &Visit<'_, '_>) -> Ma
 
 /// Ends tiering. Objects that agree with the log stay if they are needed as its backup.
 pub(super) fn retired(old: &Manifest, agrees: bool, v: &Visit<'_, '_>) -> Manifest {
-    let log = match agrees && v.policy.uploads {
+    let mut log = match agrees && v.policy.uploads {
         true => old.log.clone(),
         false => RemoteLog::starting_at(v.local_start()),
     };
+    log.dropped_until = old.log.end.max(old.log.dropped_until);
     Manifest { purpose: Purpose::Backup, log, previous: None, ..old.clone() }
 }
 

@@ -15,13 +15,17 @@ use crate::tiering::visit::{Halt, Step, Visit};
 pub(super) fn learn(manifest: Option<&Manifest>, v: &mut Visit<'_, '_>) -> Step<()> {
     let (known, local) = (Tiers(v.log()).pending_start(), v.local_start());
     let remote = manifest.filter(|one| one.purpose == Purpose::Tiered).map(|one| &one.log);
+    // Replicas delete on their own while tiering is off, and this one may have been ahead. A known
+    // start below the local one means that the store had the records between.
+    let was_ahead = manifest.is_some_and(|Manifest { log, .. }| {
+        local <= log.dropped_until || (known.is_none() && local <= log.tiered_since)
+    });
     let start = match remote {
-        // Replicas delete on their own while tiering is off, and this one was ahead.
-        Some(remote) if remote.end < local && local <= remote.tiered_since => local,
+        Some(remote) if remote.end < local && was_ahead => local,
         Some(_) if v.policy.drops_history => local,
         Some(remote) => remote.start,
         None if known.is_none() && (!v.policy.is_tiered || local == Offset::ZERO) => return Ok(()),
-        None if manifest.is_some() => local,
+        None if was_ahead || (manifest.is_some() && !v.policy.is_tiered) => local,
         None => known.unwrap_or(local),
     };
     let start = start.max(known.unwrap_or(start));

@@ -57,6 +57,7 @@ fn put_log(out: &mut BytesMut, log: &RemoteLog) {
     out.put_u64_le(log.bytes);
     out.put_i64_le(log.saved.0);
     out.put_i64_le(log.tiered_since.0);
+    out.put_i64_le(log.dropped_until.0);
     out.put_i64_le(log.compacted.0);
     put_list(out, &log.epochs, |out, (epoch, first)| {
         out.put_i32_le(epoch.0);
@@ -79,6 +80,7 @@ fn get_log(f: &mut Fields<'_>) -> Option<RemoteLog> {
         bytes: u64::try_from(f.i64()?).ok()?,
         saved: Timestamp(f.i64()?),
         tiered_since: Offset(f.i64()?),
+        dropped_until: Offset(f.i64()?),
         compacted: Offset(f.i64()?),
         epochs: f.list(|f| Some((LeaderEpoch(f.i32()?), Offset(f.i64()?))))?,
         pages: f.list(|f| {

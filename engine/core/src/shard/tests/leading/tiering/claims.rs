@@ -4,7 +4,7 @@ use super::*;
 use crate::remote::manifest::Name;
 
 /// A store with eight records of epoch 0.
-fn uploaded() -> Node {
+pub(super) fn uploaded() -> Node {
     let mut node = Node::new(&[ON]);
     node.write(9);
     node.run(3_000);
