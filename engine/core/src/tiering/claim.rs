@@ -12,7 +12,7 @@ use crate::remote::manifest::{Claim, Manifest, ObjectRef, PageRef, Purpose, Remo
 use crate::remote::store::{Operation, PutMode, Response, Version};
 use crate::remote::{keys, page};
 use crate::tiered;
-use crate::tiering::objects::read_manifest;
+use crate::tiering::objects::{first_base, read_manifest};
 use crate::tiering::pool::Receiver;
 use crate::tiering::start;
 use crate::tiering::visit::{Halt, Step, Visit, failure};
@@ -21,6 +21,10 @@ use crate::tiering::visit::{Halt, Step, Visit, failure};
 enum State {
     #[default]
     Unknown,
+    /// There is no manifest, and this log cannot tell whether there was one.
+    Listing,
+    /// There are objects from this offset on. Their manifest may have been created meanwhile.
+    Orphaned(Offset),
     Absent,
     Writing(Write),
     Claimed(Version),
@@ -100,7 +104,15 @@ impl Writer {
                     Some((found, version)) => {
                         State::Writing(Write::new(claimed(&found, v)?, Some(version), true, v))
                     }
+                    None if v.is_held() || start::is_unknown(v) => State::Listing,
                     None => State::Absent,
+                },
+                State::Listing => {
+                    first_base(&mut self.receiver, v)?.map_or(State::Absent, State::Orphaned)
+                }
+                State::Orphaned(base) => match read_manifest(&mut self.receiver, v)? {
+                    Some(_) => State::Unknown,
+                    None => start::recall(*base, v).map(|()| State::Absent)?,
                 },
                 State::Absent => {
                     self.manifest = None;

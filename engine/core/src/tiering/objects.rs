@@ -5,10 +5,11 @@ use std::sync::Arc;
 use crate::id::Offset;
 use crate::io::notice::remote::Stall;
 use crate::partition::RemoteView;
+use crate::remote::keys::{self, Key};
 use crate::remote::manifest::{Located, Manifest, ObjectRef, PageRef, RemoteLog};
 use crate::remote::object::EndState;
+use crate::remote::page;
 use crate::remote::store::{Operation, Response, StoreError, Version};
-use crate::remote::{keys, page};
 use crate::tiered;
 use crate::tiering::pool::Receiver;
 use crate::tiering::visit::{Halt, Step, Visit, failure, malformed};
@@ -32,6 +33,15 @@ pub(super) fn read_manifest(
     let manifest = Arc::new(manifest);
     RemoteView(v.partitions).set_manifest(v.partition, manifest.clone());
     Ok(Some((manifest, version)))
+}
+
+/// The first offset of the partition's objects and pages, whether or not a manifest lists them.
+pub(super) fn first_base(receiver: &mut Receiver, v: &mut Visit<'_, '_>) -> Step<Option<Offset>> {
+    let after = v.key_before(Offset::ZERO);
+    Ok(v.list(receiver, &after)?.iter().find_map(|(key, _)| match keys::parse(key)? {
+        Key::Object(_, name) | Key::Page(_, name) => Some(name.base),
+        _ => None,
+    }))
 }
 
 /// Reads the producers at the end of an object. There are none before the first object.

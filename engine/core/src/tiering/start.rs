@@ -4,6 +4,7 @@ use crate::id::{AgingTime, Offset, Timestamp};
 use crate::io::notice::remote::Stall;
 use crate::log::{Expired, Retention, Segment, Tiers};
 use crate::position::Boundary;
+use crate::remote::keys;
 use crate::remote::manifest::{Manifest, ObjectRef, Purpose, RemoteLog};
 use crate::storage::ExpiryView;
 use crate::tiering::objects::PageReader;
@@ -35,6 +36,24 @@ pub(super) fn learn(manifest: Option<&Manifest>, v: &mut Visit<'_, '_>) -> Step<
     }
     let covered = remote.map_or(start, |remote| remote.end.max(start));
     if covered < local { Err(Halt::Stall(Stall::Uncovered(covered..local))) } else { Ok(()) }
+}
+
+/// Whether only the store can tell the log start.
+pub(super) fn is_unknown(v: &Visit<'_, '_>) -> bool {
+    Tiers(v.log()).pending_start().or(Tiers(v.log()).known_start()).is_none()
+}
+
+/// The store has objects from `base` on, but has lost their manifest, which precedes every upload.
+/// The log then starts there. A held leader stalls, since it cannot tell where they end.
+pub(super) fn recall(base: Offset, v: &mut Visit<'_, '_>) -> Step<()> {
+    if v.is_held() {
+        let why = "it is missing, although the partition has objects".to_owned();
+        return Err(Halt::Stall(Stall::Object(keys::manifest(v.partition), why)));
+    }
+    let start = base.min(v.local_start());
+    let (mut log, slot) = v.log_mut();
+    log.set_start(slot, start, &[]);
+    Ok(())
 }
 
 /// Applies retention to both tiers. `position` is a local boundary at or after the remote end.

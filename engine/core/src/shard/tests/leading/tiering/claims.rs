@@ -11,11 +11,11 @@ pub(super) fn uploaded() -> Node {
     node
 }
 
-fn other_run() -> Node {
+pub(super) fn other_run() -> Node {
     Node::without_owner(Some(RemoteLimits { incarnation: [2; 16], ..limits() }), &[ON])
 }
 
-fn is_released(node: &mut Node) -> bool {
+pub(super) fn is_released(node: &mut Node) -> bool {
     node.cluster.proposals().iter().any(|change| change.recovery == LeaderRecovery::Recovered)
 }
 

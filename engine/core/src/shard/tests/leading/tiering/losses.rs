@@ -1,6 +1,6 @@
 //! Manifests that are lost, or replaced by an earlier version.
 
-use super::claims::uploaded;
+use super::claims::{is_released, other_run, uploaded};
 use super::*;
 
 #[test]
@@ -52,5 +52,35 @@ fn a_replica_that_has_missed_the_end_of_tiering_gives_up_its_remote_records() {
         node.elect(1, LeaderRecovery::Recovered);
         node.run(5_000);
         assert_eq!((node.starts(), node.findings()), ((8, 8), vec![]), "{purpose:?}");
+    }
+}
+
+#[test]
+fn objects_without_a_manifest_stay_although_the_log_does_not_know_them() {
+    // A log that has lost its start, and a held one that has lost everything.
+    let rows = [(false, 8, "remote_data_missing", 12), (true, 0, "remote_recovery_stalled", 8)];
+    for (is_held, local, finding, end) in rows {
+        let mut node = if is_held { other_run() } else { Node::without_owner(Some(limits()), &[]) };
+        if !is_held {
+            node.write(13);
+            node.delete_before(local);
+            node.run(1_000);
+            node.configure(&[ON]);
+        }
+        let (mut store, key) = (uploaded().store, keys::manifest(own()));
+        let manifest = store.objects.remove(&key).expect("a manifest");
+        node.elect(1, LeaderRecovery::Recovered);
+        node.own(store.clone());
+        if is_held {
+            node.elect(2, LeaderRecovery::Recovering);
+        }
+        node.run(5_000);
+        assert_eq!((node.starts(), node.findings()), ((0, local), vec![finding]));
+        assert!(node.store == store && !is_released(&mut node), "{finding}");
+
+        node.store.objects.insert(key, manifest);
+        node.run(5_000);
+        assert_eq!((node.starts(), is_released(&mut node)), ((0, 8), is_held));
+        node.assert_stored(0..end, finding);
     }
 }
