@@ -97,9 +97,14 @@ impl Leader {
     fn delete(&mut self, due: Option<Offset>, troubles: &mut Troubles, v: &mut Visit<'_, '_>) {
         let manifest = self.writer.manifest().filter(|_| self.verdict.is_some());
         let tiered = manifest.filter(|one| one.purpose == Purpose::Tiered && self.agrees());
-        troubles.attempt(Duty::Expiry, v, |v| {
-            start::expire(tiered.map(|one| &one.log), (&mut self.oldest_page, self.position), v)
-        });
+        // Retention could delete the batch that shows the manifest to be another log's.
+        let is_comparing = tiered::owner(v.cx.placement.image()).is_some()
+            && !(self.verdict.is_some() || self.writer.is_absent() || troubles.has(Duty::Manifest));
+        if !is_comparing {
+            troubles.attempt(Duty::Expiry, v, |v| {
+                start::expire(tiered.map(|one| &one.log), (&mut self.oldest_page, self.position), v)
+            });
+        }
         troubles.attempt(Duty::Eviction, v, |v| {
             if self.eviction.is_none() && Tiers(v.log()).tiered_start().is_some() {
                 self.eviction = tiered.zip(due).and_then(|(one, due)| Eviction::new(one, due, v));

@@ -58,6 +58,11 @@ impl Troubles {
         }
     }
 
+    /// Whether the last finished attempt of a duty has failed.
+    pub(super) fn has(&self, duty: Duty) -> bool {
+        self.0.contains_key(&duty)
+    }
+
     /// The most important stall that has lasted.
     pub(super) fn lasting(&self) -> Option<&Stall> {
         let has_lasted = |one: &&Trouble| one.last.ms_since(one.since) >= REPORTED_AFTER_MS;

@@ -172,3 +172,19 @@ fn an_unknown_log_start_comes_from_the_store() {
         assert_eq!(node.manifest().log.start.0, start);
     }
 }
+
+#[test]
+fn the_retention_of_a_copied_node_leaves_the_objects_of_the_original() {
+    let mut node = other_run();
+    node.next_key = 100;
+    node.write(13);
+    node.elect(1, LeaderRecovery::Recovered);
+    node.own(uploaded().store);
+    node.configure(&[("retention.bytes", "1")]);
+    for epoch in [2, 3] {
+        node.elect(epoch, LeaderRecovery::Recovered);
+        node.run(5_000);
+        assert_eq!((node.starts(), node.findings()), ((0, 0), vec!["remote_conflict"]));
+        node.assert_stored(0..8, epoch);
+    }
+}
