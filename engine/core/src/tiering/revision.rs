@@ -48,14 +48,16 @@ pub(super) fn replaced(old: &Manifest, copy: RemoteLog, v: &Visit<'_, '_>) -> Ma
     next
 }
 
-/// Ends tiering. Objects that agree with the log stay if they are needed as its backup.
+/// Ends tiering. Objects that agree with the log stay if they are needed as its backup. Others may
+/// be those of another log, and stay as long as a replaced backup.
 pub(super) fn retired(old: &Manifest, agrees: bool, v: &Visit<'_, '_>) -> Manifest {
     let mut log = match agrees && v.policy.uploads {
         true => old.log.clone(),
         false => RemoteLog::starting_at(v.local_start()),
     };
     log.dropped_until = old.log.end.max(old.log.dropped_until);
-    Manifest { purpose: Purpose::Backup, log, previous: None, ..old.clone() }
+    let previous = (!agrees).then(|| (old.log.clone(), v.time.wall));
+    Manifest { purpose: Purpose::Backup, log, previous, ..old.clone() }
 }
 
 fn begin_tiering(manifest: &mut Manifest, v: &Visit<'_, '_>) {

@@ -188,3 +188,16 @@ fn the_retention_of_a_copied_node_leaves_the_objects_of_the_original() {
         node.assert_stored(0..8, epoch);
     }
 }
+
+#[test]
+fn objects_that_the_log_does_not_know_outlast_its_tiering_by_a_day() {
+    let mut node = other_run();
+    node.elect(1, LeaderRecovery::Recovered);
+    node.own(uploaded().store);
+    let objects = node.store.objects.len();
+    node.configure(&OFF);
+    for (ms, left) in [(3_000, objects), (DAY_MS, 1)] {
+        node.run(ms);
+        assert_eq!((node.manifest().purpose, node.store.objects.len()), (Purpose::Backup, left));
+    }
+}
