@@ -1,11 +1,12 @@
 //! Deletes local segments that are past the local retention, once the store provably has them.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use crate::id::Offset;
 use crate::io::notice::remote::Stall;
 use crate::remote::keys;
-use crate::remote::manifest::Manifest;
+use crate::remote::manifest::{Manifest, RemoteLog};
 use crate::tiering::local::{SpanReader, Verdict};
 use crate::tiering::objects::PageReader;
 use crate::tiering::policy;
@@ -32,6 +33,12 @@ pub(super) struct Eviction {
     until: Offset,
     is_compared: bool,
     reader: SpanReader,
+    listing: Listing,
+}
+
+/// Finds objects in listings, with their lengths.
+#[derive(Debug, Default)]
+pub(super) struct Listing {
     pages: PageReader,
     /// The end of the objects that listings have shown, and the last key of a full listing.
     listed: Offset,
@@ -47,17 +54,14 @@ impl Eviction {
         v: &Visit<'_, '_>,
     ) -> Option<Box<Self>> {
         let until = policy::closed_until(v.log(), due.min(manifest.log.end));
-        let listed = v.local_start().max(manifest.log.start);
-        (until > listed && !v.log().awaits_start()).then(|| {
+        let from = v.local_start().max(manifest.log.start);
+        (until > from && !v.log().awaits_start()).then(|| {
             Box::new(Eviction {
                 manifest: manifest.clone(),
                 until,
                 is_compared: false,
                 reader: SpanReader::default(),
-                pages: PageReader::default(),
-                listed,
-                after: String::new(),
-                receiver: Receiver::default(),
+                listing: Listing::default(),
             })
         })
     }
@@ -74,7 +78,7 @@ impl Eviction {
     fn advance(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
         if !self.is_compared {
             let remote = &self.manifest.log;
-            let last = self.pages.objects_from(remote, self.until.plus(-1), v)?[0];
+            let last = self.listing.pages.objects_from(remote, self.until.plus(-1), v)?[0];
             match self.reader.compare(remote, &last, v)? {
                 Verdict::Same(_) => self.is_compared = true,
                 // A follower that is catching up.
@@ -82,9 +86,7 @@ impl Eviction {
                 Verdict::Differs => return Err(Halt::Stall(Stall::Diverged(last.end))),
             }
         }
-        while self.listed < self.until {
-            self.list(v)?;
-        }
+        self.listing.check(&self.manifest.log, v.local_start()..self.until, v)?;
         // The local retention may have been raised meanwhile.
         if let Some(due) = due(v) {
             let (mut log, slot) = v.log_mut();
@@ -92,12 +94,31 @@ impl Eviction {
         }
         Ok(())
     }
+}
 
-    fn list(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
-        let objects = self.pages.objects_from(&self.manifest.log, self.listed, v)?;
+impl Listing {
+    /// `Ok` once the store has shown every object of `remote` that has some of these offsets.
+    pub(super) fn check(
+        &mut self,
+        remote: &RemoteLog,
+        offsets: Range<Offset>,
+        v: &mut Visit<'_, '_>,
+    ) -> Step<()> {
+        assert!(offsets.end <= remote.end, "the manifest covers {offsets:?}");
+        if self.receiver.is_idle() {
+            self.listed = self.listed.max(offsets.start).max(remote.start);
+        }
+        while self.listed < offsets.end {
+            self.list(remote, offsets.end, v)?;
+        }
+        Ok(())
+    }
+
+    fn list(&mut self, remote: &RemoteLog, until: Offset, v: &mut Visit<'_, '_>) -> Step<()> {
+        let objects = self.pages.objects_from(remote, self.listed, v)?;
         let after = v.key_before(objects[0].name.base).max(self.after.clone());
         let found = v.list(&mut self.receiver, &after)?;
-        for object in objects.iter().take_while(|object| object.name.base < self.until) {
+        for object in objects.iter().take_while(|object| object.name.base < until) {
             let key = keys::object(v.partition, object.name);
             let why = match found.binary_search_by(|(other, _)| other.cmp(&key)) {
                 Ok(at) if found[at].1 == object.total_len() => {

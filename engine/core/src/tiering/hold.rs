@@ -3,7 +3,7 @@
 use crate::id::Instant;
 use crate::io::effect::Notice;
 use crate::io::message::{Call, Message};
-use crate::io::notice::remote::RemoteNotice;
+use crate::io::notice::remote::{RemoteNotice, Stall};
 use crate::io::request::Append;
 use crate::log::Seed;
 use crate::partition::{TierView, recovery};
@@ -11,6 +11,7 @@ use crate::record::Marker;
 use crate::remote::keys;
 use crate::remote::manifest::RemoteLog;
 use crate::remote::object::EndState;
+use crate::tiering::eviction::Listing;
 use crate::tiering::local::Verdict;
 use crate::tiering::objects::read_state;
 use crate::tiering::pool::Receiver;
@@ -26,6 +27,7 @@ const RELEASE_MS: u64 = 500;
 pub(super) struct Hold {
     receiver: Receiver,
     state: Option<EndState>,
+    listing: Listing,
     /// A restart or an append. The log tells whether it has succeeded.
     call: Receiver,
     next_call: Instant,
@@ -67,7 +69,8 @@ impl Hold {
             v.cx.send(v.cx.shard, Message::Call(call, Call::Append(markers)));
             call
         } else {
-            let seed = seed(state, remote, verdict, v)?;
+            let keeps_records = keeps_records(&mut self.listing, remote, verdict, v)?;
+            let seed = seed(state, remote, keeps_records, v)?;
             if self.next_call == Instant::default() {
                 v.cx.notice(Notice::Remote(v.partition, RemoteNotice::Restarted(remote.end)));
             }
@@ -87,15 +90,34 @@ impl Hold {
     }
 }
 
-fn seed(state: &EndState, remote: &RemoteLog, verdict: Verdict, v: &Visit<'_, '_>) -> Step<Seed> {
+/// Whether the local records of a log that restarts may be the only copy.
+fn keeps_records(
+    listing: &mut Listing,
+    remote: &RemoteLog,
+    verdict: Verdict,
+    v: &mut Visit<'_, '_>,
+) -> Step<bool> {
+    let local = v.local_start()..v.log().watermarks().end().offset;
+    // A single node's shorter log may have reused an epoch, and no CRC can be compared.
+    if verdict == Verdict::Differs || (!local.is_empty() && !v.cx.placement.is_clustered()) {
+        return Ok(true);
+    }
+    match listing.check(remote, local.start..local.end.min(remote.end), v) {
+        Err(Halt::Stall(Stall::Object(..))) => Ok(true),
+        step => step.map(|()| false),
+    }
+}
+
+fn seed(
+    state: &EndState,
+    remote: &RemoteLog,
+    keeps_records: bool,
+    v: &Visit<'_, '_>,
+) -> Step<Seed> {
     let producers = state.producers(v.log().config().producers.most).map_err(|why| {
         let last = remote.objects.last().expect("an empty state is well-formed");
         malformed(&keys::object(v.partition, last.name), why)
     })?;
-    // A shorter log may have reused an epoch, and no CRC can be compared.
-    let has_records = v.local_start() < v.log().watermarks().end().offset;
-    let keeps_records =
-        verdict == Verdict::Differs || (has_records && !v.cx.placement.is_clustered());
     let (start, end, epochs) = (remote.start, remote.end, remote.epochs.clone());
     Ok(Seed { start, end, epochs, producers, keeps_records })
 }

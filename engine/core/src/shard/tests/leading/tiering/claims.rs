@@ -201,3 +201,16 @@ fn objects_that_the_log_does_not_know_outlast_its_tiering_by_a_day() {
         assert_eq!((node.manifest().purpose, node.store.objects.len()), (Purpose::Backup, left));
     }
 }
+
+#[test]
+fn a_held_leader_keeps_the_records_whose_object_is_missing() {
+    let (mut node, mut old) = (other_run(), uploaded());
+    let first = old.objects(&old.manifest().log)[0];
+    old.store.objects.remove(&keys::object(own(), first.name));
+    node.write(5);
+    node.elect(1, LeaderRecovery::Recovered);
+    node.own(old.store);
+    node.elect(2, LeaderRecovery::Recovering);
+    node.run(3_000);
+    assert!(is_released(&mut node) && !node.cluster.world.kept.is_empty());
+}
