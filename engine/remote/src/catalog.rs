@@ -5,6 +5,7 @@
 //! as the keeper: every write is conditional or idempotent.
 
 mod context;
+mod marks;
 mod ownership;
 mod probe;
 mod problem;
@@ -113,7 +114,7 @@ impl Catalog {
             Input::Image(image) => self.latest = Some(image),
             Input::Stored(id, result) => self.on_stored(id, &result),
             Input::Configured(id, result) => {
-                self.ownership.on_configured(id, &result, &self.cx);
+                self.ownership.on_configured(id, &result, &mut self.cx);
                 if let Some(keeper) = &mut self.keeper {
                     keeper.sweeper.on_configured(id, &result, &self.cx);
                 }

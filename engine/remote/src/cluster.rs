@@ -29,6 +29,8 @@ pub struct ClusterObject {
     pub cluster_id: String,
     /// Rises with every write.
     pub writes: u64,
+    /// A rising number that the writer's metadata have, and an earlier copy of them lacks; or 0.
+    pub mark: u64,
     /// The writer's clock.
     pub renewed: Timestamp,
     /// A running owner writes again after this time.
@@ -81,6 +83,7 @@ impl ClusterObject {
             owner: owner.to_owned(),
             cluster_id: cluster_id.to_owned(),
             writes: self.writes.wrapping_add(1),
+            mark: 0,
             renewed: now,
             revision: Revision {
                 generation: self.revision.generation.saturating_add(1),
@@ -103,6 +106,7 @@ impl ClusterObject {
             put_string(out, self.owner.as_bytes());
             put_string(out, self.cluster_id.as_bytes());
             out.put_u64_le(self.writes);
+            out.put_u64_le(self.mark);
             out.put_i64_le(self.renewed.0);
             out.put_u64_le(self.renew_ms);
             self.revision.put(out);
@@ -120,6 +124,7 @@ impl ClusterObject {
                 owner: text(f)?,
                 cluster_id: text(f)?,
                 writes: f.u64()?,
+                mark: f.u64()?,
                 renewed: Timestamp(f.i64()?),
                 renew_ms: f.u64()?,
                 revision: Revision::get(f)?,

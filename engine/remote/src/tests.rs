@@ -108,6 +108,7 @@ fn version_1_of_the_catalog_is_stable() {
         owner: "me".into(),
         cluster_id: "id".into(),
         writes: 1,
+        mark: 10,
         renewed: Timestamp(2),
         renew_ms: 3,
         revision,

@@ -18,6 +18,7 @@ use corelog_core::metadata::tiering::TieringCommand;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Request, Response};
 use corelog_core::quorum::settings::ControllerSettings;
+use corelog_core::tiered;
 use corelog_drive::{Formatted, Settings, Stop};
 use corelog_kafka::ImageCredentials;
 use corelog_kafka::controller::{Committed, ControllerService, Pending, Quorum};
@@ -324,16 +325,22 @@ struct LocalQuorum {
     survey: VoterSurvey,
 }
 
+/// The survey waits for a voter that is down, so routine commands go without it.
+fn needs_features(command: &Command) -> bool {
+    match command {
+        Command::UpdateFeatures(..) | Command::Tiering(TieringCommand::BeginRestore { .. }) => true,
+        Command::Tiering(TieringCommand::SetConfigs(configs)) => {
+            configs.iter().any(|(name, _)| name == tiered::OWNER)
+        }
+        _ => false,
+    }
+}
+
 impl Quorum for LocalQuorum {
     fn call(&self, connection: ConnectionId, request: Request) -> Pending {
-        let Request::Admin(
-            command @ (Command::UpdateFeatures(..)
-            | Command::Tiering(
-                TieringCommand::SetConfigs(_) | TieringCommand::BeginRestore { .. },
-            )),
-        ) = request
-        else {
-            return self.handle.call(connection, request);
+        let command = match request {
+            Request::Admin(command) if needs_features(&command) => command,
+            other => return self.handle.call(connection, other),
         };
         let (handle, reports) = (self.handle.clone(), self.reported_features());
         Box::pin(async move {

@@ -2,6 +2,7 @@
 
 import re
 import shutil
+from pathlib import Path
 
 from ..admin import EARLIEST, EARLIEST_LOCAL
 from ..mirroring.logs import ends
@@ -24,6 +25,11 @@ def expect_service(history: History) -> None:
     history.check()
     await_health(history.stage)
     history.stage.admin.delete(history.topic)
+
+
+def adopt(stage: Stage, store: Path, problem: str) -> None:
+    finding = await_finding(stage, "remote_store", problem, "create an empty object")
+    (store / re.findall("`(adopt-.*?)`", finding["remedy"])[0]).touch()
 
 
 def stalled_upload(stage: Stage) -> None:
@@ -92,8 +98,7 @@ def lost_store(stage: Stage) -> None:
     shutil.rmtree(store)
     store.mkdir()
     node.start()
-    finding = await_finding(stage, "remote_store", "lacks the object", "create an empty object")
-    (store / re.findall("`(adopt-.*?)`", finding["remedy"])[0]).touch()
+    adopt(stage, store, "lacks the object")
     await_finding(stage, "remote_data_missing", "bereft-0", "DeleteRecords")
     corelog(stage, f"topic delete-records bereft --before {RECORDS}")
     del history.records[:RECORDS]
@@ -131,6 +136,7 @@ def older_files(stage: Stage) -> None:
     node.start()
     forked = history.write()
     del history.records[-RECORDS:]
+    adopt(stage, node.data / "remote", "another copy")
     corelog(stage, printed_command(await_finding(stage, "remote_conflict", "forked-0", "reclaim")))
     history.check()
     kept = b"".join(one.read_bytes() for one in node.data.glob("truncated/**/*") if one.is_file())

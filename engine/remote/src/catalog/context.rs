@@ -89,6 +89,8 @@ pub(super) struct Context {
     pub(super) image: Arc<Image>,
     pub(super) outputs: Vec<Output>,
     pub(super) seed: u128,
+    /// The marks that this run has committed, in order. The image may not have them yet.
+    pub(super) marks: Vec<u64>,
     requests: u64,
 }
 
@@ -100,6 +102,7 @@ impl Context {
             image: Arc::default(),
             outputs: Vec::new(),
             seed,
+            marks: Vec::new(),
             requests: 0,
         }
     }

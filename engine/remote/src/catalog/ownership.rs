@@ -5,6 +5,7 @@ use corelog_base::id::{EffectId, Instant, TopicId};
 use corelog_metadata::tiered;
 
 use super::context::{CLAIMED, Context, Output, Task};
+use super::marks;
 use super::problem::Problem;
 use crate::cluster::{ClusterObject, Revision, SnapshotRef};
 use crate::frame::Malformed;
@@ -13,6 +14,8 @@ use crate::store::{Operation, PutMode, Response, StoreError, StoreResult};
 
 /// The ticks for which an image or a keeper may lag before that is reported.
 const GRACE_TICKS: u64 = 60;
+/// The ticks for which an image may lack a new mark before that is reported.
+const MARK_TICKS: u64 = 5;
 /// The ticks between reads while something is wrong.
 const RECHECK_TICKS: u64 = 10;
 
@@ -39,6 +42,8 @@ enum Step {
     Read,
     ListFolders,
     ReadAdoption(PutMode),
+    /// Commits a mark for this write.
+    Mark(u64, Box<ClusterObject>, PutMode),
     Write(Box<ClusterObject>),
     Configure,
 }
@@ -52,13 +57,19 @@ pub(super) struct Ownership {
     was_probed: bool,
     read_at: Instant,
     renewal: Instant,
+    /// From then on even a mere renewal gets a new mark.
+    next_mark: Instant,
     /// The finding of the last read, and the time from which it is reported.
     finding: Option<(Problem, Instant)>,
 }
 
 impl Ownership {
-    /// The object, if it names this cluster.
+    /// The object, if it names this cluster, and no other copy of the cluster has written it.
     pub(super) fn owned(&self, cx: &Context) -> Option<&ClusterObject> {
+        self.named(cx).filter(|cluster| marks::is_own(cluster.mark, cx))
+    }
+
+    fn named(&self, cx: &Context) -> Option<&ClusterObject> {
         match &self.seen {
             Seen::Object(cluster) if tiered::owner(&cx.image) == Some(cluster.owner.as_str()) => {
                 Some(cluster.as_ref())
@@ -78,7 +89,9 @@ impl Ownership {
 
     pub(super) fn problem(&self, cx: &Context) -> Option<Problem> {
         let finding = self.finding.clone().filter(|(_, from)| cx.now.instant >= *from);
-        self.task.problem().or(finding.map(|(problem, _)| problem))
+        let has_passed =
+            |it: &Problem| matches!(it, Problem::Forked(_)) && self.owned(cx).is_some();
+        self.task.problem().or(finding.map(|(problem, _)| problem).filter(|it| !has_passed(it)))
     }
 
     pub(super) fn read_again(&mut self) {
@@ -111,10 +124,18 @@ impl Ownership {
         &mut self,
         id: EffectId,
         result: &Result<(), String>,
-        cx: &Context,
+        cx: &mut Context,
     ) {
         match (self.task.take(id), result) {
             (None, _) => {}
+            (Some(Step::Mark(mark, mut cluster, mode)), Ok(())) => {
+                cx.marks.retain(|own| *own >= cluster.mark);
+                cx.marks.push(mark);
+                (cluster.mark, self.next_mark) = (mark, cx.after(cx.settings.check_ms));
+                self.put(cluster, mode, cx);
+            }
+            // Without controllers the brokers still upload, so the owner must not seem stopped.
+            (Some(Step::Mark(_, cluster, mode)), Err(_)) => self.put(cluster, mode, cx),
             (_, Ok(())) => self.task.succeed(),
             (_, Err(why)) => self.fail(Problem::Metadata(why.clone()), cx),
         }
@@ -176,9 +197,13 @@ impl Ownership {
         let may_adopt =
             cx.is_keeper() && !cx.owner().is_empty() && !tiered::is_restoring(&cx.image);
         match &self.finding {
-            Some((Problem::Missing(key) | Problem::Damaged(key) | Problem::Behind(key), _))
-                if may_adopt =>
-            {
+            Some((
+                Problem::Missing(key)
+                | Problem::Damaged(key)
+                | Problem::Forked(key)
+                | Problem::Behind(key),
+                _,
+            )) if may_adopt => {
                 self.task.wait(cx.get(key.clone()), Step::ReadAdoption(mode));
             }
             _ => self.advance(mode, progress, cx),
@@ -195,9 +220,10 @@ impl Ownership {
                 Some(Problem::Foreign("unreadable".to_owned()))
             }
             Seen::Unreadable(_) => Some(Problem::Damaged(key)),
-            Seen::Object(cluster) if self.owned(cx).is_none() => {
+            Seen::Object(cluster) if self.named(cx).is_none() => {
                 Some(Problem::Foreign(cluster.cluster_id.clone()))
             }
+            Seen::Object(_) if self.owned(cx).is_none() => Some(Problem::Forked(key)),
             Seen::Object(cluster) if cx.is_keeper() => {
                 let is_behind = progress.is_behind || cluster.revision.offset > cx.image.version();
                 is_behind.then_some(Problem::Behind(key))
@@ -205,8 +231,12 @@ impl Ownership {
             Seen::Object(cluster) => (cluster.expires() < cx.now.wall).then_some(Problem::NoKeeper),
         };
         if problem.as_ref() != self.finding.as_ref().map(|(known, _)| known) {
-            let may_pass = matches!(problem, Some(Problem::NoKeeper | Problem::Behind(_)));
-            let from = cx.after(if may_pass { cx.settings.settle_ms * GRACE_TICKS } else { 0 });
+            let ticks = match problem {
+                Some(Problem::NoKeeper | Problem::Behind(_)) => GRACE_TICKS,
+                Some(Problem::Forked(_)) => MARK_TICKS,
+                _ => 0,
+            };
+            let from = cx.after(cx.settings.settle_ms * ticks);
             self.finding = problem.map(|problem| (problem, from));
         }
     }
@@ -246,7 +276,7 @@ impl Ownership {
 
     /// The generation of a lost object is unknown. The clock's minutes are higher.
     fn adopt(&mut self, mode: PutMode, cx: &mut Context) {
-        let cluster = self.owned(cx).cloned().unwrap_or_default();
+        let cluster = self.named(cx).cloned().unwrap_or_default();
         let minutes = u32::try_from(cx.now.wall.0 / 60_000).unwrap_or(0);
         let generation = cluster.revision.generation.saturating_add(1).max(minutes);
         self.write(
@@ -257,13 +287,26 @@ impl Ownership {
     }
 
     fn write(&mut self, mut cluster: ClusterObject, mode: PutMode, cx: &mut Context) {
+        let is_renewal = self.owned(cx) == Some(&cluster);
         cluster.owner = cx.owner().to_owned();
         cluster.cluster_id.clone_from(&cx.settings.cluster_id);
         cluster.writes = cluster.writes.wrapping_add(1);
         (cluster.renewed, cluster.renew_ms) = (cx.now.wall, cx.settings.renew_ms());
         cluster.revision.offset = cluster.revision.offset.max(cx.image.version());
+        // A failed write has left its mark unused. One for each retry would fill the metadata.
+        let unused = cx.marks.last().copied().filter(|own| *own > cluster.mark);
+        if unused.is_some() || (is_renewal && cx.now.instant < self.next_mark) {
+            cluster.mark = unused.unwrap_or(cluster.mark);
+            return self.put(Box::new(cluster), mode, cx);
+        }
+        let (mark, changes) = marks::next(cluster.mark, cx);
+        let id = cx.request(|id| Output::Configure(id, changes));
+        self.task.wait(id, Step::Mark(mark, Box::new(cluster), mode));
+    }
+
+    fn put(&mut self, cluster: Box<ClusterObject>, mode: PutMode, cx: &mut Context) {
         let id = cx.put(keys::CLUSTER.to_owned(), cluster.encode(), mode);
-        self.task.wait(id, Step::Write(Box::new(cluster)));
+        self.task.wait(id, Step::Write(cluster));
     }
 }
 

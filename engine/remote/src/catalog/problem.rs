@@ -20,6 +20,8 @@ pub enum Problem {
     Missing(String),
     /// `cluster` is damaged. With the key of the adoption object.
     Damaged(String),
+    /// `cluster` has a mark that the metadata lack. With the key of the adoption object.
+    Forked(String),
     /// The store has newer metadata than the keeper. With the key of the adoption object.
     Behind(String),
     /// A later release has written an object.
@@ -69,6 +71,9 @@ impl Problem {
                 "The remote store lacks the object `cluster`, which this cluster wrote".into()
             }
             Problem::Damaged(_) => "The remote object `cluster` is damaged".into(),
+            Problem::Forked(_) => {
+                "The remote store was written from another copy of this cluster's files".into()
+            }
             Problem::Behind(_) => "The remote store has newer metadata than this broker".into(),
             Problem::Newer(what) => format!("The remote store has {what}"),
             Problem::NoKeeper => "No broker writes the remote object `cluster`".into(),
@@ -102,6 +107,11 @@ impl Problem {
             Problem::Damaged(key) => {
                 format!("If the store is this cluster's, create an empty object `{key}` in it")
             }
+            Problem::Forked(key) => format!(
+                "Check that this broker reaches the controllers. Give a copy its own \
+                 remote.log.storage.url. To continue from these files instead, stop any other \
+                 copy, and create an empty object `{key}` in the store"
+            ),
             Problem::Behind(key) => format!(
                 "If the cluster was recovered from older files, run `corelog cluster restore` on \
                  an empty cluster, or create an empty object `{key}` in the store to replace the \

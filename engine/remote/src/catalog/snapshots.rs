@@ -9,6 +9,7 @@ use corelog_metadata::metadata::Image;
 use corelog_metadata::metadata::snapshot::Snapshot;
 
 use super::context::{Context, Output, Task};
+use super::marks;
 use super::problem::Problem;
 use super::topics::is_same;
 use crate::cluster::{ClusterObject, Revision, SnapshotRef};
@@ -136,6 +137,6 @@ impl Snapshots {
 
 fn has_admin_change(old: &Image, new: &Image) -> bool {
     old.topic_count() != new.topic_count()
-        || !old.equals_except_topics(new)
+        || !marks::without(old).equals_except_topics(&marks::without(new))
         || old.topics_by_id().zip(new.topics_by_id()).any(|(old, new)| !is_same(old, new))
 }

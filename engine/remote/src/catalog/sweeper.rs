@@ -10,6 +10,7 @@ use corelog_base::id::{EffectId, Instant, TopicId};
 use corelog_metadata::tiered;
 
 use super::context::{Context, KEYS, Output, Task};
+use super::marks;
 use super::probe::is_abandoned;
 use super::problem::Problem;
 use crate::cluster::ClusterObject;
@@ -138,7 +139,9 @@ impl Sweeper {
                 self.task.succeed();
             }
             (Step::Confirm, Ok(Response::Object(bytes, _))) => match ClusterObject::decode(bytes) {
-                Ok(cluster) if cluster.owner == cx.owner() => self.is_confirmed = true,
+                Ok(cluster) if cluster.owner == cx.owner() && marks::is_own(cluster.mark, cx) => {
+                    self.is_confirmed = true;
+                }
                 // The next check of the ownership reports the cause.
                 _ => self.task.pause(cx.after(cx.settings.check_ms)),
             },

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use corelog_metadata::tiered;
 
 use self::world::{World, id};
-use super::Problem;
-use crate::cluster::TopicObject;
+use super::{Problem, marks};
+use crate::cluster::{ClusterObject, TopicObject};
 use crate::keys;
 use crate::store::PutMode;
 
@@ -85,6 +85,11 @@ fn older_metadata_delete_and_replace_nothing() {
     world.upload(0);
     world.restart(1);
     world.run(100);
+    assert_eq!(world.status(), (false, vec![Problem::Forked(key.clone())]));
+    // As if the controllers had refused the marks.
+    let unmarked = ClusterObject { mark: 0, ..world.cluster().unwrap() };
+    world.store.objects.insert(keys::CLUSTER.into(), unmarked.encode());
+    world.run(100);
     let flag = keys::deleted(id(0), tiered::owner(&world.image).unwrap());
     let problems = [
         Problem::Behind(key.clone()),
@@ -98,6 +103,48 @@ fn older_metadata_delete_and_replace_nothing() {
     assert_eq!(world.status(), (true, problems[1..].to_vec()));
     assert!(world.saved().topic("0").is_some());
     assert_eq!((world.count(id(0)), world.count(id(1))), (5, 5));
+}
+
+#[test]
+fn a_copy_stops_once_the_original_has_written() {
+    let writes: [fn(&mut World); 3] =
+        [|world| world.restart(1), |world| world.create(1), |world| world.run(300)];
+    for write in writes {
+        let (mut original, mut copy) = (running(), World::new(2, 1));
+        let key = adoption(&original);
+        copy.image = original.image.clone();
+        write(&mut original);
+        original.run(10);
+        (copy.store, copy.now) = (original.store.clone(), original.now);
+        // The copy's offset passes the original's.
+        (2..20).for_each(|number| copy.create(number));
+        copy.delete(0);
+        copy.run(400);
+        assert_eq!(copy.status(), (false, vec![Problem::Forked(key.clone())]));
+        assert_eq!(copy.store, original.store);
+        copy.store.objects.insert(key.clone(), Bytes::new());
+        copy.run(20);
+        assert_eq!((copy.status().0, copy.count(id(0)), copy.count(&key)), (true, 0, 0));
+        original.store = copy.store;
+        original.run(400);
+        assert_eq!(original.status(), (false, vec![Problem::Forked(key)]));
+    }
+}
+
+#[test]
+fn marks_do_not_pile_up_and_their_refusal_stops_no_renewal() {
+    let mut world = running();
+    for _ in 0..5 {
+        world.restart(1);
+        world.run(10);
+    }
+    assert_eq!(marks::all(&world.image).count(), 2);
+    let before = world.cluster().unwrap();
+    world.has_no_controller = true;
+    world.run(300);
+    let after = world.cluster().unwrap();
+    assert_eq!((after.writes, after.mark), (before.writes + 1, before.mark));
+    assert_eq!(world.status(), HEALTHY);
 }
 
 #[test]

@@ -24,6 +24,7 @@ pub(super) struct World {
     pub(super) now: Now,
     pub(super) random: u64,
     pub(super) is_faulty: bool,
+    pub(super) has_no_controller: bool,
     /// The conditions that the store ignores.
     pub(super) ignores: Option<fn(&PutMode) -> bool>,
     pub(super) requests: usize,
@@ -149,7 +150,7 @@ impl World {
             Output::Configure(id, changes) => {
                 let is_taken =
                     changes[0].0 == tiered::OWNER && tiered::owner(&self.image).is_some();
-                if is_taken || (self.is_faulty && self.below(4) == 0) {
+                if is_taken || self.has_no_controller || (self.is_faulty && self.below(4) == 0) {
                     return Input::Configured(id, Err("refused".into()));
                 }
                 changes.iter().for_each(|(name, value)| self.set("", name, value.as_deref()));
