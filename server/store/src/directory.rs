@@ -4,10 +4,10 @@
 //! name under a file lock. Its version is a hash of its bytes.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io::{self, BufWriter, ErrorKind, Read, Write};
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -36,6 +36,10 @@ const LOCKS: u64 = 256;
 const ABANDONED: Duration = Duration::from_secs(3600);
 
 const BUFFER_BYTES: usize = 256 << 10;
+
+/// Objects hold records and secrets. The umask decides the rights of the group.
+const FILE_MODE: u32 = 0o660;
+const FOLDER_MODE: u32 = 0o770;
 
 pub(crate) struct DirectoryStore {
     root: PathBuf,
@@ -158,7 +162,8 @@ impl DirectoryStore {
     fn draft(&self, parts: &[Bytes]) -> io::Result<Draft> {
         let name = format!("{:032x}.tmp", u128::from_be_bytes(random_id()));
         let draft = Draft(self.work_folder()?.join(name));
-        let mut file = BufWriter::with_capacity(BUFFER_BYTES, File::create_new(&draft.0)?);
+        let file = File::options().write(true).create_new(true).mode(FILE_MODE).open(&draft.0)?;
+        let mut file = BufWriter::with_capacity(BUFFER_BYTES, file);
         parts.iter().try_for_each(|part| file.write_all(part))?;
         file.flush()?;
         file.get_ref().sync_all()?;
@@ -168,8 +173,8 @@ impl DirectoryStore {
     /// Polls, because a frozen process may hold the lock for any time.
     fn lock(&self, key: &str) -> io::Result<File> {
         let name = format!("{}.lock", XxHash3_64::oneshot(key.as_bytes()) % LOCKS);
-        let file =
-            File::options().append(true).create(true).open(self.work_folder()?.join(name))?;
+        let path = self.work_folder()?.join(name);
+        let file = File::options().append(true).create(true).mode(FILE_MODE).open(path)?;
         let began = Instant::now();
         loop {
             match file.try_lock() {
@@ -320,7 +325,7 @@ fn as_prefix(folder: &str) -> String {
 
 /// Returns whether the folder is new.
 pub(crate) fn create_folder(path: &Path) -> io::Result<bool> {
-    match fs::create_dir(path) {
+    match DirBuilder::new().mode(FOLDER_MODE).create(path) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
         other => other.map(|()| true),
     }

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::ops::Range;
+use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
@@ -109,6 +110,18 @@ async fn a_directory_answers_like_the_store_in_memory() {
         assert_eq!(shown(found), shown(expected), "{operation:?}");
     }
     assert!(!root.0.join("t/1").exists());
+}
+
+#[tokio::test]
+async fn other_users_have_no_access_to_a_directory() {
+    let root = Root::new("modes");
+    for (key, mode) in [("t/0/a", PutMode::Immutable), ("b", PutMode::Create)] {
+        assert_eq!(shown(root.store(0).perform(put(key, "x", mode)).await), "Written");
+    }
+    let locks = fs::read_dir(root.0.join(".corelog")).unwrap().map(|entry| entry.unwrap().path());
+    for path in locks.chain(["t", "t/0", "t/0/a", "b", ".corelog"].map(|key| root.0.join(key))) {
+        assert_eq!(fs::metadata(&path).unwrap().mode() & 0o007, 0, "{path:?}");
+    }
 }
 
 #[tokio::test]
