@@ -15,6 +15,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use corelog_core::remote::keys::{self, Key};
 use corelog_core::remote::store::{
     Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
 };
@@ -116,7 +117,8 @@ impl DirectoryStore {
     fn put(&self, key: &str, parts: &[Bytes], mode: &PutMode) -> StoreResult {
         let path = self.path(key)?;
         let failed = of_file(&path);
-        if *mode == PutMode::Immutable {
+        // The flag precedes the deletion of a topic, which frees space.
+        if *mode == PutMode::Immutable && !matches!(keys::parse(key), Some(Key::Deleted(..))) {
             self.check_space(parts.iter().map(|part| part.len() as u64).sum())?;
         }
         let draft = self.draft(parts).map_err(of_file(&self.root))?;

@@ -11,6 +11,8 @@ use std::{env, fs};
 
 use bytes::Bytes;
 use corelog_config::remote::{Bucket, Cloud};
+use corelog_core::id::TopicId;
+use corelog_core::remote::keys;
 use corelog_core::remote::memory::MemoryStore;
 use corelog_core::remote::store::{
     Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
@@ -146,6 +148,7 @@ async fn a_full_or_vanished_directory_is_an_outage() {
     for (operation, expected) in [
         (put("a", "x", PutMode::Immutable), "Full"),
         (put("a", "x", PutMode::Create), "Written"),
+        (put(&keys::deleted(TopicId([1; 16]), "me"), "x", PutMode::Immutable), "Written"),
         (get("t/../a", None), "Denied"),
     ] {
         assert_eq!(shown(store.perform(operation).await), expected);
