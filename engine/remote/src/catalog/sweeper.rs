@@ -26,7 +26,8 @@ enum Step {
     Forget,
     Confirm,
     List(TopicId),
-    Delete,
+    /// With the last key.
+    Delete(Option<String>),
     DeleteLitter(usize),
     AuditFolders,
     AuditFlags(Findings),
@@ -52,6 +53,9 @@ pub(super) struct Sweeper {
     /// The prefixes and the single objects to remove.
     doomed: BTreeSet<TopicId>,
     litter: BTreeSet<String>,
+    /// The last key that was deleted below a prefix. A bucket may still list it: other tools store
+    /// a folder as an object whose key no request can name.
+    swept: Option<String>,
     /// Whether `cluster` was read since either has grown.
     is_confirmed: bool,
     /// `None` before this keeper's first audit.
@@ -93,7 +97,9 @@ impl Sweeper {
                 Step::DeleteLitter(count),
             )
         } else if let Some(&topic) = self.doomed.first() {
-            (cx.list(&topic.to_string(), None), Step::List(topic))
+            let folder = topic.to_string();
+            let after = self.swept.take().filter(|key| key.starts_with(&folder));
+            (cx.list(&folder, after), Step::List(topic))
         } else if self.next_audit.is_none_or(|due| cx.now.instant >= due) {
             (
                 cx.request(|id| Output::Store(id, Operation::Folders(String::new()))),
@@ -149,12 +155,12 @@ impl Sweeper {
                 self.doomed.remove(&topic);
             }
             (Step::List(_), Ok(Response::Objects(listed))) => {
-                self.task.wait(
-                    cx.delete(listed.iter().map(|(key, _)| key.clone()).collect()),
-                    Step::Delete,
-                );
+                let all = Vec::from_iter(listed.iter().map(|(key, _)| key.clone()));
+                let step = Step::Delete(all.last().cloned());
+                self.task.wait(cx.delete(all), step);
             }
-            (Step::Delete, Ok(_)) => {
+            (Step::Delete(last), Ok(_)) => {
+                self.swept = last;
                 // A leader that has not seen the deletion may still be uploading.
                 self.next_audit = self.next_audit.min(Some(cx.after(cx.settings.check_ms)));
                 self.task.succeed();

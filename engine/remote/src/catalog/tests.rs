@@ -179,6 +179,17 @@ fn late_uploads_of_a_deleted_topic_are_swept() {
 }
 
 #[test]
+fn an_object_that_stays_holds_up_no_other_deletion() {
+    let mut world = running();
+    world.create(1);
+    world.upload(1);
+    world.lasting = Some(format!("{}/0/manifest", id(0)));
+    (0..2).for_each(|number| world.delete(number));
+    world.run(10);
+    assert_eq!((world.status(), world.count(id(0)), world.count(id(1))), (HEALTHY, 1, 0));
+}
+
+#[test]
 fn an_idle_day_costs_no_request_for_a_topic() {
     let mut world = running();
     (1..10_000).for_each(|number| world.create(number));

@@ -27,6 +27,8 @@ pub(super) struct World {
     pub(super) has_no_controller: bool,
     /// The conditions that the store ignores.
     pub(super) ignores: Option<fn(&PutMode) -> bool>,
+    /// A key that no deletion removes.
+    pub(super) lasting: Option<String>,
     pub(super) requests: usize,
     delayed: Vec<Operation>,
 }
@@ -165,6 +167,9 @@ impl World {
             && self.ignores.is_some_and(|ignores| ignores(mode))
         {
             *mode = PutMode::Immutable;
+        }
+        if let Operation::Delete(all) = &mut operation {
+            all.retain(|key| Some(key) != self.lasting.as_ref());
         }
         match (self.is_faulty, self.below(24)) {
             (true, 0) => {}
