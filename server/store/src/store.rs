@@ -1,9 +1,9 @@
 //! The handle of a store: its threads, queues and counters.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{fmt, io};
+use std::{fmt, fs, io};
 
 use corelog_config::broker::Config;
 use corelog_config::remote::{Location, OWN_DIRECTORY};
@@ -56,8 +56,9 @@ impl Store {
             (format!("file://{}", root.display()), Backend::Directory(Arc::new(store)))
         };
         let mut own: Option<PathBuf> = None;
+        let dedicated = config.layout().dedicated_metadata_dir.as_deref();
         let (url, backend) = match &store.location {
-            Location::Own => directory(own.insert(own_directory(config))),
+            Location::Own => directory(own.insert(own_directory(&config.data_dirs, dedicated))),
             Location::Directory(root) => directory(root),
             Location::Bucket(bucket) => {
                 let url = format!("{}://{}/{}", bucket.cloud.scheme(), bucket.name, bucket.prefix);
@@ -151,13 +152,20 @@ impl fmt::Debug for Store {
     }
 }
 
-/// The store stays where it is when the data directories are listed in another order.
-fn own_directory(config: &Config) -> PathBuf {
-    let dedicated = config.layout().dedicated_metadata_dir.as_ref();
-    let rank = |data: &&PathBuf| {
-        (!data.join(OWN_DIRECTORY).join(keys::CLUSTER).exists(), Some(*data) == dedicated)
+/// The store stays where it is when the data directories are listed in another order. It may be a
+/// hung mount, so it is looked into only if several data directories have its name.
+pub(crate) fn own_directory(data_dirs: &[PathBuf], dedicated: Option<&Path>) -> PathBuf {
+    let has_name = |data: &Path| {
+        let mut entries = fs::read_dir(data).into_iter().flatten().flatten();
+        entries.any(|entry| entry.file_name() == OWN_DIRECTORY)
     };
-    config.data_dirs.iter().min_by_key(rank).expect("a node has a directory").join(OWN_DIRECTORY)
+    let is_ambiguous = data_dirs.iter().filter(|data| has_name(data.as_path())).count() > 1;
+    let rank = |data: &&PathBuf| {
+        let is_store = has_name(data.as_path())
+            && (!is_ambiguous || data.join(OWN_DIRECTORY).join(keys::CLUSTER).exists());
+        (!is_store, Some(data.as_path()) == dedicated)
+    };
+    data_dirs.iter().min_by_key(rank).expect("a node has a directory").join(OWN_DIRECTORY)
 }
 
 fn cancelled(error: JoinError) -> StoreError {

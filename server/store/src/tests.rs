@@ -30,7 +30,7 @@ use crate::directory::DirectoryStore;
 use crate::environment::Environment;
 use crate::gate::{Gate, GatedStore};
 use crate::limits::{Queues, Timeout};
-use crate::store::{Backend, Store};
+use crate::store::{Backend, Store, own_directory};
 
 const LONG: Timeout = Timeout(Duration::from_secs(60));
 const SECRET: &str = "aHVudGVyMg==";
@@ -177,6 +177,18 @@ async fn a_closed_gate_passes_only_reads_that_find_their_object() {
             verdict.send_replace(gate);
             assert_eq!(shown(store.clone().perform(operation.clone()).await), expected);
         }
+    }
+}
+
+#[test]
+fn the_default_store_is_found_by_its_name_alone() {
+    let root = Root::new("own");
+    let data = ["a", "b"].map(|name| root.0.join(name));
+    for (created, expected) in
+        [("a", "a"), ("b/remote", "b"), ("a/remote", "a"), ("b/remote/cluster", "b")]
+    {
+        fs::create_dir_all(root.0.join(created)).unwrap();
+        assert_eq!(own_directory(&data, None), root.0.join(expected).join("remote"), "{created}");
     }
 }
 
