@@ -11,6 +11,9 @@ use corelog_security::secret::Secret;
 /// The longest text of an error, in characters.
 const LONGEST_TEXT: usize = 400;
 
+/// A longer value is a key, even if it stands in the variable for the path of a key.
+const LONGEST_PATH: usize = 255;
+
 /// The variables of one cloud that are not empty.
 #[derive(Debug)]
 pub(crate) struct Environment(BTreeMap<String, Secret>);
@@ -47,7 +50,9 @@ impl Environment {
     /// One short line without any key.
     pub(crate) fn redact(&self, text: &str) -> String {
         let is_secret = |name: &str, value: &str| {
-            value.starts_with('{') || ["KEY", "SECRET", "TOKEN"].iter().any(|it| name.contains(it))
+            value.starts_with('{')
+                || value.len() > LONGEST_PATH
+                || ["KEY", "SECRET", "TOKEN"].iter().any(|it| name.contains(it))
         };
         let all = self.0.iter().filter(|(name, value)| is_secret(name, value.expose()));
         let mut secrets = Vec::from_iter(all.map(|(_, value)| value.expose()));

@@ -323,6 +323,15 @@ async fn a_closed_connection_is_retried_and_a_silent_one_times_out() {
     }
 }
 
+#[test]
+fn a_key_in_place_of_its_path_is_hidden() {
+    let encoded = SECRET.repeat(30);
+    for (value, expected) in [("/key.json", "/key.json"), (encoded.as_str(), "[hidden]")] {
+        let variables = environment(&format!("GOOGLE_APPLICATION_CREDENTIALS={value}"));
+        assert_eq!(variables.redact(value), expected);
+    }
+}
+
 /// Only builds clients, which sends no request.
 #[test]
 fn missing_keys_are_named() {
