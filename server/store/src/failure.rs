@@ -33,6 +33,7 @@ impl Rejection {
 
     fn classify(&self) -> StoreError {
         const REGION: &str = " (see remote.log.storage.region and remote.log.storage.endpoint)";
+        const CONDITIONS: &str = " (use a store that supports If-Match and If-None-Match on PUT)";
         let (kind, hint) = match (self.status.as_u16(), self.code.as_str()) {
             // Any other 404 may come from a proxy, or from a server that is no store.
             (404, "NoSuchKey" | "BlobNotFound") => return StoreError::NotFound,
@@ -45,6 +46,7 @@ impl Rejection {
             (status, code) if status == 507 || code.contains("Quota") => (Outage::Full, ""),
             (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken") => (Outage::Denied, ""),
             (408 | 429, _) | (_, "SlowDown" | "ServerBusy") => (Outage::Slow, ""),
+            (501, _) => (Outage::Unreachable, CONDITIONS),
             (400, "") => (Outage::Unreachable, " (the endpoint may need https, or another port)"),
             _ => (Outage::Unreachable, ""),
         };

@@ -28,6 +28,7 @@ use crate::bucket::BucketStore;
 use crate::clients::Clients;
 use crate::directory::DirectoryStore;
 use crate::environment::Environment;
+use crate::failure::{Rejection, of_bucket};
 use crate::gate::{Gate, GatedStore};
 use crate::limits::{Queues, Timeout};
 use crate::store::{Backend, Store, own_directory};
@@ -330,6 +331,13 @@ fn a_key_in_place_of_its_path_is_hidden() {
         let variables = environment(&format!("GOOGLE_APPLICATION_CREDENTIALS={value}"));
         assert_eq!(variables.redact(value), expected);
     }
+}
+
+#[test]
+fn a_server_without_conditions_is_named() {
+    let source = Box::new(Rejection::new(http::StatusCode::NOT_IMPLEMENTED, ""));
+    let error = of_bucket(object_store::Error::Generic { store: "S3", source });
+    assert!(format!("{error:?}").contains("If-None-Match"), "{error:?}");
 }
 
 /// Only builds clients, which sends no request.
