@@ -160,6 +160,29 @@ def check_a_node_through_damage_and_a_kill(site):
     new.kill()
 
 
+def check_a_shorter_default_retention(site):
+    own = settings(site, "brief")
+    old = site.node("brief-old", own)
+    old.cli("topic", "create", "plain", "--partitions", "1")
+    fill(old, "plain", "abc")
+    brief = {"log.retention.ms": 100, "log.retention.check.interval.ms": 100}
+    new = site.node("brief-new", own | brief)
+    await_backup(old, new)
+    before = records(old, "plain")
+    old.kill()
+    for flags in (["--dry-run"], []):
+        has(new.cli(*RESTORE, *flags), "plain gets retention.ms=-1")
+    new.cli("topic", "create", "later", "--partitions", "1")
+    fill(new, "later", "a")
+
+    def start():
+        return ask(new, "topic", "describe", "later")["partitions"][0]["earliest"]
+
+    eventually(start, 1, "the start of a new topic")
+    expect(records(new, "plain"), before, "the restored records")
+    new.kill()
+
+
 def kill_at_each_step(nodes):
     """Kills the command and a node whenever the command shows a step for the first time."""
     seen = set()

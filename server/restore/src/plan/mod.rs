@@ -3,6 +3,7 @@
 pub(crate) mod batches;
 pub(crate) mod groups;
 pub(crate) mod ownership;
+pub(crate) mod retention;
 pub(crate) mod settings;
 #[cfg(test)]
 mod tests;

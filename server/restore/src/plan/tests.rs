@@ -10,7 +10,7 @@ use corelog_core::id::{
     TopicPartition,
 };
 use corelog_core::metadata::image::{StoredCredential, acl_record};
-use corelog_core::metadata::record::ConfigResource;
+use corelog_core::metadata::record::{BrokerId, ConfigResource};
 use corelog_core::metadata::{Image, Record};
 use corelog_core::record::{
     BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split,
@@ -26,6 +26,7 @@ use corelog_core::tiered::{OWNER, RESTORING};
 use super::batches::{markers, next_run};
 use super::groups::Replay;
 use super::ownership::{Stage, stage};
+use super::retention::{Defaults, missing};
 use super::settings::{Settings, config, grant};
 use super::topics::{Destination, Planned, Saved};
 use crate::host::Operator;
@@ -136,6 +137,50 @@ fn configs_fit_the_new_cluster() {
         let topic = planned(name, before, purpose);
         assert_eq!((topic.replicas, topic.first_epoch), (2, LeaderEpoch(200_005)));
         assert_eq!((topic.is_loaded(), topic.configs), (is_loaded, pairs(after)), "{before}");
+    }
+}
+
+#[test]
+fn no_untrusted_default_deletes_restored_records() {
+    let (time, size, policy) = ("retention.ms=-1", "retention.bytes=-1", "cleanup.policy=");
+    let (hour, two_hours) = ("log.retention.ms=3600000", "log.retention.ms=7200000");
+    // The second broker's file, both clusters' dynamic defaults, and the topic's configs. The topic
+    // has 100 bytes, and is two days old.
+    for (file, old, new, own, was_compacted, added) in [
+        ("", "", "", "", false, ""),
+        ("log.retention.hours=71", "", "", "", false, time),
+        ("log.retention.hours=72", "", "", "", false, ""),
+        ("log.retention.minutes=5", "", "", "remote.storage.enable=true", false, time),
+        ("log.retention.ms=-5 log.retention.hours=1", "", "", "", false, ""),
+        (hour, "", "", "retention.ms=5", false, ""),
+        (hour, "", "", "cleanup.policy=compact", false, ""),
+        (hour, two_hours, "", "", false, ""),
+        (hour, "", hour, "", false, ""),
+        (hour, two_hours, hour, "", false, time),
+        ("log.retention.bytes=99", "", "", "", false, size),
+        ("log.retention.bytes=100", "", "", "", false, ""),
+        ("log.cleanup.policy=compact", "", "", "", false, policy),
+        ("log.cleanup.policy=compact", "", "", "remote.storage.enable=true", false, ""),
+        (hour, "", "", "", true, policy),
+    ] {
+        let case = format!("{file}; {old}; {new}; {own}");
+        let [old, new] =
+            [old, new].map(|text| image(pairs(text).iter().map(|(name, value)| set(name, value))));
+        let usual = "log.cleanup.policy=delete log.retention.bytes=-1 log.retention.hours=168";
+        let brokers =
+            [(BrokerId(1), pairs(usual)), (BrokerId(2), pairs(&format!("{usual} {file}")))];
+        let defaults = Defaults::new(Settings { old: &old, new: &new }, &brokers);
+        let mut topics = [planned("t", own, Purpose::Backup)];
+        topics[0].logs[0].bytes = 100;
+        topics[0].logs[0].compacted = Offset(if was_compacted { 11 } else { 0 });
+        defaults.guard(&mut topics[0], 48 * 3_600_000, &new);
+        assert_eq!(topics[0].configs, pairs(&format!("{own} {added}")), "{case}");
+
+        let mut report = Report::default();
+        defaults.describe(&topics, &mut report);
+        let notes = report.changed.iter().filter(|line| line.starts_with("t gets")).count();
+        let records = missing(&topics, &image([topic("t", 7)])).len();
+        assert_eq!([notes, records], [pairs(added).len(); 2], "{case}");
     }
 }
 

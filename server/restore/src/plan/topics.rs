@@ -208,8 +208,4 @@ pub(crate) fn describe(topics: &[Planned], brokers: u16, report: &mut Report) {
         one.replicas == 1 && brokers > 1
     });
     note("the mirror continues", &|one| one.configs.contains_key(NAME));
-    note("this cluster's log.retention.* settings apply", &|one| {
-        !one.configs.contains_key("retention.ms")
-            && one.configs.get("cleanup.policy").is_none_or(|policy| policy.contains("delete"))
-    });
 }

@@ -8,6 +8,7 @@ mod journal;
 mod load;
 mod metadata;
 mod objects;
+mod retention;
 mod survey;
 
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use self::context::{Context, all, random};
 use crate::error::{Error, Result};
 use crate::host::{Host, Operator};
 use crate::plan::ownership::{self, Stage};
+use crate::plan::retention::{Defaults, missing};
 use crate::plan::settings::Settings;
 use crate::plan::topics::{self, Destination, Planned};
 use crate::report::{Answer, Order, Progress, Report};
@@ -33,6 +35,7 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(100);
 struct Plan {
     topics: Vec<Planned>,
     to: Destination,
+    defaults: Defaults,
     /// Written before the topics exist, so that no default deletes or exposes their records.
     settings: Vec<Record>,
     mirrors: Vec<Record>,
@@ -91,6 +94,7 @@ async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
         let mut plan = plan(cx, operator, &cluster).await?;
         survey::check(cx, &mut plan.topics).await?;
         if cx.order.dry_run {
+            retention::guard(cx, &plan.defaults, &mut plan.topics).await?;
             topics::describe(&plan.topics, plan.to.brokers, &mut cx.report.borrow_mut());
             return groups::read(cx, &plan.topics).await.map(drop);
         }
@@ -119,6 +123,7 @@ async fn plan(cx: &Context, operator: &Operator, cluster: &ClusterObject) -> Res
     };
     let former = ownership::former_owner(&image).unwrap_or_else(|| cluster.owner.clone());
     let both = Settings { old: &saved.snapshot, new: &image };
+    let defaults = Defaults::new(both, &retention::brokers(cx).await?);
     let (mut topics, settings) = {
         let report = &mut *cx.report.borrow_mut();
         let acls = both.acls(cx.node.policy.as_deref(), operator, random(), report);
@@ -137,6 +142,7 @@ async fn plan(cx: &Context, operator: &Operator, cluster: &ClusterObject) -> Res
     Ok(Plan {
         topics: survey::topics(cx, topics, to).await?,
         to,
+        defaults,
         settings,
         mirrors: both.mirrors(),
     })
@@ -147,7 +153,7 @@ async fn write(cx: &Context, operator: &Operator) -> Result<()> {
     let image = cx.image().await?;
     let owner = tiered::owner(&image).unwrap_or_default();
     fence::take_cluster(cx, owner).await?;
-    let Plan { topics, to, settings, mirrors } =
+    let Plan { topics, to, defaults, settings, mirrors } =
         plan(cx, operator, &survey::cluster(cx).await?).await?;
     journal::write(cx).await?;
     fence::take_manifests(cx, owner, &topics).await?;
@@ -158,9 +164,12 @@ async fn write(cx: &Context, operator: &Operator) -> Result<()> {
         journal::write(cx).await?;
         all(shortened.into_iter().map(|log| fence::shorten(cx, owner, log))).await?;
     }
+    retention::guard(cx, &defaults, &mut topics).await?;
     cx.step("restoring users, ACLs and configs", 0);
     metadata::write(cx, &settings).await?;
     metadata::create(cx, &topics).await?;
+    let overrides = missing(&topics, &*cx.image().await?);
+    metadata::write(cx, &overrides).await?;
     load::records(cx, &topics).await?;
     groups::write(cx, groups::read(cx, &topics).await?).await?;
     let image = cx.image().await?;
