@@ -55,6 +55,17 @@ pub(crate) fn not_empty(content: &str) -> String {
     )
 }
 
+/// Whether the store has yet to be taken. Its owner may have returned since the restore began.
+pub(crate) fn must_take(
+    image: &Image,
+    cluster: &ClusterObject,
+    now: Timestamp,
+    take_over: bool,
+) -> Result<bool, String> {
+    let is_due = stage(image, cluster)? == Stage::Closed;
+    live_owner(cluster, now).filter(|_| is_due && !take_over).map_or(Ok(is_due), Err)
+}
+
 /// Why the store may be taken only with `--take-over`.
 pub(crate) fn live_owner(cluster: &ClusterObject, now: Timestamp) -> Option<String> {
     if cluster.renewed == Timestamp::NONE {

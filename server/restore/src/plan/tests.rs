@@ -25,7 +25,7 @@ use corelog_core::tiered::{OWNER, RESTORING};
 
 use super::batches::{markers, next_run};
 use super::groups::Replay;
-use super::ownership::{Stage, stage};
+use super::ownership::{Stage, must_take, stage};
 use super::retention::{Defaults, missing};
 use super::settings::{Settings, config, grant};
 use super::topics::{Destination, Planned, Saved};
@@ -93,6 +93,23 @@ fn only_an_empty_or_restoring_cluster_takes_the_store() {
     ] {
         let cluster = ClusterObject { owner: owner.to_owned(), ..ClusterObject::default() };
         assert_eq!(stage(&image(records), &cluster).ok(), expected, "{owner}");
+    }
+}
+
+#[test]
+fn a_resumed_restore_needs_the_flag_for_an_owner_that_has_returned() {
+    let closed = image([set(OWNER, "new"), set(RESTORING, "old")]);
+    for (owner, renewed, take_over, expected) in [
+        ("old", 70, false, Some(true)),
+        ("old", 90, false, None),
+        ("old", 90, true, Some(true)),
+        ("new", 90, false, Some(false)),
+        ("third", 70, true, None),
+    ] {
+        let (owner, renewed) = (owner.to_owned(), Timestamp(renewed));
+        let cluster = ClusterObject { owner, renewed, renew_ms: 10, ..ClusterObject::default() };
+        let found = must_take(&closed, &cluster, Timestamp(100), take_over);
+        assert_eq!(found.ok(), expected, "{cluster:?}");
     }
 }
 

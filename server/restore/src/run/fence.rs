@@ -11,18 +11,18 @@ use super::context::{Context, all};
 use super::objects::Source;
 use super::survey;
 use crate::error::{Error, Result};
-use crate::plan::ownership::{Stage, stage};
+use crate::plan::ownership::must_take;
 use crate::plan::topics::Planned;
 
-/// Fails if a third cluster has taken the store.
+/// Fails if a third cluster has taken the store, or if its owner runs and was not to be replaced.
 pub(super) async fn take_cluster(cx: &Context, owner: &str) -> Result<()> {
     let (image, known) = (cx.image().await?, survey::cluster(cx).await?);
     let change = |bytes: Option<Bytes>| {
         let found = bytes.and_then(|bytes| ClusterObject::decode(&bytes).ok());
         let cluster = found.as_ref().unwrap_or(&known);
-        let is_due = stage(&image, cluster).map_err(Error::Final)? == Stage::Closed;
-        Ok(is_due
-            .then(|| cluster.taken_over(owner, &cx.host.node().cluster_id, cx.host.now()).encode()))
+        let now = cx.host.now();
+        let is_due = must_take(&image, cluster, now, cx.order.take_over).map_err(Error::Final)?;
+        Ok(is_due.then(|| cluster.taken_over(owner, &cx.host.node().cluster_id, now).encode()))
     };
     Bucket(cx).update(keys::CLUSTER, change).await
 }

@@ -87,6 +87,8 @@ async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
     cx.report.replace(earlier.unwrap_or_else(|| Report { last_seen_ms, ..Report::default() }));
     if stage == Stage::New {
         metadata::check_schemas(cx, &image).await?;
+    }
+    if stage != Stage::Taken {
         check_owner(cx, &cluster)?;
     }
     // What can be foreseen stops the restore before its first write.
