@@ -133,8 +133,18 @@ fn the_newest_description_of_a_name_wins_unless_its_owner_has_deleted_it() {
             flags: [(ID, flag.to_owned())].into(),
         };
         let mut report = Report::default();
-        let found = Vec::from_iter(saved.topics("old", &mut report).iter().map(|(id, _)| id.0[0]));
+        let found = saved.topics("old", &Image::default(), &mut report);
+        let found = Vec::from_iter(found.iter().map(|(id, _)| id.0[0]));
         assert_eq!((found, report.lost.len()), (ids, lost), "{offset} {flag}");
+    }
+}
+
+#[test]
+fn a_late_flag_does_not_abandon_a_topic_that_is_being_loaded() {
+    let snapshot = image([set(OWNER, "old"), topic("t", 7)]);
+    let saved = Saved { snapshot, flags: [(ID, "old".to_owned())].into(), ..Saved::default() };
+    for (own, count) in [(Image::default(), 0), (image([topic("t", 7)]), 1)] {
+        assert_eq!(saved.topics("old", &own, &mut Report::default()).len(), count);
     }
 }
 

@@ -65,8 +65,14 @@ pub(crate) struct Destination {
 }
 
 impl Saved {
-    /// The topics that existed last, by name. `former` is the store's previous owner.
-    pub(crate) fn topics(&self, former: &str, report: &mut Report) -> Vec<(TopicId, TopicObject)> {
+    /// The topics that existed last, by name. `former` is the store's previous owner, and `own` is
+    /// this cluster.
+    pub(crate) fn topics(
+        &self,
+        former: &str,
+        own: &Image,
+        report: &mut Report,
+    ) -> Vec<(TopicId, TopicObject)> {
         let owner = tiered::owner(&self.snapshot).unwrap_or_default();
         let mut all = BTreeMap::from_iter(self.snapshot.topics().map(|topic| {
             let object = TopicObject {
@@ -79,10 +85,12 @@ impl Saved {
             };
             (topic.id, object)
         }));
-        // A fenced owner can still write flags, and those do not count.
+        // A fenced owner can still write flags, and those do not count. Neither does a flag that
+        // came after this restore had created the topic.
         let is_deleted = |id: TopicId, object: &TopicObject| {
             let has_flag = |owner: &str| self.flags.contains(&(id, owner.to_owned()));
-            self.snapshot.was_removed(id) || has_flag(&object.owner) || has_flag(former)
+            let is_flagged = has_flag(&object.owner) || has_flag(former);
+            self.snapshot.was_removed(id) || (is_flagged && own.topic_by_id(id).is_none())
         };
         for (&id, object) in &self.objects {
             if object.revision > self.revision {

@@ -138,7 +138,7 @@ async fn plan(cx: &Context, operator: &Operator, cluster: &ClusterObject) -> Res
         if !cx.node.has_backups && !is_set.contains(&true) {
             report.changed.insert(format!("this cluster makes no backups; set {setting}"));
         }
-        (saved.topics(&former, report), records)
+        (saved.topics(&former, &image, report), records)
     };
     topics.retain(|(id, _)| !image.was_removed(*id));
     Ok(Plan {
