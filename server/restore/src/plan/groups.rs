@@ -104,8 +104,8 @@ impl Replay {
             let log = usize::try_from(key.partition).ok().and_then(|index| topic.logs.get(index));
             let is_same_topic = *committed.topic.get_or_insert(topic.id) == topic.id;
             let Some(log) = log.filter(|_| is_same_topic) else { continue };
-            // The checkpoints of mirrors are offsets at their sources.
-            if committed.offset > log.end && key.group.as_str() != GROUP {
+            // The checkpoints and marks of mirrors are offsets at their sources.
+            if committed.offset > log.end && !key.group.as_str().starts_with(GROUP) {
                 committed.offset = log.end;
                 positions.lowered.push(key.group.to_string());
             }

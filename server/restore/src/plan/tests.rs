@@ -12,6 +12,7 @@ use corelog_core::id::{
 use corelog_core::metadata::image::{StoredCredential, acl_record};
 use corelog_core::metadata::record::{BrokerId, ConfigResource};
 use corelog_core::metadata::{Image, Record};
+use corelog_core::mirror::GROUP;
 use corelog_core::record::{
     BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split,
 };
@@ -246,6 +247,28 @@ fn offsets_follow_their_transactions_and_stop_at_the_end() {
         }
         let positions = replay.positions(&[planned("t", "", Purpose::Backup)]);
         assert_eq!(positions.offsets.first().map(|(_, one)| one.offset.0), expected, "{log}");
+    }
+}
+
+#[test]
+fn the_offsets_of_mirrors_at_their_sources_are_not_lowered() {
+    let marks = format!("{GROUP}:01234567:g");
+    for (name, expected) in [("g", (10, 1)), (GROUP, (99, 0)), (marks.as_str(), (99, 0))] {
+        let committed = Committed {
+            offset: Offset(99),
+            epoch: None,
+            metadata: "".into(),
+            time: Timestamp(1),
+            expires: None,
+            topic: None,
+        };
+        let key = OffsetKey { group: name.into(), topic: "t".into(), partition: 0 };
+        let stored = group::Record::Offset(key, Some(committed)).encode();
+        let (bytes, mut replay) =
+            (batch(0, None, &stored.key, stored.value.as_deref()), Replay::default());
+        replay.add(&bytes, Offset::ZERO).expect("a valid record");
+        let found = replay.positions(&[planned("t", "", Purpose::Backup)]);
+        assert_eq!((found.offsets[0].1.offset.0, found.lowered.len()), expected, "{name}");
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) async fn read(cx: &Context, topics: &[Planned]) -> Result<Positions> 
         lowered.extend(one.lowered);
     }
     let mut groups = BTreeSet::from_iter(found.offsets.iter().map(|(key, _)| key.group.as_str()));
-    groups.remove(GROUP);
+    groups.retain(|group| !group.starts_with(GROUP));
     // The two topics were saved at different times, so an id may be in both.
     found.shares.retain(|(key, _)| !groups.contains(&*key.group));
     let mut report = cx.report.borrow_mut();
