@@ -83,6 +83,12 @@ pub(crate) fn live_owner(cluster: &ClusterObject, now: Timestamp) -> Option<Stri
     })
 }
 
+/// The previous owner's last renewal, or -1. The take-over replaces that time in the store, after
+/// which only an `earlier` report has it.
+pub(crate) fn last_seen_ms(stage: Stage, cluster: &ClusterObject, earlier: Option<i64>) -> i64 {
+    if stage == Stage::Taken { earlier.unwrap_or(-1) } else { cluster.renewed.0 }
+}
+
 /// The broker that runs restores: the lowest unfenced one.
 pub(crate) fn runner(image: &Image) -> Option<i32> {
     image.brokers().filter(|broker| !broker.is_fenced).map(|broker| broker.id.0).min()

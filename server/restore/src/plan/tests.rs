@@ -26,7 +26,7 @@ use corelog_core::tiered::{OWNER, RESTORING};
 
 use super::batches::{markers, next_run};
 use super::groups::Replay;
-use super::ownership::{Stage, must_take, stage};
+use super::ownership::{Stage, last_seen_ms, must_take, stage};
 use super::retention::{Defaults, missing};
 use super::settings::{Settings, config, grant};
 use super::topics::{Destination, Planned, Saved};
@@ -111,6 +111,16 @@ fn a_resumed_restore_needs_the_flag_for_an_owner_that_has_returned() {
         let cluster = ClusterObject { owner, renewed, renew_ms: 10, ..ClusterObject::default() };
         let found = must_take(&closed, &cluster, Timestamp(100), take_over);
         assert_eq!(found.ok(), expected, "{cluster:?}");
+    }
+}
+
+#[test]
+fn the_take_over_is_no_sign_of_the_lost_cluster() {
+    let cluster = ClusterObject { renewed: Timestamp(9), ..ClusterObject::default() };
+    for (at, earlier, expected) in
+        [(Stage::Closed, None, 9), (Stage::Taken, Some(5), 5), (Stage::Taken, None, -1)]
+    {
+        assert_eq!(last_seen_ms(at, &cluster, earlier), expected, "{at:?}");
     }
 }
 

@@ -83,8 +83,9 @@ async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
         *cx.report.borrow_mut() = Report { was_complete: true, ..report };
         return Ok(());
     }
-    let last_seen_ms = cluster.renewed.0;
-    cx.report.replace(earlier.unwrap_or_else(|| Report { last_seen_ms, ..Report::default() }));
+    let reported = earlier.as_ref().map(|report| report.last_seen_ms);
+    let last_seen_ms = ownership::last_seen_ms(stage, &cluster, reported);
+    cx.report.replace(Report { last_seen_ms, ..earlier.unwrap_or_default() });
     if stage == Stage::New {
         metadata::check_schemas(cx, &image).await?;
     }
@@ -155,6 +156,7 @@ async fn write(cx: &Context, operator: &Operator) -> Result<()> {
     let image = cx.image().await?;
     let owner = tiered::owner(&image).unwrap_or_default();
     fence::take_cluster(cx, owner).await?;
+    journal::write(cx).await?;
     let Plan { topics, to, defaults, settings, mirrors } =
         plan(cx, operator, &survey::cluster(cx).await?).await?;
     journal::write(cx).await?;
