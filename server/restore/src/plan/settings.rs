@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use corelog_config::mirror::split_key;
+use corelog_config::mirror::{names, split_key};
 use corelog_core::acl::{
     Acl, CLUSTER, Decision, Operation, PatternType, Permission, Policy, ResourceType, Subject,
 };
@@ -10,8 +10,10 @@ use corelog_core::id::ProducerId;
 use corelog_core::metadata::image::acl_record;
 use corelog_core::metadata::record::{BrokerId, ConfigRecord, ConfigResource, NO_BROKER_EPOCH};
 use corelog_core::metadata::{Image, Record};
+use corelog_core::mirror::NAME;
 
-use super::topics::{MIN_ISR, lower};
+use super::some;
+use super::topics::{MIN_ISR, Planned, lower};
 use crate::host::Operator;
 use crate::report::Report;
 
@@ -84,6 +86,26 @@ impl Settings<'_> {
         let (old, own) = (self.old.broker_configs(None), self.new.broker_configs(None));
         let new = old.iter().filter(|(key, _)| split_key(key).is_some() && !own.contains_key(*key));
         new.map(|(name, value)| config(ConfigResource::Broker, "", name, Some(value))).collect()
+    }
+
+    /// Enters the mirrored topics. The store may have a topic and lack its mirror.
+    pub(crate) fn describe_mirrors(self, topics: &[Planned], report: &mut Report) {
+        let (old, own) = (self.old.broker_configs(None), self.new.broker_configs(None));
+        let known = BTreeSet::from_iter(names(&old).chain(names(&own)));
+        let mut continued = Vec::new();
+        for topic in topics {
+            let Some(mirror) = topic.configs.get(NAME) else { continue };
+            if known.contains(mirror.as_str()) {
+                continued.push(topic.name());
+            } else {
+                report.lost.insert(format!(
+                    "the mirror {mirror}; its topics are read-only until `corelog mirror create`"
+                ));
+            }
+        }
+        if !continued.is_empty() {
+            report.changed.insert(format!("the mirror continues: {}", some(&continued)));
+        }
     }
 
     /// A user with a password in this cluster gets no old one, under any mechanism.

@@ -283,6 +283,17 @@ fn the_offsets_of_mirrors_at_their_sources_are_not_lowered() {
 }
 
 #[test]
+fn a_mirror_that_the_store_lacks_is_lost() {
+    let (none, one) = (&Image::default(), &image([set("mirror.m.bootstrap.servers", "a:1")]));
+    for (old, new, expected) in [(one, none, (1, 0)), (none, one, (1, 0)), (none, none, (0, 1))] {
+        let (topic, mut report) =
+            (planned("t", "mirror.name=m", Purpose::Backup), Report::default());
+        Settings { old, new }.describe_mirrors(&[topic], &mut report);
+        assert_eq!((report.changed.len(), report.lost.len()), expected);
+    }
+}
+
+#[test]
 fn share_state_stops_at_the_end() {
     for (start, first, expected) in [(2, 4, (2, 3)), (2, 8, (2, 2)), (12, 14, (10, 0))] {
         let (first, last, state) = (Offset(first), Offset(first + 2), DeliveryState::Acknowledged);

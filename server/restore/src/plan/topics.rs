@@ -215,5 +215,4 @@ pub(crate) fn describe(topics: &[Planned], brokers: u16, report: &mut Report) {
     note("one replica, until `corelog topic alter --replication-factor`", &|one| {
         one.replicas == 1 && brokers > 1
     });
-    note("the mirror continues", &|one| one.configs.contains_key(NAME));
 }

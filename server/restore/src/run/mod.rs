@@ -142,13 +142,9 @@ async fn plan(cx: &Context, operator: &Operator, cluster: &ClusterObject) -> Res
         (saved.topics(&former, &image, report), records)
     };
     topics.retain(|(id, _)| !image.was_removed(*id));
-    Ok(Plan {
-        topics: survey::topics(cx, topics, to).await?,
-        to,
-        defaults,
-        settings,
-        mirrors: both.mirrors(),
-    })
+    let topics = survey::topics(cx, topics, to).await?;
+    both.describe_mirrors(&topics, &mut cx.report.borrow_mut());
+    Ok(Plan { topics, to, defaults, settings, mirrors: both.mirrors() })
 }
 
 /// Restores a closed cluster.
