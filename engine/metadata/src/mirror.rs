@@ -23,6 +23,12 @@ pub const CLIENT_ID: &str = "corelog-mirror";
 /// The group whose offsets are the copiers' checkpoints. Its coordinator's node runs the sync.
 pub const GROUP: &str = "__corelog_mirrors";
 
+/// Whether a group is [`GROUP`], or one of those that hold the sync's marks.
+#[must_use]
+pub fn is_reserved_group(group: &str) -> bool {
+    group.strip_prefix(GROUP).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))
+}
+
 /// How a topic has stopped following its source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Seal {

@@ -10,7 +10,7 @@ use corelog_core::metadata::image::Features;
 use corelog_core::metadata::name::is_internal;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
-use corelog_core::mirror::{GROUP, NAME, mirror_of};
+use corelog_core::mirror::{GROUP, NAME, is_reserved_group, mirror_of};
 use corelog_core::tiered::is_restoring;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::CreatableTopic;
@@ -248,9 +248,9 @@ pub(crate) fn check_growth(
 
 /// Only copiers change the groups that hold their checkpoints and the sync's marks.
 pub(crate) fn check_group(sender: &impl Sender, group: &str) -> Result<(), ApiError> {
-    if group.starts_with(GROUP) && !sender.is_copier() {
+    if is_reserved_group(group) && !sender.is_copier() {
         let why =
-            format!("Group ids that begin with {GROUP} are reserved for mirrors; use another.");
+            format!("The group ids {GROUP} and {GROUP}:* are reserved for mirrors; use another.");
         return Err(ApiError::new(ErrorCode::GroupAuthorizationFailed, why));
     }
     Ok(())

@@ -66,7 +66,7 @@ fn list(request: &ListGroupsRequest, listed: impl Iterator<Item = Listing>) -> L
             if &*group.group_state == "NotReady" { "not_ready" } else { &group.group_state };
         states.lets(state) && types.lets(&group.group_type)
     };
-    let listed = listed.filter(|listing| !listing.group.as_str().starts_with(mirror::GROUP));
+    let listed = listed.filter(|listing| !mirror::is_reserved_group(listing.group.as_str()));
     let groups = listed.map(listed_group).filter(wanted).collect();
     ListGroupsResponse { groups, ..ListGroupsResponse::default() }
 }

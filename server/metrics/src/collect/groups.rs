@@ -188,7 +188,7 @@ impl Survey<'_> {
                 lists.extend(group::Request::list_on(&listed).map(|more| (coordinator, more)));
                 groups.extend(listed.into_iter().map(|listing| (coordinator, listing)));
             }
-            groups.retain(|(_, it)| !it.group.as_str().starts_with(corelog_core::mirror::GROUP));
+            groups.retain(|(_, it)| !corelog_core::mirror::is_reserved_group(it.group.as_str()));
             let shared = groups.extract_if(.., |(_, listing)| listing.kind == GroupType::Share);
             self.share_groups.extend(shared.map(|(at, listing)| (shard, at, listing)));
             for some in groups.chunks(GROUPS_AT_ONCE) {

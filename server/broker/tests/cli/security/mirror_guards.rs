@@ -1,5 +1,6 @@
 //! Who may change mirrors and their topics. `cluster::mirrors` runs the same steps in a cluster.
 
+use std::collections::BTreeSet;
 use std::net::TcpListener;
 
 use corelog_client::Stream;
@@ -75,6 +76,7 @@ const STEPS: &[(&str, &str, ErrorCode)] = &[
     ("copier", "commit m g", PolicyViolation),
     ("copier", "start m queue", PolicyViolation),
     ("alice", "commit m g", DONE),
+    ("alice", "commit m __corelog_mirrors2", DONE),
     (ADMIN, "set * mirror.dr.state=sealed", DONE),
     ("copier", "create more mirror.name=dr", PolicyViolation),
     ("alice", "look more", DONE),
@@ -243,7 +245,7 @@ pub(super) fn check_steps(connect: impl Fn(&str) -> Stream, node: i32, source: &
     assert_eq!(described(admin, "own") + &described(admin, &node.to_string()), "");
     let groups = admin.call(4, &list_groups::ListGroupsRequest::default()).expect("a list").groups;
     let names = groups.iter().map(|group| &*group.group_id).filter(|name| *name != "queue");
-    assert_eq!(Vec::from_iter(names), ["g"]);
+    assert_eq!(BTreeSet::from_iter(names), BTreeSet::from(["__corelog_mirrors2", "g"]));
     check_limits(admin, source);
 }
 
