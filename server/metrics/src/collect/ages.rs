@@ -33,6 +33,9 @@ const SKIP_BYTES: u32 = 64 << 10;
 /// Milliseconds after which a batch is looked up again, since compaction may have removed it.
 const RECHECK_MS: i64 = 60_000;
 
+/// The same in a tiered topic, which is not compacted, and where a read may be a download.
+const TIERED_RECHECK_MS: i64 = 86_400_000;
+
 /// Batches that are asked for at a time.
 const AT_ONCE: usize = 32;
 
@@ -183,7 +186,8 @@ impl Ages {
                 Progress::SkippedTo(at) => at,
                 Progress::Found { at, written, checked } => {
                     lag.seconds = age(written, now);
-                    if (0..RECHECK_MS).contains(&now.ms_since(checked)) {
+                    let valid_ms = if lag.is_tiered { TIERED_RECHECK_MS } else { RECHECK_MS };
+                    if (0..valid_ms).contains(&now.ms_since(checked)) {
                         continue;
                     }
                     at
@@ -347,6 +351,33 @@ mod tests {
             _ => return None,
         }
         Some(header)
+    }
+
+    #[test]
+    fn a_group_that_stands_still_causes_one_download_a_day() {
+        let (partition, next, zero) = (TopicPartition::METADATA, Offset(0), Timestamp(0));
+        for (is_tiered, now, reads) in [
+            (false, RECHECK_MS - 1, 0),
+            (false, RECHECK_MS, 1),
+            (true, TIERED_RECHECK_MS - 1, 0),
+            (true, TIERED_RECHECK_MS, 1),
+        ] {
+            let found = Progress::Found { at: next, written: zero, checked: zero };
+            let mut ages = Ages(HashMap::from([((partition, next), found)]));
+            let mut lags = [PartitionLag {
+                group: "g".into(),
+                topic: "t".into(),
+                partition,
+                committed: next,
+                next,
+                is_remote: false,
+                is_tiered,
+                records: 1,
+                seconds: None,
+            }];
+            assert_eq!(ages.resume(Timestamp(now), &mut lags).len(), reads, "{is_tiered} {now}");
+            assert!(lags[0].seconds.is_some());
+        }
     }
 
     #[test]

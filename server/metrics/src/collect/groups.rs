@@ -12,6 +12,7 @@ use corelog_core::io::request::{GroupCall, Reply, Request};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::share::{ShareKey, state};
+use corelog_core::tiered::is_tiered;
 use tokio::time::timeout;
 
 use super::largest::Largest;
@@ -53,6 +54,7 @@ pub struct PartitionLag {
     pub(super) next: Offset,
     /// Whether this broker has no in-sync replica of the partition.
     pub(super) is_remote: bool,
+    pub(super) is_tiered: bool,
     pub records: u64,
     pub seconds: Option<f64>,
 }
@@ -312,6 +314,7 @@ impl Survey<'_> {
                 committed,
                 next,
                 is_remote,
+                is_tiered: self.image.topic_by_id(partition.topic).is_some_and(|it| is_tiered(it)),
                 records,
                 seconds,
             });

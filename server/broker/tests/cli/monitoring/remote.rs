@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::watched::Watched;
+use super::watched::{HOUR, Watched};
 use crate::broker::Directory;
 use crate::releases::wait_until;
 use crate::{json, printed};
@@ -99,4 +99,20 @@ fn an_outage_shows_as_lag_and_never_as_an_empty_store() {
 
     fs::rename(store.0.join("away"), store.0.join("here")).expect("a store");
     wait_until("both batches are uploaded", || remote(&watched)["bytes"] == 2 * bytes as u64);
+}
+
+#[test]
+fn a_group_in_the_remote_tier_has_an_age() {
+    let (directory, store) = (Directory::new(), Directory::new());
+    let (watched, _) = tiered(&directory, &store);
+    watched.ask("group reset g --topic t --to @1");
+    wait_until("the batch is read", || watched.scrape().series("corelog_group_lag_seconds") > 0);
+    assert_eq!((watched.scrape().value("corelog_group_lag_seconds{group='g'}") / HOUR) as i64, 1);
+    for (command, pointer) in [
+        ("group describe g", "/partitions/0/lag_seconds"),
+        ("group list --lag", "/groups/0/lag_seconds"),
+    ] {
+        let seconds = || found(&watched, command).pointer(pointer).and_then(Value::as_i64);
+        wait_until(command, || seconds().is_some_and(|age| age / 3_600 == 1));
+    }
 }
