@@ -12,8 +12,8 @@ use corelog_core::record::{Records, split};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{AbortedTransaction, PartitionData};
 
-use super::Target;
 use super::compare::{Entry, Page, Replicas};
+use super::{Target, scan};
 use crate::client::{Cluster, committed_at};
 use crate::failure::{Failure, check};
 use corelog_core::record::compress::MAX_DECOMPRESSED;
@@ -36,19 +36,32 @@ impl Fetcher<'_> {
         let (Target { topic, partition, .. }, deadline) = (self.target, Instant::now() + PATIENCE);
         loop {
             let data = committed_at(self.cluster.broker(broker)?, topic, partition.index, offset)?;
-            if data.error_code != ErrorCode::OffsetNotAvailable {
+            let is_pending = may_be_pending(&data, offset)
+                && offset < scan::log_start(self.cluster, self.target, broker)?;
+            if data.error_code != ErrorCode::OffsetNotAvailable && !is_pending {
                 check(data.error_code, None, || format!("offset {offset} on broker {broker}"))?;
                 if data.last_stable_offset >= self.end {
                     return Ok(data);
                 }
             }
             if Instant::now() > deadline {
-                let why = format!("broker {broker} has not reached offset {}", self.end);
+                let why = match is_pending {
+                    true => format!("broker {broker} waits for offset {offset} from its store"),
+                    false => format!("broker {broker} has not reached offset {}", self.end),
+                };
                 return Err(Failure::Replica(why));
             }
             thread::sleep(PAUSE);
         }
     }
+}
+
+/// Such a response means a gap at the log's end, or a download that is under way.
+fn may_be_pending(data: &PartitionData, offset: i64) -> bool {
+    let bytes = data.records.as_ref().and_then(|records| records.as_bytes());
+    data.error_code == ErrorCode::None
+        && offset < data.last_stable_offset
+        && bytes.is_none_or(|bytes| bytes.is_empty())
 }
 
 impl Replicas for Fetcher<'_> {
