@@ -69,3 +69,16 @@ fn a_file_that_is_gone_when_its_turn_comes_does_not_end_the_dump() {
     fs::write(directory.0.join("1.log"), b"").expect("writable");
     assert!(printed(dump(&directory.0, &[])).contains("1.log"));
 }
+
+#[test]
+fn an_object_store_is_skipped_by_its_contents_and_not_by_its_name() {
+    let directory = Directory::new();
+    for folder in ["remote", "store/.corelog"] {
+        fs::create_dir_all(directory.0.join(folder)).expect("writable");
+    }
+    for file in ["remote/0.log", "store/1.log"] {
+        fs::write(directory.0.join(file), b"").expect("writable");
+    }
+    let all = printed(dump(&directory.0, &[]));
+    assert!(all.contains("remote/0.log") && !all.contains("store/1.log"), "{all}");
+}

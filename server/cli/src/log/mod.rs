@@ -114,11 +114,16 @@ fn find(directory: &Path, files: &mut Vec<(PathBuf, Kind)>) -> Result<(), Failur
     for path in paths {
         if !path.is_dir() {
             files.extend(Kind::of(&path).map(|kind| (path, kind)));
-        } else if !["remote", "removed", "lost+found"].iter().any(|name| path.ends_with(name)) {
+        } else if !path.ends_with("removed") && !path.ends_with("lost+found") && !is_store(&path) {
             find(&path, files)?;
         }
     }
     Ok(())
+}
+
+/// The `.log` files of an object store are no segments.
+fn is_store(directory: &Path) -> bool {
+    directory.join(".corelog").is_dir()
 }
 
 fn dump(path: &Path, kind: Kind, segment: Segment, report: &mut Report<'_>) -> Result<(), Failure> {
