@@ -24,6 +24,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("cluster drain", [CONFIG_GET, "", "", "DESCRIBE and ALTER_CONFIGS"]),
     ("cluster undrain", [CONFIG_GET, "", "", OPERATE]),
     ("cluster elect", ["DESCRIBE", "", "", "ALTER"]),
+    ("cluster restore", ["", "", "", "ALTER and ALTER_CONFIGS"]),
     ("cluster status", ["DESCRIBE", "", "", "DESCRIBE and DESCRIBE_CONFIGS"]),
     ("cluster verify", ["READ and DESCRIBE_CONFIGS", "", "", "DESCRIBE"]),
     ("cluster", ["ALTER_CONFIGS", "", "", OPERATE]),
@@ -94,6 +95,7 @@ mod tests {
             ("group reset", GroupAuthorizationFailed, "READ on the group"),
             ("acl list", ClusterAuthorizationFailed, "DESCRIBE on the cluster"),
             ("acl add", ClusterAuthorizationFailed, "ALTER on the cluster"),
+            ("cluster restore", ClusterAuthorizationFailed, "needs ALTER and ALTER_CONFIGS on"),
             ("config set", InvalidConfig, ""),
         ] {
             let failure = Failure::Refused { what: String::new(), code, message: None };

@@ -67,7 +67,7 @@ fn ask(cluster: &mut Cluster, runner: &mut Option<i32>, order: Order) -> Result<
     let request =
         DescribeLogDirsRequest { topics: Some(Vec::new()), restore, ..Default::default() };
     let (response, address) = (broker.call(&request)?, broker.address());
-    let what = || "a restore, which needs ALTER and ALTER_CONFIGS on the cluster".to_owned();
+    let what = || "the cluster cannot be restored".to_owned();
     failure::check(response.error_code, None, what)?;
     let answer = response.restore.ok_or_else(|| {
         Failure::Declined(format!(
