@@ -66,7 +66,10 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
 fn unused_local_retention(configs: &[(String, String)]) -> Option<&'static str> {
     let has = |name: &str| configs.iter().any(|(one, value)| one == name && value != "-2");
     let local = ["local.retention.ms", "local.retention.bytes"].into_iter().find(|name| has(name));
-    local.filter(|_| !has("remote.storage.enable"))
+    let is_tiered = configs.iter().any(|(name, value)| {
+        name == "remote.storage.enable" && value.trim().eq_ignore_ascii_case("true")
+    });
+    local.filter(|_| !is_tiered)
 }
 
 /// -1 leaves the choice to the broker.
@@ -143,6 +146,7 @@ mod tests {
         for (words, expected) in [
             ("local.retention.ms=1h", Some("local.retention.ms")),
             ("local.retention.ms=1h remote.storage.enable=true", None),
+            ("local.retention.ms=1h remote.storage.enable=false", Some("local.retention.ms")),
             ("local.retention.bytes=-2 retention.ms=1h", None),
         ] {
             let configs = Vec::from_iter(words.split(' ').map(|word| pair(word).expect("a pair")));
