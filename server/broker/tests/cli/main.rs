@@ -39,6 +39,7 @@ mod quotas;
 mod recorded_host;
 mod release_services;
 mod releases;
+mod remote_faults;
 mod remote_reads;
 mod requests;
 mod security;
