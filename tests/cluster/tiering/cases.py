@@ -10,7 +10,7 @@ from report import Report, side_by_side
 
 from .. import upgrading
 from ..stage import Options, Stage
-from . import directory, disasters, neighbours, remedies, s3
+from . import directory, disasters, neighbours, remedies, s3, upkeep
 from .sites import BACKUPS, SINGLE, THREE
 from .stores import install_minio
 
@@ -51,6 +51,8 @@ def run(report: Report, options: Options) -> None:
          corelog_settings=BACKUPS)
     play(report, options, "remedies/cluster", remedies.OF_CLUSTERS, **THREE, has_minio=True)
     play(report, options, "neighbours", neighbours.TESTS, **THREE, has_minio=True)
+    play(report, options, "upkeep/single", upkeep.OF_SINGLE_NODES, **SINGLE)
+    play(report, options, "upkeep/cluster", upkeep.OF_CLUSTERS, **THREE, has_minio=True)
     for name, faults, end in (("ledger", disasters.FAULTS, disasters.restore),
                               ("one-node", (), disasters.interrupted_restore),
                               ("one-node", (), disasters.planted_loss)):

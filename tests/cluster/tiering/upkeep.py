@@ -1,0 +1,117 @@
+"""An operator's work on tiered topics: repairs, a reclaim, a full store, and Kafka's tools."""
+
+import json
+import re
+import shutil
+import subprocess
+from datetime import UTC, datetime, timedelta
+
+from ..admin import EARLIEST, EARLIEST_LOCAL, require, until
+from ..machine import Disk
+from ..mirroring.logs import ends
+from ..nodes import scrape
+from ..operating import COMMAND_S, ask, command, corelog
+from ..quorum import await_health
+from ..remedies import await_finding
+from ..replica_remedies import damage, evict, segments
+from ..stage import Stage
+from .directory import VERIFY, write_transactions
+from .history import RECORDS, History
+from .neighbours import TOOLS
+from .remedies import begin, expect_service
+from .sites import attempt, await_upload, minio, tier
+from .stores import URL
+
+
+def common_damage(stage: Stage) -> None:
+    """No replica has a sound copy of a segment, so only the store can repair it."""
+    history, nodes = History(stage, "rotten"), stage.cluster.brokers
+    tier(stage, history.topic, local_ms=86_400_000, segment_ms=1)
+    history.write()
+    history.write()
+    await_upload(stage, history.topic, RECORDS)
+    evict(stage, history.topic, *nodes)
+    damage(*(segments(stage, node, history.topic)[0] for node in nodes))
+    until(lambda: require(attempt(stage, "cluster verify rotten").returncode == 0, "no repair"))
+    assert all(scrape(node)["corelog_damaged_batches_total"] for node in nodes), "no damage"
+    assert ends(stage, history.topic, EARLIEST_LOCAL) == [0]
+    history.check()
+    await_health(stage)
+
+
+def reclaim(stage: Stage) -> None:
+    """The command waits for the store, and a log that agrees with the store loses nothing."""
+    history = begin(stage, "reclaimed")
+    with minio(stage).outage():
+        running = subprocess.Popen(command(stage, "topic reclaim reclaimed -o json"),
+                                   stdout=subprocess.PIPE)
+        await_finding(stage, "remote_recovery_stalled", "reclaimed-0")
+        assert ask(stage, "topic describe reclaimed")["remote"]["held"]
+        assert running.poll() is None, "the command ends while the leader is held"
+    printed, _ = running.communicate(timeout=COMMAND_S)
+    assert running.returncode == 0, "the command fails"
+    assert json.loads(printed)["partitions"] == [{"partition": 0, "end_offset": 2 * RECORDS}]
+    stage.admin.settle()
+    corelog(stage, "cluster verify reclaimed")
+    expect_service(history)
+
+
+def java_readers(stage: Stage) -> None:
+    """`read_committed`, a group's reset to a time, and a deletion, all in the remote tier."""
+    history = History(stage, "java-read")
+    aborted = write_transactions(history)
+    history.offload()
+    history.write()
+
+    def tool(main: str, words: str) -> str:
+        return stage.cluster.tool(f"{TOOLS}.{main}", "--bootstrap-server", stage.cluster.bootstrap,
+                                  *words.split())
+
+    values = [one.value.decode() for one in history.records if one not in aborted]
+    printed = tool("consumer.ConsoleConsumer",
+                   "--topic java-read --partition 0 --offset earliest "
+                   f"--isolation-level read_committed --max-messages {len(values)}")
+    assert "\n".join(values) in printed, printed[-300:]
+
+    wanted = history.records[RECORDS + 7]
+    time = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=wanted.timestamp)
+    tool("consumer.group.ConsumerGroupCommand",
+         "--reset-offsets --execute --group timed --topic java-read "
+         f"--to-datetime {time.replace(tzinfo=None).isoformat(timespec='milliseconds')}")
+    assert stage.admin.committed("timed", history.topic, [0]) == [wanted.offset]
+
+    order = stage.cluster.directory / "deletion.json"
+    order.write_text(json.dumps({"version": 1, "partitions": [
+        {"topic": history.topic, "partition": 0, "offset": wanted.offset}]}))
+    tool("DeleteRecordsCommand", f"--offset-json-file {order}")
+    assert ends(stage, history.topic, EARLIEST) == [wanted.offset]
+    del history.records[:RECORDS + 7]
+    history.check()
+
+
+def full_store(stage: Stage) -> None:
+    """The store moves to a disk of its own, which then fills."""
+    history, node = begin(stage, "crowded"), stage.cluster.broker(1)
+    disk = Disk(node.directory / "disk")
+    assert stage.running
+    stage.running.callback(disk.close)
+    node.stop()
+    node.settings[URL] = f"file://{shutil.move(node.data / 'remote', disk.point / 'store')}"
+    node.start()
+    history.check()
+    disk.fill()
+    history.write()
+    tier(stage, history.topic)
+    await_finding(stage, "remote_upload_stalled", "crowded-0")
+    until(lambda: require(re.search("(add|Free) space", attempt(stage, "cluster status").stdout),
+                          "the status does not say that the store is full"))
+    assert ends(stage, history.topic, EARLIEST_LOCAL) == [RECORDS]
+    history.check()
+    disk.free()
+    history.offload()
+    corelog(stage, VERIFY)
+    expect_service(history)
+
+
+OF_CLUSTERS = (common_damage, reclaim, java_readers)
+OF_SINGLE_NODES = (full_store,)
