@@ -362,3 +362,30 @@ test.long("nothing is offered for download or writing where the settings forbid 
   const offers = page.getByRole("button", { name }).or(page.getByRole("link", { name }));
   assert.equal(await offers.count(), 0);
 });
+
+test.long("both tiers of a topic are read alike", async () => {
+  const on = await single({
+    "remote.log.storage.system.enable": "true",
+    "remote.log.manager.task.interval.ms": "100",
+  });
+  const configs = ["remote.storage.enable=true", "retention.ms=-1", "local.retention.ms=1"];
+  const flags = configs.map((config) => `--config=${config}`);
+  await on.cli(["topic", "create", "old", "--partitions=1", ...flags]);
+  const record = (_, n) => ({ timestamp: START + n * 1001, key: `k${n}`, value: "v" });
+  const records = Array.from({ length: 60 }, record);
+  await produce("old", records.slice(0, 30), { on });
+  const remote = async () => (await on.cli(["topic", "describe", "old"])).partitions[0].remote;
+  await eventually(async () => (await remote())?.local_start, 30);
+  await on.cli(["topic", "alter", "old", "--config=local.retention.ms=-2"]);
+  await produce("old", records.slice(30), { on });
+
+  const page = await open("/records?topic=old", { on });
+  await seeKeys(page, 59, 10);
+  await choose(page, "Oldest");
+  await seeKeys(page, 0, 49);
+  await choose(page, "Time");
+  await fill(page, { "From local time": "2026-01-31T12:00:20.02" });
+  await button(page, "Search").click();
+  await seeKeys(page, 20, 59);
+  assert.equal((await remote()).local_start, 30);
+});
