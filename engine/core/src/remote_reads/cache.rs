@@ -110,6 +110,11 @@ impl Item {
     }
 }
 
+/// The bytes of a download in its pool.
+pub(super) fn charge(download: &Download) -> u64 {
+    download.bytes() + ENTRY_BYTES
+}
+
 impl Cache {
     pub(super) fn new(limits: RemoteLimits) -> Cache {
         let (woken, entries, queue, running, batches, indexes) = Default::default();
@@ -121,6 +126,16 @@ impl Cache {
     /// The memory for batches. Indexes have a sixteenth of the limit, and slices the rest.
     pub(super) fn budget(&self) -> u64 {
         self.limits.read_bytes / 16 * 12
+    }
+
+    /// What the next download in the queue leaves of that memory.
+    pub(super) fn spare_budget(&self) -> u64 {
+        let next = self.queue.first().map(|(_, key)| charge(&self.entries[key].download));
+        self.budget().saturating_sub(next.unwrap_or(0))
+    }
+
+    pub(super) fn index_budget(&self) -> u64 {
+        self.limits.read_bytes / 16
     }
 
     pub(super) fn slice_budget(&self) -> u64 {
@@ -243,6 +258,13 @@ impl Cache {
         }
     }
 
+    /// Keeps a cached entry until its memory is needed.
+    pub(super) fn keep(&mut self, key: Key, now: Instant) {
+        if self.entries.get(&key).is_some_and(|entry| entry.time < now) {
+            self.reserve(key, now);
+        }
+    }
+
     /// Drops a result that has ended, so that the next poll asks the store.
     pub(super) fn discard(&mut self, key: Key) {
         let state = self.entries.get(&key).map(|entry| &entry.state);
@@ -270,7 +292,7 @@ impl Cache {
     fn admit(&mut self, key: Key, bytes: u64, now: Instant) -> Result<(), Option<Instant>> {
         let bytes = bytes + ENTRY_BYTES;
         if !key.1.has_batches() {
-            while self.indexes.bytes + bytes > self.limits.read_bytes / 16
+            while self.indexes.bytes + bytes > self.index_budget()
                 && self.indexes.order.len() > LEAST_INDEXES
                 && let Some(&(_, oldest)) = self.indexes.order.first()
             {

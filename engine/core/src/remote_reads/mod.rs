@@ -5,8 +5,9 @@
 //! - `cache`: the downloads and their memory; `rate`: their pace; `slices`: what responses hold
 //! - `objects`: from an offset or a time to batches
 //! - `fetch`, `search`, `verify`: the three kinds of readers; `streams`: the size of read-ahead
-//! - `faults`: findings
+//! - `absent`: fetches that are repeated late; `faults`: findings
 
+mod absent;
 mod cache;
 mod faults;
 mod fetch;
@@ -155,6 +156,7 @@ impl RemoteReads {
             result
         });
         (stream.last.1, stream.ticket) = (reading.bytes, result.is_err().then_some(ticket));
+        stream.pending_bytes = (result == Err(Miss::Pending)).then_some(request_bytes);
         self.streams.put(partition, reading.next, stream);
         result.inspect_err(|miss| self.report(partition, miss, cx))?;
         self.faults.clear(partition, offset..reading.next);
@@ -265,7 +267,8 @@ impl RemoteReads {
         let now = cx.now.instant;
         if self.next_sweep.is_some_and(|due| due <= now) {
             self.cache.sweep(now);
-            self.streams.sweep(now);
+            let absent = self.streams.sweep(now);
+            self.poll_absent(&absent, cx);
             let is_idle = self.cache.is_empty() && self.streams.is_empty();
             self.next_sweep = (!is_idle).then(|| now.plus_ms(self.cache.pause_ms() / 4));
         }

@@ -47,6 +47,37 @@ fn a_slow_download_outlives_its_fetches_and_delays_no_other_partition() {
 }
 
 #[test]
+fn a_slow_consumer_with_local_records_gets_its_remote_ones_too() {
+    // The time between two fetches, and whether another reader then fills the cache.
+    for (pause_ms, has_rival) in [(15_000, false), (4_000, true)] {
+        let mut tiered = Tiered::new(2, 640);
+        tiered.remote().set_limits(&RemoteLimits { read_bytes: 512 << 10, ..Tiered::limits() });
+        for (offset, expected) in [(0, 0..0), (0, 0..8), (8, 0..0), (8, 8..16), (16, 0..0)] {
+            let fetched = tiered.fetch(tiered.request(&[(1, offset), (0, 640)], 8 * BATCH));
+            assert_eq!(fetched[0].as_ref().map(offsets), Ok(expected), "{pause_ms} ms");
+            tiered.pass(pause_ms);
+            let mut next = 0;
+            while has_rival && next < 640 {
+                next = tiered.read(next, 16).expect("no error").end.max(next);
+            }
+        }
+        // A consumer that never returns holds nothing for ever.
+        tiered.pass(320_000);
+        assert_eq!(tiered.remote().reads().expect("a store").next_deadline(), None);
+    }
+}
+
+#[test]
+fn a_failure_is_logged_although_its_consumer_is_away() {
+    let mut tiered = Tiered::new(2, 8);
+    tiered.is_down = true;
+    tiered.fetch(tiered.request(&[(0, 0), (1, 8)], 8 * BATCH));
+    tiered.pass(15_000);
+    assert!(matches!(tiered.world.notices[..], [Notice::Remote(_, RemoteNotice::ReadFailed(_))]));
+    assert_eq!(tiered.remote().reads().expect("a store").next_deadline(), None);
+}
+
+#[test]
 fn one_fetch_reads_many_partitions_within_its_limits() {
     let mut tiered = Tiered::new(4, 8);
     let parts = [(0, 0), (1, 0), (2, 0), (3, 0)];
