@@ -292,6 +292,13 @@ impl Cache {
     fn admit(&mut self, key: Key, bytes: u64, now: Instant) -> Result<(), Option<Instant>> {
         let bytes = bytes + ENTRY_BYTES;
         if !key.1.has_batches() {
+            // Downloads must leave room for the pages of their readers, or nobody would get on.
+            let running = self.running.values().filter(|key| !key.1.has_batches());
+            let (count, sum) = running
+                .fold((0, bytes), |(count, sum), key| (count + 1, sum + self.entries[key].charge));
+            if count >= LEAST_INDEXES / 4 && sum > self.index_budget() / 3 {
+                return Err(None);
+            }
             while self.indexes.bytes + bytes > self.index_budget()
                 && self.indexes.order.len() > LEAST_INDEXES
                 && let Some(&(_, oldest)) = self.indexes.order.first()

@@ -58,6 +58,21 @@ fn readers_share_downloads_and_memory_without_thrashing_or_starving() {
 }
 
 #[test]
+fn indexes_in_flight_are_limited_by_their_memory() {
+    let starts = Vec::from_iter((0..20).map(|index| (index, 0)));
+    for (read_bytes, requests) in [(READ_BYTES, 20), (16, 4)] {
+        let mut tiered = Tiered::new(20, 8);
+        tiered.remote().set_limits(&RemoteLimits { read_bytes, ..Tiered::limits() });
+        let fetch = tiered.request(&starts, 4 * BATCH);
+        let ticket = tiered.world.ask(Request::Fetch(fetch));
+        tiered.pass(LATENCY_MS - 20);
+        assert_eq!(tiered.requests, requests);
+        tiered.reply(ticket);
+        consume(&mut tiered, &starts, 4);
+    }
+}
+
+#[test]
 fn a_reader_gets_the_fetch_rate_and_gets_on_with_any_memory() {
     let rate = u64::from(64 * BATCH);
     for (fetch_bytes_per_second, read_bytes, trips) in [(rate, READ_BYTES, 75..90), (0, 1, 64..70)]
