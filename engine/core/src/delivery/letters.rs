@@ -53,19 +53,19 @@ impl Delivery {
         // Without a batch up to the readable end, compaction has removed the records.
         let is_removed =
             first < queue.readable && queue.reads.barren == Some((first, queue.readable));
-        if config.copies_record && run.is_none() && !is_removed && deleted.is_none() {
+        let remote = RemoteState(partitions).reads().filter(|_| first < Tiers(log).local_start());
+        let (end, index) = remote.and_then(|reads| reads.index_at(log.partition(), first)).unzip();
+        // Only the index tells that a remote record is committed, and a read brings it back.
+        let lacks_index = remote.is_some() && index.is_none() && !queue.config.is_read_committed;
+        let must_read = config.copies_record && (run.is_none() || lacks_index);
+        if must_read && !is_removed && deleted.is_none() {
             if !queue.reads.is_downloading(first) && self.read(id, first, cx) != Supply::Coming {
                 self.pause_letters(id, cx);
             }
             return;
         }
         let until = run.map_or(deleted.unwrap_or(queue.readable.max(first.plus(1))), Run::until);
-        let remote = RemoteState(partitions).reads().filter(|_| first < Tiers(log).local_start());
-        let (until, index) = match remote.and_then(|reads| reads.index_at(log.partition(), first)) {
-            Some((end, index)) => (until.min(end), Some(index)),
-            None => (until, None),
-        };
-        let ranges = state.dead(until, OFFSETS, &queue.config);
+        let ranges = state.dead(end.map_or(until, |end| until.min(end)), OFFSETS, &queue.config);
         let last = ranges.last().expect("the first offset is due").last;
         let batches = run.map_or_else(Vec::new, |run| batches_of(run, first, last));
         queue.has_letters_in_flight = true;

@@ -12,7 +12,7 @@ struct Rig {
     replies: VecDeque<(Instant, CallId, StateReply)>,
 }
 
-fn reply_to(request: &StateRequest) -> StateReply {
+pub(super) fn reply_to(request: &StateRequest) -> StateReply {
     let (state_epoch, leader_epoch, start) = (1, LeaderEpoch(0), Offset::ZERO);
     match request {
         StateRequest::Read { .. } => StateReply::State { state_epoch, start, batches: Vec::new() },

@@ -3,6 +3,7 @@
 mod fetches;
 mod load;
 mod lookups;
+mod queues;
 mod repairs;
 
 use std::collections::VecDeque;
