@@ -337,14 +337,7 @@ impl FetchDraft {
                     bodies.push(fetched.pieces);
                 }
                 Err(error) => {
-                    data.error_code = match translate::read(error) {
-                        ErrorCode::UnknownTopicOrPartition if by_id => ErrorCode::UnknownTopicId,
-                        // Clients of these versions would not retry.
-                        ErrorCode::KafkaStorageError if version <= 5 => {
-                            ErrorCode::NotLeaderOrFollower
-                        }
-                        code => code,
-                    };
+                    data.error_code = error_code(error, version, by_id);
                     call.meter.failed(Some(part.partition.topic), data.error_code);
                     if version >= 16 {
                         let endpoints = &mut self.response.node_endpoints;
@@ -359,9 +352,25 @@ impl FetchDraft {
     }
 }
 
+fn error_code(error: ReadError, version: i16, by_id: bool) -> ErrorCode {
+    match translate::read(error) {
+        ErrorCode::UnknownTopicOrPartition if by_id => ErrorCode::UnknownTopicId,
+        // Clients of these versions would not retry.
+        ErrorCode::KafkaStorageError if version <= 5 => ErrorCode::NotLeaderOrFollower,
+        ErrorCode::OffsetNotAvailable if version <= 10 => ErrorCode::NotLeaderOrFollower,
+        code => code,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failed_remote_read_is_retriable_in_every_version() {
+        let codes = [10, 11].map(|version| error_code(ReadError::Remote, version, false));
+        assert_eq!(codes, [ErrorCode::NotLeaderOrFollower, ErrorCode::OffsetNotAvailable]);
+    }
 
     #[test]
     fn partitions_are_charged_for() {

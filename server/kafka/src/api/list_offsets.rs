@@ -151,19 +151,29 @@ impl ListOffsetsDraft {
                     }
                 }
                 Ok(FoundOffset { record: None, .. }) => {}
-                // Clients of these versions would not retry (KIP-207).
-                Err(ReadError::OffsetNotAvailable) if version < 5 => {
-                    answer.error_code = ErrorCode::LeaderNotAvailable;
-                }
-                Err(error) => answer.error_code = translate::read(error),
+                Err(error) => answer.error_code = error_code(error, version),
             }
         }
+    }
+}
+
+fn error_code(error: ReadError, version: i16) -> ErrorCode {
+    match translate::read(error) {
+        // Clients of these versions would not retry (KIP-207).
+        ErrorCode::OffsetNotAvailable if version < 5 => ErrorCode::LeaderNotAvailable,
+        code => code,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failed_remote_search_is_retriable_in_every_version() {
+        let codes = [4, 5].map(|version| error_code(ReadError::Remote, version));
+        assert_eq!(codes, [ErrorCode::LeaderNotAvailable, ErrorCode::OffsetNotAvailable]);
+    }
 
     #[test]
     fn partitions_are_charged_for() {
