@@ -25,10 +25,10 @@ impl Log {
     /// Where the log is to start for its retention, if anything is to go. An active segment that is
     /// to go with the others is closed: the log then has something to journal.
     pub fn expire(&mut self, now: impl Into<AgingTime>) -> Option<Offset> {
-        self.producers.forget_deleted_mirrored(self.watermarks.log_start());
-        let end = self.watermarks.end().offset;
+        let (log_start, end) = (Tiers(self).log_start(), self.watermarks.end().offset);
+        self.producers.forget_deleted_mirrored(log_start);
         // A mirrored log has no retention, but frees its last segment once the source has done so.
-        let is_emptied = self.config.is_mirrored && Tiers(self).log_start() == end;
+        let is_emptied = self.config.is_mirrored && log_start == end;
         if Tiers(self).is_tiered() && !is_emptied {
             return None;
         }
@@ -104,9 +104,10 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::id::{LeaderEpoch, Timestamp, TopicPartition};
+    use crate::id::{LeaderEpoch, ProducerEpoch, ProducerId, Timestamp, TopicPartition};
     use crate::log::{LogConfig, LogImage, ManifestEntry, Retention, Segment};
     use crate::position::{Boundary, LogVersion, Position, SegmentEnd};
+    use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence};
 
     const NOW: i64 = 1_000_000;
 
@@ -167,6 +168,22 @@ mod tests {
             log.set_config(Arc::new(LogConfig { is_mirrored, retention, ..LogConfig::default() }));
             assert_eq!(log.expire(Timestamp(NOW)), closes.then_some(Offset(30)));
             assert_eq!((log.has_unjournaled(), log.expire(Timestamp(NOW))), (closes, None));
+        }
+    }
+
+    #[test]
+    fn a_mirrored_transaction_stays_open_while_the_store_has_its_records() {
+        let batch = BatchBuilder::new(Codec::None).base_offset(Offset(5)).transactional();
+        let mut batch = batch.producer(ProducerId(1).mirrored(), ProducerEpoch(0), Sequence(0));
+        batch.append(NewRecord::default());
+        let header = BatchHeader::parse(&batch.build().expect("small")).expect("a batch");
+        let retention = Retention { deletes: false, ms: None, bytes: None };
+        for (tiered_start, stays) in [(None, false), (Some(5), true), (Some(6), false)] {
+            let mut log = log(retention, [(NOW, NOW); 3], 10);
+            log.tiered_start = tiered_start.map(Offset);
+            log.producers.append(&header, None, Position::default());
+            assert_eq!(log.expire(Timestamp(NOW)), None);
+            assert_eq!(log.producers.has_mirrored_open(), stays, "{tiered_start:?}");
         }
     }
 
