@@ -11,11 +11,12 @@ use crate::placement::offline_id;
 use crate::record::retain::put_empty;
 use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord};
 use crate::shard::tests::Disk;
+use crate::tiered;
 
 impl Pair {
     /// An offline replica with four committed records, of which the next leader has so many.
     fn offline(survivors: i64) -> Pair {
-        Pair::offline_at(None, survivors, LeaderRecovery::Recovered)
+        Pair::offline_at(None, survivors, LeaderRecovery::Recovered, false)
     }
 
     /// The same with a high watermark that may lag, and an election that may be unclean.
@@ -23,8 +24,12 @@ impl Pair {
         high_watermark: Option<Offset>,
         survivors: i64,
         recovery: LeaderRecovery,
+        is_tiered: bool,
     ) -> Pair {
         let mut pair = Pair::new(1);
+        if is_tiered {
+            pair.configure(ConfigResource::Topic, tiered::ENABLE, Some("true"));
+        }
         pair.produce(0, 4, 10);
         pair.theirs(0).high_watermark = high_watermark;
         pair.run(10);
@@ -64,9 +69,15 @@ fn a_rebuild_replaces_the_old_log_only_after_a_clean_election() {
 #[test]
 fn records_above_the_old_high_watermark_are_kept_after_an_unclean_election() {
     use LeaderRecovery::{Recovered, Recovering};
-    let rows = [(Recovered, 3, true), (Recovering, 3, false), (Recovering, 4, true)];
-    for (recovery, survivors, is_replaced) in rows {
-        let mut pair = Pair::offline_at(Some(Offset(2)), survivors, recovery);
+    for (recovery, is_tiered, survivors, is_replaced) in [
+        (Recovered, false, 3, true),
+        (Recovering, false, 3, false),
+        (Recovering, false, 4, true),
+        // A held leader has been released.
+        (Recovered, true, 3, false),
+        (Recovered, true, 4, true),
+    ] {
+        let mut pair = Pair::offline_at(Some(Offset(2)), survivors, recovery, is_tiered);
         pair.produce(0, 3, 10);
         pair.rejoin();
         let changes = &pair.world.quarantine[..];
