@@ -111,7 +111,8 @@ fn decide(
     let mut plan = planner.plan(partition, target).expect("the partition gets a leader");
     assert_eq!(plan.built.change.leader, Some(leader), "the leader of {:?}", partition.id());
     plan.unclean = (!is_clean).then(|| (partition.topic.name.clone(), leader));
-    if !missing.is_empty() {
+    let is_behind = others.iter().any(|(_, other)| other.has_committed_beyond(log));
+    if is_behind || !missing.is_empty() {
         holds::mark(planner.image, &mut plan.built.change);
     }
     plans.push(plan);

@@ -39,6 +39,8 @@ fn a_comparison_holds_its_leader_unless_it_is_clean_and_confirmed() {
         ("123 elr=1 last=1", "11 11 1", false),
         ("123 elr=12 last=1", "11+", false),
         ("123 elr=12 last=1", "11", true),
+        ("123 elr=1 last=1", "11 ...| 1", true),
+        ("123 elr=12 last=1", "11 11 111|", true),
         ("123 last=1", "1 111 11", true),
     ] {
         let mut cluster = Cluster::new("tiered min=2", &[before]);
