@@ -202,8 +202,9 @@ pub(crate) fn find_log_ends(
         let written = log.epochs.all().partition_point(|(_, start)| *start < log.end);
         let mut epochs =
             log.epochs.all()[written.saturating_sub(REPORTED_EPOCHS)..written].to_vec();
-        let emptied = log.epochs.last_deleted().filter(|_| log.start == log.end);
-        epochs.extend(emptied.map(|epoch| (epoch, log.end)));
+        // A tiered log may not know its log start offset, or have the epochs of remote records.
+        let is_emptied = log.local_start == log.end && written == 0;
+        epochs.extend(log.epochs.last_deleted().filter(|_| is_emptied).zip(Some(log.end)));
         Some(LogEnd {
             partition,
             leader_epoch,
