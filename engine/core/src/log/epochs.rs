@@ -16,24 +16,28 @@ pub struct EpochEnd {
     pub end: Offset,
 }
 
-/// Where each leader epoch starts: epochs and offsets both ascend. Also the epoch of the last
-/// deleted record, which no manifest keeps.
+/// The leader epochs of a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Epochs(Vec<(LeaderEpoch, Offset)>, Option<LeaderEpoch>);
+pub struct Epochs {
+    /// Where each one starts: epochs and offsets both ascend.
+    starts: Vec<(LeaderEpoch, Offset)>,
+    /// The epoch of the last deleted record, which no manifest keeps.
+    last_deleted: Option<LeaderEpoch>,
+}
 
 impl Epochs {
     /// `epoch` starts at `offset`, the log's end. An epoch that has started there has no record and
     /// will get none.
     pub fn start(&mut self, epoch: LeaderEpoch, offset: Offset) {
-        while self.0.pop_if(|(known, start)| *known >= epoch || *start >= offset).is_some() {}
-        self.0.push((epoch, offset));
+        while self.starts.pop_if(|(known, start)| *known >= epoch || *start >= offset).is_some() {}
+        self.starts.push((epoch, offset));
     }
 
     /// A batch of `epoch` is appended at `base` to a log that ends at `end`. Another epoch that has
     /// started there will get no record.
     pub fn append(&mut self, epoch: LeaderEpoch, base: Offset, end: Offset) {
-        if self.0.last().is_none_or(|(latest, _)| *latest != epoch) {
-            while self.0.pop_if(|(_, start)| *start >= end).is_some() {}
+        if self.starts.last().is_none_or(|(latest, _)| *latest != epoch) {
+            while self.starts.pop_if(|(_, start)| *start >= end).is_some() {}
             self.note(epoch, base);
         }
     }
@@ -41,12 +45,12 @@ impl Epochs {
     /// The latest that has started, or -1.
     #[must_use]
     pub fn latest(&self) -> LeaderEpoch {
-        self.0.last().map_or(LeaderEpoch(-1), |(latest, _)| *latest)
+        self.starts.last().map_or(LeaderEpoch(-1), |(latest, _)| *latest)
     }
 
     /// Takes note of a batch at the log's end.
     pub fn note(&mut self, epoch: LeaderEpoch, base: Offset) {
-        let newer = self.0.last().is_none_or(|(latest, _)| *latest < epoch);
+        let newer = self.starts.last().is_none_or(|(latest, _)| *latest < epoch);
         if newer && epoch >= LeaderEpoch(0) {
             self.start(epoch, base);
         }
@@ -55,13 +59,13 @@ impl Epochs {
     /// Appends what a manifest holds. An epoch that is known started earlier, in a part of the log
     /// that has been deleted since.
     pub fn restore(&mut self, starts: Vec<(LeaderEpoch, Offset)>) {
-        let latest = self.0.last().map(|(latest, _)| *latest);
-        self.0.extend(starts.into_iter().filter(|(epoch, _)| Some(*epoch) > latest));
+        let latest = self.starts.last().map(|(latest, _)| *latest);
+        self.starts.extend(starts.into_iter().filter(|(epoch, _)| Some(*epoch) > latest));
     }
 
     /// Adds the epochs that start below `until` and before the known ones.
     pub fn prepend(&mut self, earlier: &[(LeaderEpoch, Offset)], until: Offset) {
-        let known = std::mem::take(&mut self.0);
+        let known = std::mem::take(&mut self.starts);
         let precedes = |(epoch, start): &&(LeaderEpoch, Offset)| {
             *start < until
                 && known.first().is_none_or(|first| *epoch <= first.0 && *start < first.1)
@@ -74,51 +78,51 @@ impl Epochs {
     /// The log starts at `offset`: only the epoch of that offset, and later ones, have records
     /// (Kafka's `LeaderEpochFileCache.truncateFromStart`).
     pub fn trim_before(&mut self, offset: Offset) {
-        self.1 = self.at(Offset(offset.0 - 1)).or(self.1);
-        let started = self.0.partition_point(|(_, start)| *start <= offset);
+        self.last_deleted = self.at(Offset(offset.0 - 1)).or(self.last_deleted);
+        let started = self.starts.partition_point(|(_, start)| *start <= offset);
         if let Some(ended) = started.checked_sub(1) {
-            self.0.drain(..ended);
-            self.0[0].1 = offset;
+            self.starts.drain(..ended);
+            self.starts[0].1 = offset;
         }
     }
 
     /// The epoch of the last record before the log start offset, if that epoch is still known.
     #[must_use]
     pub fn last_deleted(&self) -> Option<LeaderEpoch> {
-        self.1
+        self.last_deleted
     }
 
     /// The log ends at `offset`: epochs that started there, or behind, have no record.
     pub fn end_at(&mut self, offset: Offset) {
-        self.0.truncate(self.0.partition_point(|(_, start)| *start < offset));
+        self.starts.truncate(self.starts.partition_point(|(_, start)| *start < offset));
     }
 
     /// All of them.
     #[must_use]
     pub fn all(&self) -> &[(LeaderEpoch, Offset)] {
-        &self.0
+        &self.starts
     }
 
     /// Those that start in `from..to`.
     #[must_use]
     pub fn between(&self, from: Offset, to: Offset) -> Vec<(LeaderEpoch, Offset)> {
-        self.0.iter().filter(|(_, start)| *start >= from && *start < to).copied().collect()
+        self.starts.iter().filter(|(_, start)| *start >= from && *start < to).copied().collect()
     }
 
     /// The epoch of the record at `offset`; `None` before the first.
     #[must_use]
     pub fn at(&self, offset: Offset) -> Option<LeaderEpoch> {
-        let behind = self.0.partition_point(|(_, start)| *start <= offset);
-        behind.checked_sub(1).map(|at| self.0[at].0)
+        let behind = self.starts.partition_point(|(_, start)| *start <= offset);
+        behind.checked_sub(1).map(|at| self.starts[at].0)
     }
 
     /// Where `epoch` ends in a log that ends at `log_end`; `None` when it has not started yet, and
     /// for epoch -1, which stands for none.
     #[must_use]
     pub fn end_of(&self, epoch: LeaderEpoch, log_end: Offset) -> Option<EpochEnd> {
-        let behind = self.0.partition_point(|(known, _)| *known <= epoch);
-        let floor = behind.checked_sub(1).map_or(epoch, |at| self.0[at].0);
-        let end = match self.0.get(behind) {
+        let behind = self.starts.partition_point(|(known, _)| *known <= epoch);
+        let floor = behind.checked_sub(1).map_or(epoch, |at| self.starts[at].0);
+        let end = match self.starts.get(behind) {
             Some((_, next)) => *next,
             None if floor == epoch && behind > 0 => log_end,
             None => return None,
