@@ -44,7 +44,7 @@ fn record(log: &mut Log, records: &mut Vec<Record>) {
         ManifestState::replay(decode(&encode(records)).expect("records")).expect("a manifest");
     let (image, tiers) = (&state.partitions[&PARTITION], Tiers(log));
     assert_eq!((image.tiered_start, image.log_start), (tiers.tiered_start(), tiers.local_start()));
-    assert_eq!(&image.epochs, log.epochs());
+    assert_eq!(image.epochs.all(), log.epochs().all());
 }
 
 #[test]
