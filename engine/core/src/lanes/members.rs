@@ -226,10 +226,10 @@ impl Lanes {
                 Place::Roster(key, self.lane(key).roster.insert(partition))
             }
             Step::Append => {
-                if let Some(slot) = partitions.slot(partition) {
-                    let purged = self.member(partition).follower.leader_purged();
-                    partitions.storage_mut().any_log_mut(slot).inherit_purged(purged);
-                }
+                // The removal of a log resets its follower before any further answer is taken.
+                let slot = partitions.slot(partition).expect("a follower with batches has a log");
+                let purged = self.member(partition).follower.leader_purged();
+                partitions.storage_mut().any_log_mut(slot).inherit_purged(purged);
                 let key = from.unwrap_or(home.with(LaneClass::CatchUp));
                 self.lane(key).appending.push_back(partition);
                 Place::Committing(key, self.lane(key).commits.begin())
