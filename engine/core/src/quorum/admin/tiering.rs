@@ -30,15 +30,17 @@ pub(super) fn decide(
     (records, result)
 }
 
-/// A silent voter is judged by its last registration, if it has one.
+/// A silent voter is judged by its last registration, and refused without one.
 fn check_nodes(image: &Image, voters: &VoterFeatures<'_>) -> Result<(), String> {
     check_tiering(image)?;
     for &(id, reported) in voters {
         let broker = image.broker(id).map(|broker| &broker.features);
         let features = reported.or(broker).or(image.controller(id).map(|it| &it.features));
-        if features.is_some_and(|features| !knows_tiering(features)) {
+        if !features.is_some_and(|features| knows_tiering(features)) {
+            let fault = if reported.is_some() { "lacks" } else { "does not respond, and may lack" };
             return Err(format!(
-                "controller {} lacks tiered storage; start it with this release",
+                "controller {} {fault} tiered storage; start it with this release, or remove it \
+                 from the voters",
                 id.0
             ));
         }
