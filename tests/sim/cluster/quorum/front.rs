@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::id::{self, TopicId, TopicPartition};
+use corelog_core::io::cluster::{CORELOG_VERSION, TIERING_LEVEL};
 use corelog_core::io::peer::{
     Heartbeat, PeerError, PeerFailure, PeerRequest, PeerResponse, QuorumLeader, Register,
     SnapshotFetch,
@@ -14,6 +15,7 @@ use corelog_core::metadata::command::{
     AlterConfigs, Alteration, Assignment, Clamp, Configured, CreateTopics, Defaults, Limits, Mode,
     NewTopic, TopicRef,
 };
+use corelog_core::metadata::image::Features;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Command, Image, Outcome};
 use corelog_core::quorum::io::{ConnectionId, Event};
@@ -79,7 +81,11 @@ impl Quorum {
                 open.partitions.extend(changes.iter().map(|change| change.partition));
                 Request::AlterPartition(from, epoch, changes)
             }
-            PeerRequest::Tiering(_, command) => Request::Admin(Command::Tiering(command)),
+            PeerRequest::Tiering(_, command) => {
+                let features = Features::from_iter([(CORELOG_VERSION.into(), 0..=TIERING_LEVEL)]);
+                let reports = self.nodes.iter().map(|node| (node.voter.id.node, features.clone()));
+                Request::AdminWithFeatures(Command::Tiering(command), reports.collect())
+            }
             PeerRequest::AllocateProducerIds(epoch) => Request::AllocateProducerIds(from, epoch),
             PeerRequest::AssignDirectories(epoch, all) => {
                 open.partitions.extend(all.iter().map(|(partition, _)| *partition));
