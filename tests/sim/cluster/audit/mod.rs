@@ -276,7 +276,7 @@ fn update(
         counters.count(Path::LogReset);
     }
     if is_rewritten {
-        replica.batches.clear();
+        replica.on_rewritten(view);
     }
     if is_rewritten || view.end != old.end {
         let from = if is_rewritten { Position::default() } else { old.end.position };

@@ -37,6 +37,9 @@ pub(crate) struct Replica {
     /// The shard that has the log online.
     pub(super) shard: Option<ShardId>,
     pub(super) batches: Vec<Rc<Batch>>,
+    /// For each producer with truncated batches, the offset below which the search for its earlier
+    /// ones could not read.
+    unsearched: BTreeMap<ProducerId, Offset>,
 }
 
 impl View {
@@ -60,6 +63,13 @@ impl Replica {
     pub(super) fn last_below(&self, offset: Offset) -> Option<&Rc<Batch>> {
         let below = &self.batches[..self.batches.partition_point(|batch| batch.base() < offset)];
         below.last().filter(|batch| batch.end() > self.view.log_start)
+    }
+
+    /// Empties the copy of a log that has changed other than by appends.
+    pub(super) fn on_rewritten(&mut self, view: View) {
+        for batch in self.batches.drain(..).filter(|batch| batch.base() >= view.end.offset) {
+            self.unsearched.insert(batch.header.producer_id, view.log_start);
+        }
     }
 
     /// K9: the epoch table and the producers are those that a scan of the log finds. `whole` has
@@ -101,6 +111,7 @@ impl Replica {
             let is_same = scanned == Some((producer.epoch, newest, producer.open));
             ensure!(is_same || !is_whole, "K9: {producer:?}, but a scan finds {scanned:?}");
         }
+        last.retain(|id, (any, _)| self.unsearched.get(id).is_none_or(|at| any.base_offset >= *at));
         ensure!(last.is_empty() || !is_whole, "K9: producers are forgotten: {last:?}");
         Ok(())
     }
