@@ -131,6 +131,7 @@ fn about_the_broker(asker: &mut Asker) {
                 verify: None,
                 mirrors: None,
                 restore: None,
+                tiering: None,
                 include_remote: include_retention,
                 verify_remote: false,
                 activity: include_retention.then(Default::default),
