@@ -324,7 +324,7 @@ impl Audit {
         })
     }
 
-    /// T6: an object of a deleted topic, or an unlisted one of an earlier leader.
+    /// T6: an object of a deleted topic, or a redundant unlisted one of an earlier leader.
     pub(super) fn leftover(&self, store: &MemoryStore) -> Option<String> {
         if let Some(topic) = tiered::deleted(&self.image).next() {
             return Some(format!("the deletion of {topic} is still in the metadata"));
@@ -333,11 +333,13 @@ impl Audit {
         let is_left = |key: &&String| match keys::parse(key) {
             Some(Key::Topic(topic)) => is_deleted(topic),
             Some(Key::Manifest(id)) => is_deleted(id.topic),
-            Some(Key::Object(id, name) | Key::Page(id, name)) => {
+            Some(parsed @ (Key::Object(id, name) | Key::Page(id, name))) => {
                 let Some(history) = self.histories.get(&id) else { return true };
                 let listing = history.tiered().filter(|_| is_set(&history.configs, ENABLE));
                 listing.is_some_and(|one| {
-                    name.epoch < one.manifest.claim.epoch && !one.keys.contains(*key)
+                    name.epoch < one.manifest.claim.epoch
+                        && !one.keys.contains(*key)
+                        && one.supersedes(name, matches!(parsed, Key::Page(..)))
                 })
             }
             _ => false,

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use corelog_core::id::{Offset, TopicPartition};
-use corelog_core::remote::manifest::{Manifest, ObjectRef, Purpose, RemoteLog};
+use corelog_core::remote::manifest::{Manifest, Name, ObjectRef, Purpose, RemoteLog};
 use corelog_core::remote::memory::MemoryStore;
 use corelog_core::remote::{keys, page};
 
@@ -88,6 +88,16 @@ impl Listing {
     pub(super) fn has(&self, batch: &Batch) -> bool {
         let at = self.batches.binary_search_by_key(&batch.base(), |listed| listed.base());
         at.is_ok_and(|at| self.batches[at].header == batch.header)
+    }
+
+    /// Whether an orphan is expired, or its writer may have had the record that is listed at its
+    /// base. For a page, that is the last record of the page that is listed there.
+    pub(super) fn supersedes(&self, name: Name, is_page: bool) -> bool {
+        let log = &self.manifest.log;
+        let page = log.pages.iter().find(|page| page.end > name.base);
+        let offset = if is_page { page.map(|page| page.end.plus(-1)) } else { Some(name.base) };
+        let epoch = offset.and_then(|offset| log.epoch_at(offset));
+        name.base < log.start || epoch.is_some_and(|epoch| epoch <= name.epoch)
     }
 
     /// The first offset of the manifest's range that no batch has.

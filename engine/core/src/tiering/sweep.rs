@@ -2,13 +2,16 @@
 //!
 //! An object is garbage if a settled claim of at least its epoch neither lists it nor is about to.
 //! No later manifest can then list the object, so a deposed leader's sweep is safe too.
+//!
+//! But the manifest may be an earlier version, whose successors listed the only copy of some
+//! records. So an orphan of a tiered log stays until it expires, or the manifest has its records.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::id::{Instant, Offset};
 use crate::remote::keys::{self, Key};
-use crate::remote::manifest::{Manifest, Name, PageRef};
+use crate::remote::manifest::{Manifest, Name, PageRef, Purpose, RemoteLog};
 use crate::remote::store::Operation;
 use crate::tiering::objects::PageReader;
 use crate::tiering::pool::Receiver;
@@ -35,12 +38,51 @@ pub(super) struct Sweeper {
     pages: PageReader,
     receiver: Receiver,
     next_full: Option<Instant>,
+    /// The bases of the orphans that the manifest has yet to reach, and its end at the last poll.
+    unreached: Option<Range<Offset>>,
+    end: Offset,
+}
+
+fn widen(known: &mut Option<Range<Offset>>, bases: Range<Offset>) {
+    let old = known.take().unwrap_or(bases.clone());
+    *known = Some(old.start.min(bases.start)..old.end.max(bases.end));
+}
+
+/// Whether an object or a page is expired, or `remote` has its records. Notes one that `remote` has
+/// yet to reach.
+fn is_redundant(key: &Key<'_>, remote: &RemoteLog, unreached: &mut Option<Range<Offset>>) -> bool {
+    let (name, compared) = match *key {
+        Key::Object(_, name) => (name, Some(name.base)),
+        Key::Page(_, name) => {
+            let at = remote.pages.partition_point(|page| page.end <= name.base);
+            (name, remote.pages.get(at).map(|page| page.end.plus(-1)))
+        }
+        _ => return false,
+    };
+    if name.base < remote.start {
+        return true;
+    }
+    let Some(offset) = compared.filter(|offset| *offset < remote.end) else {
+        widen(unreached, name.base..name.base.plus(1));
+        return false;
+    };
+    // A later epoch has reused the offset: no leader uploads its successors' records.
+    remote.epoch_at(offset).is_some_and(|epoch| epoch <= name.epoch)
 }
 
 impl Sweeper {
     pub(super) fn request(&mut self, bases: Range<Offset>) {
-        let known = self.wanted.take().unwrap_or(bases.clone());
-        self.wanted = Some(known.start.min(bases.start)..known.end.max(bases.end));
+        widen(&mut self.wanted, bases);
+    }
+
+    /// Looks again at the orphans that the manifest's end has passed.
+    fn follow(&mut self, end: Offset) {
+        if std::mem::replace(&mut self.end, end) < end
+            && let Some(bases) = self.unreached.take_if(|bases| bases.start < end)
+        {
+            self.request(bases.start..bases.end.min(end));
+            self.unreached = (end < bases.end).then_some(end..bases.end);
+        }
     }
 
     /// `manifest` must be settled. `is_pending` names the objects that it may yet list.
@@ -54,6 +96,7 @@ impl Sweeper {
             self.request(EVERYTHING);
         }
         self.next_full.get_or_insert(v.now().plus_ms(v.limits().sweep_interval_ms));
+        self.follow(manifest.log.end);
         if self.suspects.is_none() {
             if self.pass.is_none() {
                 self.pass = self.wanted.take().map(|bases| (v.key_before(bases.start), bases.end));
@@ -62,7 +105,14 @@ impl Sweeper {
             let (mut listed, limit) = (v.list(&mut self.receiver, &after)?, v.key_before(end));
             listed.retain(|(key, _)| *key < limit);
             self.pass = listed.get(LISTED - 1).map(|(key, _)| (key.clone(), end));
-            self.suspects = Some(Suspects::of(&listed, manifest, is_pending));
+            let is_tiered = manifest.purpose == Purpose::Tiered || v.policy.is_tiered;
+            let mut found = Vec::from_iter(listed.iter().filter_map(|(key, _)| keys::parse(key)));
+            found.retain(|key| {
+                matches!(*key, Key::Object(_, name) | Key::Page(_, name)
+                    if name.epoch <= manifest.claim.epoch && !is_pending(name))
+                    && (!is_tiered || is_redundant(key, &manifest.log, &mut self.unreached))
+            });
+            self.suspects = Some(Suspects::of(found, manifest));
         }
         let step = self.delete(v);
         if matches!(step, Err(Halt::Wait)) {
@@ -102,17 +152,12 @@ impl Sweeper {
 }
 
 impl Suspects {
-    fn of(
-        listed: &[(String, u64)],
-        manifest: &Manifest,
-        is_pending: impl Fn(Name) -> bool,
-    ) -> Suspects {
+    fn of(found: Vec<Key<'_>>, manifest: &Manifest) -> Suspects {
         let mut suspects = Suspects::default();
-        let is_fenced = |name: Name| name.epoch <= manifest.claim.epoch && !is_pending(name);
-        for key in listed.iter().filter_map(|(key, _)| keys::parse(key)) {
+        for key in found {
             match key {
-                Key::Object(_, name) if is_fenced(name) => _ = suspects.objects.insert(name),
-                Key::Page(_, name) if is_fenced(name) => _ = suspects.pages.insert(name),
+                Key::Object(_, name) => _ = suspects.objects.insert(name),
+                Key::Page(_, name) => _ = suspects.pages.insert(name),
                 _ => {}
             }
         }

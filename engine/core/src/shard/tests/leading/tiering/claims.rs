@@ -135,7 +135,12 @@ fn orphans_go_after_a_claim_and_daily_unless_their_epoch_is_later() {
         }
         node.run(if is_elected { 1_000 } else { DAY_MS });
         assert!(strays[3].iter().all(|key| node.store.objects.remove(key).is_some()));
-        node.assert_stored(0..8, is_elected);
+        assert_eq!(node.orphans(), 2, "the manifest has yet to reach offset 8");
+        node.write(8);
+        node.run(3_000);
+        // The page that is listed in its place ends in the new epoch.
+        assert_eq!(node.store.objects.remove(&strays[2][1]).is_some(), is_elected);
+        node.assert_stored(0..16, is_elected);
     }
 }
 

@@ -84,3 +84,52 @@ fn objects_without_a_manifest_stay_although_the_log_does_not_know_them() {
         node.assert_stored(0..end, finding);
     }
 }
+
+/// A store with twelve records of epoch 0 whose manifest lists four, and the keys of the others.
+fn rolled_back() -> (Node, Vec<String>) {
+    let mut node = Node::new(&[ON]);
+    node.write(5);
+    node.run(3_000);
+    let earlier = node.store.clone();
+    node.write(8);
+    node.run(3_000);
+    let mut newer = Vec::from_iter(node.store.objects.keys().cloned());
+    newer.retain(|key| !earlier.objects.contains_key(key));
+    assert_eq!(newer.len(), 5, "four objects and a page");
+    node.store.objects.extend(earlier.objects);
+    (node, newer)
+}
+
+fn count_stored(node: &Node, keys: &[String]) -> usize {
+    keys.iter().filter(|key| node.store.objects.contains_key(*key)).count()
+}
+
+#[test]
+fn objects_whose_offsets_a_wiped_leader_reuses_stay_until_they_expire() {
+    let (mut node, (old, newer)) = (other_run(), rolled_back());
+    node.elect(1, LeaderRecovery::Recovered);
+    node.own(old.store);
+    node.elect(2, LeaderRecovery::Recovering);
+    node.run(3_000);
+    assert!(is_released(&mut node));
+    node.elect(3, LeaderRecovery::Recovered);
+    for (batches, end) in [(0, 4), (13, 16)] {
+        node.write(batches);
+        node.run(DAY_MS + 3_000);
+        assert_eq!((node.manifest().log.end.0, count_stored(&node, &newer)), (end, 5));
+    }
+    node.delete_before(12);
+    node.run(3_000);
+    node.assert_stored(12..16, "expired");
+}
+
+#[test]
+fn objects_that_an_earlier_manifest_lacks_stay_until_they_are_uploaded_again() {
+    let (mut node, newer) = rolled_back();
+    for (is_disabled, end, left) in [("true", 4, 5), ("false", 12, 0)] {
+        node.configure(&[("remote.log.copy.disable", is_disabled)]);
+        node.run(3_000);
+        assert_eq!((node.manifest().log.end.0, count_stored(&node, &newer)), (end, left));
+    }
+    node.assert_stored(0..12, "uploaded again");
+}
