@@ -1,6 +1,7 @@
 //! What is uploaded, when, and within which limits.
 
 use super::*;
+use crate::io::job::Job;
 
 #[test]
 fn closed_segments_are_uploaded_as_the_configs_say() {
@@ -203,4 +204,63 @@ fn ten_thousand_partitions_keep_requests_bounded() {
         }
         assert!(expected.contains(&requests), "{requests} requests with {error:?}");
     }
+}
+
+/// Eight closed records that are only in their files, and whose first job has yet to run.
+fn packing() -> Node {
+    let mut node = Node::new(&[("file.delete.delay.ms", "0")]);
+    node.write(9);
+    node.run(60_000);
+    node.cluster.world.step(Event::MemoryFree(-(1 << 30)));
+    node.configure(&[ON]);
+    for _ in 0..1_000 {
+        let world = &mut node.cluster.world;
+        match world.jobs.front().map(|one| matches!(one.job, Job::Pack(_))) {
+            Some(true) => return node,
+            Some(false) => world.run_job(),
+            None if world.fx.remote.is_empty() => world.pass(10),
+            None => {
+                let request = world.fx.remote.remove(0);
+                node.perform(request);
+            }
+        }
+    }
+    panic!("no upload begins");
+}
+
+#[test]
+fn a_deleted_file_is_not_recycled_while_an_upload_has_its_span() {
+    let mut node = packing();
+    let file = node.log().segment_id(Offset::ZERO);
+    let job = node.cluster.world.jobs.pop_front().expect("a job");
+    node.delete_before(4);
+    node.run(5_000);
+    assert_eq!(node.starts(), (4, 4));
+    assert!(node.cluster.world.stored.contains_key(&file), "the span has a lease");
+    node.cluster.world.jobs.push_back(job);
+    node.run(3_000);
+    assert!(!node.cluster.world.stored.contains_key(&file));
+    node.assert_stored(4..8, "after the job");
+}
+
+#[test]
+fn a_late_read_of_a_recycled_file_is_not_uploaded() {
+    let mut node = packing();
+    let [file, other] = [0, 4].map(|base| node.log().segment_id(Offset(base)));
+    let world = &mut node.cluster.world;
+    world.disk = Disk::Hangs;
+    world.run_job();
+    let reads = Vec::from_iter(world.open.extract_if(.., |one| matches!(one.1, Act::Read(..))));
+    assert!(!reads.is_empty(), "the second object is being read");
+    world.disk = Disk::Works;
+    node.delete_before(4);
+    node.run(5_000);
+    let world = &mut node.cluster.world;
+    let stale = world.stored[&other].clone();
+    world.stored.insert(file, stale);
+    world.open.extend(reads);
+    world.settle();
+    node.run(3_000);
+    node.assert_stored(4..8, "after the read");
+    assert!(node.findings().is_empty() && node.log().damage().next().is_none());
 }
