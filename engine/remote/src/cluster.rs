@@ -41,6 +41,8 @@ pub struct ClusterObject {
     pub snapshot: Option<SnapshotRef>,
     /// The one before, in case the latest is damaged.
     pub previous: Option<SnapshotRef>,
+    /// The keeper's defaults of the topic configs that delete records. Empty if they are unknown.
+    pub defaults: BTreeMap<String, String>,
 }
 
 /// An object in the format of the quorum's metadata snapshots.
@@ -76,7 +78,7 @@ pub struct TopicObject {
 }
 
 impl ClusterObject {
-    /// What a restore writes to fence the previous owner. The snapshots stay.
+    /// What a restore writes to fence the previous owner. The snapshots and defaults stay.
     #[must_use]
     pub fn taken_over(&self, owner: &str, cluster_id: &str, now: Timestamp) -> ClusterObject {
         ClusterObject {
@@ -89,7 +91,7 @@ impl ClusterObject {
                 generation: self.revision.generation.saturating_add(1),
                 offset: 0,
             },
-            ..*self
+            ..self.clone()
         }
     }
 
@@ -114,6 +116,7 @@ impl ClusterObject {
                 out.put_u8(u8::from(snapshot.is_some()));
                 snapshot.into_iter().for_each(|snapshot| snapshot.put(out));
             }
+            put_configs(out, &self.defaults);
         })
     }
 
@@ -130,6 +133,7 @@ impl ClusterObject {
                 revision: Revision::get(f)?,
                 snapshot: if flag(f)? { Some(SnapshotRef::get(f)?) } else { None },
                 previous: if flag(f)? { Some(SnapshotRef::get(f)?) } else { None },
+                defaults: get_configs(f)?,
             })
         })
     }
@@ -182,10 +186,7 @@ impl TopicObject {
             put_string(out, self.name.as_bytes());
             out.put_u32_le(self.partitions);
             out.put_u32_le(self.replicas);
-            put_list(out, &Vec::from_iter(&self.configs), |out, (name, value)| {
-                put_string(out, name.as_bytes());
-                put_string(out, value.as_bytes());
-            });
+            put_configs(out, &self.configs);
         })
     }
 
@@ -198,8 +199,19 @@ impl TopicObject {
                 name: text(f)?,
                 partitions: f.u32()?,
                 replicas: f.u32()?,
-                configs: f.list(|f| Some((text(f)?, text(f)?)))?.into_iter().collect(),
+                configs: get_configs(f)?,
             })
         })
     }
+}
+
+fn put_configs(out: &mut BytesMut, configs: &BTreeMap<String, String>) {
+    put_list(out, &Vec::from_iter(configs), |out, (name, value)| {
+        put_string(out, name.as_bytes());
+        put_string(out, value.as_bytes());
+    });
+}
+
+fn get_configs(f: &mut Fields<'_>) -> Option<BTreeMap<String, String>> {
+    Some(f.list(|f| Some((text(f)?, text(f)?)))?.into_iter().collect())
 }

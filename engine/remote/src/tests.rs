@@ -114,6 +114,7 @@ fn version_1_of_the_catalog_is_stable() {
         revision,
         snapshot: Some(snapshot),
         previous: None,
+        defaults: [("k".into(), "v".into())].into(),
     };
     assert_eq!(cluster.encode(), golden("cluster"));
     assert_eq!(ClusterObject::decode(&golden("cluster")), Ok(cluster));

@@ -24,7 +24,8 @@ pub(crate) fn start(
         let remedy = "see what limits this process, such as its container";
         Refusal::new(format!("the threads of the remote store cannot start: {error}"), remedy)
     })?;
-    settings.store = store.as_ref().map(|it| host_catalog(it, &config.remote, monitor.clone()));
+    let host = |it: &Store| host_catalog(it, &config.remote, &settings.defaults, monitor.clone());
+    settings.store = store.as_ref().map(host);
     Ok(store)
 }
 

@@ -1,5 +1,6 @@
 //! Runs a broker's [`Catalog`] on the store's threads.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
@@ -8,6 +9,7 @@ use corelog_config::remote::Remote;
 use corelog_core::finding::{Finding, Findings};
 use corelog_core::id::{Instant, Now, Timestamp};
 use corelog_core::io::request::{MetadataError, Reply, Request};
+use corelog_core::log::LogConfig;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::tiering::TieringCommand;
 use corelog_core::metadata::{Command, Outcome};
@@ -32,7 +34,12 @@ const EAGER_PAUSE: Duration = Duration::from_millis(50);
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Runs the catalog once the broker has started. Returns the store for the shards.
-pub fn host_catalog(store: &Store, config: &Remote, monitor: Arc<Monitor>) -> Arc<dyn ObjectStore> {
+pub fn host_catalog(
+    store: &Store,
+    config: &Remote,
+    defaults: &LogConfig,
+    monitor: Arc<Monitor>,
+) -> Arc<dyn ObjectStore> {
     let (gate, verdict) = watch::channel(Gate::Verifying);
     let (findings, reported) = watch::channel(Vec::<Finding>::new());
     monitor.add_findings(Arc::new(move |all: &mut Findings| {
@@ -47,8 +54,20 @@ pub fn host_catalog(store: &Store, config: &Remote, monitor: Arc<Monitor>) -> Ar
         started: time::Instant::now(),
         answers: JoinSet::new(),
     };
-    store.runtime().spawn(host.run(config.backup_interval_ms));
+    store.runtime().spawn(host.run(config.backup_interval_ms, deleting_configs(defaults)));
     Arc::new(GatedStore { store: store.clone(), gate: verdict })
+}
+
+/// The topic configs that delete records.
+fn deleting_configs(log: &LogConfig) -> BTreeMap<String, String> {
+    let limit = |limit: Option<u64>| limit.map_or(-1, u64::cast_signed).to_string();
+    let words = [("compact", log.compaction.compacts), ("delete", log.retention.deletes)];
+    let policy = Vec::from_iter(words.into_iter().filter(|word| word.1).map(|word| word.0));
+    BTreeMap::from([
+        ("cleanup.policy".to_owned(), policy.join(",")),
+        ("retention.ms".to_owned(), limit(log.retention.ms)),
+        ("retention.bytes".to_owned(), limit(log.retention.bytes)),
+    ])
 }
 
 struct Host {
@@ -63,7 +82,7 @@ struct Host {
 }
 
 impl Host {
-    async fn run(mut self, backup_interval_ms: Option<u64>) {
+    async fn run(mut self, backup_interval_ms: Option<u64>, defaults: BTreeMap<String, String>) {
         let settings = loop {
             match self.monitor.identity() {
                 Some(own) => break Settings::new(BrokerId(own.node_id), own.cluster_id.clone()),
@@ -71,7 +90,7 @@ impl Host {
             }
         };
         self.store.create_own_directory();
-        let settings = Settings { backup_interval_ms, ..settings };
+        let settings = Settings { backup_interval_ms, defaults, ..settings };
         let mut catalog = Catalog::new(settings, u128::from_be_bytes(random_id()));
         let mut due = self.started;
         loop {

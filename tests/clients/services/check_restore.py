@@ -162,7 +162,7 @@ def check_a_node_through_damage_and_a_kill(site):
 
 def check_a_shorter_default_retention(site):
     own = settings(site, "brief")
-    old = site.node("brief-old", own)
+    old = site.node("brief-old", own | {"log.retention.ms": 86_400_000})
     old.cli("topic", "create", "plain", "--partitions", "1")
     fill(old, "plain", "abc")
     brief = {"log.retention.ms": 100, "log.retention.check.interval.ms": 100}
@@ -171,7 +171,7 @@ def check_a_shorter_default_retention(site):
     before = records(old, "plain")
     old.kill()
     for flags in (["--dry-run"], []):
-        has(new.cli(*RESTORE, *flags), "plain gets retention.ms=-1")
+        has(new.cli(*RESTORE, *flags), "retention.ms=86400000 is set", "delete more: plain")
     new.cli("topic", "create", "later", "--partitions", "1")
     fill(new, "later", "a")
 

@@ -1,5 +1,6 @@
 //! What the parts of the catalog share: settings, the image, and the way to the host.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -26,6 +27,8 @@ pub struct Settings {
     pub cluster_id: String,
     /// `remote.log.backup.interval.ms`.
     pub backup_interval_ms: Option<u64>,
+    /// This broker's static defaults of the topic configs that delete records.
+    pub defaults: BTreeMap<String, String>,
     /// Between ticks. Snapshots are at least five ticks apart.
     pub settle_ms: u64,
     /// The first backoff. It doubles four times.
@@ -44,6 +47,7 @@ impl Settings {
             broker,
             cluster_id,
             backup_interval_ms: None,
+            defaults: BTreeMap::new(),
             settle_ms: 1_000,
             retry_ms: 1_000,
             check_ms: 300_000,
@@ -147,6 +151,18 @@ impl Context {
 
     pub(super) fn has_claimed(&self) -> bool {
         self.image.tiering_configs().contains_key(CLAIMED) || tiered::is_restoring(&self.image)
+    }
+
+    /// [`Settings::defaults`], with the dynamic configs over them.
+    pub(super) fn defaults(&self) -> BTreeMap<String, String> {
+        let dynamic = [Some(self.settings.broker), None].map(|of| self.image.broker_configs(of));
+        let mut defaults = self.settings.defaults.clone();
+        for (name, value) in &mut defaults {
+            if let Some(set) = dynamic.iter().find_map(|one| one.get(&format!("log.{name}"))) {
+                value.clone_from(set);
+            }
+        }
+        defaults
     }
 
     pub(super) fn is_keeper(&self) -> bool {

@@ -117,7 +117,8 @@ impl Ownership {
         // The second condition holds once the interval has been shortened.
         let is_due =
             cx.now.instant >= self.renewal || self.renewal > cx.after(cx.settings.renew_ms());
-        progress.is_probed && cx.is_keeper() && (is_due || publishable(cluster, progress).is_some())
+        let has_news = || publishable(cluster, progress).is_some() || has_old_defaults(cluster, cx);
+        progress.is_probed && cx.is_keeper() && (is_due || has_news())
     }
 
     pub(super) fn on_configured(
@@ -293,6 +294,9 @@ impl Ownership {
         cluster.writes = cluster.writes.wrapping_add(1);
         (cluster.renewed, cluster.renew_ms) = (cx.now.wall, cx.settings.renew_ms());
         cluster.revision.offset = cluster.revision.offset.max(cx.image.version());
+        if has_old_defaults(&cluster, cx) {
+            cluster.defaults = cx.defaults();
+        }
         // A failed write has left its mark unused. One for each retry would fill the metadata.
         let unused = cx.marks.last().copied().filter(|own| *own > cluster.mark);
         if unused.is_some() || (is_renewal && cx.now.instant < self.next_mark) {
@@ -313,6 +317,15 @@ impl Ownership {
 fn is_foreign(folders: &[String], cx: &Context) -> bool {
     let is_new = |id| cx.image.topic_by_id(id).is_none() && !cx.image.was_removed(id);
     folders.iter().any(|name| name == keys::SNAPSHOTS || TopicId::parse(name).is_some_and(is_new))
+}
+
+/// A lost cluster's defaults stay until the store has the topic configs that replace them.
+fn has_old_defaults(cluster: &ClusterObject, cx: &Context) -> bool {
+    let generation = cluster.snapshot.map(|saved| saved.revision.generation);
+    !tiered::is_restoring(&cx.image)
+        && (cx.settings.backup_interval_ms.is_none()
+            || generation == Some(cluster.revision.generation))
+        && cluster.defaults != cx.defaults()
 }
 
 fn publishable(cluster: &ClusterObject, progress: Progress) -> Option<SnapshotRef> {

@@ -168,6 +168,24 @@ fn a_restore_fences_the_old_cluster_and_saves_nothing_until_it_ends() {
 }
 
 #[test]
+fn the_store_has_the_effective_defaults_and_keeps_them_during_a_restore() {
+    let (mut old, mut new) = (running(), World::new(2, 1));
+    let stored = |world: &World| world.cluster().unwrap().defaults["retention.ms"].clone();
+    assert_eq!(stored(&old), "5");
+    old.set("", "log.retention.ms", Some("9"));
+    old.run(10);
+    let taken = old.cluster().unwrap().taken_over("new", "other", old.now.wall);
+    new.store = old.store;
+    new.store.objects.insert(keys::CLUSTER.into(), taken.encode());
+    new.set("", tiered::OWNER, Some("new"));
+    for (restoring, expected) in [(Some("true"), "9"), (None, "5")] {
+        new.set("", tiered::RESTORING, restoring);
+        new.run(20);
+        assert_eq!(stored(&new), expected);
+    }
+}
+
+#[test]
 fn late_uploads_of_a_deleted_topic_are_swept() {
     let mut world = running();
     world.delete(0);

@@ -179,46 +179,43 @@ fn configs_fit_the_new_cluster() {
 }
 
 #[test]
-fn no_untrusted_default_deletes_restored_records() {
-    let (time, size, policy) = ("retention.ms=-1", "retention.bytes=-1", "cleanup.policy=");
-    let (hour, two_hours) = ("log.retention.ms=3600000", "log.retention.ms=7200000");
-    // The second broker's file, both clusters' dynamic defaults, and the topic's configs. The topic
-    // has 100 bytes, and is two days old.
-    for (file, old, new, own, was_compacted, added) in [
-        ("", "", "", "", false, ""),
-        ("log.retention.hours=71", "", "", "", false, time),
-        ("log.retention.hours=72", "", "", "", false, ""),
-        ("log.retention.minutes=5", "", "", "remote.storage.enable=true", false, time),
-        ("log.retention.ms=-5 log.retention.hours=1", "", "", "", false, ""),
-        (hour, "", "", "retention.ms=5", false, ""),
-        (hour, "", "", "cleanup.policy=compact", false, ""),
-        (hour, two_hours, "", "", false, ""),
-        (hour, "", hour, "", false, ""),
-        (hour, two_hours, hour, "", false, time),
-        ("log.retention.bytes=99", "", "", "", false, size),
-        ("log.retention.bytes=100", "", "", "", false, ""),
-        ("log.cleanup.policy=compact", "", "", "", false, policy),
-        ("log.cleanup.policy=compact", "", "", "remote.storage.enable=true", false, ""),
-        (hour, "", "", "", true, policy),
+fn a_topic_keeps_each_old_default_that_deletes_less() {
+    let (hour, week) = ("log.retention.ms=3600000", "retention.ms=604800000");
+    // The old defaults, the second broker's file, both clusters' dynamic defaults, and the topic's
+    // configs. With "?" the store lacks the old defaults.
+    for (stored, file, old, new, own, added) in [
+        ("", "", "", "", "", ""),
+        ("retention.ms=-1", "", "", "", "", "retention.ms=-1"),
+        ("retention.ms=5", "", "", "", "", ""),
+        ("", "log.retention.hours=167", "", "", "", week),
+        ("", "log.retention.minutes=5", "", "", "remote.storage.enable=true", week),
+        ("", "log.retention.ms=-5 log.retention.hours=1", "", "", "", ""),
+        ("", hour, "", "", "retention.ms=5", ""),
+        ("", hour, "", "", "cleanup.policy=compact", ""),
+        ("", "", "", hour, "", week),
+        ("retention.ms=3600000", "log.retention.ms=5", hour, "", "", ""),
+        ("", "log.retention.bytes=99", "", "", "", "retention.bytes=-1"),
+        ("retention.bytes=99", "log.retention.bytes=99", "", "", "", ""),
+        ("", "log.cleanup.policy=compact,delete", "", "", "", "cleanup.policy=delete"),
+        ("cleanup.policy=compact", hour, "", "", "", "cleanup.policy=compact"),
+        ("?", "", "", "", "", "retention.ms=-1"),
+        ("?", "", hour, "", "", ""),
     ] {
-        let case = format!("{file}; {old}; {new}; {own}");
+        let case = format!("{stored}; {file}; {old}; {new}; {own}");
         let [old, new] =
             [old, new].map(|text| image(pairs(text).iter().map(|(name, value)| set(name, value))));
+        let mut before =
+            pairs(&format!("cleanup.policy=delete retention.bytes=-1 {week} {stored}"));
+        before.retain(|_, _| stored != "?");
         let usual = "log.cleanup.policy=delete log.retention.bytes=-1 log.retention.hours=168";
         let brokers =
             [(BrokerId(1), pairs(usual)), (BrokerId(2), pairs(&format!("{usual} {file}")))];
-        let defaults = Defaults::new(Settings { old: &old, new: &new }, &brokers);
-        let mut topics = [planned("t", own, Purpose::Backup)];
-        topics[0].logs[0].bytes = 100;
-        topics[0].logs[0].compacted = Offset(if was_compacted { 11 } else { 0 });
-        defaults.guard(&mut topics[0], 48 * 3_600_000, &new);
+        let defaults = Defaults::new(&before, Settings { old: &old, new: &new }, &brokers);
+        let (mut topics, mut report) = ([planned("t", own, Purpose::Backup)], Report::default());
+        defaults.pin(&mut topics, &new, &mut report);
         assert_eq!(topics[0].configs, pairs(&format!("{own} {added}")), "{case}");
-
-        let mut report = Report::default();
-        defaults.describe(&topics, &mut report);
-        let notes = report.changed.iter().filter(|line| line.starts_with("t gets")).count();
         let records = missing(&topics, &image([topic("t", 7)])).len();
-        assert_eq!([notes, records], [pairs(added).len(); 2], "{case}");
+        assert_eq!([report.changed.len(), records], [pairs(added).len(); 2], "{case}");
     }
 }
 

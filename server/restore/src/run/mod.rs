@@ -97,7 +97,7 @@ async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
         let mut plan = plan(cx, operator, &cluster).await?;
         survey::check(cx, &mut plan.topics).await?;
         if cx.order.dry_run {
-            retention::guard(cx, &plan.defaults, &mut plan.topics).await?;
+            plan.defaults.pin(&mut plan.topics, &image, &mut cx.report.borrow_mut());
             topics::describe(&plan.topics, plan.to.brokers, &mut cx.report.borrow_mut());
             return groups::read(cx, &plan.topics).await.map(drop);
         }
@@ -126,7 +126,7 @@ async fn plan(cx: &Context, operator: &Operator, cluster: &ClusterObject) -> Res
     };
     let former = ownership::former_owner(&image).unwrap_or_else(|| cluster.owner.clone());
     let both = Settings { old: &saved.snapshot, new: &image };
-    let defaults = Defaults::new(both, &retention::brokers(cx).await?);
+    let defaults = Defaults::new(&cluster.defaults, both, &retention::brokers(cx).await?);
     let (mut topics, settings) = {
         let report = &mut *cx.report.borrow_mut();
         let acls = both.acls(cx.node.policy.as_deref(), operator, random(), report);
@@ -164,7 +164,8 @@ async fn write(cx: &Context, operator: &Operator) -> Result<()> {
         journal::write(cx).await?;
         all(shortened.into_iter().map(|log| fence::shorten(cx, owner, log))).await?;
     }
-    retention::guard(cx, &defaults, &mut topics).await?;
+    let image = cx.image().await?;
+    defaults.pin(&mut topics, &image, &mut cx.report.borrow_mut());
     cx.step("restoring users, ACLs and configs", 0);
     metadata::write(cx, &settings).await?;
     metadata::create(cx, &topics).await?;

@@ -4,7 +4,6 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use corelog_core::id::{Offset, TopicPartition};
-use corelog_core::record::batch::{BatchHeader, HEADER_LEN};
 use corelog_core::remote::manifest::{ObjectRef, RemoteLog};
 use corelog_core::remote::object::{self, EndState, Outcome};
 use corelog_core::remote::{keys, page};
@@ -59,18 +58,6 @@ impl<'a> Source<'a> {
         objects.extend(&self.log.objects);
         objects.retain(|one| one.end > self.log.start);
         Ok(objects)
-    }
-
-    /// The greatest age that the first segment can have, which may end within the first object.
-    pub(super) async fn age_ms(self) -> Result<u64> {
-        let Some(first) = self.objects().await?.first().copied() else { return Ok(0) };
-        let key = keys::object(self.partition, first.name);
-        let head = Bucket(self.cx).get(&key, Some(0..HEADER_LEN as u64)).await?;
-        let header = head.and_then(|(bytes, _)| BatchHeader::parse(&bytes).ok());
-        let times = [first.max_timestamp, first.aged_from].into_iter();
-        let times = times.chain(header.map(|one| one.max_timestamp)).filter(|time| time.0 >= 0);
-        let age = times.min().map_or(0, |oldest| self.cx.host.now().ms_since(oldest));
-        Ok(u64::try_from(age).unwrap_or(0))
     }
 
     /// Checks that all objects exist. A tiered log restarts from the state in its last object:

@@ -1,18 +1,15 @@
-//! Asks the brokers for their retention, and the store for the age of the records.
+//! Asks the brokers for their retention.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::nonblocking::Target;
-use corelog_core::id::TopicId;
 use corelog_core::metadata::record::BrokerId;
 use corelog_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use corelog_wire::text::Str;
 
 use super::context::{Context, all};
-use super::objects::Source;
 use crate::error::{Result, check};
-use crate::plan::retention::{Defaults, Described, SETTINGS};
-use crate::plan::topics::Planned;
+use crate::plan::retention::{Described, SETTINGS};
 
 /// A resource type of DescribeConfigs.
 const BROKER: i8 = 4;
@@ -45,24 +42,4 @@ async fn describe(cx: &Context, id: i32) -> Result<Described> {
         }
     }
     Ok((BrokerId(id), values))
-}
-
-/// Adds the configs that keep the topics' records, and reports them.
-pub(super) async fn guard(cx: &Context, defaults: &Defaults, topics: &mut [Planned]) -> Result<()> {
-    cx.step("checking the retention", 0);
-    let due = topics.iter().filter(|topic| defaults.needs_age(topic));
-    let sources = due.flat_map(|topic| Source::all(cx, topic));
-    let reads = sources.map(|one| async move { one.age_ms().await.map(|ms| (one.topic.id, ms)) });
-    let mut ages = BTreeMap::<TopicId, u64>::new();
-    for (id, ms) in all(reads).await? {
-        let greatest = ages.entry(id).or_default();
-        *greatest = ms.max(*greatest);
-    }
-    let image = cx.image().await?;
-    for topic in topics.iter_mut() {
-        let age_ms = ages.get(&topic.id).copied().unwrap_or(0);
-        defaults.guard(topic, age_ms, &image);
-    }
-    defaults.describe(topics, &mut cx.report.borrow_mut());
-    Ok(())
 }

@@ -56,6 +56,7 @@ impl World {
     pub(super) fn restart(&mut self, brokers: usize) {
         let settings = Settings {
             backup_interval_ms: Some(300_000),
+            defaults: [("retention.ms".into(), "5".into())].into(),
             ..Settings::new(BrokerId(1), "id".into())
         };
         self.catalogs = (0..brokers)
