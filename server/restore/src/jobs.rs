@@ -22,7 +22,7 @@ pub struct Jobs {
 }
 
 struct Job {
-    is_dry_run: bool,
+    first: Order,
     commands: VecDeque<u64>,
     progress: watch::Receiver<Progress>,
     /// The final answer, and whether that is the command's result.
@@ -53,7 +53,7 @@ impl Jobs {
 
     fn start(&self, order: Order, operator: Operator) -> Job {
         let ((sender, progress), end) = (watch::channel(Progress::default()), Arc::default());
-        let job = Job { is_dry_run: order.dry_run, commands: [order.id].into(), progress, end };
+        let job = Job { first: order, commands: [order.id].into(), progress, end };
         let (host, end) = (self.host.clone(), job.end.clone());
         let work = Box::new(move || {
             let answer = match runtime::Builder::new_current_thread().enable_all().build() {
@@ -76,7 +76,7 @@ impl Job {
             self.commands.retain(|id| *is_result || *id != order.id);
             return is_known.then(|| answer.clone());
         }
-        if !is_known && order.dry_run == self.is_dry_run {
+        if !is_known && (order.dry_run, order.verify) == (self.first.dry_run, self.first.verify) {
             self.commands.push_front(order.id);
             self.commands.truncate(COMMANDS);
         }

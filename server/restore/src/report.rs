@@ -16,6 +16,9 @@ pub struct Order {
     pub take_over: bool,
     /// The contents of damaged and missing objects are given up.
     pub skip_damaged: bool,
+    /// Only the objects `cluster` and `topic` and the snapshots are read.
+    #[serde(default)]
+    pub verify: bool,
 }
 
 /// A broker's answer.

@@ -183,6 +183,28 @@ def check_a_shorter_default_retention(site):
     new.kill()
 
 
+def check_damaged_metadata_fail_a_verification(site):
+    store, verify = site.directory / "verified", ("cluster", "verify", "--remote")
+    own = settings(site, "verified") | {"remote.log.backup.interval.ms": 60_000}
+    node = site.node("verified-old", own)
+    node.cli("topic", "create", "tiered", "--partitions", "1", "--config", TOPICS["tiered"])
+    fill(node, "tiered", "abc")
+    topic = folder(store, node, "tiered") / "topic"
+
+    def is_saved():
+        return topic.exists() and any(store.glob("metadata/*.snapshot"))
+
+    eventually(is_saved, True, "the metadata")
+    eventually(lambda: "no damage" in node.attempt(*verify).stdout, True, "a verification")
+    for path in (topic, max(store.glob("metadata/*.snapshot"))):
+        flip(path, 10)
+        done = node.attempt(*verify)
+        expect(done.returncode, 10, f"the exit code with a damaged {path.name}")
+        has(done.stdout, f"{path.name} has a wrong checksum")
+        flip(path, 10)
+    node.kill()
+
+
 def kill_at_each_step(nodes):
     """Kills the command and a node whenever the command shows a step for the first time."""
     seen = set()

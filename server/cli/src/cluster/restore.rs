@@ -39,15 +39,21 @@ struct Restored(Report);
 
 pub(super) fn run(arguments: &RestoreArguments) -> Result<(), Failure> {
     let &RestoreArguments { dry_run, take_over, skip_damaged, ref client } = arguments;
-    let order = Order { id: RandomState::new().hash_one(0), dry_run, take_over, skip_damaged };
-    let (mut cluster, mut shown) = (connect(&client.bootstrap)?, Progress::default());
-    let mut runner = None;
+    let order = Order { dry_run, take_over, skip_damaged, ..Order::default() };
+    let report = follow(&mut connect(&client.bootstrap)?, order)?;
+    print(client.output, &Restored(report))
+}
+
+/// Gives an order an id, and repeats it until it is done.
+pub(super) fn follow(cluster: &mut Cluster, order: Order) -> Result<Report, Failure> {
+    let order = Order { id: RandomState::new().hash_one(0), ..order };
+    let (mut runner, mut shown) = (None, Progress::default());
     loop {
         match cluster.persisting(|cluster| ask(cluster, &mut runner, order))? {
             Answer::Elsewhere(broker) => runner = Some(broker),
             Answer::Working(now) => show(now, &mut shown),
             Answer::Failed(why) => return Err(Failure::Declined(why)),
-            Answer::Done(report) => return print(client.output, &Restored(report)),
+            Answer::Done(report) => return Ok(report),
         }
         thread::sleep(POLL);
     }

@@ -75,6 +75,9 @@ pub(crate) async fn run(
 }
 
 async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
+    if cx.order.verify {
+        return cx.retry(async || survey::verify(cx).await).await;
+    }
     let (image, cluster) = (cx.image().await?, survey::cluster(cx).await?);
     let stage = ownership::stage(&image, &cluster).map_err(Error::Final)?;
     let earlier = if stage == Stage::New { None } else { journal::read(cx).await? };

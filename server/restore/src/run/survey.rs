@@ -1,7 +1,8 @@
 //! Reads the metadata and the manifests in the store.
 
+use bytes::Bytes;
 use corelog_core::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
-use corelog_core::metadata::snapshot;
+use corelog_core::metadata::{Image, snapshot};
 use corelog_core::record::BatchHeader;
 use corelog_core::remote::Malformed;
 use corelog_core::remote::cluster::{ClusterObject, Revision, SnapshotRef, TopicObject};
@@ -69,12 +70,7 @@ pub(super) async fn metadata(cx: &Context, cluster: &ClusterObject) -> Result<Sa
     cx.step("reading the metadata", 0);
     let (bucket, mut saved, mut taken) = (Bucket(cx), Saved::default(), None);
     for one in [cluster.snapshot, cluster.previous].into_iter().flatten() {
-        let (key, loss) = (keys::snapshot(&one), "the admin changes that only this snapshot has");
-        let read = bucket.read((&key, None), loss, |bytes| {
-            one.verify(&bytes)?;
-            snapshot::decode(None, &bytes).map_err(|_| Malformed::Invalid)
-        });
-        if let Some(image) = read.await? {
+        if let Some(image) = read_snapshot(cx, one).await? {
             (saved.snapshot, saved.revision, taken) = (image, one.revision, Some(one.taken.0));
             break;
         }
@@ -95,6 +91,45 @@ pub(super) async fn metadata(cx: &Context, cluster: &ClusterObject) -> Result<Sa
     let objects = all(ids.map(|id| topic_object(cx, &saved, id))).await?;
     saved.objects.extend(objects.into_iter().flatten());
     Ok(saved)
+}
+
+async fn read_snapshot(cx: &Context, one: SnapshotRef) -> Result<Option<Image>> {
+    let (key, loss) = (keys::snapshot(&one), "the admin changes that only this snapshot has");
+    let decode = |bytes: Bytes| {
+        one.verify(&bytes)?;
+        snapshot::decode(None, &bytes).map_err(|_| Malformed::Invalid)
+    };
+    Bucket(cx).read((&key, None), loss, decode).await
+}
+
+/// Reads the objects of a running cluster that belong to no partition. Damage counts as a loss.
+pub(super) async fn verify(cx: &Context) -> Result<()> {
+    cx.report.borrow_mut().lost.clear();
+    let (bucket, named) = (Bucket(cx), named_snapshots(cx).await?);
+    for one in &named {
+        if read_snapshot(cx, *one).await?.is_none() && named_snapshots(cx).await? != named {
+            return Err(Error::Transient("the snapshots keep changing".to_owned()));
+        }
+    }
+    let (folders, image) = (bucket.folders("").await?, cx.image().await?);
+    let topics = folders.iter().filter_map(|name| image.topic_by_id(TopicId::parse(name)?));
+    let reads = topics.map(|topic| async move {
+        let (key, loss) = (keys::topic(topic.id), format!("the settings of topic {}", topic.name));
+        let found = bucket.get(&key, None).await?;
+        match found.map(|(bytes, _)| TopicObject::decode(topic.id, &bytes)) {
+            Some(Err(fault)) => bucket.damaged(&key, Some(fault), &loss),
+            // A snapshot describes each other topic.
+            None if tiered::is_tiered(topic) => bucket.damaged(&key, None, &loss),
+            _ => Ok(()),
+        }
+    });
+    all(reads).await.map(drop)
+}
+
+async fn named_snapshots(cx: &Context) -> Result<Vec<SnapshotRef>> {
+    let decode = |bytes: Bytes| ClusterObject::decode(&bytes);
+    let cluster = Bucket(cx).read((keys::CLUSTER, None), "the store's owner", decode).await?;
+    Ok(cluster.into_iter().flat_map(|it| [it.snapshot, it.previous]).flatten().collect())
 }
 
 async fn topic_object(

@@ -59,6 +59,7 @@ struct Verdict {
 struct Finding {
     /// `damaged`, `different` or `unverified`.
     kind: &'static str,
+    /// Empty for the metadata in the store.
     topic: String,
     partition: i32,
     broker: i32,
@@ -242,6 +243,9 @@ impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Finding { topic, partition, broker, problem, remedy, .. } = self;
         let (topic, problem, remedy) = (Escaped(topic), Escaped(problem), Escaped(remedy));
+        if self.topic.is_empty() {
+            return write!(f, "- the store: {problem}\n  {remedy}");
+        }
         write!(f, "- broker {broker}, {topic}-{partition}: {problem}\n  {remedy}")
     }
 }

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::process::ExitCode;
 
+use corelog_restore::report::Order;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::error_code::ErrorCode::{ClusterAuthorizationFailed, TopicAuthorizationFailed};
 use corelog_wire::messages::describe_log_dirs::{
@@ -13,7 +14,7 @@ use serde::Serialize;
 use super::{Finding, Target, VerifyArguments, scan};
 use crate::client::{Cluster, Topic};
 use crate::cluster::nodes::symptom;
-use crate::cluster::{print_verdict, size};
+use crate::cluster::{print_verdict, restore, size};
 use crate::failure::{Failure, check};
 use crate::output::counted;
 use crate::progress;
@@ -50,11 +51,38 @@ pub(super) fn run(
             }
         }
     }
+    if arguments.topic.is_none() && verdict.partitions > 0 {
+        verdict.add_metadata(cluster);
+    }
     verdict.healthy = verdict.findings.is_empty();
     print_verdict(arguments.client.output, &verdict, verdict.healthy)
 }
 
 impl Verdict {
+    /// Checks the objects of no partition, which only the code of a restore reads.
+    fn add_metadata(&mut self, cluster: &mut Cluster) {
+        let mut add = |kind: &'static str, problem: String, remedy: &str| {
+            let (topic, remedy) = (String::new(), remedy.to_owned());
+            self.findings.push(Finding { kind, topic, partition: -1, broker: -1, problem, remedy });
+        };
+        let order = Order { dry_run: true, skip_damaged: true, verify: true, ..Order::default() };
+        match restore::follow(cluster, order) {
+            Ok(report) => {
+                for loss in report.lost {
+                    add("damaged", loss, "put back a sound version of the object");
+                }
+            }
+            Err(why) if why.has_code(ClusterAuthorizationFailed) => {
+                let problem = "its metadata were not read".to_owned();
+                add("unverified", problem, "verify with Alter and AlterConfigs on the cluster");
+            }
+            Err(why) => {
+                let remedy = "verify again when `corelog cluster status` succeeds";
+                add("unverified", symptom(&why), remedy);
+            }
+        }
+    }
+
     fn add(&mut self, cluster: &mut Cluster, target: Target<'_>) -> Result<(), Failure> {
         let (name, index) = (&target.topic.name, target.partition.index);
         let leader = target.topic.leader(index)?;
