@@ -1,11 +1,11 @@
 //! Replays the coordinators' logs into offsets and share state, and lowers both to the restored
 //! ends: a position beyond an end would skip new records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use corelog_core::group::record::{self as group, Committed, OffsetKey};
-use corelog_core::id::{Offset, ProducerId};
+use corelog_core::id::{Offset, ProducerId, TopicPartition};
 use corelog_core::mirror::GROUP;
 use corelog_core::record::compress::MAX_DECOMPRESSED;
 use corelog_core::record::{Marker, Record, Records, TransactionEnd, split};
@@ -13,7 +13,9 @@ use corelog_core::share::ShareKey;
 use corelog_core::share::state::Backup;
 use corelog_core::share::state::record::{self as share, Progress};
 
+use super::some;
 use super::topics::Planned;
+use crate::report::Report;
 
 /// A commit or a deletion, with the offset of its record. The later record wins.
 type Entry = (Offset, Option<Committed>);
@@ -32,8 +34,38 @@ pub(crate) struct Positions {
     /// Sorted. Each has its topic's id.
     pub(crate) offsets: Vec<(OffsetKey, Committed)>,
     pub(crate) shares: Vec<(ShareKey, Progress)>,
-    /// The groups with an offset beyond a restored end.
+    /// The groups and queues with a position beyond a restored end.
     pub(crate) lowered: Vec<String>,
+}
+
+impl Positions {
+    /// Joins the positions of all partitions, and reports them.
+    pub(crate) fn join(parts: Vec<Positions>, report: &mut Report) -> Positions {
+        let (mut found, mut lowered) = (Positions::default(), BTreeSet::new());
+        for one in parts {
+            found.offsets.extend(one.offsets);
+            found.shares.extend(one.shares);
+            lowered.extend(one.lowered);
+        }
+        found.lowered.extend(lowered);
+        let mut groups =
+            BTreeSet::from_iter(found.offsets.iter().map(|(key, _)| key.group.as_str()));
+        groups.retain(|group| !group.starts_with(GROUP));
+        let queues = BTreeSet::from_iter(found.shares.iter().map(|(key, _)| &*key.group));
+        // The two topics were saved at different times, so an id may be in both.
+        let dropped = Vec::from_iter(queues.intersection(&groups));
+        (report.groups, report.queues) = (groups.len(), queues.len() - dropped.len());
+        if !dropped.is_empty() {
+            let names = some(&dropped);
+            report.lost.insert(format!("the queues whose ids also have consumer offsets: {names}"));
+        }
+        found.shares.retain(|(key, _)| !groups.contains(&*key.group));
+        if !found.lowered.is_empty() {
+            let names = some(&found.lowered);
+            report.changed.insert(format!("offsets are lowered to the restored ends: {names}"));
+        }
+        found
+    }
 }
 
 impl Replay {
@@ -113,8 +145,13 @@ impl Replay {
         }
         if let Some(shares) = self.shares {
             let logs = BTreeMap::from_iter(topics.iter().map(|topic| (topic.id, &topic.logs)));
-            positions.shares =
-                shares.lowered(|one| Some(logs.get(&one.topic)?.get(one.index.0 as usize)?.end));
+            let end = |one: TopicPartition| {
+                logs.get(&one.topic)?.get(one.index.0 as usize).map(|log| log.end)
+            };
+            positions.shares = shares.lowered(end);
+            let whole = shares.lowered(|one| end(one).map(|_| Offset(i64::MAX)));
+            let changed = whole.iter().zip(&positions.shares).filter(|(old, new)| old.1 != new.1);
+            positions.lowered.extend(changed.map(|(old, _)| old.0.group.to_string()));
         }
         positions
     }

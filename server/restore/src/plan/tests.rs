@@ -25,7 +25,7 @@ use corelog_core::share::state::{DeliveryState, StateBatch};
 use corelog_core::tiered::{OWNER, RESTORING};
 
 use super::batches::{markers, next_run};
-use super::groups::Replay;
+use super::groups::{Positions, Replay};
 use super::ownership::{Stage, last_seen_ms, must_take, stage};
 use super::retention::{Defaults, missing};
 use super::settings::{Settings, config, grant};
@@ -72,6 +72,11 @@ fn batch(offset: i64, producer: Option<i64>, key: &[u8], value: Option<&[u8]>) -
     }
     builder.append(NewRecord { key: Some(key), value, ..NewRecord::default() });
     builder.build().expect("a small batch")
+}
+
+fn commit(offset: i64) -> Committed {
+    let (offset, metadata, time) = (Offset(offset), "".into(), Timestamp(1));
+    Committed { offset, epoch: None, metadata, time, expires: None, topic: None }
 }
 
 fn marker(offset: i64, end: TransactionEnd) -> Bytes {
@@ -261,16 +266,8 @@ fn offsets_follow_their_transactions_and_stop_at_the_end() {
 fn the_offsets_of_mirrors_at_their_sources_are_not_lowered() {
     let marks = format!("{GROUP}:01234567:g");
     for (name, expected) in [("g", (10, 1)), (GROUP, (99, 0)), (marks.as_str(), (99, 0))] {
-        let committed = Committed {
-            offset: Offset(99),
-            epoch: None,
-            metadata: "".into(),
-            time: Timestamp(1),
-            expires: None,
-            topic: None,
-        };
         let key = OffsetKey { group: name.into(), topic: "t".into(), partition: 0 };
-        let stored = group::Record::Offset(key, Some(committed)).encode();
+        let stored = group::Record::Offset(key, Some(commit(99))).encode();
         let (bytes, mut replay) =
             (batch(0, None, &stored.key, stored.value.as_deref()), Replay::default());
         replay.add(&bytes, Offset::ZERO).expect("a valid record");
@@ -306,8 +303,18 @@ fn share_state_stops_at_the_end() {
         let record = share::Record::Update(ShareKey { group: "q".into(), partition }, progress);
         let ((key, value), mut replay) = (record.encode(), Replay::of_shares());
         replay.add(&batch(0, None, &key, value.as_deref()), Offset::ZERO).expect("a record");
-        let (_, found) = replay.positions(&[planned("t", "", Purpose::Backup)]).shares.remove(0);
+        let positions = replay.positions(&[planned("t", "", Purpose::Backup)]);
+        let found = &positions.shares[0].1;
         assert_eq!((found.start.0, found.delivery_complete_count), expected);
+        assert_eq!(positions.lowered.len(), usize::from(last.0 >= 10));
+        for (group, kept) in [("g", 1), ("q", 0)] {
+            let key = OffsetKey { group: group.into(), topic: "t".into(), partition: 0 };
+            let (offsets, shares) = (vec![(key, commit(1))], positions.shares.clone());
+            let (part, mut report) =
+                (Positions { offsets, shares, lowered: Vec::new() }, Report::default());
+            let joined = Positions::join(vec![part], &mut report);
+            assert_eq!([joined.shares.len(), report.queues, 1 - report.lost.len()], [kept; 3]);
+        }
     }
 }
 

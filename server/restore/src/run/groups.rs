@@ -1,13 +1,12 @@
 //! Restores the offsets of groups and the state of queues, through their coordinators.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use corelog_client::nonblocking::Target;
 use corelog_core::group::name::partition_of;
 use corelog_core::group::record::{Committed, OffsetKey};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::name::{SHARE_GROUP_STATE, is_internal};
-use corelog_core::mirror::GROUP;
 use corelog_core::remote::object::Outcome;
 use corelog_core::share::ShareKey;
 use corelog_core::share::state::record::Progress;
@@ -27,7 +26,6 @@ use super::context::{Context, all};
 use super::objects::{Object, Source};
 use crate::error::{Error, Result, check};
 use crate::plan::groups::{Positions, Replay};
-use crate::plan::some;
 use crate::plan::topics::Planned;
 
 /// Partitions in one request.
@@ -40,24 +38,8 @@ pub(super) async fn read(cx: &Context, topics: &[Planned]) -> Result<Positions> 
     let internal = || topics.iter().filter(|topic| is_internal(topic.name()));
     let sources = || internal().flat_map(|topic| Source::all(cx, topic));
     cx.step("reading the groups", sources().map(|source| source.log.bytes).sum());
-    let (mut found, mut lowered) = (Positions::default(), BTreeSet::new());
-    for one in all(sources().map(|source| replay(source, topics))).await? {
-        found.offsets.extend(one.offsets);
-        found.shares.extend(one.shares);
-        lowered.extend(one.lowered);
-    }
-    let mut groups = BTreeSet::from_iter(found.offsets.iter().map(|(key, _)| key.group.as_str()));
-    groups.retain(|group| !group.starts_with(GROUP));
-    // The two topics were saved at different times, so an id may be in both.
-    found.shares.retain(|(key, _)| !groups.contains(&*key.group));
-    let mut report = cx.report.borrow_mut();
-    report.groups = groups.len();
-    report.queues = BTreeSet::from_iter(found.shares.iter().map(|(key, _)| &key.group)).len();
-    if !lowered.is_empty() {
-        let names = some(&Vec::from_iter(lowered));
-        report.changed.insert(format!("offsets are lowered to the restored ends: {names}"));
-    }
-    Ok(found)
+    let parts = all(sources().map(|source| replay(source, topics))).await?;
+    Ok(Positions::join(parts, &mut cx.report.borrow_mut()))
 }
 
 async fn replay(source: Source<'_>, topics: &[Planned]) -> Result<Positions> {
