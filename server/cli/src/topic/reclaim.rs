@@ -6,7 +6,7 @@ use std::{fmt, thread};
 
 use clap::Args;
 use corelog_core::id::{LeaderEpoch, PartitionIndex, TopicId, TopicPartition};
-use corelog_core::metadata::tiering::{Hold, TieringCommand};
+use corelog_core::metadata::tiering::{Hold, STALE_EPOCH, TieringCommand};
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use serde::Serialize;
 
@@ -52,17 +52,44 @@ pub(super) fn run(arguments: &ReclaimArguments) -> Result<(), Failure> {
     let mut cluster = connect(&arguments.client.bootstrap)?;
     let topic = cluster.topic(&arguments.name)?;
     let all = || topic.partitions.iter().map(|partition| partition.index).collect();
+    let indexes: Vec<i32> = arguments.partition.map_or_else(all, |index| vec![index]);
+    // No leader is held unless each partition has one.
+    leader_epochs(&topic, &indexes)?;
     let mut epochs = Vec::new();
-    for index in arguments.partition.map_or_else(all, |index| vec![index]) {
-        topic.leader(index)?;
-        epochs.push((index, topic.partition(index)?.leader_epoch.unwrap_or(0)));
-    }
-    for some in epochs.chunks(AT_ONCE) {
-        cluster.retrying(|cluster| hold(cluster, &topic, some))?;
+    for some in indexes.chunks(AT_ONCE) {
+        epochs.extend(hold_current(&mut cluster, &topic.name, some)?);
     }
     let ends = await_release(&mut cluster, &topic.name, epochs)?.into_iter();
     let partitions = ends.map(|(partition, end_offset)| Served { partition, end_offset }).collect();
     print(arguments.client.output, &Reclaimed { name: topic.name, partitions })
+}
+
+fn leader_epochs(topic: &Topic, indexes: &[i32]) -> Result<Vec<(i32, i32)>, Failure> {
+    let mut epochs = Vec::new();
+    for &index in indexes {
+        topic.leader(index)?;
+        epochs.push((index, topic.partition(index)?.leader_epoch.unwrap_or(0)));
+    }
+    Ok(epochs)
+}
+
+/// Returns the epochs that the holds have ended. An election after the lookup causes another.
+fn hold_current(
+    cluster: &mut Cluster,
+    name: &str,
+    indexes: &[i32],
+) -> Result<Vec<(i32, i32)>, Failure> {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let topic = cluster.topic(name)?;
+        let epochs = leader_epochs(&topic, indexes)?;
+        let result = cluster.retrying(|cluster| hold(cluster, &topic, &epochs));
+        let is_stale = matches!(&result, Err(Failure::Declined(why)) if why.contains(STALE_EPOCH));
+        if !is_stale || Instant::now() > deadline {
+            return result.map(|()| epochs);
+        }
+        thread::sleep(POLL);
+    }
 }
 
 /// A held leader reads the claim in the store, and asks for a higher epoch by itself.

@@ -96,6 +96,8 @@ fn a_hold_lasts_until_its_leader_is_released() {
         ("hold=5,90 hold=5,99", true, 90),
         ("release=5 hold=5,90", false, 6),
         ("release=5 hold=6", true, 7),
+        ("release=5 start=0 !hold=6", false, 7),
+        ("release=5 start=0 start=0 !hold=6 hold=8", true, 9),
         ("!hold=5,2147483647", true, 5),
         ("release=5 lose", true, 6),
         ("enable=false hold=6 enable=true", false, 6),

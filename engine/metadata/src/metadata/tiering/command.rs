@@ -40,7 +40,7 @@ pub struct Hold {
     pub partition: TopicPartition,
     /// Its leader epoch. Nothing changes in any other.
     pub epoch: LeaderEpoch,
-    /// The lowest new epoch.
+    /// The lowest new epoch. An operator sends 0, and is refused if `epoch` is over.
     pub least: LeaderEpoch,
 }
 
