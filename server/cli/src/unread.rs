@@ -1,6 +1,7 @@
 //! Since when a reader could have gone on: when the oldest record was written that it has not read.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use corelog_core::id::{Offset, Timestamp};
@@ -15,50 +16,91 @@ const FEW_BYTES: i32 = 64 << 10;
 /// Partitions in one fetch: so many fit into a response with `FEW_BYTES` each.
 const PARTITIONS_PER_FETCH: usize = 512;
 
+/// How long a command waits for records that do not come, as from a store that hangs.
+const PATIENCE: Duration = Duration::from_secs(6);
+/// A fetch that takes so long has used up most of its wait.
+const SLOW: Duration = Duration::from_millis(400);
+
+/// The time that a command's fetches have waited in vain.
+#[derive(Debug, Default)]
+pub(super) struct Waited(Duration);
+
+impl Waited {
+    /// Notes a fetch, and returns whether it has waited in vain.
+    pub(super) fn note(&mut self, took: Duration, lacks_records: bool) -> bool {
+        let is_vain = lacks_records && took >= SLOW;
+        if is_vain {
+            self.0 += took;
+        }
+        is_vain
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        self.0 >= PATIENCE
+    }
+}
+
+/// The time that a fetch took, and the batches of each partition without an error.
+type Answers = (Duration, Vec<(i32, Bytes)>);
+
 /// When the first records at or after these offsets were written, where that can be found out.
 pub(super) fn since(
     cluster: &mut Cluster,
     topic: &Topic,
     starts: &[Start],
+    waited: &mut Waited,
 ) -> Result<BTreeMap<i32, Timestamp>, Failure> {
-    let mut found = BTreeMap::new();
-    for starts in starts.chunks(PARTITIONS_PER_FETCH) {
-        found.extend(since_in_one_fetch(cluster, topic, starts)?);
+    search(starts, waited, |some| {
+        let began = Instant::now();
+        let answers = cluster.fetch(topic, some.to_vec(), FEW_BYTES, i32::MAX, true)?.partitions;
+        let batches = answers.into_iter().filter_map(|(partition, answer)| {
+            Some((partition, records(topic, partition, answer).ok()?))
+        });
+        Ok((began.elapsed(), batches.collect()))
+    })
+}
+
+fn search(
+    starts: &[Start],
+    waited: &mut Waited,
+    mut fetch: impl FnMut(&[Start]) -> Result<Answers, Failure>,
+) -> Result<BTreeMap<i32, Timestamp>, Failure> {
+    let (mut found, mut left) = (BTreeMap::new(), Vec::new());
+    for some in starts.chunks(PARTITIONS_PER_FETCH) {
+        if !waited.is_over() {
+            left.extend(take(some, fetch(some)?, waited, &mut found));
+        }
+    }
+    // A batch that is fetched alone is complete, however large it is. Half of the patience is
+    // left for other topics.
+    for start in left {
+        if waited.0 < PATIENCE / 2 {
+            take(&[start], fetch(&[start])?, waited, &mut found);
+        }
     }
     Ok(found)
 }
 
-fn since_in_one_fetch(
-    cluster: &mut Cluster,
-    topic: &Topic,
+/// Returns the starts for which more bytes may have a record.
+fn take(
     starts: &[Start],
-) -> Result<BTreeMap<i32, Timestamp>, Failure> {
-    let answers = cluster.fetch(topic, starts.to_vec(), FEW_BYTES, i32::MAX, true)?.partitions;
-    let mut found = BTreeMap::new();
+    (took, answers): Answers,
+    waited: &mut Waited,
+    found: &mut BTreeMap<i32, Timestamp>,
+) -> Vec<Start> {
+    waited.note(took, answers.iter().any(|(_, batches)| batches.is_empty()));
     let mut left = Vec::new();
-    for (partition, answer) in answers {
+    for (partition, batches) in answers {
         let Some(start) = starts.iter().find(|start| start.partition == partition) else {
             continue;
         };
-        let Ok(batches) = records(topic, partition, answer) else { continue };
         match first(&batches, start.offset) {
             First::Written(timestamp) => found.extend([(partition, timestamp)]),
             First::NotThere => left.push(*start),
             First::Unknown => {}
         }
     }
-    // A batch that is fetched alone is complete, however large it is.
-    for start in left {
-        for (partition, answer) in
-            cluster.fetch(topic, vec![start], FEW_BYTES, i32::MAX, true)?.partitions
-        {
-            let Ok(batches) = records(topic, partition, answer) else { continue };
-            if let First::Written(timestamp) = first(&batches, start.offset) {
-                found.insert(partition, timestamp);
-            }
-        }
-    }
-    Ok(found)
+    left
 }
 
 /// The first record at or after an offset.
@@ -108,6 +150,27 @@ mod tests {
             });
         }
         builder.build().expect("small")
+    }
+
+    #[test]
+    fn only_waits_in_vain_end_the_search() {
+        let start = |partition| Start { partition, offset: 0, last_epoch: None };
+        let starts = Vec::from_iter((0..10).map(start));
+        // The milliseconds of a fetch, and the most partitions with which it brings records.
+        for (ms, most, expected) in [(500, 0, (12, 0)), (500, 10, (20, 200)), (100, 1, (220, 200))]
+        {
+            let (mut waited, mut fetches, mut ages) = (Waited::default(), 0, 0);
+            for _topic in 0..20 {
+                let found = search(&starts, &mut waited, |some| {
+                    fetches += 1;
+                    let bytes = if some.len() <= most { batch(0, &[1]) } else { Bytes::new() };
+                    let answers = some.iter().map(|one| (one.partition, bytes.clone()));
+                    Ok((Duration::from_millis(ms), answers.collect()))
+                });
+                ages += found.expect("no fetch fails").len();
+            }
+            assert_eq!((fetches, ages), expected, "{ms} {most}");
+        }
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! records tell. A fetch names a partition once, so groups at different offsets take several.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
 
 use bytes::Bytes;
 use corelog_core::id::Timestamp;
@@ -11,7 +12,7 @@ use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse,
 use super::{Brokers, PartitionKey};
 use crate::client::{Refusal, Topic, records};
 use crate::failure::{Failure, check};
-use crate::unread::{First, first};
+use crate::unread::{First, Waited, first};
 
 const WHAT: &str = "lags in seconds";
 
@@ -34,11 +35,11 @@ pub(crate) type Timestamps = BTreeMap<(PartitionKey, i64), Timestamp>;
 struct Queues([Wanted; 3]);
 
 pub(crate) fn find(brokers: &mut Brokers<'_>, topics: &[Topic], mut wanted: Wanted) -> Timestamps {
-    let mut found = Timestamps::new();
+    let (mut found, mut waited) = (Timestamps::new(), Waited::default());
     for (leader, led) in brokers.by_leader(WHAT, topics, wanted.keys().copied()) {
         let mut queues = Queues::default();
         queues.0[0] = led.iter().filter_map(|key| wanted.remove_entry(key)).collect();
-        from_leader(brokers, leader, topics, queues, &mut found);
+        from_leader(brokers, leader, topics, queues, &mut waited, &mut found);
     }
     found
 }
@@ -48,6 +49,7 @@ fn from_leader(
     leader: i32,
     topics: &[Topic],
     mut queues: Queues,
+    waited: &mut Waited,
     found: &mut Timestamps,
 ) {
     let (mut fetches, mut bytes) = (0, 0);
@@ -58,12 +60,13 @@ fn from_leader(
             return brokers.gaps.add(WHAT, why);
         }
         fetches += 1;
-        let request = request(topics, &asked, SIZES[size].1);
+        let (request, began) = (request(topics, &asked, SIZES[size].1), Instant::now());
         let response = brokers.ask(leader, WHAT, |broker| {
             let response = broker.call(&request)?;
             check(response.error_code, None, String::new).map(|()| response)
         });
         let Some(response) = response else { return };
+        let (took, bytes_before) = (began.elapsed(), bytes);
         for (key, answer) in answers(topics, &asked, response) {
             let Some(mut offsets) = asked.remove(&key) else { continue };
             let next_size = match answer {
@@ -84,6 +87,11 @@ fn from_leader(
             if let Some(queue) = queues.0.get_mut(next_size).filter(|_| !offsets.is_empty()) {
                 queue.insert(key, offsets);
             }
+        }
+        // Each further broker still gives what it has at hand.
+        if waited.note(took, bytes == bytes_before) && waited.is_over() {
+            let why = "records are slow to come from the store; see `corelog cluster status`";
+            return brokers.gaps.add(WHAT, why);
         }
     }
 }

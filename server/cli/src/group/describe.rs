@@ -15,7 +15,7 @@ use crate::client::{ClientArguments, Cluster, Start, Topic, connect};
 use crate::clock;
 use crate::failure::Failure;
 use crate::output::{Table, print};
-use crate::unread;
+use crate::unread::{self, Waited};
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct GroupDescription {
@@ -67,10 +67,11 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     };
     let committed = committed::find(&mut cluster, name, &topics)?;
     let mut partitions = rows(&group.members, &committed);
+    let mut waited = Waited::default();
     // Both are sorted by topic name.
     for rows in partitions.chunk_by_mut(|one, next| one.topic == next.topic) {
         if let Ok(at) = topics.binary_search_by(|topic| topic.name.cmp(&rows[0].topic)) {
-            look(&mut cluster, &topics[at], rows)?;
+            look(&mut cluster, &topics[at], rows, &mut waited)?;
         }
     }
     for task in tasks.iter_mut().flatten() {
@@ -104,7 +105,12 @@ fn rows(members: &[Member], committed: &Committed) -> Vec<PartitionLag> {
 }
 
 /// Finds out how far the logs of a topic's partitions reach.
-fn look(cluster: &mut Cluster, topic: &Topic, rows: &mut [PartitionLag]) -> Result<(), Failure> {
+fn look(
+    cluster: &mut Cluster,
+    topic: &Topic,
+    rows: &mut [PartitionLag],
+    waited: &mut Waited,
+) -> Result<(), Failure> {
     let mut rows: Vec<&mut PartitionLag> =
         rows.iter_mut().filter(|row| row.can_be_asked(topic)).collect();
     if rows.is_empty() {
@@ -119,7 +125,7 @@ fn look(cluster: &mut Cluster, topic: &Topic, rows: &mut [PartitionLag]) -> Resu
     if behind.is_empty() {
         return Ok(());
     }
-    let since = unread::since(cluster, topic, &behind)?;
+    let since = unread::since(cluster, topic, &behind, waited)?;
     let now = clock::now();
     for row in &mut rows {
         row.waits_since(since.get(&row.partition).copied(), now);
