@@ -17,6 +17,8 @@ use crate::record::batch::stamp;
 pub(super) struct LeaderLog {
     pub(super) batches: Vec<Bytes>,
     pub(super) start: Offset,
+    /// Earlier records are only in the store.
+    pub(super) local_start: Offset,
     pub(super) end: Offset,
     pub(super) purged: Offset,
     /// `None` for the log end offset.
@@ -71,6 +73,9 @@ impl LeaderLog {
         });
         if part.offset < self.start || (diverging.is_none() && part.offset > self.end) {
             return Err(PeerError::OffsetOutOfRange);
+        }
+        if diverging.is_none() && part.offset < self.local_start {
+            return Err(PeerError::OffsetMovedToTieredStorage);
         }
         let from = self.batches.partition_point(|batch| header(batch).next_offset() <= part.offset);
         let later = if diverging.is_some() { &[] } else { &self.batches[from..] };
@@ -175,7 +180,11 @@ impl Leader {
     pub(super) fn list(&self, questions: &[OffsetQuestion]) -> PeerResponse {
         let offsets = questions.iter().map(|question| {
             let log = &self.logs[&super::partition(question.partition.1.cast_unsigned())];
-            Ok(if question.bound == LogBound::End { log.end } else { log.start })
+            Ok(match question.bound {
+                LogBound::End => log.end,
+                LogBound::LocalStart => log.local_start,
+                LogBound::Start | LogBound::HighWatermark => log.start,
+            })
         });
         PeerResponse::ListOffsets(offsets.collect())
     }

@@ -1,5 +1,7 @@
 //! A replica that is copied again keeps its old log until the new one has replaced it.
 
+mod tiers;
+
 use super::{Pair, batch, directory, header};
 use crate::id::{Offset, Timestamp};
 use crate::io::effect::Quarantine::{Conclude, Dropped, Release, Replica, Skipped, Trim};
