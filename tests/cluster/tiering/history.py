@@ -19,6 +19,7 @@ from .. import checks
 from ..admin import PATIENCE_S
 from ..client import client_settings
 from ..mirroring.logs import UNCOMMITTED
+from ..nodes import Node
 from ..operating import corelog
 from ..stage import Stage
 from .sites import await_offload, tier, topic_id
@@ -45,11 +46,11 @@ def expect_records(found: list[Record], wanted: list[Record]) -> None:
 
 
 class History:
-    def __init__(self, stage: Stage, topic: str) -> None:
+    def __init__(self, stage: Stage, topic: str, replicas: list[Node] | None = None) -> None:
         self.stage, self.topic = stage, topic
         self.records: list[Record] = []
         self.clock = int(time.time() * 1000) - 60_000
-        stage.admin.create(topic, [[node.id for node in stage.cluster.brokers]])
+        stage.admin.create(topic, [[node.id for node in replicas or stage.cluster.brokers]])
 
     @classmethod
     def in_both_tiers(cls, stage: Stage, topic: str) -> Self:

@@ -1,4 +1,4 @@
-"""An operator's work on tiered topics: repairs, a reclaim, a full store, and Kafka's tools."""
+"""An operator's work on tiered topics: repairs, reclaims, a full store, and Kafka's tools."""
 
 import json
 import re
@@ -9,18 +9,19 @@ from datetime import UTC, datetime, timedelta
 from ..admin import EARLIEST, EARLIEST_LOCAL, require, until
 from ..machine import Disk
 from ..mirroring.logs import ends
-from ..nodes import scrape
+from ..nodes import kill_together, scrape
 from ..operating import COMMAND_S, ask, command, corelog
 from ..quorum import await_health
-from ..remedies import await_finding
+from ..remedies import await_finding, printed_command
 from ..replica_remedies import damage, evict, segments
 from ..stage import Stage
+from ..watch import ask_status
 from .directory import VERIFY, write_transactions
 from .history import RECORDS, History
 from .neighbours import TOOLS
 from .remedies import begin, expect_service
-from .sites import attempt, await_upload, minio, tier
-from .stores import URL
+from .sites import attempt, await_upload, minio, restart, tier, topic_id
+from .stores import BUCKET, PREFIX, URL
 
 
 def common_damage(stage: Stage) -> None:
@@ -89,8 +90,57 @@ def java_readers(stage: Stage) -> None:
     history.check()
 
 
+def await_unknown_topic(stage: Stage, topic: str) -> None:
+    """Until status names the folder with this id. The operator adopts the store if advised to."""
+    adopted: set[str] = set()
+
+    def require_reported() -> None:
+        findings = [one for one in ask_status(stage.cluster)[1] if one["kind"] == "remote_store"]
+        stage.note(f"status has {findings}")
+        advised = {key for one in findings for key in re.findall("`(adopt-.*?)`", one["remedy"])}
+        for key in advised - adopted:
+            minio(stage).request(f"{BUCKET}/{PREFIX}/{key}", b"")
+        adopted.update(advised)
+        require(any(f"unknown topics: 1, first {topic}" in one["problem"] for one in findings),
+                f"{topic} is not reported in {findings}")
+
+    until(require_reported, pause_s=1)
+
+
+def recovered_quorum(stage: Stage) -> None:
+    """The survivor has missed a topic and a keeper's start. The topic's objects stay."""
+    known, (*lost, survivor) = begin(stage, "known"), stage.cluster.brokers
+    survivor.stop()
+    restart(lost[0])
+    missed = History(stage, "missed", lost)
+    missed.write()
+    missed.offload()
+    folder = topic_id(stage, missed.topic)
+    objects = minio(stage).objects(folder)
+    assert objects, "nothing is uploaded"
+    kill_together(lost)
+    subprocess.run([stage.cluster.binary, "cluster", "recover", "--config", survivor.properties,
+                    "--yes"], check=True, capture_output=True, timeout=COMMAND_S)
+    for node in lost:
+        shutil.rmtree(node.data / "quorum")
+    stage.cluster.start_all([survivor, *lost])
+    for node in lost:
+        corelog(stage, printed_command(await_finding(stage, "not_a_voter", f"node {node.id}")))
+    await_unknown_topic(stage, folder)
+    assert "missed" not in corelog(stage, "topic list")
+    stage.admin.settle()
+    known.check()
+    expect_service(known)
+    await_unknown_topic(stage, folder)
+    assert minio(stage).objects(folder) == objects
+
+
 def full_store(stage: Stage) -> None:
-    """The store moves to a disk of its own, which then fills."""
+    """The store moves to a disk of its own, which then fills. The node also starts meanwhile."""
+    def require_advice() -> None:
+        require(re.search("(add|Free) space", attempt(stage, "cluster status").stdout),
+                "the status does not say that the store is full")
+
     history, node = begin(stage, "crowded"), stage.cluster.broker(1)
     disk = Disk(node.directory / "disk")
     assert stage.running
@@ -103,8 +153,15 @@ def full_store(stage: Stage) -> None:
     history.write()
     tier(stage, history.topic)
     await_finding(stage, "remote_upload_stalled", "crowded-0")
-    until(lambda: require(re.search("(add|Free) space", attempt(stage, "cluster status").stdout),
-                          "the status does not say that the store is full"))
+    until(require_advice)
+    assert ends(stage, history.topic, EARLIEST_LOCAL) == [RECORDS]
+    history.check()
+
+    node.kill()
+    disk.fill()
+    node.start()
+    history.write()
+    until(require_advice)
     assert ends(stage, history.topic, EARLIEST_LOCAL) == [RECORDS]
     history.check()
     disk.free()
@@ -113,5 +170,5 @@ def full_store(stage: Stage) -> None:
     expect_service(history)
 
 
-OF_CLUSTERS = (common_damage, reclaim, java_readers)
+OF_CLUSTERS = (common_damage, reclaim, java_readers, recovered_quorum)
 OF_SINGLE_NODES = (full_store,)
