@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use crate::broker::{BrokerProcess, Directory};
+use crate::releases::wait_until;
 use crate::{printed, text};
 
 pub(crate) const CREATE: &str = "topic create t --config remote.storage.enable=true";
@@ -91,6 +92,12 @@ fn a_node_with_old_files_serves_without_its_store_and_reclaims_the_remote_log() 
     printed(broker.feed(&["produce", "t"], b"diverged"));
     drop(broker);
     let broker = start(&old, &store);
+    wait_until("status advises an adoption", || {
+        let status = ask(&broker, "cluster status -o json");
+        let status = String::from_utf8_lossy(&status.stdout);
+        let key = status.split('`').find(|words| words.starts_with("adopt-"));
+        key.is_some_and(|key| fs::write(store.0.join(key), b"").is_ok())
+    });
     assert!(printed(ask(&broker, "topic reclaim t")).starts_with("reclaimed t-0"));
     upload(&broker, [&old, &store], "newest");
     let records = printed(ask(&broker, "consume t"));
