@@ -19,7 +19,7 @@ impl Cluster {
         let holds = self.audit.ledgers.iter().filter_map(|(partition, ledger)| {
             let (partition, epoch) = (*partition, ledger.state.leader_epoch);
             let is_due = !ledger.is_clean() && tiering.needs_reclaim(partition, epoch);
-            is_due.then_some(Hold { partition, epoch, least: epoch })
+            is_due.then_some(Hold { partition, epoch, least: epoch.next() })
         });
         let holds = Vec::from_iter(holds);
         if !holds.is_empty() {
