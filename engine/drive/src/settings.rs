@@ -148,7 +148,7 @@ impl Settings {
             request_bytes: self.request_bytes,
             work_bytes: self.work_bytes,
             answer_bytes: self.answer_bytes,
-            remote_bytes: self.limits.remote.map_or(0, |it| it.upload_bytes + it.read_bytes),
+            remote_bytes: self.limits.remote.map_or(0, |it| it.memory_bytes()),
         }
     }
 }

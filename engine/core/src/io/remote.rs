@@ -3,6 +3,9 @@
 use crate::id::{EffectId, Offset};
 use crate::remote::store::Operation;
 
+/// The HTTP client's buffer for one download, at its largest.
+const CONNECTION_BYTES: u64 = 408 << 10;
+
 /// Answered with exactly one [`Event::Stored`](crate::io::event::Event::Stored), unless the shard
 /// stops first.
 #[derive(Clone, Debug)]
@@ -40,6 +43,8 @@ pub struct RemoteLimits {
     pub upload_bytes: u64,
     /// Memory for the shard's downloads.
     pub read_bytes: u64,
+    /// The shard's downloads in flight. Read-ahead leaves half of them free.
+    pub downloads: usize,
     /// `remote.fetch.max.wait.ms`.
     pub fetch_wait_ms: u64,
     /// `remote.list.offsets.request.timeout.ms`.
@@ -65,18 +70,29 @@ impl RemoteLimits {
             fetch_bytes_per_second: 0,
             upload_bytes: 32 << 20,
             read_bytes: 64 << 20,
+            downloads: 64,
             fetch_wait_ms: 500,
             list_offsets_timeout_ms: 30_000,
             follows_from_last_tiered: false,
         }
     }
 
-    /// Divides so many bytes between uploads and downloads. Objects shrink until two fit.
+    /// The bytes that [`with_memory`](Self::with_memory) has divided.
+    #[must_use]
+    pub fn memory_bytes(&self) -> u64 {
+        self.upload_bytes + self.read_bytes + self.downloads as u64 * CONNECTION_BYTES
+    }
+
+    /// Divides so many bytes between uploads, downloads and their connections. Objects shrink until
+    /// two fit.
     #[must_use]
     pub fn with_memory(self, bytes: u64) -> RemoteLimits {
         let upload_bytes = bytes / 3;
         let object_bytes = (upload_bytes / 2).max(1 << 20).min(self.object_bytes.into()) as u32;
-        RemoteLimits { upload_bytes, read_bytes: bytes - upload_bytes, object_bytes, ..self }
+        let downloads = (bytes / 6 / CONNECTION_BYTES).clamp(4, 64);
+        let read_bytes = (bytes - upload_bytes).saturating_sub(downloads * CONNECTION_BYTES);
+        let downloads = downloads as usize;
+        RemoteLimits { upload_bytes, read_bytes, downloads, object_bytes, ..self }
     }
 }
 

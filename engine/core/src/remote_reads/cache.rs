@@ -20,9 +20,6 @@ use crate::remote::store::{Response, StoreError, StoreResult};
 use crate::remote::{Malformed, page};
 use crate::remote_reads::rate::Rate;
 
-/// Requests in flight. Read-ahead leaves half of them free.
-const SLOTS: usize = 64;
-
 /// Milliseconds for which batches that a reader is about to use are not evicted.
 const RESERVED_MS: u64 = 2_000;
 
@@ -197,7 +194,7 @@ impl Cache {
 
     fn request(&mut self, key: Key, download: Download, ticket: Option<u64>, cx: &mut Context<'_>) {
         let (time, is_awaited) = (cx.now.instant, ticket.is_some());
-        let is_free = self.queue.is_empty() && self.running.len() < SLOTS / 2;
+        let is_free = self.queue.is_empty() && self.running.len() < self.limits.downloads / 2;
         if is_awaited || (is_free && self.admit(key, download.bytes(), time).is_ok()) {
             let ticket = ticket.unwrap_or(0);
             let state = State::Queued(ticket);
@@ -322,7 +319,7 @@ impl Cache {
 
     pub(super) fn start_queued(&mut self, cx: &mut Context<'_>) {
         self.due = None;
-        while self.running.len() < SLOTS
+        while self.running.len() < self.limits.downloads
             && let Some(&(_, key)) = self.queue.first()
         {
             let bytes = self.entries[&key].download.bytes();
