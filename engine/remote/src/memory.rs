@@ -39,6 +39,11 @@ impl MemoryStore {
                 let listed = later.map(|(key, _)| (key.clone(), self.objects[key].len() as u64));
                 Ok(Response::Objects(listed.take(*limit).collect()))
             }
+            Operation::Find(keys) => {
+                let length =
+                    |key: &String| Some((key.clone(), self.objects.get(key)?.len() as u64));
+                Ok(Response::Objects(keys.iter().filter_map(length).collect()))
+            }
             Operation::Folders(folder) => {
                 let names: BTreeSet<_> = self
                     .below(folder)

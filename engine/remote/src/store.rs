@@ -33,6 +33,9 @@ pub enum Operation {
         /// A shorter result is the last.
         limit: usize,
     },
+    /// Lists those of these objects that exist; answered [`Response::Objects`]. The keys ascend,
+    /// and are neighbours in one folder.
+    Find(Vec<String>),
     /// Lists the names of the folders in a folder; answered [`Response::Folders`].
     Folders(String),
     /// Deletes at most 1,000 objects; answered [`Response::Deleted`]. A missing one is no error.

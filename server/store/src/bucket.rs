@@ -40,7 +40,10 @@ impl BucketStore {
         let result = match operation {
             Operation::Get { key, range } => self.get(&key, range).await,
             Operation::Put { key, parts, mode } => self.put(&key, &parts, mode).await,
-            Operation::List { folder, after, limit } => self.list(&folder, after, limit).await,
+            Operation::List { folder, after, limit } => {
+                self.list(&folder, after, |found| found.len() >= limit).await.map(Response::Objects)
+            }
+            Operation::Find(keys) => self.find(&keys).await,
             Operation::Folders(folder) => self.folders(&folder).await,
             Operation::Delete(keys) => self.delete(&keys).await,
         };
@@ -138,14 +141,30 @@ impl BucketStore {
         expected.finish()
     }
 
-    async fn list(&self, folder: &str, after: Option<String>, limit: usize) -> StoreResult {
+    /// One listing costs less than a request for each key.
+    async fn find(&self, keys: &[String]) -> StoreResult {
+        let (first, last) = keys.first().zip(keys.last()).expect("some object is sought");
+        let (folder, mut before) = (first.rsplit_once('/').map_or("", |it| it.0), first.clone());
+        before.pop();
+        let is_over = |found: &[(String, u64)]| found.last().is_some_and(|(key, _)| key >= last);
+        let mut found = self.list(folder, Some(before), is_over).await?;
+        found.retain(|(key, _)| keys.binary_search(key).is_ok());
+        Ok(Response::Objects(found))
+    }
+
+    async fn list(
+        &self,
+        folder: &str,
+        after: Option<String>,
+        is_over: impl Fn(&[(String, u64)]) -> bool,
+    ) -> Result<Vec<(String, u64)>, StoreError> {
         let (client, path) = (&self.clients().await?.general, self.path(folder)?);
         let mut all = match &after {
             Some(key) => client.list_with_offset(Some(&path), &self.path(key)?),
             None => client.list(Some(&path)),
         };
         let mut found: Vec<(String, u64)> = Vec::new();
-        while found.len() < limit {
+        while !is_over(&found) {
             let Some(object) = self.timeout.limit(0, all.next()).await? else { break };
             let object = object.map_err(of_bucket)?;
             let key = object.location.as_ref().strip_prefix(self.bucket.prefix.as_str());
@@ -157,7 +176,7 @@ impl BucketStore {
         if !found.iter().filter(|(_, bytes)| *bytes > 0).is_sorted() {
             return Err(outage(Outage::Unreachable, "the store does not list its keys in order"));
         }
-        Ok(Response::Objects(found))
+        Ok(found)
     }
 
     async fn folders(&self, folder: &str) -> StoreResult {

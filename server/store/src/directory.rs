@@ -78,6 +78,10 @@ impl DirectoryStore {
                 let listed = self.list(&prefix, &after.unwrap_or_default(), limit, &mut found);
                 listed.map(|()| Response::Objects(found))
             }
+            Operation::Find(keys) => {
+                let found = keys.into_iter().filter_map(|key| self.find(key).transpose());
+                found.collect::<Result<_, _>>().map(Response::Objects)
+            }
             Operation::Folders(folder) => self.folders(&as_prefix(&folder)),
             Operation::Delete(keys) => self.delete(&keys),
         };
@@ -205,8 +209,16 @@ impl DirectoryStore {
         sync_directory(&self.root)
     }
 
-    /// The keys in one folder, in order. Those of folders end with a slash.
-    fn entries(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+    /// The key with its object's length.
+    fn find(&self, key: String) -> Result<Option<(String, u64)>, StoreError> {
+        let path = self.path(&key)?;
+        let file = unless_missing(fs::metadata(&path)).map_err(of_file(&path))?;
+        Ok(file.map(|file| (key, file.len())))
+    }
+
+    /// The keys in one folder that are above `after`, or may contain such keys; in order. Those of
+    /// folders end with a slash.
+    fn entries(&self, prefix: &str, after: &str) -> Result<Vec<String>, StoreError> {
         let (path, mut keys) = (self.path(prefix)?, Vec::new());
         let failed = of_file(&path);
         for entry in unless_missing(fs::read_dir(&path)).map_err(failed)?.into_iter().flatten() {
@@ -214,7 +226,9 @@ impl DirectoryStore {
             let slash = if entry.file_type().map_err(failed)?.is_dir() { "/" } else { "" };
             let name = entry.file_name().into_string().ok();
             let name = name.filter(|name| !name.starts_with('.') && name != "lost+found");
-            keys.extend(name.map(|name| format!("{prefix}{name}{slash}")));
+            let key = name.map(|name| [prefix, &name, slash].concat());
+            let is_parent = |key: &str| key.ends_with('/') && after.starts_with(key);
+            keys.extend(key.filter(|key| key.as_str() > after || is_parent(key)));
         }
         keys.sort_unstable();
         Ok(keys)
@@ -227,16 +241,13 @@ impl DirectoryStore {
         limit: usize,
         found: &mut Vec<(String, u64)>,
     ) -> Result<(), StoreError> {
-        for key in self.entries(prefix)? {
-            let is_later = key.as_str() > after;
+        for key in self.entries(prefix, after)? {
             if found.len() == limit {
                 break;
-            } else if key.ends_with('/') && (is_later || after.starts_with(&key)) {
+            } else if key.ends_with('/') {
                 self.list(&key, after, limit, found)?;
-            } else if is_later {
-                let path = self.root.join(&key);
-                let file = unless_missing(fs::metadata(&path)).map_err(of_file(&path))?;
-                found.extend(file.map(|file| (key, file.len())));
+            } else {
+                found.extend(self.find(key)?);
             }
         }
         Ok(())
@@ -245,7 +256,7 @@ impl DirectoryStore {
     /// As in a bucket, a folder exists only while it has an object.
     fn folders(&self, prefix: &str) -> StoreResult {
         let mut names = Vec::new();
-        for key in self.entries(prefix)? {
+        for key in self.entries(prefix, "")? {
             let Some(name) = key[prefix.len()..].strip_suffix('/') else { continue };
             let mut first = Vec::new();
             self.list(&key, "", 1, &mut first)?;

@@ -56,7 +56,10 @@ impl Queues {
             Operation::Get { range: Some(_), .. } => &self.ranges,
             Operation::Put { mode: PutMode::Immutable, .. } => &self.uploads,
             Operation::Get { .. } | Operation::Put { .. } => &self.manifests,
-            Operation::List { .. } | Operation::Folders(_) | Operation::Delete(_) => &self.sweeps,
+            Operation::List { .. }
+            | Operation::Find(_)
+            | Operation::Folders(_)
+            | Operation::Delete(_) => &self.sweeps,
         };
         queue.clone().acquire_owned().await.expect("no queue is closed")
     }

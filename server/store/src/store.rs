@@ -117,7 +117,7 @@ impl Store {
         let name = match operation {
             Operation::Get { .. } => "get",
             Operation::Put { .. } => "put",
-            Operation::List { .. } | Operation::Folders(_) => "list",
+            Operation::List { .. } | Operation::Find(_) | Operation::Folders(_) => "list",
             Operation::Delete(_) => "delete",
         };
         let (began, bytes) = (Instant::now(), known_bytes(&operation));

@@ -104,6 +104,8 @@ async fn a_directory_answers_like_the_store_in_memory() {
         list("t", Some("t/1/"), 9),
         list("t", Some("t/1/a"), 9),
         list("none", None, 9),
+        Operation::Find(vec!["t/1/0".into(), "t/1/a".into(), "t/1/b".into()]),
+        Operation::Find(vec!["none/a".into()]),
         Operation::Folders(String::new()),
         Operation::Delete(vec!["t/1/a".into(), "none/a".into()]),
         Operation::Folders("t".into()),

@@ -36,7 +36,7 @@ use crate::sim::world::node::{Node, WALL};
 pub enum TierPath {
     /// An operation was sent to the store.
     Store(Fate),
-    /// The catalog's gate has refused a shard's write.
+    /// The catalog's gate has refused a shard's write or listing.
     Gated,
     /// A write has taken effect after the end of its sender's process.
     WriteAfterCrash,

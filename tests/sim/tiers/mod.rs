@@ -223,8 +223,8 @@ impl Tiering {
     ) {
         let host = self.host(broker);
         let sender = Sender { broker, incarnation: host.incarnation, shard, id };
-        let is_write = matches!(operation, Operation::Put { .. } | Operation::Delete(_));
-        if is_write && shard.is_some() && !host.catalog.is_open() {
+        let is_read = matches!(operation, Operation::Get { .. });
+        if !is_read && shard.is_some() && !host.catalog.is_open() {
             self.audit.reached.push(TierPath::Gated);
             return self.respond(sender, failure(Outage::Unverified), 0, env);
         }

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use crate::id::Offset;
 use crate::io::notice::remote::Stall;
 use crate::remote::keys;
-use crate::remote::manifest::{Manifest, RemoteLog};
+use crate::remote::manifest::{Manifest, ObjectRef, RemoteLog};
+use crate::remote::store::{Operation, Response};
 use crate::tiering::local::{SpanReader, Verdict};
 use crate::tiering::objects::PageReader;
 use crate::tiering::policy;
 use crate::tiering::pool::Receiver;
-use crate::tiering::visit::{Halt, LISTED, Step, Visit};
+use crate::tiering::visit::{Halt, Step, Visit, failure};
 
 /// The end of the closed segments that are past the local retention, if there are any. Closes an
 /// active segment that is past it too.
@@ -40,9 +41,10 @@ pub(super) struct Eviction {
 #[derive(Debug, Default)]
 pub(super) struct Listing {
     pages: PageReader,
-    /// The end of the objects that listings have shown, and the last key of a full listing.
+    /// The end of the objects that listings have shown.
     listed: Offset,
-    after: String,
+    /// The objects of the next listing: at most those of a page.
+    sought: Vec<ObjectRef>,
     receiver: Receiver,
 }
 
@@ -105,29 +107,33 @@ impl Listing {
         v: &mut Visit<'_, '_>,
     ) -> Step<()> {
         assert!(offsets.end <= remote.end, "the manifest covers {offsets:?}");
-        if self.receiver.is_idle() {
-            self.listed = self.listed.max(offsets.start).max(remote.start);
+        loop {
+            if self.sought.is_empty() {
+                self.listed = self.listed.max(offsets.start).max(remote.start);
+                if self.listed >= offsets.end {
+                    return Ok(());
+                }
+                let objects = self.pages.objects_from(remote, self.listed, v)?.iter();
+                self.sought.extend(objects.take_while(|one| one.name.base < offsets.end));
+            }
+            self.find(v)?;
         }
-        while self.listed < offsets.end {
-            self.list(remote, offsets.end, v)?;
-        }
-        Ok(())
     }
 
-    fn list(&mut self, remote: &RemoteLog, until: Offset, v: &mut Visit<'_, '_>) -> Step<()> {
-        let objects = self.pages.objects_from(remote, self.listed, v)?;
-        let after = v.key_before(objects[0].name.base).max(self.after.clone());
-        let found = v.list(&mut self.receiver, &after)?;
-        for object in objects.iter().take_while(|object| object.name.base < until) {
-            let key = keys::object(v.partition, object.name);
+    fn find(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
+        let partition = v.partition;
+        let key_of = |object: &ObjectRef| keys::object(partition, object.name);
+        let find = || Operation::Find(self.sought.iter().map(key_of).collect());
+        let found = match v.request(&mut self.receiver, find)? {
+            Ok(Response::Objects(found)) => found,
+            other => return Err(failure(&keys::folder(partition), other)),
+        };
+        for object in self.sought.drain(..) {
+            let key = key_of(&object);
             let why = match found.binary_search_by(|(other, _)| other.cmp(&key)) {
                 Ok(at) if found[at].1 == object.total_len() => {
                     self.listed = object.end;
                     continue;
-                }
-                Err(LISTED) => {
-                    self.after.clone_from(&found[LISTED - 1].0);
-                    break;
                 }
                 Ok(_) => "it has a wrong length",
                 Err(_) => "it is missing",
