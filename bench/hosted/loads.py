@@ -38,9 +38,9 @@ def cpu_seconds(server: Registry) -> float:
     return sum(map(process_seconds, server.pids()))
 
 
-def settle(server: Registry) -> None:
-    """Waits up to 3 s for work that follows the responses."""
-    for _ in range(30):
+def settle(server: Registry, patience_s: int = 3) -> None:
+    """Waits for work that follows the responses."""
+    for _ in range(10 * patience_s):
         before = cpu_seconds(server)
         time.sleep(0.1)
         if cpu_seconds(server) - before < 0.01:

@@ -34,7 +34,7 @@ ENVIRONMENT = {name: value for name, value in os.environ.items()
 CURL = ["curl", "--disable", "--no-progress-meter", "--fail", "--noproxy", "*",
         "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{KEY}:{SECRET}",
         "--header", "x-amz-content-sha256:UNSIGNED-PAYLOAD"]
-PIPE_BYTES = 1 << 20
+PIPE_BYTES, BURST_S = 1 << 20, 0.01
 
 
 @functools.cache
@@ -101,7 +101,7 @@ class Minio(Node):
 
 class Proxy(socketserver.ThreadingTCPServer):
     """Lists and delays requests, removes the headers in `dropped`, and gives no response to a
-    request whose first line matches `stalled`."""
+    request whose first line matches `stalled`. All responses share `bytes_per_s`."""
 
     daemon_threads, request_queue_size = True, 256
 
@@ -110,10 +110,19 @@ class Proxy(socketserver.ThreadingTCPServer):
         self.store, self.url = store, f"http://{store.host}:{self.server_address[1]}"
         self.requests: list[str] = []
         self.delay_s = 0.0
+        self.bytes_per_s: float | None = None
+        self.free_at, self.link = 0.0, threading.Lock()
         self.dropped: tuple[bytes, ...] = ()
         self.stalled: str | None = None
         self.has_stalled = threading.Event()
         threading.Thread(target=self.serve_forever, args=(0.1,), daemon=True).start()
+
+    def carry(self, size: int) -> None:
+        """Waits until the link has carried so many further bytes."""
+        if rate := self.bytes_per_s:
+            with self.link:
+                due = self.free_at = max(self.free_at, time.monotonic() - BURST_S) + size / rate
+            time.sleep(max(due - time.monotonic(), 0))
 
     def __exit__(self, *_: object) -> None:
         self.shutdown()
@@ -152,11 +161,12 @@ class Forwarder(socketserver.StreamRequestHandler):
         upstream.sendall(head + b"\r\n" + body)
 
     def respond(self, upstream: socket.socket) -> None:
-        """The bytes stay in the kernel, so that the proxy limits no download."""
+        """The bytes stay in the kernel, so that copying them limits no download."""
         reading, writing = os.pipe()
         fcntl.fcntl(writing, fcntl.F_SETPIPE_SZ, PIPE_BYTES)
         with contextlib.suppress(OSError):
             while left := os.splice(upstream.fileno(), writing, PIPE_BYTES):
+                self.server.carry(left)
                 while left:
                     left -= os.splice(reading, self.connection.fileno(), left)
         with contextlib.suppress(OSError):
