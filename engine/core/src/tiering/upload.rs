@@ -149,6 +149,8 @@ impl Uploader {
             let listed = self.stored.partition_point(|made| made.object.end <= remote.end);
             self.stored.drain(..listed);
         }
+        // The sweep deletes a predecessor that has expired or was given up.
+        self.predecessor.take_if(|_| remote.objects.is_empty());
         self.is_replacement || self.unlisted_from() == remote.end
     }
 

@@ -1,4 +1,4 @@
-//! Manifests that are lost, or replaced by an earlier version.
+//! Objects that are lost, and manifests that are lost or replaced by an earlier version.
 
 use super::claims::{is_released, other_run, uploaded};
 use super::*;
@@ -132,4 +132,19 @@ fn objects_that_an_earlier_manifest_lacks_stay_until_they_are_uploaded_again() {
         assert_eq!((node.manifest().log.end.0, count_stored(&node, &newer)), (end, left));
     }
     node.assert_stored(0..12, "uploaded again");
+}
+
+#[test]
+fn uploads_continue_once_a_lost_last_object_is_given_up() {
+    let mut node = uploaded();
+    let last = *node.manifest().log.objects.last().expect("an object");
+    node.store.objects.remove(&keys::object(own(), last.name));
+    node.elect(1, LeaderRecovery::Recovered);
+    node.write(4);
+    node.run(6_000);
+    assert_eq!((node.manifest().log.end.0, node.findings()), (8, vec!["remote_data_missing"]));
+    node.delete_before(8);
+    node.run(5_000);
+    node.assert_stored(8..12, "given up");
+    assert!(node.findings().is_empty());
 }
