@@ -86,6 +86,7 @@ impl Sweeper {
     }
 
     /// `manifest` must be settled. `is_pending` names the objects that it may yet list.
+    /// `Ok` only once nothing is left, so that a failure in every pass backs off and is reported.
     pub(super) fn poll(
         &mut self,
         manifest: &Manifest,
@@ -125,9 +126,9 @@ impl Sweeper {
         if self.pass.is_some() || self.wanted.is_some() {
             // Other partitions get their turn first.
             v.wake_in(1);
-        } else {
-            self.pages = PageReader::default();
+            return step.and(Err(Halt::Wait));
         }
+        self.pages = PageReader::default();
         step
     }
 

@@ -148,3 +148,22 @@ fn uploads_continue_once_a_lost_last_object_is_given_up() {
     node.assert_stored(8..12, "given up");
     assert!(node.findings().is_empty());
 }
+
+#[test]
+fn a_sweep_that_fails_after_its_first_listing_backs_off_and_is_a_fault() {
+    let mut node = uploaded();
+    node.write(16);
+    node.run(3_000);
+    let key = keys::page(own(), node.manifest().log.pages[2].name);
+    let page = node.store.objects.remove(&key).expect("a page");
+    node.elect(1, LeaderRecovery::Recovered);
+    node.run(6_000);
+    assert_eq!(node.findings(), ["remote_data_missing"]);
+    node.requests.clear();
+    node.run(10_000);
+    assert!(node.requests.len() < 200, "{} requests", node.requests.len());
+
+    node.store.objects.insert(key, page);
+    node.run(5_000);
+    assert!(node.findings().is_empty());
+}
