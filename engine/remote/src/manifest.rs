@@ -9,7 +9,7 @@ use std::ops::Range;
 use corelog_base::id::{LeaderEpoch, Offset, Timestamp};
 
 pub(crate) use self::codec::{get_object, put_object};
-pub use self::log::{Located, Trimmed};
+pub use self::log::Located;
 
 /// The objects of one partition, and who may add to them.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -193,9 +193,8 @@ proptest! {
             } else {
                 let start = log.start.plus(step);
                 let trimmed = log.trim(start, &[]);
-                let trimmed = trimmed.or_else(|page| log.trim(start, &pages[&page.name])).unwrap();
-                list.retain(|one| !trimmed.objects.contains(one));
-                list.retain(|one| trimmed.pages.iter().all(|at| !pages[&at.name].contains(one)));
+                trimmed.or_else(|page| log.trim(start, &pages[&page.name])).unwrap();
+                list.retain(|one| one.end > start);
             }
             prop_assert_eq!((log.is_valid(), log.bytes), (true, 100 * list.len() as u64));
             for offset in (0..log.end.0 + 2).map(Offset) {

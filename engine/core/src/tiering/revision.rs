@@ -85,7 +85,7 @@ pub(super) fn continued(
         && let Err(page) = next.to_mut().log.trim(start, &[])
     {
         match pages.read(page, v) {
-            Ok(objects) => _ = next.to_mut().log.trim(start, objects).expect("this is its page"),
+            Ok(objects) => next.to_mut().log.trim(start, objects).expect("this is its page"),
             // A damaged page must not hold up uploads.
             Err(_) if uploads.is_some() => {}
             Err(halt) => return Err(halt),

@@ -13,15 +13,6 @@ pub enum Located {
     Page(PageRef),
 }
 
-/// What may be deleted once the trimmed manifest is written.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Trimmed {
-    /// Whole pages, each with all objects that it lists.
-    pub pages: Vec<PageRef>,
-    /// The other objects.
-    pub objects: Vec<ObjectRef>,
-}
-
 impl RemoteLog {
     /// A log without objects.
     #[must_use]
@@ -116,9 +107,9 @@ impl RemoteLog {
     ///
     /// # Errors
     /// The new start lies within this page, and `page` is not its content. Nothing has changed.
-    pub fn trim(&mut self, start: Offset, page: &[ObjectRef]) -> Result<Trimmed, PageRef> {
+    pub fn trim(&mut self, start: Offset, page: &[ObjectRef]) -> Result<(), PageRef> {
         if start <= self.start {
-            return Ok(Trimmed::default());
+            return Ok(());
         }
         let dropped = self.pages.partition_point(|one| one.end <= start);
         let within: &[ObjectRef] = match self.pages.get(dropped).filter(|one| one.name.base < start)
@@ -129,11 +120,9 @@ impl RemoteLog {
             }
             Some(one) => return Err(*one),
         };
-        let mut objects: Vec<_> =
-            within.iter().filter(|one| one.end > self.start).copied().collect();
         let inline = self.objects.partition_point(|one| one.end <= start);
-        objects.extend(self.objects.drain(..inline));
-        let pages = self.pages.drain(..dropped).collect();
+        self.objects.drain(..inline);
+        self.pages.drain(..dropped);
         let sum = |all: &[ObjectRef]| all.iter().map(|one| u64::from(one.bytes)).sum::<u64>();
         self.bytes =
             self.pages.iter().map(|one| one.bytes).sum::<u64>() + sum(&self.objects) - sum(within);
@@ -143,6 +132,6 @@ impl RemoteLog {
             .chain(self.epochs.iter().copied().filter(|(_, at)| *at > start))
             .collect();
         (self.start, self.end) = (start, self.end.max(start));
-        Ok(Trimmed { pages, objects })
+        Ok(())
     }
 }
