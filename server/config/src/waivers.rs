@@ -27,7 +27,7 @@ pub(super) const OF_NEW_NODES: &str = "mirror.* \
 pub(super) const ONCE_IGNORED: &str = "group.share.* group.streams.* share.coordinator.* \
     errors.deadletterqueue.* listener.name.*.max.connections *max.connection.creation.rate \
     *num.network.threads max.decompressed.message.bytes log.remote.copy.* log.write.delay.ms \
-    remote.* follower.fetch.last.tiered.offset.enable \
+    remote.* follower.fetch.last.tiered.offset.enable rsm.config.storage.* rsm.config.key.prefix \
     controller.quorum.auto.join.enable log.cleaner.backoff.ms log.cleaner.dedupe.buffer.size \
     log.cleaner.io.* num.io.threads num.replica.fetchers num.recovery.threads.per.data.dir \
     background.threads *.replication.throttled.rate replica.alter.log.dirs.* metadata.max.* \

@@ -48,6 +48,8 @@ const CASES: &[(&str, Starts)] = &[
     ("num.io.threads=0", WITH_DATA),
     ("remote.log.storage.system.enable=yes remote.fetch.max.wait.ms=0", WITH_DATA),
     ("remote.log.storage.url=bucket remote.log.backup.interval.ms=1000", WITH_DATA),
+    ("rsm.config.storage.s3.bucket.name=${vault:s3:bucket}", WITH_DATA),
+    ("rsm.config.key.prefix=${vault:s3:prefix}", WITH_DATA),
     ("KAFKA_NUM_PARTITIONS=0", WITH_DATA),
     ("KAFKA_CFG_NUM_PARTITIONS=0", WITH_DATA),
     ("KAFKA_CFG_ADVERTISED_LISTENERS=OUTSIDE://k:1", WITH_DATA),
