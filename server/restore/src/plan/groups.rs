@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use corelog_core::group::record::{self as group, Committed, OffsetKey};
 use corelog_core::id::{Offset, ProducerId, TopicPartition};
-use corelog_core::mirror::GROUP;
+use corelog_core::mirror::is_reserved_group;
 use corelog_core::record::compress::MAX_DECOMPRESSED;
 use corelog_core::record::{Marker, Record, Records, TransactionEnd, split};
 use corelog_core::share::ShareKey;
@@ -50,7 +50,7 @@ impl Positions {
         found.lowered.extend(lowered);
         let mut groups =
             BTreeSet::from_iter(found.offsets.iter().map(|(key, _)| key.group.as_str()));
-        groups.retain(|group| !group.starts_with(GROUP));
+        groups.retain(|group| !is_reserved_group(group));
         let queues = BTreeSet::from_iter(found.shares.iter().map(|(key, _)| &*key.group));
         // The two topics were saved at different times, so an id may be in both.
         let dropped = Vec::from_iter(queues.intersection(&groups));
@@ -137,7 +137,7 @@ impl Replay {
             let is_same_topic = *committed.topic.get_or_insert(topic.id) == topic.id;
             let Some(log) = log.filter(|_| is_same_topic) else { continue };
             // The checkpoints and marks of mirrors are offsets at their sources.
-            if committed.offset > log.end && !key.group.as_str().starts_with(GROUP) {
+            if committed.offset > log.end && !is_reserved_group(key.group.as_str()) {
                 committed.offset = log.end;
                 positions.lowered.push(key.group.to_string());
             }

@@ -264,8 +264,11 @@ fn offsets_follow_their_transactions_and_stop_at_the_end() {
 
 #[test]
 fn the_offsets_of_mirrors_at_their_sources_are_not_lowered() {
-    let marks = format!("{GROUP}:01234567:g");
-    for (name, expected) in [("g", (10, 1)), (GROUP, (99, 0)), (marks.as_str(), (99, 0))] {
+    let (marks, similar) = (format!("{GROUP}:01234567:g"), format!("{GROUP}2"));
+    let (lowered, kept) = ((10, 1), (99, 0));
+    for (name, expected) in
+        [("g", lowered), (similar.as_str(), lowered), (GROUP, kept), (marks.as_str(), kept)]
+    {
         let key = OffsetKey { group: name.into(), topic: "t".into(), partition: 0 };
         let stored = group::Record::Offset(key, Some(commit(99))).encode();
         let (bytes, mut replay) =
