@@ -8,7 +8,7 @@ use corelog_core::id::{Offset, Timestamp};
 use corelog_core::record::records::first_at_or_after;
 use corelog_core::record::{FrameError, split};
 
-use crate::client::{Cluster, Start, Topic, records};
+use crate::client::{Cluster, Found, Start, Topic, records};
 use crate::failure::Failure;
 
 /// Of a partition, where many are asked for: the first batch is wanted, and most are smaller.
@@ -38,6 +38,11 @@ impl Waited {
     pub(super) fn is_over(&self) -> bool {
         self.0 >= PATIENCE
     }
+
+    /// Whether a search leaves out some of its fetches.
+    pub(super) fn is_hurried(&self) -> bool {
+        self.0 >= PATIENCE / 2
+    }
 }
 
 /// The time that a fetch took, and the batches of each partition without an error.
@@ -50,14 +55,37 @@ pub(super) fn since(
     starts: &[Start],
     waited: &mut Waited,
 ) -> Result<BTreeMap<i32, Timestamp>, Failure> {
-    search(starts, waited, |some| {
-        let began = Instant::now();
-        let answers = cluster.fetch(topic, some.to_vec(), FEW_BYTES, i32::MAX, true)?.partitions;
-        let batches = answers.into_iter().filter_map(|(partition, answer)| {
-            Some((partition, records(topic, partition, answer).ok()?))
-        });
-        Ok((began.elapsed(), batches.collect()))
-    })
+    let mut found = search(starts, waited, |some| fetch_batches(cluster, topic, some))?;
+    if waited.is_hurried() && found.len() < starts.len() {
+        // Records on a disk do not wait for the store.
+        let partitions = Vec::from_iter(starts.iter().map(|start| start.partition));
+        let firsts = cluster.local_starts(topic, &partitions).unwrap_or_default();
+        let (local, waited) = (lacking_on_disk(starts, &found, &firsts), &mut Waited::default());
+        found.extend(search(&local, waited, |some| fetch_batches(cluster, topic, some))?);
+    }
+    Ok(found)
+}
+
+fn fetch_batches(cluster: &mut Cluster, topic: &Topic, some: &[Start]) -> Result<Answers, Failure> {
+    let began = Instant::now();
+    let answers = cluster.fetch(topic, some.to_vec(), FEW_BYTES, i32::MAX, true)?.partitions;
+    let batches = answers.into_iter().filter_map(|(partition, answer)| {
+        Some((partition, records(topic, partition, answer).ok()?))
+    });
+    Ok((began.elapsed(), batches.collect()))
+}
+
+/// The starts without a time that are not below their partitions' first local offsets.
+fn lacking_on_disk(
+    starts: &[Start],
+    found: &BTreeMap<i32, Timestamp>,
+    firsts: &Found,
+) -> Vec<Start> {
+    let is_wanted = |start: &Start| {
+        let local = firsts.get(&start.partition).copied().flatten();
+        !found.contains_key(&start.partition) && local.is_some_and(|local| local <= start.offset)
+    };
+    starts.iter().copied().filter(is_wanted).collect()
 }
 
 fn search(
@@ -74,7 +102,7 @@ fn search(
     // A batch that is fetched alone is complete, however large it is. Half of the patience is
     // left for other topics.
     for start in left {
-        if waited.0 < PATIENCE / 2 {
+        if !waited.is_hurried() {
             take(&[start], fetch(&[start])?, waited, &mut found);
         }
     }
@@ -170,6 +198,18 @@ mod tests {
                 ages += found.expect("no fetch fails").len();
             }
             assert_eq!((fetches, ages), expected, "{ms} {most}");
+        }
+    }
+
+    #[test]
+    fn a_store_that_hangs_hides_no_local_record() {
+        let starts = [Start { partition: 0, offset: 5, last_epoch: None }];
+        for (local, is_found, expected) in
+            [(Some(5), false, 1), (Some(6), false, 0), (None, false, 0), (Some(0), true, 0)]
+        {
+            let found = BTreeMap::from_iter(is_found.then_some((0, Timestamp(1))));
+            let lacking = lacking_on_disk(&starts, &found, &Found::from([(0, local)]));
+            assert_eq!(lacking.len(), expected, "{local:?} {is_found}");
         }
     }
 

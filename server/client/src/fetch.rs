@@ -11,6 +11,8 @@ use crate::topic::Topic;
 
 /// Stands for the first offset, where a timestamp is asked for.
 pub const EARLIEST: i64 = -2;
+/// Stands for the first offset on a broker's disk, from version 8 of ListOffsets.
+pub const EARLIEST_LOCAL: i64 = -4;
 /// Stands for the offset of the next record.
 pub const LATEST: i64 = -1;
 

@@ -14,7 +14,7 @@ use super::{number, share, word};
 use crate::client::{ClientArguments, Cluster, Start, Topic, connect};
 use crate::clock;
 use crate::failure::Failure;
-use crate::output::{Table, print};
+use crate::output::{Table, print, print_warning};
 use crate::unread::{self, Waited};
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -81,6 +81,13 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
         });
     }
     let rebalances = rebalances::find(&mut cluster, name, clock::now().0)?;
+    let lacks_age = |row: &PartitionLag| row.unread().is_some() && row.lag_seconds.is_none();
+    if waited.is_hurried() && partitions.iter().any(lacks_age) {
+        print_warning(
+            "some lags in seconds are unknown, since records are slow to come from the store; see \
+             `corelog cluster status`",
+        );
+    }
     let name = name.to_owned();
     print(client.output, &GroupDescription { name, group, partitions, rebalances, tasks })
 }

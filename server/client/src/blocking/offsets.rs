@@ -10,7 +10,7 @@ use corelog_wire::messages::list_offsets::{
 use super::cluster::Cluster;
 use crate::connection::Connection;
 use crate::failure::{Failure, Fault, check};
-use crate::fetch::{EARLIEST, LATEST};
+use crate::fetch::{EARLIEST, EARLIEST_LOCAL, LATEST};
 use crate::isolation::Isolation::{self, ReadCommitted, ReadUncommitted};
 use crate::topic::Topic;
 
@@ -50,6 +50,11 @@ impl<E: Fault> Cluster<E> {
     /// The log start offsets, without waiting for those that a leader has to read from its store.
     pub fn known_starts(&mut self, topic: &Topic, partitions: &[i32]) -> Result<Found, E> {
         self.isolated_offsets(topic, partitions, EARLIEST, ReadUncommitted, Unavailable::Skip)
+    }
+
+    /// The first offsets on the leaders' disks. Brokers without tiered storage may refuse.
+    pub fn local_starts(&mut self, topic: &Topic, partitions: &[i32]) -> Result<Found, E> {
+        self.isolated_offsets(topic, partitions, EARLIEST_LOCAL, ReadUncommitted, Unavailable::Skip)
     }
 
     /// The offsets of the next records, without waiting for those that a new leader withholds.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
+use corelog_client::fetch::EARLIEST_LOCAL;
 use corelog_wire::messages::describe_log_dirs::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, VerifyRange,
 };
@@ -11,8 +12,6 @@ use corelog_wire::messages::list_offsets::ListOffsetsRequest;
 use super::Target;
 use crate::client::{Cluster, EARLIEST, replica_offsets};
 use crate::failure::{Failure, check};
-
-const EARLIEST_LOCAL: i64 = -4;
 
 /// The scan of one replica.
 #[derive(Debug, Default)]
