@@ -15,6 +15,7 @@ use crate::boot::report::wrong_length;
 use crate::boot::{BootPlan, BootRefusal, Progress, missing};
 use crate::file::{EntryFile, JournalFile, ManifestName, RescueFile};
 use crate::id::{TopicId, TopicPartition};
+use crate::io::message::METADATA_SHARD;
 use crate::journal::rescue;
 use crate::journal::scan::{Damage, FoundEntry, Scan, Unreplayable};
 use crate::log::LogImage;
@@ -36,6 +37,8 @@ pub(super) struct Inventory {
     pub(super) manifests: Vec<ManifestName>,
     pub(super) rescues: Vec<RescueFile>,
     pub(super) whole: Manifests,
+    /// See [`BootReport::last_incarnation`](crate::boot::BootReport::last_incarnation).
+    pub(super) last_incarnation: Option<[u8; 16]>,
     pub(super) states: BTreeMap<TopicPartition, LogImage>,
     /// Partitions of which an earlier start could not tell how far they are.
     pub(super) lost: BTreeSet<TopicPartition>,
@@ -304,6 +307,8 @@ impl Reading {
     fn judge(&mut self) -> Result<Inventory, BootRefusal> {
         let mut entries: BTreeMap<TopicPartition, Vec<FoundEntry>> = BTreeMap::new();
         let (mut states, mut lost, mut named) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
+        let first = self.states.iter().find(|one| one.header.shard == METADATA_SHARD);
+        let last_incarnation = first.map(|one| one.header.incarnation.0);
         for manifest in std::mem::take(&mut self.states) {
             let (shard, incarnation) = (manifest.header.shard, manifest.header.incarnation);
             let found = self.scan.judge(incarnation, manifest.needed, manifest.durable);
@@ -342,6 +347,7 @@ impl Reading {
             });
         }
         Ok(Inventory {
+            last_incarnation,
             journals: std::mem::take(&mut self.journals),
             manifests: std::mem::take(&mut self.manifests),
             rescues: self.rescues.iter().map(|(file, _)| *file).collect(),

@@ -1,7 +1,7 @@
-//! The commands that a broker sends to the controller after recovery: its registration, then a new
-//! leader epoch for every partition.
+//! The commands that a broker sends to the controller after recovery: its holds, its registration,
+//! then a new leader epoch for every partition.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
 
 use crate::boot::Recovered;
@@ -54,17 +54,28 @@ impl Recovered {
         let hold = holds.chunks((fitting / 2).min(AT_ONCE));
         let hold = hold.map(|some| Command::Tiering(TieringCommand::Hold(some.to_vec())));
         let register = once(Command::RegisterBroker(register.into()));
-        shard.registration = register.chain(hold).chain(elect).collect();
+        // The next start takes the registration as proof that the holds are recorded.
+        shard.registration = hold.chain(register).chain(elect).collect();
     }
 
     /// The tiered partitions whose logs may have lost durable records. A crash alone loses none,
     /// and only durable records are uploaded.
     fn holds(&self) -> Vec<Hold> {
-        let offline = self.report.offline.iter().map(|(partition, _)| *partition);
-        let doubtful: Vec<_> = match self.report.rescanned {
-            0 => offline.collect(),
-            _ => self.image.topics().flat_map(|topic| topic.partitions_from(0)).collect(),
-        };
+        let registered = self.image.broker(self.shards[usize::from(METADATA_SHARD.0)].broker);
+        let has_registered =
+            registered.is_some_and(|one| Some(one.incarnation) == self.report.last_incarnation);
+        let mut doubtful = BTreeSet::new();
+        if self.report.rescanned > 0 || !has_registered {
+            doubtful.extend(self.image.topics().flat_map(|topic| topic.partitions_from(0)));
+        }
+        if self.report.rescanned == 0 {
+            // The previous start may have rescanned logs, which have then lost their tiered starts.
+            let logs = self.shards.iter().flat_map(|shard| &shard.partitions);
+            for sound in logs.filter(|one| one.log.tiered_start.is_some()) {
+                doubtful.remove(&sound.partition);
+            }
+        }
+        doubtful.extend(self.report.offline.iter().map(|(partition, _)| *partition));
         let hold = |partition: TopicPartition| {
             let epoch = self.image.partition(partition)?.epochs.leader;
             let hold = Hold { partition, epoch, least: epoch };

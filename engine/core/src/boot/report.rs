@@ -20,6 +20,8 @@ pub struct BootReport {
     pub unknown_entries: usize,
     /// Partitions that were made anew from their segments, because a manifest is lost.
     pub rescanned: usize,
+    /// The previous start's incarnation, if the manifest of shard 0 was found.
+    pub last_incarnation: Option<[u8; 16]>,
     /// Files of segments that were removed, since manifests name others in their place.
     pub removed_segments: usize,
     /// Files of segments that are kept in `orphans/`, since no log has them.
@@ -49,6 +51,7 @@ impl BootReport {
         self.written_bytes += other.written_bytes;
         self.unknown_entries += other.unknown_entries;
         self.rescanned += other.rescanned;
+        self.last_incarnation = self.last_incarnation.or(other.last_incarnation);
         self.removed_segments += other.removed_segments;
         self.orphaned_segments += other.orphaned_segments;
         self.offline.extend(other.offline);

@@ -90,6 +90,7 @@ pub(super) struct Settle {
     unknown_entries: usize,
     /// Partitions that were made anew from their segments.
     rescanned: usize,
+    last_incarnation: Option<[u8; 16]>,
     /// What the segments show of offline logs without a manifest. No manifest records these.
     outlines: BTreeMap<TopicPartition, LogImage>,
     unplaced: Vec<Unplaced>,
@@ -126,6 +127,7 @@ impl Settle {
             named: inventory.named,
             unknown_entries: 0,
             rescanned: 0,
+            last_incarnation: inventory.last_incarnation,
             outlines: BTreeMap::new(),
             unplaced: Vec::new(),
             reading: None,
@@ -348,7 +350,7 @@ impl Settle {
         report.absent = offline.filter(|(id, _)| !plan.lost.contains(id)).collect();
         report.orphaned_partitions = self.strays.orphaned;
         report.unknown_entries = self.unknown_entries;
-        report.rescanned = self.rescanned;
+        (report.rescanned, report.last_incarnation) = (self.rescanned, self.last_incarnation);
         let dynamic = DynamicConfigs::of(&self.image, plan.broker.id);
         let of_topics = Arc::new(dynamic.log_defaults(&plan.defaults));
         for (partition, log) in self.logs {

@@ -3,15 +3,22 @@
 use std::sync::Arc;
 
 use crate::boot::manifest::ManifestState;
+use crate::boot::{BootReport, Recovered, RegistrationPlan};
 use crate::id::{LeaderEpoch, Offset, ShardId, TopicPartition};
+use crate::io::setup::ShardSetup;
 use crate::journal::commit::{Incarnation, Seq};
+use crate::lifecycle::tests::controller::{Controller, DIRECTORY, INCARNATION, ME, partition};
 use crate::log::{
     Log, LogConfig, LogImage, ManifestEntry, ManifestUpdate, ReadError, Seed, Tiering, Tiers,
     TiersMut,
 };
 use crate::manifest::record::{Header, Record, decode, encode};
+use crate::metadata::record::{ConfigRecord, ConfigResource};
+use crate::metadata::tiering::TieringCommand;
+use crate::metadata::{self, Command};
 use crate::position::{Boundary, LogVersion};
 use crate::producer::Producers;
+use crate::tiered;
 
 const PARTITION: TopicPartition = TopicPartition::METADATA;
 const EPOCHS: [(LeaderEpoch, Offset); 2] =
@@ -90,5 +97,34 @@ fn a_restart_is_one_append_and_keeps_records_that_differ() {
         log.drop_empty_epochs();
         record(&mut log, &mut records);
         assert_eq!((Tiers(&log).log_start(), Tiers(&log).local_start()), (seed.start, seed.end));
+    }
+}
+
+#[test]
+fn a_start_that_dies_before_its_registration_leaves_its_holds_to_the_next() {
+    let mut controller = Controller::new();
+    controller.admit(ME, INCARNATION, &[DIRECTORY]);
+    (0..2).for_each(|_| controller.add_partition(DIRECTORY, &[1], &[1]));
+    controller.append(tiered::config_record(tiered::OWNER, Some("us")));
+    controller.append(metadata::Record::Config(ConfigRecord {
+        resource: ConfigResource::Topic,
+        resource_name: "t".to_owned(),
+        name: tiered::ENABLE.to_owned(),
+        value: Some("true".to_owned()),
+    }));
+    for (rescanned, last, held) in [(0, INCARNATION, 0), (0, [9; 16], 1), (1, INCARNATION, 2)] {
+        let mut shard = ShardSetup::small([0, 1].map(partition));
+        shard.partitions[1].log.tiered_start = Some(Offset::ZERO);
+        let last_incarnation = Some(last);
+        let report = BootReport { rescanned, last_incarnation, ..BootReport::default() };
+        let mut start = Recovered { shards: vec![shard], image: controller.image.clone(), report };
+        start.plan_registration(RegistrationPlan::default());
+        let found: Vec<_> = match &start.shards[0].registration[0] {
+            Command::Tiering(TieringCommand::Hold(all)) => {
+                all.iter().map(|one| one.partition).collect()
+            }
+            _ => Vec::new(),
+        };
+        assert_eq!(found, Vec::from_iter((0..held).map(partition)), "{rescanned} {last:?}");
     }
 }
