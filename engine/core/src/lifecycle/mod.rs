@@ -2,12 +2,14 @@
 //!
 //! - `membership`: registration and heartbeats; `leaving`: the handover before a stop
 //! - `admission`: the reasons not to join a cluster, or to leave it
+//! - `backups`: the brokers that cannot save their partitions
 //! - `watch`: each shard's own disk; `health`: all shards, and whether to ask for fencing
 //! - `links`: the brokers that this one cannot fetch from
 //! - `directories`: the directory of each replica; `survey`: one pass over all replicas
 //! - `log_ends`: the reports by which the controller elects where no replica has stayed in sync
 
 mod admission;
+mod backups;
 mod directories;
 mod health;
 mod leaving;
@@ -24,6 +26,7 @@ use std::collections::BTreeSet;
 use std::mem;
 use std::sync::Arc;
 
+use crate::finding::Finding;
 use crate::id::{CallId, EffectId, Instant, ShardId, Ticket, TopicPartition};
 use crate::io::cluster::reports_log_ends;
 use crate::io::context::Context;
@@ -113,6 +116,7 @@ pub(crate) struct Lifecycle {
     /// The partitions that another replica should lead.
     declined: BTreeSet<TopicPartition>,
     replica_memory: Option<u64>,
+    has_backups: bool,
     directories: Directories,
     log_ends: LogEnds,
     request: Option<EffectId>,
@@ -137,6 +141,7 @@ impl Lifecycle {
             links: Links::new(settings),
             declined: BTreeSet::new(),
             replica_memory: setup.limits.cluster.as_ref()?.replica_memory,
+            has_backups: setup.limits.remote.is_some_and(|it| it.backup_interval_ms.is_some()),
             directories: Directories::new(membership, lost, min_isr, recovered),
             log_ends: LogEnds::default(),
             request: None,
@@ -186,6 +191,11 @@ impl Lifecycle {
     /// `replica.memory.bytes`
     pub(crate) fn replica_memory(&self) -> Option<u64> {
         self.replica_memory
+    }
+
+    /// The fault of a cluster in which this broker makes backups, and others cannot.
+    pub(crate) fn backup_finding(&self, image: &Image) -> Option<Finding> {
+        backups::finding(self.has_backups, image)
     }
 
     /// Why the process must end, once the leaderships have been handed over.

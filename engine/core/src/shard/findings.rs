@@ -24,6 +24,9 @@ impl Shard {
         RemoteState(&self.partitions).add_findings(&mut findings, cx);
         self.lanes.revival().add_findings(&mut findings);
         self.lanes.add_findings(&mut findings, cx.shard);
+        let backups =
+            self.lifecycle.iter().filter_map(|it| it.backup_finding(cx.placement.image()));
+        backups.for_each(|finding| findings.add(finding));
         let limit = self.lifecycle.as_ref().and_then(Lifecycle::replica_memory);
         limit.into_iter().for_each(|limit| check_replica_memory(limit, &mut findings, cx));
         if self.partitions.storage().is_offline() {
