@@ -18,6 +18,9 @@ pub(super) struct NextStart {
     told_tiered: Option<Offset>,
     /// Whether the log has epochs that precede those in the manifest.
     pub(super) has_earlier_epochs: bool,
+    /// While the tiered start is unknown: the leader's log start, and the store's.
+    pub(super) asked: Offset,
+    pub(super) stored: Offset,
 }
 
 impl Log {

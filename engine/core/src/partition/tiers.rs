@@ -30,6 +30,11 @@ impl TierView<'_> {
         self.change(slot, |mut log, high| log.raise_start(offset.min(high)));
     }
 
+    /// See [`TiersMut::note_stored_start`].
+    pub(crate) fn note_stored_start(&mut self, slot: LogSlot, start: Offset) {
+        self.change(slot, |mut log, _| log.note_stored_start(start));
+    }
+
     /// See [`TiersMut::delete_local`].
     pub(crate) fn delete_local(&mut self, slot: LogSlot, offset: Offset) {
         self.change(slot, |mut log, high| log.delete_local(offset.min(high)));

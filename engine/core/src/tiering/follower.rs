@@ -10,6 +10,10 @@ use crate::tiering::objects::read_manifest;
 use crate::tiering::pool::Receiver;
 use crate::tiering::visit::{Halt, Step, Visit};
 
+/// After a deletion that awaits this follower, the manifest is read so often, and for so long.
+const URGENT_PAUSE_MS: u64 = 1_000;
+const URGENT_MS: u64 = 30_000;
+
 #[derive(Debug, Default)]
 pub(super) struct Follower {
     manifest: Option<Arc<Manifest>>,
@@ -20,6 +24,8 @@ pub(super) struct Follower {
     seen: (Offset, Option<Offset>, Option<Offset>),
     unchanged_since: Instant,
     next_read: Instant,
+    /// The last [`Tiers::asked_start`], and when it was first seen.
+    asked: (Offset, Instant),
 }
 
 impl Follower {
@@ -44,6 +50,7 @@ impl Follower {
         }
         let has_changed = (end, due) != (self.seen.0, self.seen.1);
         self.is_reading |= v.is_round && (has_changed || self.next_read <= v.now());
+        self.is_reading |= self.is_awaited(v);
         if !self.is_reading {
             return Ok(());
         }
@@ -61,7 +68,24 @@ impl Follower {
             self.eviction = due.and_then(|due| Eviction::new(manifest, due, v));
             let (mut log, slot) = v.log_mut();
             log.set_start(slot, manifest.log.start.min(local), &manifest.log.epochs);
+        } else if let Some(manifest) = &self.manifest {
+            let (mut log, slot) = v.log_mut();
+            log.note_stored_start(slot, manifest.log.start);
         }
         Ok(())
+    }
+
+    /// Whether a recent deletion waits for this follower, which cannot record an unknown start.
+    fn is_awaited(&mut self, v: &mut Visit<'_, '_>) -> bool {
+        let (tiers, now) = (Tiers(v.log()), v.now());
+        if tiers.known_start().is_some() {
+            return false;
+        }
+        let (asked, reported) = (tiers.asked_start(), tiers.reported_start());
+        v.wake_in(URGENT_PAUSE_MS);
+        if asked != self.asked.0 {
+            (self.asked, self.unchanged_since) = ((asked, now), now);
+        }
+        asked > reported && now.ms_since(self.asked.1) < URGENT_MS
     }
 }

@@ -109,3 +109,29 @@ fn tiering_goes_off_and_on_again() {
         assert_eq!((node.starts(), node.manifest().purpose), ((start, 12), Purpose::Tiered));
     }
 }
+
+#[test]
+fn a_follower_that_starts_beyond_the_store_confirms_a_deletion_that_the_store_has() {
+    let mut leader = Node::new(&[ON]);
+    leader.write(5);
+    leader.run(3_000);
+    let mut node = Node::without_owner(Some(limits()), &[]);
+    node.write(13);
+    node.delete_before(8);
+    node.run(1_000);
+    node.cluster.assign((2, 1), &[1, 2], &[1, 2]);
+    node.configure(&[ON]);
+    node.own(leader.store.clone());
+    node.run(10_000);
+
+    leader.delete_before(2);
+    leader.run(3_000);
+    let slot = node.cluster.world.shard.partitions.slot(own()).expect("a log");
+    node.cluster.world.act(|shard, _| shard.partitions.follow_log_start(slot, Offset(2)));
+    for (store, reported) in [(node.store.clone(), 0), (leader.store, 2)] {
+        node.store = store;
+        node.run(2_000);
+        let log = node.cluster.world.shard.partitions.follower_log(own()).expect("a log");
+        assert_eq!((log.start.0, Tiers(node.log()).known_start()), (reported, None));
+    }
+}
