@@ -233,7 +233,12 @@ impl Leader {
         }
         // A manifest that lacks offsets may be an old version. A sweep would delete their objects.
         start::learn(Some(&manifest), v).inspect_err(|_| self.writer.doubt())?;
-        if self.uploader.as_mut().is_some_and(|uploader| !uploader.follow(&manifest.log)) {
+        // Only a backup is replaced.
+        let fits = |uploader: &mut Uploader| {
+            uploader.follow(&manifest.log)
+                && (manifest.purpose == Purpose::Backup || !uploader.is_replacement())
+        };
+        if self.uploader.as_deref_mut().is_some_and(|uploader| !fits(uploader)) {
             self.abandon_uploads();
         }
         let is_replacing = self.uploader.as_ref().map(|uploader| uploader.is_replacement());
