@@ -286,7 +286,10 @@ impl Leader {
 
     fn extend(&mut self, manifest: &Manifest, v: &mut Visit<'_, '_>) -> Step<()> {
         let (remote, is_backup) = (&manifest.log, manifest.purpose == Purpose::Backup);
-        let is_due = (v.local_start()..self.schedule.target()).contains(&remote.end);
+        // Objects that have all expired cannot be compared, and may be of another history.
+        let is_expired =
+            !remote.objects.is_empty() && revision::due_start(manifest, v) >= remote.end;
+        let is_due = !is_expired && (v.local_start()..self.schedule.target()).contains(&remote.end);
         // A topic that is off but keeps its history continues its objects as the backup.
         if self.uploader.is_none() && is_due && !(is_backup && v.policy.is_tiered) {
             self.uploader = Some(Box::new(Uploader::extending(remote, is_backup, v.log())));

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::id::Timestamp;
+use crate::id::{Offset, Timestamp};
 use crate::log::Tiers;
 use crate::remote::manifest::{Manifest, Purpose, RemoteLog};
 use crate::tiering::objects::PageReader;
@@ -65,6 +65,14 @@ fn begin_tiering(manifest: &mut Manifest, v: &Visit<'_, '_>) {
     manifest.log.tiered_since = v.log().watermarks().end().offset;
 }
 
+/// The start that the manifest should have.
+pub(super) fn due_start(manifest: &Manifest, v: &Visit<'_, '_>) -> Offset {
+    match manifest.purpose {
+        Purpose::Tiered => Tiers(v.log()).tiered_start().unwrap_or(manifest.log.start),
+        Purpose::Backup => v.local_start(),
+    }
+}
+
 /// The changes of a manifest that agrees with the log; `None` if there are none.
 pub(super) fn continued(
     old: &Manifest,
@@ -77,10 +85,7 @@ pub(super) fn continued(
         uploader.append_to(&mut next.to_mut().log);
         next.to_mut().log.saved = planned;
     }
-    let start = match old.purpose {
-        Purpose::Tiered => Tiers(v.log()).tiered_start().unwrap_or(old.log.start),
-        Purpose::Backup => v.local_start(),
-    };
+    let start = due_start(old, v);
     if start > old.log.start
         && let Err(page) = next.to_mut().log.trim(start, &[])
     {

@@ -58,6 +58,24 @@ fn the_log_wins_and_the_best_replaced_copy_stays_for_a_day() {
 }
 
 #[test]
+fn a_log_that_starts_at_the_end_of_another_history_keeps_its_epochs() {
+    let mut node = Node::with(with_backups(), &[]);
+    node.elect(1, LeaderRecovery::Recovered);
+    node.write(9);
+    node.run(BACKUP_MS + 1_000);
+    let store = node.store;
+    node = Node::without_owner(Some(with_backups()), &[]);
+    node.write(14);
+    node.delete_before(9);
+    node.elect(2, LeaderRecovery::Recovered);
+    node.run(BACKUP_MS);
+    node.own(store);
+    node.run(BACKUP_MS + 1_000);
+    node.assert_stored(9..14, "continued");
+    assert_eq!(node.manifest().log.epochs, [(LeaderEpoch(0), Offset(9))]);
+}
+
+#[test]
 fn a_backup_and_a_tiered_log_share_their_objects() {
     let mut node = Node::with(with_backups(), &[]);
     node.write(9);
