@@ -40,12 +40,22 @@ pub(crate) fn verdict(result: Result<Outcome, Refusal>) -> Str {
 
 /// Passes a client's command to the controller.
 pub(crate) async fn answer(mut call: Call, command: Bytes) -> Result<Answer, Close> {
+    // Only a client that may send some command gets the memory to decode one.
+    if !call.access().allows_cluster_quietly(Operation::Alter)
+        && !call.access().allows_cluster(Operation::ClusterAction)
+    {
+        return respond(call, Err(ErrorCode::ClusterAuthorizationFailed)).await;
+    }
     call.grow(DECODED * command.len().min(MAX_BYTES) as u64).await;
     let (call, command) = call.offload(move || decode(&command)).await;
     let result = match command {
         Ok(command) => perform(&call, command).await,
         Err(error) => error.message.ok_or(error.code),
     };
+    respond(call, result).await
+}
+
+async fn respond(call: Call, result: Result<Str, ErrorCode>) -> Result<Answer, Close> {
     let error_code = result.as_ref().err().copied().unwrap_or(ErrorCode::None);
     let tiering = result.ok();
     call.respond(DescribeLogDirsResponse { error_code, tiering, ..Default::default() }).await
