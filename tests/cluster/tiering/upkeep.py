@@ -142,7 +142,7 @@ def full_store(stage: Stage) -> None:
                 "the status does not say that the store is full")
 
     history, node = begin(stage, "crowded"), stage.cluster.broker(1)
-    disk = Disk(node.directory / "disk")
+    disk = Disk(node.directory / "store-disk")
     assert stage.running
     stage.running.callback(disk.close)
     node.stop()

@@ -80,8 +80,22 @@ impl Node {
         node
     }
 
-    fn without_owner(remote: Option<RemoteLimits>, configs: Configs<'_>) -> Node {
+    /// Eight closed records that are only in their files, and that the scrubber has not read.
+    fn with_cold_segments(configs: Configs<'_>) -> Node {
         let mut plan = plan();
+        plan.limits.tail_bytes = 0;
+        let mut node = Node::of_plan(plan, Some(limits()), configs);
+        node.own(MemoryStore::default());
+        node.write(9);
+        node.run(10_000);
+        node
+    }
+
+    fn without_owner(remote: Option<RemoteLimits>, configs: Configs<'_>) -> Node {
+        Node::of_plan(plan(), remote, configs)
+    }
+
+    fn of_plan(mut plan: ShardSetup, remote: Option<RemoteLimits>, configs: Configs<'_>) -> Node {
         (plan.limits.remote, plan.limits.cleaner.backoff_ms) = (remote, 500);
         let mut node = Node {
             cluster: Cluster::with(plan, &[1], &[1]),

@@ -97,10 +97,7 @@ fn a_broker_without_a_store_keeps_its_records_and_says_so() {
 fn a_flipped_bit_is_not_uploaded() {
     // In the base offset, the length, the leader epoch and a record.
     for at in [7, 10, 15, 500] {
-        let mut node = Node::new(&[]);
-        node.write(9);
-        node.run(60_000);
-        node.cluster.world.step(Event::MemoryFree(-(1 << 30)));
+        let mut node = Node::with_cold_segments(&[]);
         let file = node.log().segment_id(Offset(4));
         node.cluster.world.stored.get_mut(&file).expect("a segment")[at] ^= 1;
         node.configure(&[ON, EVICT]);
@@ -206,12 +203,9 @@ fn ten_thousand_partitions_keep_requests_bounded() {
     }
 }
 
-/// Eight closed records that are only in their files, and whose first job has yet to run.
+/// Cold segments whose first job has yet to run.
 fn packing() -> Node {
-    let mut node = Node::new(&[("file.delete.delay.ms", "0")]);
-    node.write(9);
-    node.run(60_000);
-    node.cluster.world.step(Event::MemoryFree(-(1 << 30)));
+    let mut node = Node::with_cold_segments(&[("file.delete.delay.ms", "0")]);
     node.configure(&[ON]);
     for _ in 0..1_000 {
         let world = &mut node.cluster.world;
@@ -226,6 +220,21 @@ fn packing() -> Node {
         }
     }
     panic!("no upload begins");
+}
+
+#[test]
+fn a_bit_that_flips_after_the_index_was_read_is_not_uploaded() {
+    for at in [7, 10, 15, 500] {
+        let mut node = packing();
+        let file = node.log().segment_id(Offset::ZERO);
+        let bytes = node.cluster.world.stored.get_mut(&file).expect("a segment");
+        bytes[2 * BATCH_BYTES as usize + at] ^= 1;
+        node.configure(&[EVICT]);
+        node.run(6_000);
+        node.assert_stored(0..2, at);
+        assert_eq!((node.starts(), node.findings()), ((0, 0), vec!["remote_upload_stalled"]));
+        assert!(node.log().damage().next().is_some(), "a repair can begin");
+    }
 }
 
 #[test]
