@@ -68,15 +68,15 @@ impl Jobs {
 }
 
 impl Job {
-    /// `None` if the order needs a new job. A command joins a running job of its own kind, and
-    /// waits for one of the other kind.
+    /// `None` if the order needs a new job. A command joins a running job with its own flags, and
+    /// waits for any other job.
     fn answer(&mut self, order: Order) -> Option<Bytes> {
         let is_known = self.commands.contains(&order.id);
         if let Some((answer, is_result)) = self.end.get() {
             self.commands.retain(|id| *is_result || *id != order.id);
             return is_known.then(|| answer.clone());
         }
-        if !is_known && (order.dry_run, order.verify) == (self.first.dry_run, self.first.verify) {
+        if !is_known && (Order { id: self.first.id, ..order }) == self.first {
             self.commands.push_front(order.id);
             self.commands.truncate(COMMANDS);
         }
@@ -86,4 +86,28 @@ impl Job {
 
 fn encode(answer: &Answer) -> Bytes {
     serde_json::to_vec(answer).expect("an answer is plain data").into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_gets_only_the_result_of_a_job_with_its_flags() {
+        let (first, second) = (Order::default(), Order { id: 1, ..Order::default() });
+        let rows = [
+            (second, true),
+            (Order { dry_run: true, ..second }, false),
+            (Order { take_over: true, ..second }, false),
+            (Order { skip_damaged: true, ..second }, false),
+            (Order { verify: true, ..second }, false),
+        ];
+        for (order, joins) in rows {
+            let (progress, end) = (watch::channel(Progress::default()).1, Arc::default());
+            let mut job = Job { first, commands: [first.id].into(), progress, end };
+            assert!(job.answer(order).is_some(), "{order:?} starts no second job");
+            job.end.set((Bytes::from("done"), true)).expect("the first end");
+            assert_eq!(job.answer(order).is_some(), joins, "{order:?}");
+        }
+    }
 }
