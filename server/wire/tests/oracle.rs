@@ -60,6 +60,8 @@ const WITH_OURS: &[&str] = &[
     "ReadShareGroupStateRequest",
     "ReadShareGroupStateSummaryRequest",
     "DescribeQuorumResponse",
+    "AlterPartitionRequest",
+    "AlterPartitionResponse",
 ];
 const OURS: &[&str] = &[
     "include_history",
@@ -73,6 +75,8 @@ const OURS: &[&str] = &[
     "refuses_acting",
     "include_retention",
     "include_cores",
+    "include_remote",
+    "verify_remote",
     "declined_topics",
     "declines_all",
     "unreachable_brokers",

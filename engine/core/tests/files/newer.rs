@@ -44,7 +44,7 @@ fn with_newer_commits(file: &mut [u8]) {
 fn newer_files_are_refused_by_name() {
     type Change = fn(&mut Vec<u8>);
     let rows: [(&str, Change, &str); 4] = [
-        ("manifest/", with_newer_records, "records of version 8"),
+        ("manifest/", with_newer_records, "records of version 9"),
         ("manifest/", with_newer_producers, "producers' entries of version 4"),
         ("journal/", |file| with_newer_commits(file), "commits of version 3"),
         ("rescue/", |file| with_newer_commits(file), "commits of version 3"),

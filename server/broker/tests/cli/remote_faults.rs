@@ -70,7 +70,7 @@ fn a_topic_that_is_deleted_in_an_outage_leaves_no_object() {
     fs::create_dir_all(&store.0).expect("a store");
     let broker = start(&data, &store);
     printed(ask(&broker, &format!("{CREATE} --partitions 1 --config local.retention.ms=1")));
-    upload(&broker, [&data, &store], "doomed");
+    upload(&broker, "doomed");
     let described = json(ask(&broker, "topic describe t -o json"));
     let folder = store.0.join(described["id"].as_str().expect("an id"));
     let has_objects = || {

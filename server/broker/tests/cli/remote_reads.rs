@@ -15,8 +15,8 @@ fn every_reader_gets_remote_records_and_a_lost_object_is_named() {
     let run = |line: &str| printed(ask(&broker, line));
     assert!(run("cluster verify --remote").contains("nothing is tiered"));
     run(&format!("{CREATE} --partitions 1 --config local.retention.ms=1"));
-    upload(&broker, [&data, &store], "first");
-    upload(&broker, [&data, &store], "second");
+    upload(&broker, "first");
+    upload(&broker, "second");
 
     // The queue comes first, since it must find the cache empty.
     run("topic create dlq.t --partitions 1 --config errors.deadletterqueue.group.enable=true");

@@ -1,13 +1,12 @@
 //! The configs of tiered topics, and `corelog topic reclaim`, on a single node.
 
-use std::path::Path;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use crate::broker::{BrokerProcess, Directory};
 use crate::releases::wait_until;
-use crate::{printed, text};
+use crate::{json, printed, text};
 
 pub(crate) const CREATE: &str = "topic create t --config remote.storage.enable=true";
 
@@ -25,19 +24,18 @@ pub(crate) fn ask(broker: &BrokerProcess, line: &str) -> Output {
     broker.ask(&Vec::from_iter(line.split(' ')))
 }
 
-/// Whether a file of a partition 0 below this directory has the record.
-fn has(topics: &Path, value: &str) -> bool {
-    let topics = fs::read_dir(topics).into_iter().flatten().flatten();
-    let files = topics.filter_map(|topic| fs::read_dir(topic.path().join("0")).ok());
-    let mut contents = files.flatten().flatten().filter_map(|file| fs::read(file.path()).ok());
-    contents.any(|bytes| bytes.windows(value.len()).any(|some| some == value.as_bytes()))
+/// Whether the log has given up all its local records, which the manifest must list by then.
+fn is_offloaded(broker: &BrokerProcess) -> bool {
+    let topic = json(ask(broker, "topic describe t -o json"));
+    let partition = &topic["partitions"][0];
+    partition["latest"].is_i64() && partition["remote"]["local_start"] == partition["latest"]
 }
 
 /// Produces a record, and waits until only the store has it.
-pub(crate) fn upload(broker: &BrokerProcess, [data, store]: [&Directory; 2], value: &str) {
+pub(crate) fn upload(broker: &BrokerProcess, value: &str) {
     printed(broker.feed(&["produce", "t"], value.as_bytes()));
     let deadline = Instant::now() + Duration::from_secs(30);
-    while !has(&store.0, value) || has(&data.0.join("topics"), value) {
+    while !is_offloaded(broker) {
         assert!(Instant::now() < deadline, "{value}: {:?}", ask(broker, "cluster status"));
         thread::sleep(Duration::from_millis(20));
     }
@@ -75,7 +73,7 @@ fn a_node_with_old_files_serves_without_its_store_and_reclaims_the_remote_log() 
     fs::create_dir_all(&store.0).expect("a store");
     let broker = start(&data, &store);
     printed(ask(&broker, &format!("{CREATE} --config local.retention.ms=1")));
-    upload(&broker, [&data, &store], "oldest");
+    upload(&broker, "oldest");
     // A kill.
     drop(broker);
     let copied = Command::new("cp").arg("-aT").args([&data.0, &old.0]).status();
@@ -84,7 +82,7 @@ fn a_node_with_old_files_serves_without_its_store_and_reclaims_the_remote_log() 
     let broker = start(&data, &store);
     for value in ["second", "third"] {
         printed(ask(&broker, "topic reclaim t"));
-        upload(&broker, [&data, &store], value);
+        upload(&broker, value);
     }
     drop(broker);
 
@@ -99,7 +97,7 @@ fn a_node_with_old_files_serves_without_its_store_and_reclaims_the_remote_log() 
         key.is_some_and(|key| fs::write(store.0.join(key), b"").is_ok())
     });
     assert!(printed(ask(&broker, "topic reclaim t")).starts_with("reclaimed t-0"));
-    upload(&broker, [&old, &store], "newest");
+    upload(&broker, "newest");
     let records = printed(ask(&broker, "consume t"));
     assert_eq!(records, "oldest\nsecond\nthird\nnewest\n");
 }
