@@ -17,7 +17,7 @@ from ..replica_remedies import damage, segments
 from ..stage import Stage
 from ..upgrading import expect_refusal
 from .history import RECORDS, History, Record, expect_records
-from .sites import attempt, await_offsets, await_upload, expect_store_errors, restart, tier
+from .sites import attempt, await_offsets, await_upload, expect_store_errors, tier
 
 VERIFY = "cluster verify --remote"
 
@@ -108,16 +108,26 @@ def unusable_objects(stage: Stage) -> None:
 
 
 def repair(stage: Stage) -> None:
-    """The store has the only sound copy of a local segment."""
+    """The store has the only sound copy of a local segment, and answers late after a start."""
     history, node = History(stage, "repaired"), stage.cluster.broker(1)
     stage.expect_errors(node, "repaired-0")
     tier(stage, history.topic, local_ms=86_400_000, segment_ms=1)
     history.write()
     history.write()
     await_upload(stage, history.topic, RECORDS)
-    restart(node)
-    damage(segments(stage, node, history.topic)[0])
-    history.check()
+    first, manifest = segments(stage, node, history.topic)[0], history.folder / "manifest"
+    expect_store_errors(stage)
+    node.stop()
+    hidden = manifest.rename(node.directory / "manifest")
+    manifest.mkdir()
+    node.start()
+    damage(first)
+    consumer = history.consumer()
+    await_finding(stage, "segment_damaged", "repaired-0")
+    assert consumer.poll(1) is None, "the consumer does not wait for the store"
+    manifest.rmdir()
+    hidden.rename(manifest)
+    expect_records(history.read(consumer), history.records)
     until(lambda: require(attempt(stage, "cluster verify repaired").returncode == 0, "no repair"))
     assert ends(stage, history.topic, EARLIEST_LOCAL) == [0]
     await_health(stage)

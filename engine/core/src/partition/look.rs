@@ -9,7 +9,7 @@ use crate::io::effect::ReadFile;
 use crate::io::event::Outcome;
 use crate::log::{Expected, Log, ReadError, Window, WindowCheck};
 use crate::partition::read::Reader;
-use crate::partition::{Partitions, Search};
+use crate::partition::{Partitions, RemoteState, Search};
 use crate::position::Point;
 use crate::storage::{LogSlot, Storage};
 
@@ -139,6 +139,15 @@ impl Partitions {
         let window = Window { len, stored: len, ..look.window };
         match look.purpose {
             Purpose::Read(reader) => self.on_window(look.slot, reader, window, bytes, cx),
+            Purpose::Search(search) if bytes == Err(ReadError::Damaged) => {
+                let log = self.storage.log(look.slot).expect("the log has located its damage");
+                let mut ranges = log.damage_in(window.position.segment).iter();
+                let damage = ranges.find(|one| one.end > window.position.at);
+                let offset = damage.expect("the window begins in a damaged range").from;
+                let offset = offset.max(log.watermarks().log_start());
+                let error = RemoteState(self).damage_error(log.partition(), offset, cx);
+                self.on_search(search, window, Err(error), cx);
+            }
             Purpose::Search(search) => self.on_search(search, window, bytes, cx),
             Purpose::Cut => self.on_cut_window(look.slot, window, bytes, cx),
         }

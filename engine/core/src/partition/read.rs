@@ -399,11 +399,8 @@ impl RemoteView<'_> {
             (ReadError::Remote, _) if is_follower => Err(ReadError::MovedToRemote),
             // A repair asks the store itself.
             (ReadError::Remote, _) => Err(ReadError::Damaged),
-            // Clients retry this error, and the repair is under way.
-            (ReadError::Damaged, _)
-                if is_consumer && RemoteState(self.0).has(partition, reader.offset()) =>
-            {
-                Err(ReadError::Offline)
+            (ReadError::Damaged, _) if is_consumer => {
+                Err(RemoteState(self.0).damage_error(partition, reader.offset(), cx))
             }
             _ => Err(error),
         };

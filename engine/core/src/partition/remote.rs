@@ -15,11 +15,13 @@ use crate::io::remote::RemoteLimits;
 use crate::io::request::Fetched;
 use crate::io::verify::Verify;
 use crate::log::{Found, Log, Oversize, ReadError, Tiers, Want};
+use crate::metadata::name::TRANSACTION_STATE;
 use crate::partition::read::fetched;
 use crate::partition::{RemoteState, RemoteView, Search};
 use crate::remote::manifest::Manifest;
 use crate::remote_reads::{Miss, RemoteReads, RemoteSearch, RemoteVerify, RemoteWant};
 use crate::storage::LogSlot;
+use crate::tiered;
 
 /// Searches whose batches jobs hold at a time.
 const JOBS: usize = 8;
@@ -106,6 +108,27 @@ impl<'a> RemoteState<'a> {
     pub(crate) fn has(self, partition: TopicPartition, offset: Offset) -> bool {
         let manifest = self.reads().and_then(|reads| reads.manifest(partition));
         manifest.is_some_and(|one| (one.log.start..one.log.end).contains(&offset))
+    }
+
+    /// The error of a client that has met a damaged offset. Clients retry the error while the store
+    /// has the offset, or the leader has yet to claim its manifest, as after a start.
+    pub(super) fn damage_error(
+        self,
+        partition: TopicPartition,
+        offset: Offset,
+        cx: &Context<'_>,
+    ) -> ReadError {
+        let log = self.0.slot(partition).and_then(|slot| self.0.storage.log(slot).ok());
+        let image = cx.placement.image();
+        let is_unknown = self.reads().is_some_and(|reads| reads.manifest(partition).is_none())
+            && log.is_some_and(|log| self.may_have(log))
+            && tiered::owner(image).is_some()
+            && image.topic_by_id(partition.topic).is_some_and(|it| &*it.name != TRANSACTION_STATE);
+        if is_unknown || self.has(partition, offset) {
+            ReadError::Offline
+        } else {
+            ReadError::Damaged
+        }
     }
 
     pub(crate) fn awaits(self, event: &Event) -> bool {

@@ -2,6 +2,7 @@
 
 use super::claims::{is_released, other_run, uploaded};
 use super::*;
+use crate::io::verify::Verify;
 
 #[test]
 fn an_earlier_manifest_deletes_nothing_and_is_a_fault_until_the_last_returns() {
@@ -166,4 +167,30 @@ fn a_sweep_that_fails_after_its_first_listing_backs_off_and_is_a_fault() {
     node.store.objects.insert(key, page);
     node.run(5_000);
     assert!(node.findings().is_empty());
+}
+
+#[test]
+fn clients_retry_at_local_damage_until_the_store_is_known_to_lack_the_offset() {
+    let errors = |node: &mut Node| {
+        node.run(3_000);
+        let (target, isolation) = (Target::At(Timestamp(0)), Isolation::ReadUncommitted);
+        let search = node.cluster.look_up(LookupReader::default(), target, isolation);
+        [node.cluster.fetch(Reader::default(), 0).err(), search.err()]
+    };
+    let no_copies = ("remote.log.copy.disable", "true");
+    for configs in [&[ON][..], &[no_copies, ON]] {
+        let mut node = Node::with_cold_segments(&[]);
+        assert_eq!(errors(&mut node), [None, None], "the index is read from a sound file");
+        let file = node.log().segment_id(Offset::ZERO);
+        node.cluster.world.stored.get_mut(&file).expect("a segment")[500] ^= 1;
+        let (from, until, max_bytes) = (Offset::ZERO, Offset(4), u64::MAX);
+        let verify = Verify { partition: own(), from, until, max_bytes, is_remote: false };
+        node.cluster.world.ask(Request::Verify(verify));
+        assert_eq!(errors(&mut node), [Some(ReadError::Damaged); 2], "untiered");
+        node.set_down(true);
+        node.configure(configs);
+        assert_eq!(errors(&mut node), [Some(ReadError::Offline); 2], "{configs:?}");
+        node.set_down(false);
+        assert_eq!(errors(&mut node), [Some(ReadError::Damaged); 2], "{configs:?}");
+    }
 }
