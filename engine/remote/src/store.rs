@@ -28,7 +28,8 @@ pub enum Operation {
     List {
         /// Without a slash at its end.
         folder: String,
-        /// Only greater keys are listed.
+        /// Only greater keys are listed. After the last key of a page, the result may lack objects
+        /// that were written while this or an overlapping listing ran.
         after: Option<String>,
         /// A shorter result is the last.
         limit: usize,

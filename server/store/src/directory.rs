@@ -3,7 +3,7 @@
 //! An object is a file at its key. It is written and synced under another name, and gets its own
 //! name under a file lock. Its version is a hash of its bytes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io::{self, BufWriter, ErrorKind, Read, Write};
 use std::ops::Range;
@@ -25,6 +25,7 @@ use twox_hash::XxHash3_64;
 
 use crate::failure::{of_file, outage};
 use crate::limits::Timeout;
+use crate::listings::Listings;
 use crate::read_back::ReadBack;
 
 /// The folder of the lock files and of unfinished writes.
@@ -51,6 +52,7 @@ pub(crate) struct DirectoryStore {
     was_used: AtomicBool,
     /// When abandoned writes were last removed.
     cleaned: Mutex<Option<Instant>>,
+    listings: Listings,
 }
 
 /// A file that is removed unless it has been renamed.
@@ -64,11 +66,12 @@ impl Drop for Draft {
 
 impl DirectoryStore {
     pub(crate) fn new(root: PathBuf, reserve: u64, timeout: Timeout) -> DirectoryStore {
-        let (was_used, cleaned) = Default::default();
-        DirectoryStore { root, reserve, timeout, was_used, cleaned }
+        let (was_used, cleaned, listings) = Default::default();
+        DirectoryStore { root, reserve, timeout, was_used, cleaned, listings }
     }
 
     pub(crate) fn perform(&self, operation: Operation) -> StoreResult {
+        self.listings.drop_abandoned();
         self.check_root()?;
         let result = match operation {
             Operation::Get { key, range } => get(&self.path(&key)?, range),
@@ -241,10 +244,33 @@ impl DirectoryStore {
         limit: usize,
         found: &mut Vec<(String, u64)>,
     ) -> Result<(), StoreError> {
-        for key in self.entries(prefix, after)? {
-            if found.len() == limit {
-                break;
-            } else if key.ends_with('/') {
+        let is_own = |key: &str| key.strip_prefix(prefix).is_some_and(|name| !name.contains('/'));
+        let mut keys = if is_own(after) { self.listings.resume(after) } else { VecDeque::new() };
+        self.list_entries(&mut keys, after, limit, found)?;
+        if found.len() < limit {
+            let after = found.last().map_or(after, |(key, _)| key).to_owned();
+            keys = self.entries(prefix, &after)?.into();
+            self.list_entries(&mut keys, &after, limit, found)?;
+        }
+        // A search for any one object has no next page.
+        if let Some((last, _)) = found.last().filter(|(last, _)| limit > 1 && is_own(last)) {
+            self.listings.pause(last, keys);
+        }
+        Ok(())
+    }
+
+    /// Takes entries until the page is full.
+    fn list_entries(
+        &self,
+        keys: &mut VecDeque<String>,
+        after: &str,
+        limit: usize,
+        found: &mut Vec<(String, u64)>,
+    ) -> Result<(), StoreError> {
+        while found.len() < limit
+            && let Some(key) = keys.pop_front()
+        {
+            if key.ends_with('/') {
                 self.list(&key, after, limit, found)?;
             } else {
                 found.extend(self.find(key)?);

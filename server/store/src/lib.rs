@@ -11,6 +11,7 @@ mod failure;
 mod gate;
 mod host;
 mod limits;
+mod listings;
 mod read_back;
 mod store;
 #[cfg(test)]

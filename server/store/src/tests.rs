@@ -1,5 +1,6 @@
 //! The directory against the store in memory, and the three protocols against a scripted server.
 
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
@@ -115,6 +116,56 @@ async fn a_directory_answers_like_the_store_in_memory() {
         assert_eq!(shown(found), shown(expected), "{operation:?}");
     }
     assert!(!root.0.join("t/1").exists());
+}
+
+#[tokio::test]
+async fn interleaved_pages_of_a_changing_directory_are_those_of_the_store_in_memory() {
+    let root = Root::new("pages");
+    let (store, mut memory) = (root.store(0), MemoryStore::default());
+    let mut perform = async |operation: Operation| {
+        let (found, expected) =
+            (store.perform(operation.clone()).await, memory.perform(&operation));
+        assert_eq!(shown(found.clone()), shown(expected), "{operation:?}");
+        found
+    };
+    for limit in 2..8 {
+        let names = || {
+            ["t/0/", "t/0/3/", "t/1/", "t/"]
+                .into_iter()
+                .flat_map(|at| "012456789".chars().map(move |name| format!("{at}{name}x")))
+        };
+        for key in names() {
+            perform(put(&key, "x", PutMode::Immutable)).await.unwrap();
+        }
+        let mut listings = VecDeque::from(["t", "t/0", "t/1", "t/1"].map(|folder| (folder, None)));
+        let mut doomed = names().step_by(5);
+        while let Some((folder, after)) = listings.pop_front() {
+            let listed = perform(Operation::List { folder: folder.into(), after, limit }).await;
+            let Ok(Response::Objects(page)) = listed else { panic!("{listed:?}") };
+            listings.extend(page.get(limit - 1).map(|(last, _)| (folder, Some(last.clone()))));
+            perform(Operation::Delete(Vec::from_iter(doomed.next()))).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_the_next_page_continues_a_listing_without_reading_the_folder() {
+    let root = Root::new("resumed");
+    let store = root.store(0);
+    let names = async |after| match store.perform(list("t", after, 2)).await {
+        Ok(Response::Objects(page)) => Vec::from_iter(page.into_iter().map(|(key, _)| key)),
+        other => panic!("{other:?}"),
+    };
+    for key in ["t/1", "t/2", "t/4", "t/5"] {
+        store.perform(put(key, "x", PutMode::Immutable)).await.unwrap();
+    }
+    assert_eq!(names(None).await, ["t/1", "t/2"]);
+    for key in ["t/3", "t/6"] {
+        fs::write(root.0.join(key), "x").unwrap();
+    }
+    assert_eq!(names(Some("t/2")).await, ["t/4", "t/5"]);
+    assert_eq!(names(Some("t/5")).await, ["t/6"]);
+    assert_eq!(names(Some("t/2")).await, ["t/3", "t/4"]);
 }
 
 #[tokio::test]
