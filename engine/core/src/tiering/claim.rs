@@ -118,8 +118,10 @@ impl Writer {
                     self.manifest = None;
                     start::learn(None, v)?;
                     let has_records = v.log().watermarks().end().offset > Offset::ZERO;
+                    // Followers learn the log start from the manifest, even without uploads.
+                    let is_needed = (v.policy.uploads || v.policy.is_tiered) && has_records;
                     // A held leader also fences a predecessor that has yet to create the manifest.
-                    if !(v.is_held() || (v.policy.uploads && has_records)) {
+                    if !(v.is_held() || is_needed) {
                         return Ok(Progress::Absent);
                     }
                     State::Writing(Write::new(first(v), None, true, v))

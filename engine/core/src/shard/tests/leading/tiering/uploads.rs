@@ -41,6 +41,18 @@ fn a_disabled_copy_keeps_both_tiers_as_they_are() {
 }
 
 #[test]
+fn followers_find_the_log_start_in_a_manifest_even_if_nothing_was_ever_copied() {
+    let mut node = Node::new(&[("remote.log.copy.disable", "true"), ON]);
+    node.write(9);
+    for start in [0, 2] {
+        node.delete_before(start);
+        node.run(3_000);
+        assert_eq!((node.manifest().log.start.0, node.store.objects.len()), (start, 1));
+        assert_eq!((node.starts(), node.findings()), ((start, start), vec![]));
+    }
+}
+
+#[test]
 fn any_request_may_fail_or_take_effect_despite_its_error() {
     let run = |faults| {
         let mut node =
