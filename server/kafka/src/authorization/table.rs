@@ -38,7 +38,8 @@ impl Row {
 const OPEN: Row = Row { request: &[], alternative: None, elements: &[], controller: None };
 
 /// The first is Kafka's. The others are for Corelog's own fields: to verify a replica, to be told
-/// the names in a broker's activity, to see a share group's queues, and to check or sync a mirror.
+/// the names in a broker's activity, to see a share group's queues, to check or sync a mirror, and
+/// for a node's commands about tiered storage.
 const OF_LOG_DIRS: &[Right] = &[
     (Describe, Cluster),
     (Read, Topic),
@@ -46,6 +47,7 @@ const OF_LOG_DIRS: &[Right] = &[
     (Describe, Group),
     (Alter, Cluster),
     (AlterConfigs, Cluster),
+    (ClusterAction, Cluster),
 ];
 
 const fn request(request: &'static [Right]) -> Row {

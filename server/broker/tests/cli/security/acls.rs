@@ -1,11 +1,13 @@
 //! CreateAcls, DescribeAcls and DeleteAcls on a single node.
 
+use bytes::Bytes;
 use corelog_client::Connection;
 use corelog_security::protocol::SecurityProtocol::SaslPlaintext;
 use corelog_wire::error_code::ErrorCode as Code;
 use corelog_wire::messages::acls::{
     AclCreation, CreateAclsRequest, DeleteAclsFilter, DeleteAclsRequest, DescribeAclsRequest,
 };
+use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 
 use super::{ADMIN, Secured, Site};
 use crate::broker::BrokerProcess;
@@ -105,6 +107,26 @@ fn acls_take_effect_at_once_and_survive_a_crash() {
     let open = BrokerProcess::start(&site.data);
     printed(open.ask(&["topic", "create", "t"]));
     assert!(open.terminate().1.contains("ACLs are stored but NOT ENFORCED"));
+}
+
+#[test]
+fn a_tiering_command_is_decoded_only_for_a_client_that_may_send_one() {
+    let secured = Site::new().start(&[SaslPlaintext], &[]);
+    let (mut admin, mut alice) = (secured.connect(ADMIN), secured.connect("alice"));
+    // No command is of this kind, which a response says only after decoding.
+    let tiering = Some(Bytes::from_static(&[255]));
+    let request =
+        DescribeLogDirsRequest { topics: Some(Vec::new()), tiering, ..Default::default() };
+    let (denied, decoded) = ((Code::ClusterAuthorizationFailed, false), (Code::None, true));
+    // DESCRIBE, ALTER and CLUSTER_ACTION.
+    for (operation, expected) in [(8, denied), (7, decoded), (9, decoded)] {
+        let right = AclCreation { operation, ..may_list("alice") };
+        assert_eq!(create(&mut admin, vec![right]), [Code::None]);
+        let response = alice.call(&request).expect("a response");
+        let has_reason = response.tiering.is_some_and(|reason| !reason.is_empty());
+        assert_eq!((response.error_code, has_reason), expected, "{operation}");
+        assert_eq!(delete(&mut admin, 4), Ok(1));
+    }
 }
 
 #[test]
