@@ -18,7 +18,14 @@ const COMMANDS: usize = 64;
 /// A broker's restores.
 pub struct Jobs {
     host: Arc<dyn Host>,
-    latest: Mutex<Option<Job>>,
+    recent: Mutex<Recent>,
+}
+
+/// A waiting command may start its job before the previous job's commands have their result.
+#[derive(Default)]
+struct Recent {
+    latest: Option<Job>,
+    previous: Option<Job>,
 }
 
 struct Job {
@@ -33,7 +40,7 @@ impl Jobs {
     /// No thread runs before the first order.
     #[must_use]
     pub fn new(host: Arc<dyn Host>) -> Jobs {
-        Jobs { host, latest: Mutex::default() }
+        Jobs { host, recent: Mutex::default() }
     }
 
     /// Answers an order without waiting. Also returns the order, if that has started a job.
@@ -43,11 +50,11 @@ impl Jobs {
             let why = "the broker cannot read the request; use the `corelog` of its release";
             return (encode(&Answer::Failed(why.to_owned())), None);
         };
-        let mut latest = self.latest.lock().expect("a panic ends the process");
-        if let Some(answer) = latest.as_mut().and_then(|job| job.answer(order)) {
+        let mut recent = self.recent.lock().expect("a panic ends the process");
+        if let Some(answer) = recent.answer(order) {
             return (answer, None);
         }
-        *latest = Some(self.start(order, operator));
+        recent.push(self.start(order, operator));
         (encode(&Answer::Working(Progress::default())), Some(order))
     }
 
@@ -64,6 +71,17 @@ impl Jobs {
         });
         self.host.spawn(work);
         job
+    }
+}
+
+impl Recent {
+    fn answer(&mut self, order: Order) -> Option<Bytes> {
+        self.previous.iter_mut().chain(&mut self.latest).find_map(|job| job.answer(order))
+    }
+
+    /// The latest job must have ended.
+    fn push(&mut self, job: Job) {
+        self.previous = self.latest.replace(job);
     }
 }
 
@@ -92,6 +110,23 @@ fn encode(answer: &Answer) -> Bytes {
 mod tests {
     use super::*;
 
+    fn job(first: Order) -> Job {
+        let (progress, end) = (watch::channel(Progress::default()).1, Arc::default());
+        Job { first, commands: [first.id].into(), progress, end }
+    }
+
+    #[test]
+    fn a_result_outlasts_the_start_of_the_next_job() {
+        let (first, second) = (Order::default(), Order { id: 1, verify: true, ..Order::default() });
+        let (mut recent, ended, done) = (Recent::default(), job(first), Bytes::from("done"));
+        ended.end.set((done.clone(), true)).expect("the first end");
+        recent.push(ended);
+        assert_eq!(recent.answer(second), None);
+        recent.push(job(second));
+        assert_eq!(recent.answer(first), Some(done.clone()));
+        assert!(recent.answer(second).is_some_and(|answer| answer != done));
+    }
+
     #[test]
     fn a_command_gets_only_the_result_of_a_job_with_its_flags() {
         let (first, second) = (Order::default(), Order { id: 1, ..Order::default() });
@@ -103,8 +138,7 @@ mod tests {
             (Order { verify: true, ..second }, false),
         ];
         for (order, joins) in rows {
-            let (progress, end) = (watch::channel(Progress::default()).1, Arc::default());
-            let mut job = Job { first, commands: [first.id].into(), progress, end };
+            let mut job = job(first);
             assert!(job.answer(order).is_some(), "{order:?} starts no second job");
             job.end.set((Bytes::from("done"), true)).expect("the first end");
             assert_eq!(job.answer(order).is_some(), joins, "{order:?}");
