@@ -92,6 +92,38 @@ fn a_backup_and_a_tiered_log_share_their_objects() {
 }
 
 #[test]
+fn a_replacement_is_not_appended_to_a_new_tiered_manifest() {
+    let (mut node, manifest) = (Node::with(with_backups(), &[]), keys::manifest(own()));
+    node.write(9);
+    node.run(BACKUP_MS + 1_000);
+    // Tiering replaces a compacted copy.
+    node.edit_manifest(|one| one.log.compacted = one.log.end);
+    node.requests.clear();
+    node.is_hanging = true;
+    node.configure(&[ON]);
+    let swap = (0..100).find_map(|_| {
+        node.run(100);
+        let waiting = &mut node.cluster.world.fx.remote;
+        let request = (!waiting.is_empty()).then(|| waiting.remove(0))?;
+        let is_write = matches!(&request.operation, Operation::Put { key, .. } if *key == manifest);
+        if is_write && node.puts(".log") > 0 {
+            return Some(request);
+        }
+        node.perform(request);
+        None
+    });
+    // The new manifest begins at 2, and the replacement at 0.
+    node.delete_before(2);
+    node.run(1_000);
+    assert_eq!(node.starts(), (2, 2));
+    node.store.objects.remove(&manifest);
+    node.perform(swap.expect("the replacement is complete"));
+    node.is_hanging = false;
+    node.run(3_000);
+    assert_eq!((node.manifest().purpose, node.uploaded()), (Purpose::Tiered, Vec::from_iter(2..9)));
+}
+
+#[test]
 fn a_copy_without_its_last_object_is_replaced() {
     let mut node = Node::with(with_backups(), &[]);
     node.write(3);
