@@ -6,11 +6,18 @@ use crate::io::cluster::knows_tiering;
 use crate::metadata::Image;
 use crate::tiered;
 
+/// Brokers that the finding names.
+const NAMED: usize = 20;
+
 /// Until the store has an owner, the catalog reports such brokers.
 pub(super) fn finding(has_backups: bool, image: &Image) -> Option<Finding> {
     tiered::owner(image).filter(|_| has_backups)?;
     let older = image.brokers().filter(|one| !one.is_fenced && !knows_tiering(&one.features));
-    let ids = Vec::from_iter(older.take(20).map(|one| one.id.0.to_string()));
+    let mut ids = Vec::from_iter(older.map(|one| one.id.0.to_string()));
+    if ids.len() > NAMED {
+        let more = format!("and {} more", ids.len() - NAMED);
+        ids.splice(NAMED.., [more]);
+    }
     let problem = format!(
         "these brokers lack Corelog's backups, so the partitions that they lead are not saved: {}",
         ids.join(", ")
