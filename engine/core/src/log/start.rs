@@ -19,8 +19,8 @@ pub(super) struct NextStart {
     /// Whether the log has epochs that precede those in the manifest.
     pub(super) has_earlier_epochs: bool,
     /// While the tiered start is unknown: the leader's log start, and the store's.
-    pub(super) asked: Offset,
-    pub(super) stored: Offset,
+    pub(super) of_leader: Offset,
+    pub(super) of_store: Offset,
 }
 
 impl Log {

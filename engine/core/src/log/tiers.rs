@@ -71,13 +71,13 @@ impl Tiers<'_> {
     /// The log start offset for the leader. An unknown start will never be below the store's.
     #[must_use]
     pub fn reported_start(self) -> Offset {
-        self.known_start().unwrap_or(self.0.next_start.stored.min(self.local_start()))
+        self.known_start().unwrap_or(self.0.next_start.of_store.min(self.local_start()))
     }
 
     /// The highest deletion that an unknown start has ignored.
     #[must_use]
     pub fn asked_start(self) -> Offset {
-        self.0.next_start.asked
+        self.0.next_start.of_leader
     }
 
     /// Whether the log may have records below its local start.
@@ -144,14 +144,14 @@ impl TiersMut<'_> {
         if known.is_some() || is_learned {
             log.next_start.tiered = known.max(Some(offset));
         } else if log.config.tiering.is_enabled {
-            log.next_start.asked = log.next_start.asked.max(offset);
+            log.next_start.of_leader = log.next_start.of_leader.max(offset);
         }
         log.delete_before(offset);
     }
 
     /// Notes the start of a store that does not reach the local start yet.
     pub fn note_stored_start(&mut self, start: Offset) {
-        self.0.next_start.stored = start;
+        self.0.next_start.of_store = start;
     }
 
     /// Deletes the local copy of the records below an offset, if the log has a tiered start.
