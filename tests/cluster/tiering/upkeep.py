@@ -138,7 +138,7 @@ def recovered_quorum(stage: Stage) -> None:
 def full_store(stage: Stage) -> None:
     """The store moves to a disk of its own, which then fills. The node also starts meanwhile."""
     def require_advice() -> None:
-        require(re.search("(add|Free) space", attempt(stage, "cluster status").stdout),
+        require(re.search("(add|free) space", attempt(stage, "cluster status").stdout),
                 "the status does not say that the store is full")
 
     history, node = begin(stage, "crowded"), stage.cluster.broker(1)
