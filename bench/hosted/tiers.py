@@ -1,6 +1,7 @@
 """The servers and loads of bench/tiering."""
 
 import json
+import os
 import subprocess
 import tempfile
 import time
@@ -35,6 +36,8 @@ def store_folder(site: Site) -> Path:
 
 def minio(site: Site) -> Minio:
     store = site.start(Minio(store_folder(site) / "minio"))
+    for thread in Path(f"/proc/{store.process.pid}/task").iterdir():
+        os.setpriority(os.PRIO_PROCESS, int(thread.name), site.options.store_nice)
     store.create()
     return store
 
