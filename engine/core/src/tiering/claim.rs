@@ -23,6 +23,8 @@ enum State {
     Unknown,
     /// There is no manifest, and this log cannot tell whether there was one.
     Listing,
+    /// There is no manifest, and no upload would replace the objects that a lost one has listed.
+    Probing,
     /// There are objects from this offset on. Their manifest may have been created meanwhile.
     Orphaned(Offset),
     Absent,
@@ -61,6 +63,8 @@ pub(super) struct Writer {
     /// The last one that this leader has written.
     manifest: Option<Arc<Manifest>>,
     next_write: Instant,
+    /// Whether the last listing has found no objects.
+    is_folder_empty: bool,
 }
 
 impl Writer {
@@ -105,10 +109,17 @@ impl Writer {
                         State::Writing(Write::new(claimed(&found, v)?, Some(version), true, v))
                     }
                     None if v.is_held() || start::is_unknown(v) => State::Listing,
+                    None if v.policy.is_tiered && !v.policy.uploads => State::Probing,
                     None => State::Absent,
                 },
+                State::Probing => {
+                    self.is_folder_empty = first_base(&mut self.receiver, v)?.is_none();
+                    State::Absent
+                }
                 State::Listing => {
-                    first_base(&mut self.receiver, v)?.map_or(State::Absent, State::Orphaned)
+                    let base = first_base(&mut self.receiver, v)?;
+                    self.is_folder_empty = base.is_none();
+                    base.map_or(State::Absent, State::Orphaned)
                 }
                 State::Orphaned(base) => match read_manifest(&mut self.receiver, v)? {
                     Some(_) => State::Unknown,
@@ -119,7 +130,8 @@ impl Writer {
                     start::learn(None, v)?;
                     let has_records = v.log().watermarks().end().offset > Offset::ZERO;
                     // Followers learn the log start from the manifest, even without uploads.
-                    let is_needed = (v.policy.uploads || v.policy.is_tiered) && has_records;
+                    let tells_start = v.policy.is_tiered && self.is_folder_empty;
+                    let is_needed = (v.policy.uploads || tells_start) && has_records;
                     // A held leader also fences a predecessor that has yet to create the manifest.
                     if !(v.is_held() || is_needed) {
                         return Ok(Progress::Absent);

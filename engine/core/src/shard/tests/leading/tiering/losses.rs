@@ -194,3 +194,15 @@ fn clients_retry_at_local_damage_until_the_store_is_known_to_lack_the_offset() {
         assert_eq!(errors(&mut node), [Some(ReadError::Damaged); 2], "{configs:?}");
     }
 }
+
+#[test]
+fn a_lost_manifest_is_not_replaced_by_an_empty_one_while_copies_are_disabled() {
+    let mut node = Node::new(&[ON]);
+    node.write(9);
+    node.run(3_000);
+    node.store.objects.remove(&keys::manifest(own())).expect("a manifest");
+    let objects = node.store.objects.clone();
+    node.configure(&[("remote.log.copy.disable", "true")]);
+    node.run(5_000);
+    assert_eq!((&node.store.objects, node.starts()), (&objects, (0, 0)));
+}
