@@ -14,6 +14,8 @@ use crate::run;
 const ORDER_BYTES: usize = 1 << 10;
 /// The commands that a job remembers. A forgotten one starts the next job.
 const COMMANDS: usize = 64;
+/// The jobs whose results are kept.
+const JOBS: usize = 8;
 
 /// A broker's restores.
 pub struct Jobs {
@@ -23,10 +25,7 @@ pub struct Jobs {
 
 /// A waiting command may start its job before the previous job's commands have their result.
 #[derive(Default)]
-struct Recent {
-    latest: Option<Job>,
-    previous: Option<Job>,
-}
+struct Recent(VecDeque<Job>);
 
 struct Job {
     first: Order,
@@ -76,12 +75,15 @@ impl Jobs {
 
 impl Recent {
     fn answer(&mut self, order: Order) -> Option<Bytes> {
-        self.previous.iter_mut().chain(&mut self.latest).find_map(|job| job.answer(order))
+        self.0.iter_mut().find_map(|job| job.answer(order))
     }
 
     /// The latest job must have ended.
     fn push(&mut self, job: Job) {
-        self.previous = self.latest.replace(job);
+        if self.0.len() == JOBS {
+            self.0.pop_front();
+        }
+        self.0.push_back(job);
     }
 }
 
