@@ -36,6 +36,7 @@ def store_folder(site: Site) -> Path:
 
 def minio(site: Site) -> Minio:
     store = site.start(Minio(store_folder(site) / "minio"))
+    assert store.process is not None
     for thread in Path(f"/proc/{store.process.pid}/task").iterdir():
         os.setpriority(os.PRIO_PROCESS, int(thread.name), site.options.store_nice)
     store.create()
