@@ -8,6 +8,8 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{self, Child, Command, ExitStatus, Stdio};
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -55,10 +57,11 @@ pub struct Broker {
 /// # Errors
 /// There is none, or what the system says.
 pub fn free_address() -> io::Result<SocketAddr> {
-    let start = RandomState::new().hash_one(process::id()) as u16;
-    let ports =
-        (0..PORTS.len() as u16).map(|at| PORTS.start + start.wrapping_add(at) % PORTS.len() as u16);
-    for port in ports {
+    // Ports are taken in turn, since an earlier one stays free until its broker starts.
+    static NEXT: LazyLock<AtomicUsize> =
+        LazyLock::new(|| usize::from(RandomState::new().hash_one(process::id()) as u16).into());
+    for _ in PORTS {
+        let port = PORTS.start + (NEXT.fetch_add(1, Ordering::Relaxed) % PORTS.len()) as u16;
         if let Ok(listener) = TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
             return listener.local_addr();
         }
