@@ -1,16 +1,20 @@
 //! The table as a page of the documentation, `docs/reference/settings.md`.
 
+use std::collections::BTreeMap;
+
 use super::fixed::FIXED;
 use super::kafka_environment::JVM_VARIABLES;
 use super::kafka_only;
 use super::rows::ignored_settings::ALTERABLE;
-use super::setting::{Scope, Setting};
+use super::setting::{Effect, Form, Kind, Scope, Setting, UpdateMode};
 use super::{container, image_variables, jvm, mirror, table, waivers};
 
 const INTRODUCTION: &str = "\
 # Settings
 
-This page is made from the table in `server/config/src`; a test holds the two equal.
+This page is generated from the table in `server/config/src`. An empty *allowed* cell means text,
+or `true` and `false` where the default is one of the two. `corelog config list` also has the
+defaults and bounds of the settings without effect.
 
 ## Where settings come from
 
@@ -66,14 +70,19 @@ and `corelog config check` read the keys that they name. Passwords and keys are 
 or any other fault in these settings, prevents the start of a node that has an authorizer or a
 secured listener; on other nodes it is a warning. An unknown authorizer always prevents it.
 
-*At start* settings are read when the broker starts. *Live* ones are Kafka's dynamic configs:
-`kafka-configs.sh --alter --entity-type brokers` sets them with `--entity-default` or
+A broker setting is read at the start, unless it is marked *live*. Those are Kafka's dynamic
+configs: `kafka-configs.sh --alter --entity-type brokers` sets them with `--entity-default` or
 `--entity-name`. They are in effect when that returns, also for topics that exist, and after a
-restart. *Live per listener* ones need a listener's prefix and `--entity-name`. *Live per broker*
-ones need `--entity-name`. Ignored settings can be altered if Kafka allows that. Any other name is
-refused, except as a default of a cluster, whose Java brokers may know it. Loggers,
-quotas and features are in
-`administration.md`.
+restart. *Live per listener* ones need a listener's prefix and `--entity-name`. Ignored settings can
+be altered if Kafka allows that. Any other name is refused, except as a default of a cluster, whose
+Java brokers may know it. Loggers, quotas and features are in
+[administration.md](administration.md).
+";
+
+const TOPIC_DEFAULTS: &str = "\
+[Topic settings](#topics-1) inherit from broker settings. Such a broker setting is live, and has the
+topic setting's default and allowed values, except for these:
+
 ";
 
 const CORES: &str = "
@@ -162,8 +171,7 @@ pub(super) fn markdown() -> String {
     let mut page = INTRODUCTION.to_owned();
     for group in table::groups() {
         page.push_str(&format!("\n## {}\n\n", group.title));
-        page.push_str("| name | default | allowed | changes | |\n|---|---|---|---|---|\n");
-        page.extend(group.rows.iter().map(broker_line));
+        page.push_str(&broker_table(group.rows));
     }
     page.push_str(CORES);
     page.push_str("\n| name | default | allowed | | inherits from |\n|---|---|---|---|---|\n");
@@ -256,22 +264,57 @@ fn codes<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     Vec::from_iter(names.into_iter().map(code)).join(", ")
 }
 
+/// Settings without effect follow the table, in one line for each reason.
+fn broker_table(rows: &[Setting]) -> String {
+    let mut text = String::new();
+    if rows.iter().any(is_like_its_topic_setting) {
+        text.push_str(TOPIC_DEFAULTS);
+    }
+    text.push_str("| name | default | allowed | |\n|---|---|---|---|\n");
+    let mut without_effect: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for row in rows.iter().filter(|row| !is_like_its_topic_setting(row)) {
+        if let Effect::Never(why) = row.effect {
+            without_effect.entry(why).or_default().push(row.name);
+        } else {
+            text.push_str(&broker_line(row));
+        }
+    }
+    for (why, names) in without_effect {
+        text.push_str(&format!("\nWithout effect ({why}): {}.\n", codes(names)));
+    }
+    text
+}
+
+/// Whether a topic setting's row says all there is to say of this broker setting.
+fn is_like_its_topic_setting(setting: &Setting) -> bool {
+    setting.change == UpdateMode::Live
+        && table::topic().any(|topic| {
+            setting.scope == Scope::TopicDefault(topic.name)
+                && topic.default == setting.default
+                && topic.allowed() == setting.allowed()
+        })
+}
+
 fn broker_line(setting: &Setting) -> String {
     let names: Vec<String> =
         std::iter::once(&setting.name).chain(setting.aliases).map(|name| code(name)).collect();
+    let change = if setting.change == UpdateMode::AtStart {
+        String::new()
+    } else {
+        format!(" (*{}*)", setting.change.name())
+    };
     format!(
-        "| {} | {} | {} | {} | {} |\n",
+        "| {}{change} | {} | {} | {} |\n",
         names.join(", "),
         shown(setting.default),
-        setting.allowed(),
-        setting.change.name(),
+        allowed(setting),
         meaning(setting),
     )
 }
 
 fn meaning(setting: &Setting) -> String {
     match setting.scope {
-        Scope::TopicDefault(topic) => format!("The default of {}, below.", code(topic)),
+        Scope::TopicDefault(topic) => format!("The default of {}.", code(topic)),
         Scope::Broker | Scope::Topic(_) | Scope::Group(_) | Scope::Core(_) => {
             setting.documentation()
         }
@@ -284,10 +327,20 @@ fn resource_line(setting: &Setting) -> String {
         "| {} | {} | {} | {} | {} |\n",
         code(setting.name),
         shown(setting.default),
-        setting.allowed(),
+        allowed(setting),
         setting.documentation(),
         from.join(", "),
     )
+}
+
+/// Empty where the type is all there is to say.
+fn allowed(setting: &Setting) -> String {
+    match setting.kind {
+        Kind::Bool if setting.default.is_some() => String::new(),
+        Kind::Text(Form::Any | Form::Free) => String::new(),
+        Kind::List(Form::Any) => "comma-separated".to_owned(),
+        _ => setting.allowed(),
+    }
 }
 
 fn shown(value: Option<&str>) -> String {
