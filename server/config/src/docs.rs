@@ -119,9 +119,8 @@ const GROUPS: &str = "
 ## Groups
 
 A group may have these of its own, whether it exists yet or not:
-`kafka-configs.sh --alter --entity-type groups`. What counts else is the broker setting in the last
-column. Bounds are the broker's `group.TYPE.min.*` and `group.TYPE.max.*`, where TYPE is `consumer`,
-`share` or `streams`.
+`kafka-configs.sh --alter --entity-type groups`. Bounds are the broker's `group.TYPE.min.*` and
+`group.TYPE.max.*`, where TYPE is `consumer`, `share` or `streams`.
 ";
 
 const KAFKA_ONLY: &str = "
@@ -182,8 +181,10 @@ pub(super) fn markdown() -> String {
     page.push_str(MIRRORS);
     page.extend(mirror::SETTINGS.map(|(name, doc)| format!("| `mirror.NAME.{name}` | {doc} |\n")));
     page.push_str(GROUPS);
+    let overrides = codes(table::group().filter(|row| is_override(row)).map(|row| row.name));
+    page.push_str(&format!("\nEach `NAME` of these overrides `group.NAME` above: {overrides}.\n"));
     page.push_str("\n| name | default | allowed | | inherits from |\n|---|---|---|---|---|\n");
-    page.extend(table::group().map(resource_line));
+    page.extend(table::group().filter(|row| !is_override(row)).map(resource_line));
     page.push_str(KAFKA_ONLY);
     page.push_str("\n| names | why |\n|---|---|\n");
     for group in kafka_only::IGNORED {
@@ -293,6 +294,12 @@ fn is_like_its_topic_setting(setting: &Setting) -> bool {
                 && topic.default == setting.default
                 && topic.allowed() == setting.allowed()
         })
+}
+
+/// Whether a group's setting has the name of a broker setting, less its prefix.
+fn is_override(setting: &Setting) -> bool {
+    let name = format!("group.{}", setting.name);
+    setting.scope.synonyms().iter().any(|synonym| synonym.name == name.as_str())
 }
 
 fn broker_line(setting: &Setting) -> String {
