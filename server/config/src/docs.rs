@@ -12,9 +12,9 @@ use super::{container, image_variables, jvm, mirror, table, waivers};
 const INTRODUCTION: &str = "\
 # Settings
 
-This page is generated from the table in `server/config/src`. An empty *allowed* cell means text,
-or `true` and `false` where the default is one of the two. `corelog config list` also has the
-defaults and bounds of the settings without effect.
+This page is generated from the table in `server/config/src`. Where *allowed* is empty, a number
+must be positive, a switch is `true` or `false`, and anything else is text. `corelog config list`
+also has the defaults and bounds of the settings without effect.
 
 ## Where settings come from
 
@@ -342,11 +342,14 @@ fn resource_line(setting: &Setting) -> String {
 
 /// Empty where the type is all there is to say.
 fn allowed(setting: &Setting) -> String {
+    let text = setting.allowed();
+    let is_positive = matches!(text.as_str(), "at least 1" | "at least 1ms" | "at least 1B");
     match setting.kind {
         Kind::Bool if setting.default.is_some() => String::new(),
+        Kind::Number(_) if is_positive && setting.default.is_some() => String::new(),
         Kind::Text(Form::Any | Form::Free) => String::new(),
         Kind::List(Form::Any) => "comma-separated".to_owned(),
-        _ => setting.allowed(),
+        _ => text,
     }
 }
 
