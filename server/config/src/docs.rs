@@ -80,7 +80,7 @@ Java brokers may know it. Loggers, quotas and features are in
 ";
 
 const TOPIC_DEFAULTS: &str = "\
-[Topic settings](#topics-1) inherit from broker settings. Such a broker setting is live, and has the
+[Topic settings](#topic-settings) inherit from broker settings. Such a broker setting is live, and has the
 topic setting's default and allowed values, except for these:
 
 ";
@@ -94,7 +94,7 @@ start. [cores.md](cores.md) has examples.
 ";
 
 const TOPICS: &str = "
-## Topics
+## Topic settings
 
 A topic sets these when it is created or altered. One that it does not set has the value of the
 broker setting in the last column, or of the first one there that is set. Other names are refused,
