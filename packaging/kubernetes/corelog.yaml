@@ -1,31 +1,11 @@
+# Generated from the chart in packaging/helm by packaging/kubernetes/generate.
+#
 # Three nodes, each a broker and a controller, without authentication. Needs Kubernetes 1.28.
 # Push the Dockerfile's image to your registry, name it in `image` below, and run:
 #
 #   kubectl apply --filename packaging/kubernetes/corelog.yaml
 #
 # Clients in the Kubernetes cluster connect to corelog.NAMESPACE.svc:9092.
-apiVersion: v1
-kind: Service
-metadata:
-  name: corelog
-spec:
-  selector: {app.kubernetes.io/name: corelog}
-  ports:
-    - {name: kafka, port: 9092}
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: corelog-nodes
-spec:
-  clusterIP: None
-  # No node is ready before the controllers have found each other.
-  publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/name: corelog}
-  ports:
-    - {name: kafka, port: 9092}
-    - {name: controller, port: 9093}
-    - {name: http, port: 9404}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -34,44 +14,96 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {app.kubernetes.io/name: corelog}
+    matchLabels: {app.kubernetes.io/name: "corelog"}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: corelog
+spec:
+  selector: {app.kubernetes.io/name: "corelog"}
+  ports:
+    - {name: kafka, port: 9092}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: corelog-nodes
+  labels: {app.kubernetes.io/name: "corelog", app.kubernetes.io/component: nodes}
+spec:
+  clusterIP: None
+  # No node is ready before the controllers have found each other.
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: "corelog"}
+  ports:
+    - {name: kafka, port: 9092}
+    - {name: controller, port: 9093}
+    - {name: http, port: 9404}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: corelog
+  annotations:
+    corelog/controllers: "3"
+    corelog/tls: "false"
 spec:
   serviceName: corelog-nodes
-  # The voters below. For more brokers, add a StatefulSet with CORELOG_PROCESS_ROLES=broker.
+  # Before you lower this by hand, decommission the nodes that leave.
   replicas: 3
   # The first pod cannot become ready alone.
   podManagementPolicy: Parallel
-  # A ready broker may still be catching up. This is its time before an update stops the next.
-  minReadySeconds: 60
   selector:
-    matchLabels: {app.kubernetes.io/name: corelog}
+    matchLabels: {app.kubernetes.io/name: "corelog"}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: corelog}
+      labels:
+        app.kubernetes.io/name: corelog
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 120
       securityContext:
-        runAsNonRoot: true
         fsGroup: 9092
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 120
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {app.kubernetes.io/name: corelog}
+            matchLabels: {app.kubernetes.io/name: "corelog"}
       containers:
         - name: corelog
-          image: corelog
+          image: "corelog"
           imagePullPolicy: IfNotPresent
+          command:
+            - bash
+            - -euc
+            - |
+              if [[ ,$CORELOG_CONTROLLER_QUORUM_VOTERS != *,$CORELOG_NODE_ID@* ]]; then
+                export CORELOG_PROCESS_ROLES=broker
+                CORELOG_LISTENERS=${CORELOG_LISTENERS/,CONTROLLER:*:9093/}
+                CORELOG_ADVERTISED_LISTENERS=${CORELOG_ADVERTISED_LISTENERS/,CONTROLLER:*:9093/}
+              fi
+              if [[ -v EXTERNAL_HOST ]]; then
+                [[ $EXTERNAL_HOST != *:* ]] || EXTERNAL_HOST=[$EXTERNAL_HOST]
+                port=${EXTERNAL_PORT:-$((FIRST_NODE_PORT + CORELOG_NODE_ID))}
+                CORELOG_ADVERTISED_LISTENERS+=,EXTERNAL://$EXTERNAL_HOST:$port
+              fi
+              if [[ -f /run/rack/name ]]; then
+                CORELOG_BROKER_RACK=$(</run/rack/name)
+                export CORELOG_BROKER_RACK
+              fi
+              unset CORELOG_BOOTSTRAP CORELOG_COMMAND_CONFIG
+              exec corelog start
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           env:
             - name: POD
               valueFrom:
@@ -84,23 +116,27 @@ spec:
             - name: CORELOG_NODE_ID
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
-            - name: CORELOG_CONTROLLER_QUORUM_VOTERS
-              value: "0@corelog-0.$(DOMAIN):9093,1@corelog-1.$(DOMAIN):9093,\
-                2@corelog-2.$(DOMAIN):9093"
-            - name: CORELOG_LISTENERS
-              value: PLAINTEXT://:9092,CONTROLLER://:9093
             - name: CORELOG_ADVERTISED_LISTENERS
               value: PLAINTEXT://$(POD).$(DOMAIN):9092,CONTROLLER://$(POD).$(DOMAIN):9093
-            - {name: CORELOG_CONTROLLER_LISTENER_NAMES, value: CONTROLLER}
-            - {name: CORELOG_DEFAULT_REPLICATION_FACTOR, value: "3"}
-            - {name: CORELOG_MIN_INSYNC_REPLICAS, value: "2"}
+            - name: CORELOG_CONTROLLER_LISTENER_NAMES
+              value: CONTROLLER
+            - name: CORELOG_CONTROLLER_QUORUM_VOTERS
+              value: 0@corelog-0.$(DOMAIN):9093,1@corelog-1.$(DOMAIN):9093,2@corelog-2.$(DOMAIN):9093
+            - name: CORELOG_DEFAULT_REPLICATION_FACTOR
+              value: "3"
+            - name: CORELOG_LISTENERS
+              value: PLAINTEXT://:9092,CONTROLLER://:9093
+            - name: CORELOG_MIN_INSYNC_REPLICAS
+              value: "2"
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: controller, containerPort: 9093}
             - {name: http, containerPort: 9404}
-          # The number of shards and their memory follow from these limits.
+          # The number of shards and their memory follow from the limits.
           resources:
-            limits: {cpu: "1", memory: 2Gi}
+            limits:
+              cpu: "1"
+              memory: 2Gi
           # /healthz also succeeds during recovery, and while there is no quorum.
           startupProbe:
             httpGet: {path: /healthz, port: http}
@@ -111,15 +147,16 @@ spec:
             httpGet: {path: /healthz, port: http}
             timeoutSeconds: 6
             failureThreshold: 6
+          # An update or an eviction stops the next pod only when this pod's replicas are in sync.
           # With full disks, clients must still be able to read and to delete topics.
           readinessProbe:
-            httpGet: {path: "/readyz?exclude=disk&exclude=partitions", port: http}
+            httpGet:
+              path: /readyz?include=replicas&exclude=disk&exclude=partitions
+              port: http
+            # For so long, DNS may give out the address of the previous pod.
+            initialDelaySeconds: 30
             periodSeconds: 5
             timeoutSeconds: 6
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/corelog}
   volumeClaimTemplates:
