@@ -2,11 +2,13 @@
 
 import json
 import re
+import shutil
 import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
 
+import installer
 import sql
 import vendor
 
@@ -14,6 +16,14 @@ import vendor
 BASE = "fc2dec7"
 # This package needs two hundred crates of its own, so it is linted only on request.
 STREAMS = "bench/streams/"
+# RustSec's database changes without a commit here, and must be downloaded.
+ON_REQUEST = ("streams", "advisories")
+# From conda-forge, since compiling these takes minutes.
+VERSIONS = {"actionlint": "1.7.12", "cargo-deny": "0.19.0"}
+
+
+class MissingTool(Exception):
+    pass
 
 
 def run(*command: str, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
@@ -60,6 +70,19 @@ def failure(done: subprocess.CompletedProcess[str]) -> str:
     if done.returncode == 0:
         return ""
     return done.stdout + done.stderr or f"exit code {done.returncode}"
+
+
+def tool(name: str) -> str:
+    """The pinned version if micromamba can install it, or else the program in PATH."""
+    if shutil.which("micromamba"):
+        pin = f"{name}={VERSIONS[name]}"
+        home = installer.Installer(installer.cache("lint-tools")).install(name, pin, lambda path: [
+            "micromamba", "create", "--yes", "--quiet", "--prefix", path, "--override-channels",
+            "--channel", "conda-forge", pin])
+        return str(home / "bin" / name)
+    if found := shutil.which(name):
+        return found
+    raise MissingTool(f"install micromamba, or put {name} {VERSIONS[name]} into PATH")
 
 
 def rustfmt(files: list[str]) -> str:
@@ -138,6 +161,22 @@ def vendored(_files: list[str]) -> str:
     return "".join(f"{vendor.VENDOR / name} {remedy}\n" for name in vendor.differences())
 
 
+def cargo_deny(*checks: str) -> str:
+    return failure(run(tool("cargo-deny"), "--workspace", "--locked", "check", *checks))
+
+
+def deny(_files: list[str]) -> str:
+    return cargo_deny("licenses", "bans", "sources")
+
+
+def advisories(_files: list[str]) -> str:
+    return cargo_deny("advisories")
+
+
+def actionlint(files: list[str]) -> str:
+    return failure(run(tool("actionlint"), "-no-color", *files))
+
+
 # Each linter's language, and the function that returns its findings.
 LINTERS: dict[str, tuple[str, Callable[[list[str]], str]]] = {
     "rustfmt": (".rs", rustfmt),
@@ -151,7 +190,29 @@ LINTERS: dict[str, tuple[str, Callable[[list[str]], str]]] = {
     "eslint": (".js", eslint),
     "tsc": (".js", tsc),
     "vendor": (".js", vendored),
+    "deny": (".toml", deny),
+    "advisories": (".toml", advisories),
+    "actionlint": (".yml", actionlint),
 }
+
+
+def files_of(name: str, languages: dict[str, str]) -> list[str]:
+    files = [path for path, found in languages.items() if found == LINTERS[name][0]]
+    if name in ("clippy", "streams"):
+        return [path for path in files if path.startswith(STREAMS) == (name == "streams")]
+    if name == "javac":
+        # Other Java tests have class paths of their own.
+        return [path for path in files if "flink" in Path(path).parts]
+    if name == "mypy":
+        return [path for path in files if "tests" not in Path(path).parts]
+    if name in ("tsc", "vendor"):
+        folder = vendor.VENDOR if name == "vendor" else vendor.VENDOR.parent
+        return [path for path in files if Path(path).resolve().is_relative_to(folder)]
+    if name in ("deny", "advisories"):
+        return ["Cargo.lock"]
+    if name == "actionlint":
+        return [path for path in files if path.startswith(".github/workflows/")]
+    return files
 
 
 def main(names: list[str]) -> int:
@@ -163,31 +224,29 @@ def main(names: list[str]) -> int:
         print(f"0 passed, 0 failed, {len(names)} skipped")
         return 0
     languages = {path: language(path) for path in new_files()}
-    passed = failed = 0
+    passed = failed = skipped = 0
     for name in names:
-        suffix, lint = LINTERS[name]
-        files = [path for path, found in languages.items() if found == suffix]
-        if name in ("clippy", "streams"):
-            files = [path for path in files if path.startswith(STREAMS) == (name == "streams")]
-        if name == "javac":
-            # Other Java tests have class paths of their own.
-            files = [path for path in files if "flink" in Path(path).parts]
-        if name == "mypy":
-            files = [path for path in files if "tests" not in Path(path).parts]
-        if name in ("tsc", "vendor"):
-            folder = vendor.VENDOR if name == "vendor" else vendor.VENDOR.parent
-            files = [path for path in files if Path(path).resolve().is_relative_to(folder)]
-        if not files:
+        if not (files := files_of(name, languages)):
             print(f"lint/{name}: no new files")
-        elif findings := lint(files):
+            continue
+        try:
+            findings = LINTERS[name][1](files)
+        except installer.InstallError as error:
+            findings = str(error)
+        except MissingTool as remedy:
+            print(f"skipped lint/{name}: {remedy}", flush=True)
+            skipped += 1
+            continue
+        if findings:
             print(f"FAILED lint/{name}:\n{findings}", flush=True)
             failed += 1
         else:
             print(f"ok lint/{name} ({len(files)} files)", flush=True)
             passed += 1
-    print(f"{passed} passed, {failed} failed")
-    return 1 if failed else 0
+    print(f"{passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else ""))
+    # A linter that was asked for by name must have run.
+    return 1 if failed or (skipped and sys.argv[1:]) else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:] or [name for name in LINTERS if name != "streams"]))
+    sys.exit(main(sys.argv[1:] or [name for name in LINTERS if name not in ON_REQUEST]))
