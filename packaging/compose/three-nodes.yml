@@ -4,6 +4,8 @@
 #
 # Clients on this machine connect to 127.0.0.1:9092, 9093 or 9094, and other services to port 19092
 # of corelog-1, corelog-2 or corelog-3.
+# The console is at http://127.0.0.1:8080, the schema registry at 8081, the REST proxy at 8082.
+# Those of the other nodes begin at 8090 and 8100.
 name: corelog-three-nodes
 
 x-node: &node
@@ -27,6 +29,11 @@ x-settings: &settings
   CORELOG_CONTROLLER_LISTENER_NAMES: CONTROLLER
   CORELOG_DEFAULT_REPLICATION_FACTOR: 3
   CORELOG_MIN_INSYNC_REPLICAS: 2
+  CORELOG_CONSOLE_LISTENER: 0.0.0.0:8080
+  CORELOG_SCHEMA_REGISTRY_LISTENER: 0.0.0.0:8081
+  CORELOG_REST_LISTENER: 0.0.0.0:8082
+  # Beside addresses and localhost. Other names are refused, which stops DNS rebinding.
+  CORELOG_SERVICES_ALLOWED_HOSTS: corelog-1,corelog-2,corelog-3
 
 services:
   corelog-1:
@@ -37,7 +44,10 @@ services:
       <<: *settings
       CORELOG_NODE_ID: 1
       CORELOG_ADVERTISED_LISTENERS: INTERNAL://corelog-1:19092,HOST://127.0.0.1:9092
-    ports: ["127.0.0.1:9092:9092", "127.0.0.1:9404:9404"]
+    ports:
+      - 127.0.0.1:9092:9092
+      - 127.0.0.1:9404:9404
+      - 127.0.0.1:8080-8082:8080-8082
     volumes: ["data-1:/var/lib/corelog"]
 
   corelog-2:
@@ -47,7 +57,10 @@ services:
       <<: *settings
       CORELOG_NODE_ID: 2
       CORELOG_ADVERTISED_LISTENERS: INTERNAL://corelog-2:19092,HOST://127.0.0.1:9093
-    ports: ["127.0.0.1:9093:9092", "127.0.0.1:9405:9404"]
+    ports:
+      - 127.0.0.1:9093:9092
+      - 127.0.0.1:9405:9404
+      - 127.0.0.1:8090-8092:8080-8082
     volumes: ["data-2:/var/lib/corelog"]
 
   corelog-3:
@@ -57,7 +70,10 @@ services:
       <<: *settings
       CORELOG_NODE_ID: 3
       CORELOG_ADVERTISED_LISTENERS: INTERNAL://corelog-3:19092,HOST://127.0.0.1:9094
-    ports: ["127.0.0.1:9094:9092", "127.0.0.1:9406:9404"]
+    ports:
+      - 127.0.0.1:9094:9092
+      - 127.0.0.1:9406:9404
+      - 127.0.0.1:8100-8102:8080-8082
     volumes: ["data-3:/var/lib/corelog"]
 
 volumes:

@@ -3,6 +3,7 @@
 import contextlib
 import select
 import subprocess
+import time
 import traceback
 
 DEADLINE = 120
@@ -26,6 +27,13 @@ def run(*command, input="", check=True):
     )
     assert not check or done.returncode == 0, f"{command}: {done.returncode}: {done.stdout}"
     return done.stdout
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + DEADLINE
+    while not condition():
+        assert time.monotonic() < deadline, "timed out"
+        time.sleep(0.1)
 
 
 def produce(topic, corelog="corelog", address="127.0.0.1:9092"):

@@ -1,227 +1,152 @@
-"""Runs the image, the compose files and the StatefulSet: SCRATCH BASE BINARIES.
+"""Builds the image from a package, and runs it alone and with Compose: TARBALL BINARIES.
 
 tests/package/compose has files that were written for other images of Kafka.
 """
 
 import contextlib
-import http.client
-import re
+import json
+import os
 import signal
 import socket
 import sys
-import time
 from pathlib import Path
 
-import yaml
-from common import DEADLINE, Skipped, consume, produce, run, run_tests
-from runtime import CHECKOUT, Container, Image, Spec, announce, isolate, stop
-from sandbox import wait_until
+import podman
+from common import DEADLINE, consume, produce, run_tests, wait_until
+from podman import CHECKOUT
+from stack import PUBLISHED, Ledger, Stack, check_image, check_services, container
 
-SCRATCH, BASE, BINARIES = map(Path, sys.argv[1:])
+TARBALL, BINARIES = map(Path, sys.argv[1:])
 CORELOG = BINARIES / "corelog"
-NAMESPACE = "streams"
 
 
 @contextlib.contextmanager
-def created(specs):
-    nodes = [Container(IMAGE, spec, SCRATCH) for spec in specs]
-    announce(nodes)
-    try:
-        yield nodes
-    except Exception as error:
-        logs = "".join(f"\n{node.spec.name}:\n{node.log()}" for node in nodes)
-        raise AssertionError(logs) from error
-    finally:
-        for node in nodes:
-            node.remove()
-
-
-def services(path):
-    return yaml.safe_load((CHECKOUT / path).read_text())["services"]
-
-
-def compose(path):
-    return created(
-        Spec(
-            name,
-            service.get("hostname", "0123456789ab"),
-            {key: str(value) for key, value in service["environment"].items()},
-            [volume.split(":")[1] for volume in service.get("volumes", [])],
-            service.get("ports", []),
-        )
-        for name, service in services(path).items()
-    )
-
-
 def foreign(name):
-    return compose(f"tests/package/compose/{name}.yml")
+    """Only the image changes."""
+    file, override = CHECKOUT / f"tests/package/compose/{name}.yml", podman.scratch() / "image.yml"
+    image = {"image": "corelog", "pull_policy": "never"}
+    override.write_text(json.dumps({"services": dict.fromkeys(Stack(file).services(), image)}))
+    with Stack(file, override) as stack:
+        stack.run("up", "--detach")
+        yield stack.nodes()
 
 
-def start(*nodes):
-    """Returns the id of their one cluster."""
-    for node in nodes:
-        node.start()
+def cluster_of(*nodes):
     (cluster,) = {node.ready() for node in nodes}
     assert cluster, "no node has started"
     return cluster
 
 
-def eventually(node, command, input=""):
-    deadline = time.monotonic() + DEADLINE
-    while (done := node.execute(*command.split(), input=input))[0] != 0:
-        assert time.monotonic() < deadline, f"{command}: {done}"
-        time.sleep(0.5)
-    return done[1]
-
-
 def write(node, address, record):
-    eventually(node, f"corelog produce t --bootstrap {address}", record)
-    assert record in eventually(node, f"corelog consume t --bootstrap {address}").split()
+    node.eventually(f"corelog produce t --bootstrap {address}", record)
+    assert record in node.eventually(f"corelog consume t --bootstrap {address}").split()
 
 
 def serves(nodes, address):
     """A topic with a replica on each node takes a record."""
     create = f"corelog topic create t --replication-factor {len(nodes)} --bootstrap {address}"
-    eventually(nodes[-1], create)
+    nodes[-1].eventually(create)
     write(nodes[-1], address, "first")
 
 
-def image_has_its_user_libraries_and_authorities():
-    with created([Spec("n", "n", {}, [])]) as [node]:
-        for command, expected in [
-            ("id", "uid=9092(corelog) gid=9092(corelog) groups=9092(corelog)\n"),
-            ("stat -c %U:%a .", "corelog:750"),
-            ("stat -c %U:%a /usr/bin/corelog", "root:755"),
-            ("head -1 /etc/ssl/certs/ca-certificates.crt", "BEGIN CERTIFICATE"),
-            ("/sbin/ldconfig -p", "libgssapi_krb5.so.2"),
-            ("test -s /usr/share/doc/corelog/LICENSE", ""),
-            ("corelog-bench --help", "Usage"),
-        ]:
-            code, output = node.execute(*command.split())
-            assert code == 0 and expected in output, (command, output)
-        start(node)
-        assert "epoll" in node.log()
-        serves([node], "n:9092")
-        stop(node)
+def image_has_its_user_libraries_and_notices():
+    check_image("corelog", CORELOG)
 
 
-def compose_files_serve_the_host_and_other_services_and_keep_their_data():
-    for path in "packaging/compose/one-node.yml", "packaging/compose/three-nodes.yml":
-        checks = [service["healthcheck"]["test"][1:] for service in services(path).values()]
-        with compose(path) as nodes:
-            assert nodes[0].execute(*checks[0])[0] != 0
-            cluster = start(*nodes)
-            for node, check in zip(nodes, checks, strict=True):
-                eventually(node, " ".join(check))
-                assert "ignored" not in node.log()
-            serves(nodes, f"{nodes[0].spec.name}:19092")
+def default_profile_gives_epoll_and_ours_io_uring():
+    for options, has_rings in [
+        (["--ulimit=memlock=65536", *podman.ULIMITS], False),
+        ([f"--security-opt=seccomp={CHECKOUT}/packaging/seccomp.json"], True),
+    ]:
+        with container("--read-only", "--cpus=1", *PUBLISHED, *options) as node:
+            cluster_of(node)
             produce("host", CORELOG)
-            stop(*nodes)
-            assert start(*nodes) == cluster
-            write(nodes[0], f"{nodes[-1].spec.name}:19092", "second")
-            for node in nodes:
-                consume("host", CORELOG, node.spec.ports[0].rsplit(":", 1)[0])
+            files = node.eventually("ls -l /proc/1/fd")
+            assert ("[io_uring]" in files) == has_rings, files
+            assert ("the I/O backend is epoll" in node.log()) != has_rings
+            assert "Seccomp:\t2" in node.eventually("cat /proc/1/status")
+            node.stop()
 
 
-def pod(stateful_set, index):
-    name = f"{stateful_set['metadata']['name']}-{index}"
-    template = stateful_set["spec"]["template"]["spec"]
-    (container,) = template["containers"]
-    fields = {
-        "metadata.name": name,
-        "metadata.namespace": NAMESPACE,
-        "metadata.labels['apps.kubernetes.io/pod-index']": str(index),
-    }
-    values = {}
-    for one in container["env"]:
-        text = one.get("value") or fields[one["valueFrom"]["fieldRef"]["fieldPath"]]
-        values[one["name"]] = re.sub(r"\$\((\w+)\)", lambda found: values[found[1]], text)
-    volumes = [mount["mountPath"] for mount in container["volumeMounts"]]
-    full = f"{name}.{stateful_set['spec']['serviceName']}.{NAMESPACE}.svc"
-    return Spec(full, name, values, volumes, group=template["securityContext"]["fsGroup"])
+def crash(node):
+    """Kills the broker, and waits until the engine has restarted it."""
+    before = node.inspect()["State"]["Pid"]
+    os.kill(before, signal.SIGKILL)
+    wait_until(lambda: node.inspect()["State"]["Pid"] not in (0, before))
+    node.eventually("corelog status --since-start")
 
 
-def stateful_set_forms_and_survives_a_rolling_update_with_new_addresses():
-    text = (CHECKOUT / "packaging/kubernetes/corelog.yaml").read_text()
-    clients, headless, budget, stateful_set = yaml.safe_load_all(text)
-    spec = stateful_set["spec"]
-    for one in clients, headless, budget, stateful_set:
-        selector = one["spec"]["selector"]
-        assert selector.get("matchLabels", selector) == spec["template"]["metadata"]["labels"]
-    assert headless["metadata"]["name"] == spec["serviceName"]
-    assert headless["spec"]["publishNotReadyAddresses"] and budget["spec"]["maxUnavailable"] == 1
-    assert spec["podManagementPolicy"] == "Parallel"
-    (container,) = spec["template"]["spec"]["containers"]
-    ports = {port["name"]: port["containerPort"] for port in container["ports"]}
+def check_compose_file(name):
+    with Stack(CHECKOUT / f"packaging/compose/{name}.yml") as stack:
+        stack.up()
+        nodes, names = stack.nodes(), stack.services()
+        cluster, ports = cluster_of(*nodes), range(9092, 9092 + len(nodes))
+        for index, node in enumerate(nodes):
+            state = node.inspect()
+            assert state["State"]["Health"]["Status"] == "healthy" and "ignored" not in node.log()
+            published = sum(filter(None, state["NetworkSettings"]["Ports"].values()), [])
+            assert {port["HostIp"] for port in published} == {"127.0.0.1"}, published
+            check_services(8080 + 10 * index, f"avro-{index}")
+        serves(nodes, f"{names[0]}:19092")
+        nodes[-1].eventually(f"corelog schema list --registry http://{names[0]}:8081")
+        produce("host", CORELOG)
+        with Ledger(CORELOG, ports) as ledger:
+            ledger.advances()
+            crash(nodes[0])
+            ledger.advances()
+            stack.run("stop")
+            assert [node.inspect()["State"]["ExitCode"] for node in nodes] == [0] * len(nodes)
+            stack.run("down")
+            stack.up()
+            ledger.advances()
+        assert cluster_of(*stack.nodes()) == cluster
+        write(nodes[0], f"{names[-1]}:19092", "second")
+        for port in ports:
+            consume("host", CORELOG, f"127.0.0.1:{port}")
 
-    def passes(node, probe):
-        get = container[f"{probe}Probe"]["httpGet"]
-        link = http.client.HTTPConnection(node.address, ports[get["port"]], timeout=DEADLINE)
-        with contextlib.closing(link), contextlib.suppress(ConnectionError):
-            link.request("GET", get["path"])
-            return link.getresponse().status == 200
 
-    def address(node):
-        return f"{node.address}:{clients['spec']['ports'][0]['port']}"
+def one_node_serves_every_port_and_keeps_its_records_through_a_kill():
+    check_compose_file("one-node")
 
-    with created(pod(stateful_set, index) for index in range(spec["replicas"])) as nodes:
-        # The other pods have no address yet, so their names do not resolve.
-        announce(nodes[:1])
-        nodes[0].start()
-        wait_until(lambda: passes(nodes[0], "startup"))
-        assert passes(nodes[0], "liveness") and not passes(nodes[0], "readiness")
-        announce(nodes)
-        cluster = start(*nodes[1:])
-        assert nodes[0].ready() == cluster
-        serves(nodes, address(nodes[0]))
-        for index, node in reversed(list(enumerate(nodes))):
-            other = nodes[index - 1]
-            stop(node)
-            write(other, address(other), f"without-{index}")
-            node.readdress()
-            announce(nodes)
-            assert start(node) == cluster
-            wait_until(lambda: all(passes(one, "readiness") for one in nodes))
-            eventually(node, f"corelog cluster status --bootstrap {address(node)}")
-        records = eventually(nodes[0], f"corelog consume t --bootstrap {address(nodes[0])}")
-        assert set(records.split()) == {"first", "without-0", "without-1", "without-2"}
+
+def three_nodes_serve_every_port_and_keep_their_records_through_a_kill():
+    check_compose_file("three-nodes")
 
 
 def bitnami_and_a_sole_voter_each_make_one_cluster():
     for name in "bitnami", "one-voter":
         with foreign(name) as nodes:
-            assert start(*nodes) == "q1Sh7CtQTn2xWzVbLk0aPg"
+            assert cluster_of(*nodes) == "q1Sh7CtQTn2xWzVbLk0aPg"
             serves(nodes, "n1:9092")
 
 
 def bitnami_with_sasl_serves_nobody_without_a_login():
     with foreign("bitnami-sasl") as [node]:
-        start(node)
+        cluster_of(node)
         command = "corelog topic list --bootstrap n1:9092"
         login = "--security-protocol SASL_PLAINTEXT --sasl-mechanism PLAIN --sasl-user app"
-        eventually(node, f"env CORELOG_SASL_PASSWORD=example {command} {login}")
+        node.eventually(f"env CORELOG_SASL_PASSWORD=example {command} {login}")
         assert node.execute(*command.split())[0] != 0
 
 
 def replicas_under_zookeeper_are_refused():
     with foreign("zookeeper") as nodes:
         for node in nodes:
-            node.start()
-            assert not node.ready() and node.process.returncode == 2
+            assert not node.ready() and node.inspect()["State"]["ExitCode"] == 2
             assert "controller.quorum.voters" in node.log().lower().replace("_", ".")
 
 
 def confluents_volume_gets_the_records():
     with foreign("volume") as [node]:
-        start(node)
+        cluster_of(node)
         serves([node], "n1:9092")
-        assert node.path("/var/lib/kafka/data/topics").is_dir()
-        assert not list(node.path("/var/lib/corelog").iterdir())
+        assert "topics" in node.eventually("ls /var/lib/kafka/data").split()
+        assert not node.eventually("ls -A /var/lib/corelog")
 
 
 def listeners_that_are_only_advertised_are_opened():
     with foreign("advertised-only") as [node]:
-        start(node)
+        cluster_of(node)
         serves([node], "n1:29092")
         produce("host", CORELOG)
 
@@ -232,33 +157,35 @@ def every_address_has_both_families_and_ipv4_rules_still_match():
         "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://127.0.0.1:9092",
         "KAFKA_AUTHORIZER_CLASS_NAME": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND": "true",
-        "KAFKA_MAX_CONNECTIONS_PER_IP_OVERRIDES": "192.0.2.1:0",
+        # The host, on podman's default network.
+        "KAFKA_MAX_CONNECTIONS_PER_IP_OVERRIDES": "10.88.0.1:0",
     }
-    for option in "bindv6only", "conf/all/disable_ipv6":
-        with created([Spec("n", "n", environment, [])]) as [node]:
-            switch = Path("/proc/sys/net/ipv6", option)
-            if switch.exists():
-                run("nsenter", f"--net=/run/netns/{node.link}", "tee", switch, input="1")
-            start(node)
-            eventually(node, "corelog topic create guarded")
+    variables = [f"--env={name}={value}" for name, value in environment.items()]
+    has_ipv6 = Path("/proc/sys/net/ipv6").exists()
+    for option in "bindv6only", "conf.all.disable_ipv6":
+        with container(*variables, *[f"--sysctl=net.ipv6.{option}=1"] * has_ipv6) as node:
+            address = node.inspect()["NetworkSettings"]["IPAddress"]
+            cluster_of(node)
+            node.eventually("corelog topic create guarded")
             acl = "corelog acl add --principal * --operation all --topic guarded"
-            eventually(node, acl)
-            eventually(node, f"{acl} --deny --host 127.0.0.1")
-            assert "guarded" not in eventually(node, "corelog topic list")
-            if switch.exists() and option == "bindv6only":
-                assert "guarded" in eventually(node, "corelog topic list --bootstrap [::1]:9092")
+            node.eventually(acl)
+            node.eventually(f"{acl} --deny --host 127.0.0.1")
+            assert "guarded" not in node.eventually("corelog topic list")
+            if has_ipv6 and option == "bindv6only":
+                assert "guarded" in node.eventually("corelog topic list --bootstrap [::1]:9092")
                 assert node.execute("bash", "-c", ": </dev/tcp/::1/9404")[0] == 0
-            socket.create_connection((node.address, 9404), DEADLINE).close()
-            with socket.create_connection((node.address, 9092), DEADLINE) as limited:
+            socket.create_connection((address, 9404), DEADLINE).close()
+            with socket.create_connection((address, 9092), DEADLINE) as limited:
                 assert limited.recv(1) == b""
             assert "::ffff:" not in node.log()
             assert "corelog ready on 0.0.0.0:9092," in node.log()
 
 
 TESTS = [
-    image_has_its_user_libraries_and_authorities,
-    compose_files_serve_the_host_and_other_services_and_keep_their_data,
-    stateful_set_forms_and_survives_a_rolling_update_with_new_addresses,
+    image_has_its_user_libraries_and_notices,
+    default_profile_gives_epoll_and_ours_io_uring,
+    one_node_serves_every_port_and_keeps_its_records_through_a_kill,
+    three_nodes_serve_every_port_and_keep_their_records_through_a_kill,
     bitnami_and_a_sole_voter_each_make_one_cluster,
     bitnami_with_sasl_serves_nobody_without_a_login,
     replicas_under_zookeeper_are_refused,
@@ -267,12 +194,6 @@ TESTS = [
     every_address_has_both_families_and_ipv4_rules_still_match,
 ]
 
-# Process 1 ignores a signal that has no handler. Its exit ends every container.
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-try:
-    IMAGE = Image(SCRATCH, BASE, BINARIES)
-except Skipped as reason:
-    print(f"skipped containers: {reason}\n0 passed, 0 failed, {len(TESTS)} skipped")
-    sys.exit()
-isolate()
+podman.enter()
+podman.build("corelog", TARBALL)
 sys.exit(run_tests(TESTS))

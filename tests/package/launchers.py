@@ -1,6 +1,6 @@
 """corelog-connect and corelog-sql, for a user who cannot write to the installation.
 
-The sandbox has no network, so a stand-in takes the place of Maven, pip and Java. It prints its
+The container has no network, so a stand-in takes the place of Maven, pip and Java. It prints its
 arguments and the files that they name. scripts/soak runs the real programs from the checkout.
 """
 

@@ -1,21 +1,22 @@
-"""Installs, runs, upgrades and removes the packages in a sandbox: SCRATCH.
+"""Installs, runs, upgrades and removes the packages in the container of systemd.py.
 
 The tests are the steps of one installation's life, and run in order.
 """
 
+import contextlib
 import hashlib
 import json
 import os
 import pwd
 import re
 import signal
+import subprocess
 import sys
 import zlib
 from pathlib import Path
 
-import sandbox
 import seccomp
-from common import Skipped, broker, consume, produce, run, run_tests
+from common import broker, consume, produce, run, run_tests, wait_until
 from launchers import check_scripts
 
 CHECKOUT = Path(__file__).resolve().parents[2]
@@ -23,6 +24,7 @@ CONTAINER_CONFIG = (CHECKOUT / "packaging/container.toml").read_text()
 PROFILES = [path.name for path in CHECKOUT.glob("tuning/*.toml")]
 CONFIG = Path("/etc/corelog/corelog.toml")
 DATA = Path("/var/lib/corelog")
+EARLIER = list(Path("/dist/earlier").glob("*.deb"))
 UNIT = "lib/systemd/system/corelog.service"
 # Under the prefix of either package.
 FILES = [
@@ -33,6 +35,7 @@ FILES = [
     "share/fish/vendor_completions.d/corelog.fish",
     "share/corelog/seccomp.json",
     "share/doc/corelog/LICENSE",
+    "share/doc/corelog/THIRD-PARTY-NOTICES",
     "share/doc/corelog/docs/install.md",
     *(f"share/corelog/tuning/{name}" for name in PROFILES),
 ]
@@ -48,13 +51,26 @@ def install_deb():
     return dpkg("--install", *Path("/dist").glob("*.deb"))
 
 
-def need_systemd():
-    if not HAS_SYSTEMD:
-        raise Skipped("this version of systemd does not run in the sandbox")
+def journal():
+    run("journalctl", "--sync")
+    return run("journalctl", "--unit", "corelog", "--output", "cat")
+
+
+@contextlib.contextmanager
+def override(lines):
+    """Adds lines to the unit's [Service] section."""
+    path = Path("/run/systemd/system/corelog.service.d/override.conf")
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(f"[Service]\n{lines}\n")
+    run("systemctl", "daemon-reload")
+    try:
+        yield
+    finally:
+        path.unlink()
+        run("systemctl", "daemon-reload")
 
 
 def systemctl(action):
-    need_systemd()
     run("systemctl", action, "corelog")
 
 
@@ -90,7 +106,7 @@ def deb_installs_its_files_and_starts_nothing():
     assert all(name in needs for name in ("libc6 (>= ", "libssl3", "ca-certificates")), needs
     assert str(CONFIG) in run("dpkg-query", "--show", "--showformat=${Conffiles}", "corelog")
     assert (DATA.owner(), DATA.stat().st_mode & 0o777) == ("corelog", 0o750)
-    assert not data_files()
+    assert not data_files() and show("ActiveState") == "inactive"
 
 
 def deb_has_the_scripts():
@@ -145,7 +161,7 @@ def container_config_serves_under_the_seccomp_profile():
     }
     for step in produce, consume:
         options = {"user": 9092, "group": 9092, "preexec_fn": strict.load, "env": environment}
-        with sandbox.LOG.open("a") as log, broker(["/bin/corelog", "start"], stderr=log, **options):
+        with broker(["/bin/corelog", "start"], stderr=subprocess.DEVNULL, **options):
             step("container")
             run("corelog", "topic", "create", "deleted")
             run("corelog", "topic", "delete", "deleted")
@@ -160,10 +176,16 @@ def service_serves_as_its_user_on_loopback_only():
     status = Path(f"/proc/{show('MainPID')}/status").read_text()
     for line in f"Uid:\t{pwd.getpwnam('corelog').pw_uid}\t", "Seccomp:\t2", "CapBnd:\t" + "0" * 16:
         assert line in status, status
+    process = Path("/proc", show("MainPID"))
+    mounts = (process / "mounts").read_text()
+    assert re.search(r" /etc \S+ ro,", mounts), mounts
+    assert "anon_inode:[io_uring]" in run("ls", "-l", process / "fd")
+    systemctl("reload")
+    assert "corelog ready on 127.0.0.1:9092" in journal()
     sockets = run("ss", "--no-header", "--listening", "--tcp", "--numeric").splitlines()
     assert {line.split()[3] for line in sockets} == {"127.0.0.1:9092", "127.0.0.1:9404"}, sockets
     fed = show("WatchdogTimestampMonotonic")
-    sandbox.wait_until(lambda: show("WatchdogTimestampMonotonic") != fed)
+    wait_until(lambda: show("WatchdogTimestampMonotonic") != fed)
 
 
 def upgrade_keeps_the_config_and_restarts_only_a_running_service():
@@ -184,14 +206,14 @@ def upgrade_keeps_the_config_and_restarts_only_a_running_service():
 
 def watchdog_restarts_a_frozen_broker():
     systemctl("stop")
-    with sandbox.override("WatchdogSec=3"):
+    with override("WatchdogSec=3\nLimitCORE=0"):
         systemctl("start")
         frozen = int(show("MainPID"))
         assert frozen > 0
         os.kill(frozen, signal.SIGSTOP)
-        sandbox.wait_until(lambda: show("NRestarts") != "0")
+        wait_until(lambda: show("NRestarts") != "0")
     systemctl("restart")
-    assert "result: watchdog" in sandbox.LOG.read_text()
+    assert "Failed with result 'watchdog'" in journal()
     consume("deb")
 
 
@@ -204,10 +226,10 @@ def wait_for_a_quorum_outlasts_the_start_timeout():
         "CORELOG_LISTENERS=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093",
         "CORELOG_CONTROLLER_QUORUM_VOTERS=1@127.0.0.1:9093,2@127.0.0.2:9093,3@127.0.0.3:9093",
     ]
-    with sandbox.override(f"TimeoutStartSec=4\nEnvironment={' '.join(settings)}"):
+    with override(f"TimeoutStartSec=4\nEnvironment={' '.join(settings)}"):
         run("systemctl", "start", "--no-block", "corelog")
         late = re.compile(r"waiting for a leader of the quorum \(([5-9]|\d\d+) s\)")
-        sandbox.wait_until(lambda: late.fullmatch(show("StatusText")))
+        wait_until(lambda: late.fullmatch(show("StatusText")))
         assert show("SubState") == "start"
         systemctl("stop")
         assert show("Result") == "success"
@@ -225,7 +247,7 @@ def invalid_settings_fail_the_start_without_a_restart():
 
 def remove_and_purge_keep_the_data():
     systemctl("start")
-    run("systemctl", "--root=/", "enable", "corelog")
+    systemctl("enable")
     running = Path("/proc", show("MainPID"))
     dpkg("--remove", "corelog")
     assert not running.exists() and not Path("/usr/bin/corelog").exists() and CONFIG.exists()
@@ -236,6 +258,19 @@ def remove_and_purge_keep_the_data():
     install_deb()
     systemctl("start")
     consume("deb")
+    dpkg("--purge", "corelog")
+
+
+def earlier_release_upgrades_while_it_serves():
+    run("rm", "-r", DATA)
+    dpkg("--install", *EARLIER)
+    run("systemctl", "enable", "--now", "corelog")
+    produce("earlier")
+    before = run("corelog", "--version")
+    assert "downgrading" not in install_deb()
+    running = run(f"/proc/{show('MainPID')}/exe", "--version")
+    assert before != running == run("corelog", "--version"), (before, running)
+    consume("earlier")
     dpkg("--purge", "corelog")
 
 
@@ -250,14 +285,13 @@ def tarball_has_the_scripts():
 
 
 def tarball_serves_from_a_directory_outside_var_lib():
-    need_systemd()
     run("userdel", "corelog")
     run("systemd-sysusers", "corelog.conf")
     run("install", "-D", "-m", "644", "/usr/local/share/corelog/corelog.toml", CONFIG)
     run("install", "-d", "-o", "corelog", "-g", "corelog", "/srv/disk")
     CONFIG.write_text(CONFIG.read_text().replace(f'"{DATA}"', '"/srv/disk"'))
-    sandbox.link_unit(Path("/usr/local", UNIT))
-    systemctl("start")
+    run("systemctl", "daemon-reload")
+    run("systemctl", "enable", "--now", "corelog")
     assert Path("/proc", show("MainPID"), "exe").readlink() == Path("/usr/local/bin/corelog")
     produce("tarball")
     systemctl("stop")
@@ -281,15 +315,9 @@ TESTS = [
     tarball_serves_from_a_directory_outside_var_lib,
 ]
 
-# Process 1 ignores a signal that has no handler. Its exit ends every process of the sandbox.
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-try:
-    sandbox.enter(Path(sys.argv[1]), CHECKOUT)
-except Skipped as reason:
-    print(f"skipped package: {reason}\n0 passed, 0 failed, {len(TESTS)} skipped")
-    sys.exit()
-if HAS_SYSTEMD := sandbox.start_systemd():
-    sandbox.link_unit(Path("/usr", UNIT))
+if EARLIER:
+    TESTS.insert(TESTS.index(tarball_installs_its_files), earlier_release_upgrades_while_it_serves)
+os.chdir("/")
 if failed := run_tests(TESTS):
-    print(f"The log of the brokers:\n{sandbox.LOG.read_text()}", file=sys.stderr)
+    print(f"The log of the brokers:\n{journal()}", file=sys.stderr)
 sys.exit(failed)

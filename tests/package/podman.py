@@ -30,9 +30,17 @@ CGROUPS = Path("/sys/fs/cgroup")
 OUTER_NETWORK = Path("/run/outer-network")
 CLONE_NEWCGROUP, CLONE_NEWNET = 0x0200_0000, 0x4000_0000
 DEADLINE = 600
+# Podman's defaults may exceed the machine's. A container with a `--ulimit` must repeat these.
+LIMITS = ["nofile={0}:{0}".format(resource.getrlimit(resource.RLIMIT_NOFILE)[1]), "nproc=4096:4096"]
+ULIMITS = [f"--ulimit={limit}" for limit in LIMITS]
 
+# As in Debian's own image.
+FASTER = {
+    "etc/dpkg/dpkg.cfg.d/unsafe-io": "force-unsafe-io",
+    "etc/apt/apt.conf.d/no-languages": 'Acquire::Languages "none";',
+}
 ENGINE = """[containers]
-default_ulimits = ["nofile={files}:{files}", "nproc=4096:4096"]
+default_ulimits = {limits}
 log_driver = "k8s-file"
 [engine]
 runtime = "runc"
@@ -165,10 +173,9 @@ def isolate():
     call("mount", "--bind", f"/proc/{os.getpid()}/ns/net", OUTER_NETWORK)
     unshare(CLONE_NEWNET)
     call("ip", "link", "set", "lo", "up")
-    _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
     for variable, text in ("CONTAINERS_CONF", ENGINE), ("CONTAINERS_STORAGE_CONF", STORAGE):
         path = scratch() / variable.lower()
-        path.write_text(text.format(scratch=scratch(), files=files))
+        path.write_text(text.format(scratch=scratch(), limits=LIMITS))
         os.environ[variable] = str(path)
 
 
@@ -183,6 +190,8 @@ def base_archive():
                 root, part = Path(home, "root"), Path(home, "tar")
                 debootstrap = ["debootstrap", "--variant=minbase", SUITE, root]
                 call("unshare", "--mount", *debootstrap, timeout=None)
+                for path, line in FASTER.items():
+                    (root / path).write_text(f"{line}\n")
                 unused = ["--exclude=./var/cache/apt/*", "--exclude=./dev/*"]
                 call("tar", "--create", "--file", part, "--directory", root, *unused, ".")
                 part.rename(archive)
@@ -191,12 +200,16 @@ def base_archive():
 
 def build_context(tag, context, *options, **arguments):
     """Builds the Dockerfile in `context` on the machine's network, with build arguments."""
-    _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
     command = ["nsenter", f"--net={OUTER_NETWORK}", "podman", "build", "--tag", tag, *options]
-    command += ["--network=host", "--pull=never", "--format=docker"]
-    command += [f"--ulimit=nofile={files}:{files}", "--ulimit=nproc=4096:4096"]
+    command += ["--network=host", "--pull=never", "--format=docker", *ULIMITS]
     command += [f"--build-arg={name}={value}" for name, value in arguments.items()]
     return call(*command, context, timeout=None)
+
+
+def build_text(tag, dockerfile, *options):
+    with tempfile.TemporaryDirectory(dir=scratch()) as context:
+        Path(context, "Dockerfile").write_text(dockerfile)
+        build_context(tag, context, *options)
 
 
 def build(tag, tarball):
