@@ -1,0 +1,108 @@
+"""Changes of the numbers of nodes and controllers."""
+
+import threading
+
+from cluster import until
+from release import release
+
+
+def replicas(site):
+    return [node["replicas"] for node in until(site.status)["nodes"]]
+
+
+def brokers_join_and_leave_without_losing_a_replica(cluster):
+    with release(cluster, "brokers") as site:
+        site.deploy()
+        site.settle()
+        first = site.uids()
+        with site.ledger() as ledger:
+            site.deploy("--wait", nodes=5)
+            site.settle(5)
+            site.corelog("cluster balance")
+            site.corelog("topic create lone --partitions 5 --replication-factor 1")
+            with site.ledger("wide", "--replication-factor 4") as wide:
+                held = replicas(site)
+                assert all(held)
+                site.refuses("--replication-factor", nodes=3)
+                site.settle(5)
+                assert replicas(site) == held
+            site.corelog("topic alter wide --replication-factor 3")
+            lone = "".join(f"{number}\n" for number in range(10000))
+            site.corelog("produce lone", input=lone)
+
+            site.deploy(nodes=3, scaling={"throttle": "2MiB"})
+            site.settle(3)
+            assert len(site.get("persistentvolumeclaims")["items"]) == 5
+            # Revision 2 has five nodes. They return on their kept volumes.
+            site.helm("rollback", site.name, "2", "--timeout=10m")
+            site.settle(5)
+            assert replicas(site)[3:] == [0, 0]
+            site.corelog("cluster balance")
+            assert all(replicas(site))
+            site.helm("rollback", site.name, "1", "--wait", "--timeout=10m")
+            site.settle(3)
+        ledger.never_lacked_replicas()
+        wide.verify()
+        assert sorted(site.corelog("consume lone").split()) == sorted(lone.split())
+        assert site.uids() == first
+
+
+def no_broker_leaves_while_its_replicas_cannot_move(cluster):
+    with release(cluster, "stuck") as site:
+        site.deploy(nodes=4)
+        site.settle(4)
+        with site.ledger() as ledger:
+            until(lambda: len(ledger.acknowledged) > 2000)
+            # Helm gives up before the copy ends.
+            site.refuses("drained", "--timeout=30s", nodes=3, scaling={"throttle": "1KiB"})
+            site.helm("rollback", site.name, "1", "--timeout=10m")
+            until(lambda: not any(node["drained"] for node in site.status()["nodes"]))
+            site.corelog("cluster balance --cancel")
+            site.settle(4)
+            assert all(replicas(site))
+
+            # A cluster that is down loses no node, but can be repaired by an upgrade.
+            site.deploy(settings={"num.partitons": 3})
+            site.kubectl("delete", "pods", "--all", "--grace-period=1")
+            site.refuses("does not respond", nodes=3, settings={})
+            repair = threading.Thread(target=site.deploy, kwargs={"settings": {}})
+            repair.start()
+            until(lambda: "PARTITONS" not in str(site.get("statefulset", site.name)["spec"]))
+            site.kubectl("delete", "pods", f"--selector=app.kubernetes.io/name={site.name}")
+            repair.join()
+            assert site.values["settings"] == {}
+            site.settle(4)
+
+
+def voters_join_and_leave(cluster):
+    with release(cluster, "voters") as site:
+        site.deploy(nodes=4)
+        site.settle(4)
+        with site.ledger() as ledger:
+            site.deploy("--wait", nodes=5, controllers=5)
+            site.settle(5, 5)
+            site.deploy(nodes=4, controllers=3)
+            site.settle(4, 3)
+            # Nodes 3 and 4 still have the files of their former voters.
+            site.helm("rollback", site.name, "2", "--timeout=10m")
+            site.settle(5, 5)
+        ledger.never_lacked_replicas()
+
+
+def one_node_grows_to_three(cluster):
+    with release(cluster, "one") as site:
+        site.deploy(nodes=1, controllers=1)
+        site.settle(1, 1)
+        with site.ledger():
+            site.deploy(nodes=3, controllers=3)
+            site.settle()
+            site.corelog("topic alter ledger --replication-factor 3")
+            assert replicas(site) == [6, 6, 6]
+
+
+TESTS = [
+    brokers_join_and_leave_without_losing_a_replica,
+    no_broker_leaves_while_its_replicas_cannot_move,
+    voters_join_and_leave,
+    one_node_grows_to_three,
+]
