@@ -14,8 +14,8 @@ from stack import container
 
 # The masked units would change the machine's kernel.
 MACHINE = f"""FROM {podman.BASE}
-RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \\
-    systemd binutils iproute2 python3 python3-seccomp
+RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes \\
+    --no-install-recommends systemd binutils iproute2 python3 python3-seccomp
 RUN systemctl mask systemd-binfmt systemd-sysctl systemd-modules-load systemd-random-seed \\
     proc-sys-fs-binfmt_misc.automount fstrim.timer
 CMD ["/lib/systemd/systemd"]
