@@ -77,7 +77,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: "corelog"}
       containers:
         - name: corelog
-          image: "corelog"
+          image: corelog
           imagePullPolicy: IfNotPresent
           command:
             - bash
@@ -96,6 +96,13 @@ spec:
               if [[ -f /run/rack/name ]]; then
                 CORELOG_BROKER_RACK=$(</run/rack/name)
                 export CORELOG_BROKER_RACK
+              fi
+              if ((DNS_CACHE_SECONDS)) && [[ ! -e /dev/shm/address-is-known ]]; then
+                echo "waiting $DNS_CACHE_SECONDS s for DNS caches to forget the previous pod's address" >&2
+                trap 'exit 0' TERM
+                sleep $((DNS_CACHE_SECONDS + 2)) &
+                wait $!
+                touch /dev/shm/address-is-known || true
               fi
               unset CORELOG_BOOTSTRAP CORELOG_COMMAND_CONFIG
               exec corelog start
@@ -116,6 +123,7 @@ spec:
             - name: CORELOG_NODE_ID
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+            - {name: DNS_CACHE_SECONDS, value: "30"}
             - name: CORELOG_ADVERTISED_LISTENERS
               value: PLAINTEXT://$(POD).$(DOMAIN):9092,CONTROLLER://$(POD).$(DOMAIN):9093
             - name: CORELOG_CONTROLLER_LISTENER_NAMES
@@ -140,6 +148,7 @@ spec:
           # /healthz also succeeds during recovery, and while there is no quorum.
           startupProbe:
             httpGet: {path: /healthz, port: http}
+            initialDelaySeconds: 30
             periodSeconds: 2
             timeoutSeconds: 6
             failureThreshold: 60
@@ -153,8 +162,6 @@ spec:
             httpGet:
               path: /readyz?include=replicas&exclude=disk&exclude=partitions
               port: http
-            # For so long, DNS may give out the address of the previous pod.
-            initialDelaySeconds: 30
             periodSeconds: 5
             timeoutSeconds: 6
           volumeMounts:

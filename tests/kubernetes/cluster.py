@@ -36,15 +36,15 @@ NODE = """hostname {name}
 mount -t tmpfs tmpfs /run
 mount --bind {home}/log /var/log
 mount --bind {home}/lib /var/lib
-for name in vm/{{overcommit_memory,panic_on_oom}} kernel/{{panic,panic_on_oops,keys/root_max{{keys,bytes}}}}
-do
+for name in vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops \
+  kernel/keys/root_maxkeys kernel/keys/root_maxbytes; do
   copy=$(mktemp -p /run)
   cat /proc/sys/$name >$copy
   mount --bind $copy /proc/sys/$name
 done
 mount --make-rshared /
 containerd --config {home}/containerd.toml &>{logs}/{name}-containerd.log &
-for image in {images}; do ctr --timeout 10m --connect-timeout 5m -n k8s.io images import $image; done
+for image in {images}; do ctr --connect-timeout 5m -n k8s.io images import $image; done
 kube-proxy --kubeconfig $KUBECONFIG --cluster-cidr {pods} --conntrack-max-per-core 0 \
   --oom-score-adj 0 &>{logs}/{name}-proxy.log &
 exec kubelet --config {home}/kubelet.json --kubeconfig $KUBECONFIG --node-ip {address} \

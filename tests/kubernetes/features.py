@@ -21,7 +21,7 @@ ROUTES = {8081: "/subjects", 8082: "/topics", 8080: "/api/jobs"}
 def request(host, port, path, context=None, login=None):
     link = (http.client.HTTPSConnection(host, port, timeout=60, context=context) if context
             else http.client.HTTPConnection(host, port, timeout=60))
-    headers = {"Authorization": f"Basic {base64.b64encode(login.encode()).decode()}"} if login else {}
+    headers = {"Authorization": b"Basic " + base64.b64encode(login.encode())} if login else {}
     try:
         link.request("GET", path, headers=headers)
         response = link.getresponse()
@@ -71,8 +71,9 @@ def sasl_guards_clients_services_and_node_ports(cluster):
         certify(site, *addresses)
         site.secret("users", passwords)
         site.secret("tokens", {"key": (token_key := secrets.token_hex(8))})
+        entry = {"name": "tokens", "key": "key"}
         site.deploy(nodes=4, services=SERVICES, external={"type": "NodePort"},
-                    secretSettings={"delegation.token.secret.key": {"name": "tokens", "key": "key"}},
+                    secretSettings={"delegation.token.secret.key": entry},
                     security={"tlsSecret": "tls", "usersSecret": "users",
                               "superUsers": ["User:admin"]})
         site.settle(4)
@@ -86,8 +87,10 @@ def sasl_guards_clients_services_and_node_ports(cluster):
             assert "TOPIC_AUTHORIZATION_FAILED" in errors_of_a_write(inside, "other")
             assert "_AUTHENTICATION" in errors_of_a_write(inside | {"sasl.password": "x"}, "ledger")
             for port, path in ROUTES.items():
-                assert request(site.service, port, path, trust)[0] == 401, port
-                assert request(site.service, port, path, trust, f"admin:{passwords['admin']}")[0] == 200
+                for login, code in (None, 401), (f"admin:{passwords['admin']}", 200):
+                    assert request(site.service, port, path, trust, login)[0] == code, port
+            assert site.kubectl("exec", "logs-0", "--", "printenv",
+                                "CORELOG_DELEGATION_TOKEN_SECRET_KEY").strip() == token_key
             for port in 9093, 9094:
                 assert_needs_certificate("logs-0.logs-nodes.sasl.svc", port, trust)
 
@@ -143,7 +146,7 @@ def an_open_cluster_gets_certificates_and_load_balancers(cluster):
             site.refuses("helm uninstall", security=security)
         site.helm("uninstall", site.name)
         until(lambda: not site.pods())
-        site.deploy(security=security, external={
+        site.deploy(security=security, settings={"http.security.protocol": "SSL"}, external={
             "type": "LoadBalancer", "host": "b{id}.kafka.test", "port": 443,
             "annotations": {"hostname": "b{id}.kafka.test"}})
         add_balancers(site)
@@ -198,7 +201,8 @@ def zone_of(pod):
 
 def records_move_to_the_object_store(cluster):
     key, secret, endpoint = secrets.token_hex(10), secrets.token_hex(20), f"http://{HOST}:9000"
-    store = cluster.spawn("minio", cluster.minio, "server", "--address", f"{HOST}:9000", "minio", env={
+    command = cluster.minio, "server", "--address", f"{HOST}:9000", "minio"
+    store = cluster.spawn("minio", *command, env={
         "HOME": str(cluster.home), "PATH": os.environ["PATH"], "MINIO_ROOT_USER": key,
         "MINIO_ROOT_PASSWORD": secret, "MINIO_UPDATE": "off", "MINIO_CALLHOME_ENABLE": "off",
         "MINIO_BROWSER": "off"})

@@ -39,16 +39,16 @@ class Release:
                   *flags, input=json.dumps(self.values | values))
         self.values |= values
 
-    def refuses(self, reason, *flags, **values):
-        """The hook before an upgrade fails, and leaves the StatefulSet alone."""
+    def refuses(self, reason, *flags, hook="before", **values):
+        """The hook of an upgrade fails, and the StatefulSet is as it was."""
         before = self.get("statefulset", self.name)["spec"]
         try:
             self.deploy(*flags, **values)
         except AssertionError as error:
-            assert "pre-upgrade hooks failed" in str(error), error
+            assert "-upgrade hooks failed" in str(error), error
         else:
             raise AssertionError(f"{values} were accepted")
-        log = self.kubectl("logs", f"job/{self.name}-before")
+        log = self.kubectl("logs", f"job/{self.name}-{hook}")
         assert reason in log, log
         assert self.get("statefulset", self.name)["spec"] == before
 
@@ -91,7 +91,7 @@ class Release:
 
         status = until(is_settled)
         assert [node["id"] for node in status["nodes"]] == list(range(nodes)), status
-        assert sorted(one["id"] for one in status["quorum"]["voters"]) == list(range(voters)), status
+        assert {one["id"] for one in status["quorum"]["voters"]} == set(range(voters)), status
         assert not any(node["drained"] for node in status["nodes"]), status
         return status
 
@@ -174,8 +174,8 @@ class Ledger:
         self.last[partition] = now
 
     def write(self):
-        producer = Producer(self.client | {"acks": "all", "retries": 0, "message.timeout.ms": 20000})
-        number = 0
+        options = {"acks": "all", "retries": 0, "message.timeout.ms": 20000}
+        producer, number = Producer(self.client | options), 0
         while not self.stopping.wait(0.1):
             for partition in range(PARTITIONS):
                 number += 1

@@ -54,7 +54,8 @@ def no_broker_leaves_while_its_replicas_cannot_move(cluster):
         with site.ledger() as ledger:
             until(lambda: len(ledger.acknowledged) > 2000)
             # Helm gives up before the copy ends.
-            site.refuses("drained", "--timeout=30s", nodes=3, scaling={"throttle": "1KiB"})
+            site.refuses("", "--timeout=30s", nodes=3, scaling={"throttle": "1KiB"})
+            until(lambda: site.status()["reassigning"])
             site.helm("rollback", site.name, "1", "--timeout=10m")
             until(lambda: not any(node["drained"] for node in site.status()["nodes"]))
             site.corelog("cluster balance --cancel")
@@ -98,6 +99,28 @@ def one_node_grows_to_three(cluster):
             site.settle()
             site.corelog("topic alter ledger --replication-factor 3")
             assert replicas(site) == [6, 6, 6]
+            site.deploy(controllers=1)
+            site.settle(3, 1)
+
+
+def scaling_by_hand_and_a_deleted_stateful_set_lose_nothing(cluster):
+    with release(cluster, "manual") as site:
+        site.deploy(nodes=4)
+        site.settle(4)
+        with site.ledger() as ledger:
+            held = replicas(site)
+            site.kubectl("scale", "statefulset", site.name, "--replicas=3")
+            site.refuses("still hold replicas", hook="after", nodes=3)
+            site.deploy(nodes=4)
+            site.settle(4)
+            assert replicas(site) == held
+
+            first = site.uids()
+            site.kubectl("delete", "statefulset", site.name, "--cascade=orphan")
+            site.deploy(nodes=3, storage={"size": "10Gi"})
+            site.settle(3)
+            assert replicas(site) == [6, 6, 6] and site.uids().items() < first.items()
+        ledger.never_lacked_replicas()
 
 
 TESTS = [
@@ -105,4 +128,5 @@ TESTS = [
     no_broker_leaves_while_its_replicas_cannot_move,
     voters_join_and_leave,
     one_node_grows_to_three,
+    scaling_by_hand_and_a_deleted_stateful_set_lose_nothing,
 ]

@@ -10,8 +10,8 @@ from release import release
 from tools import MANIFEST
 
 EARLIER = "0dccbc55"
-# Longer than the delay and the period of the readiness probe.
-HOLD_S = 50
+# Several periods of the readiness probe.
+HOLD_S = 30
 
 
 def evict(site, node):
@@ -22,8 +22,8 @@ def evict(site, node):
                         check=False)
 
 
-def holds(condition, seconds=HOLD_S):
-    end = time.monotonic() + seconds
+def holds(condition):
+    end = time.monotonic() + HOLD_S
     while time.monotonic() < end:
         condition()
         time.sleep(2)
@@ -83,7 +83,7 @@ def failed_peers_leave_a_pod_ready_and_all_pods_restart(cluster):
                     def others_are_ready(count=node):
                         assert site.ready() == set(range(count)), site.ready()
 
-                    holds(others_are_ready, 30)
+                    holds(others_are_ready)
                     assert "disruption budget" in evict(site, 0)
                     if node == 2:
                         ledger.progresses()

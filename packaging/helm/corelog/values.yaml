@@ -23,8 +23,8 @@ storage:
 resources:
   limits: {cpu: "1", memory: 2Gi}
 
-# How long the cluster's DNS caches a pod's address. A new pod is not ready earlier, because its
-# peers and clients may still have the address of the pod that it replaces.
+# How long the cluster's DNS caches a pod's address. A new pod waits so long before it starts its
+# node, because peers and clients still get the address of the previous pod. 0 is no wait.
 dnsCacheSeconds: 30
 # The time for a node to hand over its leaderships and stop.
 terminationGracePeriodSeconds: 120
@@ -122,6 +122,6 @@ podSecurityContext:
   runAsNonRoot: true
   fsGroup: 9092
   fsGroupChangePolicy: OnRootMismatch
-  # This profile denies io_uring. For io_uring, install packaging/seccomp.json on the Kubernetes
-  # nodes, and name it with the type Localhost.
+  # Where this profile denies io_uring, the broker uses epoll. For io_uring, install
+  # packaging/seccomp.json on the Kubernetes nodes, and name it with the type Localhost.
   seccompProfile: {type: RuntimeDefault}

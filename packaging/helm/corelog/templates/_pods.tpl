@@ -20,7 +20,7 @@ securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 text is inline because a hook runs before the release's ConfigMaps change. */}}
 {{- define "corelog.container" -}}
 {{- $root := first . -}}
-image: {{ $root.Values.image | quote }}
+image: {{ toYaml $root.Values.image }}
 imagePullPolicy: {{ $root.Values.imagePullPolicy }}
 command:
   - bash

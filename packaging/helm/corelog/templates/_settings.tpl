@@ -76,8 +76,10 @@ replica.selector.class: org.apache.kafka.common.replica.RackAwareReplicaSelector
 {{- range $name, $port := . }}
 {{ replace "registry" "schema.registry" $name }}.listener: 0.0.0.0:{{ $port }}
 {{- end }}
-{{- $short := printf "%s.$(NAMESPACE)" $.Release.Name }}
-{{- $hosts := list $.Release.Name $short (print $short ".svc") (print $short ".svc.cluster.local") }}
+{{- $hosts := list $.Release.Name }}
+{{- range list "" ".svc" ".svc.cluster.local" }}
+{{- $hosts = append $hosts (print $.Release.Name ".$(NAMESPACE)" .) }}
+{{- end }}
 services.allowed.hosts: {{ concat $hosts $v.services.hosts | join "," | quote }}
 {{- end }}
 {{- range $name, $value := pick $v.tiering "url" "endpoint" "region" }}

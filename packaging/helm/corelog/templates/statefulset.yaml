@@ -80,6 +80,7 @@ spec:
             - name: CORELOG_NODE_ID
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+            - {name: DNS_CACHE_SECONDS, value: {{ quote $v.dnsCacheSeconds }}}
             {{- include "corelog.variables" . | trim | nindent 12 }}
             {{- if $tls }}
             {{- include "corelog.clientVariable" . | nindent 12 }}
@@ -118,6 +119,7 @@ spec:
           # /healthz also succeeds during recovery, and while there is no quorum.
           startupProbe:
             httpGet: {path: /healthz, port: http{{ $scheme }}}
+            initialDelaySeconds: {{ $v.dnsCacheSeconds }}
             periodSeconds: 2
             timeoutSeconds: 6
             failureThreshold: 60
@@ -134,8 +136,6 @@ spec:
               {{- if $scheme }}
               scheme: HTTPS
               {{- end }}
-            # For so long, DNS may give out the address of the previous pod.
-            initialDelaySeconds: {{ $v.dnsCacheSeconds }}
             periodSeconds: 5
             timeoutSeconds: 6
           volumeMounts:
