@@ -14,6 +14,8 @@ SECONDS = 180
 MEMORY = 512 << 20
 OPTIONS = [
     "--cpus=1", f"--memory={MEMORY}", f"--memory-swap={MEMORY}", *PUBLISHED,
+    # The clients may not take the node's core.
+    "--cpu-shares=65536",
     "--publish=127.0.0.1:8080-8082:8080-8082",
     "--env=CORELOG_CONSOLE_LISTENER=0.0.0.0:8080",
     "--env=CORELOG_SCHEMA_REGISTRY_LISTENER=0.0.0.0:8081",
@@ -22,12 +24,13 @@ OPTIONS = [
 ]
 # Of corelog-bench. Each is repeated until the end.
 KAFKA_LOADS = [
-    "produce --topic wide --partitions 2000 --connections 1000 --batch-bytes 16KiB --idempotent"
+    "produce --topic wide --partitions 2000 --connections 1000 --batch-bytes 16KiB"
     " --follow --consumers 20 --byte-limit 1GiB",
     "produce --topic bulk --partitions 32 --connections 32 --batch-bytes 900KiB --byte-limit 1GiB",
     "produce --topic keyed --partitions 8 --connections 4 --keys 1000000 --record-size 100"
     " --batch-bytes 64KiB --compression zstd --byte-limit 100MiB"
     " --topic-config cleanup.policy=compact --topic-config segment.ms=10000",
+    "produce --topic producers --partitions 8 --connections 8 --new-producers --byte-limit 100MiB",
     "fetch --topic bulk --existing --connections 32",
     "groups --topic grouped --partitions 100 --members 1000 --rebalances 3",
     "queue --topic queue --partitions 8 --workers 50 --fill 50MB",
@@ -75,7 +78,8 @@ def repeat(step, first, end):
     outcomes = Counter()
     while time.monotonic() < end:
         try:
-            outcomes[step(first + outcomes.total())[0]] += 1
+            status, body = step(first + outcomes.total())
+            outcomes[status if status in (200, 503) else f"{status} {body[:150]}"] += 1
         except OSError as error:
             outcomes[type(error).__name__] += 1
             time.sleep(1)
@@ -86,7 +90,7 @@ def apply_loads(binaries):
     def bench(words):
         command = [binaries / "corelog-bench", *words.split(), "--seconds=30s"]
         done = subprocess.run(command, capture_output=True, text=True, timeout=1200)
-        return 200 if done.returncode == 0 else done.stderr[-200:], ""
+        return done.returncode or 200, done.stderr[-150:]
 
     steps = [(words, lambda _, words=words: bench(words)) for words in KAFKA_LOADS]
     steps += [(step.__name__, step) for step, count in HTTP_LOADS.items() for _ in range(count)]
@@ -101,8 +105,8 @@ def apply_loads(binaries):
     return totals
 
 
-def check_limits(binaries, *options):
-    with container(*OPTIONS, *options) as node:
+def check_limits(image, binaries, *options):
+    with container(*OPTIONS, *options, image=image) as node:
         assert node.ready()
         assert cgroup(node, "memory/memory.limit_in_bytes", "memory.max") == f"{MEMORY}\n"
         assert cgroup(node, "cpu/cpu.cfs_quota_us", "cpu.max").split()[0] == "100000"

@@ -1,5 +1,6 @@
 """The long tests of the image: BINARIES EARLIER_COMMIT EARLIER_BINARY [PART_OF_A_NAME...]."""
 
+import functools
 import os
 import sys
 from pathlib import Path
@@ -25,16 +26,21 @@ def git(*arguments):
     return podman.call("git", "-C", CHECKOUT, *arguments)
 
 
+@functools.cache
+def image(corelog):
+    tag = "today" if corelog == CORELOG else "earlier"
+    podman.build(tag, podman.pack(BINARIES, corelog))
+    return tag
+
+
 def check_upgrade(name):
     """From the earlier release's image and compose file to today's, node by node."""
     path, earlier = f"packaging/compose/{name}.yml", podman.scratch() / "earlier.yml"
     earlier.write_text(git("show", f"{EARLIER}:{path}"))
-    podman.run("tag", "earlier", "corelog")
+    podman.run("tag", image(EARLIER_BINARY), "corelog")
     with Stack(CHECKOUT / path) as stack:
-        try:
-            Stack(earlier).up()
-        finally:
-            podman.run("tag", "today", "corelog")
+        Stack(earlier).up()
+        podman.run("tag", image(CORELOG), "corelog")
         nodes = stack.nodes()
         with Ledger(CORELOG, range(9092, 9092 + len(nodes))) as ledger:
             for node, service in zip(nodes, stack.services(), strict=True):
@@ -61,11 +67,12 @@ def three_nodes_upgrade():
 
 
 def memory_suffices_on_epoll():
-    check_limits(BINARIES)
+    check_limits(image(CORELOG), BINARIES)
 
 
 def memory_suffices_on_io_uring():
-    check_limits(BINARIES, f"--security-opt=seccomp={CHECKOUT}/packaging/seccomp.json")
+    profile = f"--security-opt=seccomp={CHECKOUT}/packaging/seccomp.json"
+    check_limits(image(CORELOG), BINARIES, profile)
 
 
 def image_builds_from_source():
@@ -90,8 +97,5 @@ TESTS = [
 
 os.chdir(CHECKOUT)
 podman.enter()
-podman.build("earlier", podman.pack(BINARIES, EARLIER_BINARY))
-podman.build("today", podman.pack(BINARIES))
-podman.run("tag", "today", "corelog")
 words = sys.argv[4:] or [""]
 sys.exit(run_tests([test for test in TESTS if any(word in test.__name__ for word in words)]))
