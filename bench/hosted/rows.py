@@ -1,6 +1,7 @@
 """What the benchmarks of this folder share: options, interleaved rounds and the table."""
 
 import argparse
+import json
 import os
 import shutil
 import signal
@@ -9,7 +10,7 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from itertools import count
 from pathlib import Path
 from typing import TypeVar
@@ -34,6 +35,8 @@ class Row:
     b: Sequence[Sample]
     target: str = ""
     is_difference: bool = False
+    # The name by which `scripts/compare --report` keeps the row.
+    key: str = ""
 
     def cells(self) -> list[str]:
         pairs = [(a.value, b.value) for a, b in zip(self.a, self.b, strict=True)]
@@ -103,6 +106,7 @@ def parse(parser: argparse.ArgumentParser, rows: Rows,
     parser.add_argument("--bench", type=executable, metavar="BINARY",
                         help="corelog-bench; by default the one beside --corelog")
     parser.add_argument("--dir", type=Path, help="for the data; by default that of --corelog")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="append each row's samples")
     for flag, default, meaning in numbers:
         parser.add_argument(f"--{flag}", type=positive, default=default, metavar="N",
                             help=f"{meaning} ({default})")
@@ -128,6 +132,9 @@ def print_table(benchmark: str, rows: Rows, options: argparse.Namespace) -> int:
                 for row in rows[name](site):
                     table.append(row.cells())
                     log(f"{row.name}: {row.cells()[3]}")
+                    if options.json:
+                        with options.json.open("a") as file:
+                            print(json.dumps(asdict(row)), file=file)
             shutil.rmtree(directory)
         except (AssertionError, OSError) as failure:
             log(f"FAILED {name}: {failure}\nThe logs are in {directory}")

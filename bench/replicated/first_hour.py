@@ -15,7 +15,8 @@ from cluster.admin import require, until
 from cluster.nodes import JARS, NEWEST_KAFKA, Settings
 
 from .common import CORES, OUT, log, unused_port
-from .goals import (
+from .matrix import ROWS
+from .parts import (
     BACKGROUND,
     FIRST_HOUR,
     GROWTH,
@@ -27,9 +28,7 @@ from .goals import (
     READ_PER_BYTE,
     RECORDS,
     SECONDS,
-    TOOLS,
 )
-from .matrix import ROWS
 from .runner import Runner
 from .scenarios import measure_disk, readings_of
 from .standing import Standing, Values, costs, percentiles, run_load
@@ -185,7 +184,8 @@ class FirstHour:
             self.last_loaded = all_nodes[0]
             for nodes in self.runner.rounds(all_nodes):
                 self.written.clear()
-                self.limits()
+                if not self.runner.options.is_page:
+                    self.limits()
                 for step in self.new_topic, self.tools, self.prewriting, self.growth:
                     for node in nodes:
                         with self.runner.attempt(f"{FIRST_HOUR}, {node.system}"):
@@ -263,7 +263,7 @@ class FirstHour:
             self.runner.bench, command, "--bootstrap", address, "--topic", topic, *flags,
             "--records", f"{records * self.runner.options.scale:.0f}",
             "--jars", CACHE / JARS[NEWEST_KAFKA]))
-        if TOOLS[name].is_time:
+        if name == "e2e":
             return {MEAN: found["receipt mean"] / 1000}
         return {RECORDS: found["records"]}
 
@@ -284,9 +284,8 @@ class FirstHour:
         self.turn_to(None)
         self.measure("write", LIMIT, self.durable_bound)
         self.measure("cold-reader", LIMIT, self.raw_read)
-        for name, goal in TOOLS.items():
-            if goal.of_limit:
-                self.measure(name, LIMIT, self.against_echo, name)
+        for name in "producer-1k", "producer-100":
+            self.measure(name, LIMIT, self.against_echo, name)
 
     def durable_bound(self) -> Values:
         found = measure_disk(self.runner.bench, OUT, "bound", "--bytes-in-flight", IN_FLIGHT,

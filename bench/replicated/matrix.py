@@ -1,4 +1,4 @@
-"""The rows, columns and targets of `scripts/compare --report`."""
+"""The rows and columns of `scripts/compare --report`."""
 
 import tomllib
 from dataclasses import dataclass
@@ -15,7 +15,7 @@ PROFILES = {"latency": "small-requests-one-by-one", "throughput": "many-partitio
 # The seconds of each column's warm-up and measurement. A retained log is steady only once every
 # partition has deleted a segment, which takes some seconds after the filling.
 COLUMNS = {
-    STEADY: (8, 60), GROWING: (2, 4), TMPFS: (6, 6), DURABLE: (0.5, 4), CACHING: (1, 8),
+    STEADY: (8, 15), GROWING: (2, 4), TMPFS: (6, 6), DURABLE: (0.5, 4), CACHING: (1, 8),
     **dict.fromkeys(PROFILES, (8, 10))}
 # The column in which a system takes on the other's durability, and the topic configs for that.
 EQUALISED = {
@@ -23,15 +23,11 @@ EQUALISED = {
     CORELOG: (CACHING, {"write.caching": "true", "write.delay.ms": "10"}),
     BASELINE: (CACHING, {"write.caching": "true"})}
 
-CACHING_TARGET = 1.2
-# A bulk row also meets its target at this share of the durable bound.
-BOUND_TARGET = 0.9
-# With write.caching, any row does at this share of the raw disk.
-RAW_DISK_TARGET = 0.85
 MAX_LAG_S = 2
 
 RAW_DISK, RAW_WRITE, RAW_SYNC = "disk", "sequential write", "durable write p50"
 STORED = "stored at the end, MB"
+JOURNALS, SPARES = "of that in journal/, MB", "of that in removed/, MB"
 COMPILING = "JIT compilers, % of the cores"
 WARMED_FOR, IS_WARM, LAST_RISE = "warmed for, s", "is warm", "last rise"
 
@@ -41,24 +37,15 @@ class Row:
     title: str
     command: str
     nodes: int
-    # Of each partition. Even the slower system must fill a segment within a minute.
+    # Of each partition. Even the slower system should fill a segment within a measurement.
     segment_mib: int
     retention_mib: int
-    steady_target: float
-    tmpfs_target: float
-    growing_target: float = 1.1
-    # The column in which the p99 must also be at most Kafka's.
-    p99_column: str | None = None
     consumer_flags: str = "--follow"
 
     @property
     def partitions(self) -> int:
         words = self.command.split()
         return int(words[words.index("--partitions") + 1])
-
-    @property
-    def is_bulk(self) -> bool:
-        return any(f"--batch-bytes {size}" in self.command for size in ("16KiB", "100KiB"))
 
     @property
     def retention(self) -> Settings:
@@ -76,18 +63,15 @@ def scenario(name: str) -> str:
 
 # Small requests are last, since they gain the most from a JVM that has run for long.
 ROWS = {
-    "java-batches": Row(
-        "16 KiB batches of 100-byte records", scenario("java-batches"), 1, 64, 192, 2, 2.5),
-    "one-partition": Row("100 KiB, 1 partition", scenario("one-partition"), 1, 64, 1024, 1.8, 2.5),
-    "many-partitions": Row(
-        "100 KiB, 16 partitions", scenario("many-partitions"), 1, 64, 64, 1.5, 1.5,
-        p99_column=TMPFS, consumer_flags="--follow --consumers 4"),
-    "small-requests": Row("170 bytes, 16 in flight", scenario("small-requests"), 1, 4, 8, 5, 4),
+    "java-batches": Row("16 KiB batches of 100-byte records", scenario("java-batches"), 1, 64, 192),
+    "one-partition": Row("100 KiB, 1 partition", scenario("one-partition"), 1, 64, 1024),
+    "many-partitions": Row("100 KiB, 16 partitions", scenario("many-partitions"), 1, 64, 64,
+                           consumer_flags="--follow --consumers 4"),
+    "small-requests": Row("170 bytes, 16 in flight", scenario("small-requests"), 1, 2, 4),
     "small-requests-one-by-one": Row(
-        "170 bytes, one in flight", scenario("small-requests-one-by-one"), 1, 2, 4, 1.1, 1.5,
-        growing_target=1, p99_column=STEADY),
-    "bulk": Row("Three replicas, 100 KiB", LOADS["bulk"].command, 3, 32, 64, 1.1, 1.5),
-    "small": Row("Three replicas, 170 bytes", LOADS["small"].command, 3, 1, 4, 5, 5),
+        "170 bytes, one in flight", scenario("small-requests-one-by-one"), 1, 2, 4),
+    "bulk": Row("Three replicas, 100 KiB", LOADS["bulk"].command, 3, 32, 64),
+    "small": Row("Three replicas, 170 bytes", LOADS["small"].command, 3, 1, 4),
 }
 
 

@@ -5,12 +5,13 @@ from dataclasses import dataclass
 from statistics import geometric_mean
 
 from .common import log
-from .goals import (
+from .parts import (
     ACHIEVED,
     EXACTLY_ONCE,
     MAX_P99_MS,
     P50,
     P99,
+    PEAK,
     PIPELINE,
     PRODUCTION,
     RATES,
@@ -20,7 +21,7 @@ from .runner import Runner
 from .scenarios import Readings, readings_of
 from .standing import Standing, Values, costs, percentiles
 
-STEP_S, WARM_UP_S = 8, 2
+STEP_S, WARM_UP_S = 5, 1
 RISE, BISECTIONS = 1.5, 3
 # Shares of the offered rate.
 SUSTAINED_SHARE, SATURATED_SHARE = 0.97, 0.9
@@ -31,6 +32,8 @@ class Load:
     command: str
     partitions: int
     first_rate: int
+    # Of the first pass of Kafka's warm-up.
+    warming_rate: int
     # The load generator's names of the rate and of the latency.
     reading: str
     latency: str
@@ -54,9 +57,10 @@ class Load:
 LOADS = {
     PIPELINE: Load(
         "open --connections 24 --in-flight 5 --idempotent --compression lz4 --record-size 1000"
-        " --records-per-batch 16 --order random --groups 3", 100, 50, "records", "receipt", 16),
+        " --records-per-batch 16 --order random --groups 3",
+        100, 150, 200, "records", "receipt", 16),
     EXACTLY_ONCE: Load(
-        "transactions --producers 32 --offsets", 3, 15, "transactions", "transaction", 1),
+        "transactions --producers 32 --offsets", 3, 15, 60, "transactions", "transaction", 1),
 }
 
 
@@ -85,7 +89,8 @@ def climb(load: Load, node: Standing, topic: str) -> Readings:
         rate = (highest() + min(one for one in steps if one > highest())) // 2
         if rate > highest():
             steps[rate] = load.offer(node, topic, rate)
-    return {SUSTAINED: [float(highest() * load.each)]} | {
+    peak = max(step[ACHIEVED] for step in steps.values())
+    return {SUSTAINED: [float(highest() * load.each)], PEAK: [peak]} | {
         metric: [steps[rate][metric] for rate in sorted(steps)]
         for metric in steps[load.first_rate]}
 
@@ -97,7 +102,7 @@ def measure_production(runner: Runner, names: list[str]) -> None:
         """Offers more than the last pass has achieved."""
         for name in names:
             load = LOADS[name]
-            rate = max(round(RISE * achieved[name] / load.each), 4 * load.first_rate)
+            rate = max(round(RISE * achieved[name] / load.each), load.warming_rate)
             with load.topic(node, f"warm-up-{name}") as topic:
                 achieved[name] = max(load.offer(node, topic, rate)[ACHIEVED], 1)
         return geometric_mean(achieved.values())

@@ -2,24 +2,26 @@
 
 import argparse
 import contextlib
+import hashlib
 import itertools
 import os
 import re
 import shlex
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Collection
 from pathlib import Path
 from statistics import geometric_mean
 
 from cluster.nodes import NEWEST_KAFKA
 
+from . import page
 from .balloon import await_reports
-from .common import CORES, OUT, check_options, log
+from .common import CORES, OUT, ROOT, check_options, log
+from .failover import Failover
 from .first_hour import FirstHour
-from .goals import FIRST_HOUR, GROUPS, MATRIX, PARTS
 from .matrix import (
-    BASELINE,
     COLUMNS,
     CORELOG,
     EQUALISED,
@@ -31,16 +33,24 @@ from .matrix import (
     STEADY,
     TMPFS,
 )
+from .partitions import measure_partitions
+from .parts import FAILOVER, FIRST_HOUR, GROUPS, MATRIX, PARTITIONS, PARTS, PRODUCTION, QUEUES
 from .production import measure_production
-from .publish import parts_of, publish
-from .render import Saved
+from .publish import DATA, blocks, publish
+from .queues import measure_queues
+from .render import details
+from .rounds import Rounds
 from .runner import Runner
-from .scenarios import BOUND, IN_FLIGHT, Readings, measure_disk
-from .systems import MACHINE_MIB, BenchCluster
+from .scenarios import BOUND, IN_FLIGHT, LONGEST_WAIT, Readings, measure_disk
+from .scripted import measure_scripted
+from .systems import BROKERS, MACHINE_MIB, BenchCluster
 from .topics import Topic
 
 # One pass of Kafka's warm-up over the rows.
 PASS_S = 10
+LOADS = {MATRIX: list(ROWS)} | PARTS
+# A file of results has one value of each. With any but the default, the page is not rewritten.
+DEFAULTS = {"scale": 1, "seconds": COLUMNS[STEADY][1], "corelog_set": [], "no_consumer": False}
 
 
 def names_of(known: Collection[str]) -> Callable[[str], list[str]]:
@@ -55,15 +65,19 @@ def names_of(known: Collection[str]) -> Callable[[str], list[str]]:
 def parse_options(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="scripts/compare --report",
-        description="Compares Corelog with Kafka. A complete run of the default rows rewrites"
-        " bench/RESULTS.md and bench/ratios.svg. Relative paths start at the repository's root.")
+        description="Compares Corelog with Kafka. Without ROW and --column it measures what"
+        " bench/RESULTS.md needs and this build's results still lack, and then rewrites that page,"
+        " its charts and its data file. Relative paths start at the repository's root.")
     add = parser.add_argument
     further = list(itertools.chain(*PARTS.values()))
     add("rows", nargs="*", type=names_of([*ROWS, *further, *GROUPS]), metavar="ROW",
-        help=f"{', '.join(ROWS)} (default: these). Without columns: {', '.join(further)};"
+        help=f"{', '.join(ROWS)} (with --column: these). Without columns: {', '.join(further)};"
         f" or their groups: {', '.join(GROUPS)}")
-    add("--column", type=names_of(COLUMNS), default=list(COLUMNS), metavar="NAME,...",
-        help=f"{', '.join(COLUMNS)} (default: all)")
+    add("--column", type=names_of(COLUMNS), metavar="NAME,...",
+        help=f"{', '.join(COLUMNS)} (with ROW: all)")
+    add("--part", type=names_of(LOADS), default=list(LOADS), metavar="NAME,...",
+        help=f"only these parts: {', '.join(LOADS)}")
+    add("--again", action="store_true", help="also repeat what the page's results already have")
     add("--system", type=names_of((CORELOG, KAFKA)), default=[CORELOG, KAFKA], metavar="NAME,...",
         help="corelog, kafka (default: both)")
     add("--corelog", type=Path, metavar="BINARY", help="the broker (default: from scripts/pgo)")
@@ -71,7 +85,7 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
     add("--baseline", type=Path, metavar="BINARY", help="also measure this build of Corelog")
     add("--corelog-set", action="append", default=[], metavar="KEY=VALUE",
         help="a setting of Corelog, but not of the baseline")
-    add("--rounds", type=int, default=1, help="repetitions (default: 1)")
+    add("--rounds", type=int, help=f"repetitions (default: {page.ROUNDS} for the page, else 1)")
     add("--seconds", type=float, default=COLUMNS[STEADY][1],
         help="the length of a measurement in steady state (default: %(default)s)")
     add("--scale", type=float, default=1,
@@ -83,14 +97,25 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
         help="a directory on tmpfs, with room for 8 GiB (default: %(default)s)")
     add("--results", type=Path, metavar="FILE",
         help="add to these results; a repeated measurement replaces the earlier one")
-    add("--render", action="store_true", help="measure nothing, and show --results")
-    add("--publish", action="store_true",
-        help="rewrite the measured parts of both files, even after a partial run")
-    options = parser.parse_intermixed_args(arguments)
+    add("--page", type=Path, default=ROOT / "bench/RESULTS.md", metavar="FILE",
+        help="the page, beside which the charts and the data file are written")
+    add("--render", action="store_true",
+        help="measure nothing: show --results or the page's data file, and rewrite the page")
+    add("--publish", action="store_true", help="rewrite the page even after a partial or short run")
+    return checked(parser, parser.parse_intermixed_args(arguments))
+
+
+def checked(parser: argparse.ArgumentParser, options: argparse.Namespace) -> argparse.Namespace:
+    options.is_page = not (options.rows or options.column)
+    options.column = options.column or (page.COLUMNS if options.is_page else list(COLUMNS))
+    if options.rounds is None:
+        options.rounds = page.ROUNDS if options.is_page else 1
     check_options(parser, options, {"scale": 0.01, "seconds": 1, "jvm_warm_up": 1, "rounds": 1},
                   (options.corelog, options.bench, options.baseline))
-    if options.render and not (options.results and options.results.is_file()):
-        parser.error("--render needs --results with the file of an earlier run")
+    if options.render:
+        options.results = options.results or options.page.with_name(DATA)
+        if not options.results.is_file():
+            parser.error(f"{options.results} is missing; name an earlier run's with --results")
     if options.results and not options.results.parent.is_dir():
         parser.error(f"{options.results.parent} is no directory")
     if TMPFS in options.column and not options.render and mount(options.tmpfs, "FSTYPE") != TMPFS:
@@ -119,7 +144,13 @@ def machine() -> str:
 class Report(Runner):
     def __init__(self, arguments: list[str]) -> None:
         super().__init__(parse_options(arguments))
-        self.arguments = arguments
+        OUT.mkdir(parents=True, exist_ok=True)
+        conditions = {} if self.options.render else self.describe()
+        # The same command finds the page's results again.
+        name = (hashlib.sha256(repr(conditions).encode()).hexdigest()[:8]
+                if self.options.is_page else time.strftime("%Y%m%d-%H%M%S"))
+        self.saved = Rounds(self.options.results or OUT / f"report-{name}.jsonl")
+        self.saved.begin(conditions)
         self.topic_numbers = itertools.count()
         # The warm Kafka, and the stack that stops it.
         self.kafka: BenchCluster | None = None
@@ -128,22 +159,50 @@ class Report(Runner):
     def run(self) -> None:
         if self.options.render:
             return
-        log(f"results go to {self.path}")
-        named = list(itertools.chain(*self.options.rows)) or list(ROWS)
-        chosen = {row for name in named for row in GROUPS.get(name, [name])}
-        for part, rows in ({MATRIX: list(ROWS)} | PARTS).items():
-            if not (names := [name for name in rows if name in chosen]):
-                continue
-            self.round = 1
-            self.save({"run": self.description(), "part": part,
-                       "has_defaults": not (self.options.corelog_set or self.options.no_consumer)})
-            with self.attempt(part):
-                if part == MATRIX:
-                    self.measure_matrix(names)
-                elif part == FIRST_HOUR:
-                    FirstHour(self, names).run()
-                else:
-                    measure_production(self, names)
+        log(f"results go to {self.saved.path}")
+        chosen = self.chosen()
+        for part, loads in LOADS.items():
+            if part in self.options.part and (names := [one for one in loads if one in chosen]):
+                self.round, began = 1, time.monotonic()
+                log(f"{part}: {', '.join(names)}")
+                with self.attempt(part):
+                    self.measure_part(part, names)
+                log(f"{part} took {(time.monotonic() - began) / 60:.1f} minutes")
+
+    def chosen(self) -> set[str]:
+        options = self.options
+        if options.is_page:
+            return {line.load for line in page.LINES
+                    if options.again or not line.is_measured(self.saved, options.rounds)}
+        named = list(itertools.chain(*options.rows)) or list(ROWS)
+        return {row for name in named for row in GROUPS.get(name, [name])}
+
+    def measure_part(self, part: str, names: list[str]) -> None:
+        if part == MATRIX:
+            self.measure_matrix(names)
+        elif part == FIRST_HOUR:
+            FirstHour(self, names).run()
+        elif part == PRODUCTION:
+            measure_production(self, names)
+        elif part == FAILOVER:
+            self.measure_failover(names)
+        elif part == PARTITIONS:
+            measure_partitions(self, names)
+        elif part == QUEUES:
+            measure_queues(self, names)
+        else:
+            measure_scripted(self, part, names)
+
+    def measure_failover(self, names: list[str]) -> None:
+        """A round is one fault of each kind."""
+        for system in self.systems:
+            with (self.attempt(f"{FAILOVER}, {system}"),
+                  self.cluster(system, BROKERS, has_tmpfs=False, part=FAILOVER) as cluster):
+                failover = Failover(cluster)
+                for in_turn in self.rounds(names):
+                    for name in in_turn:
+                        wait_ms = failover.measure(name)
+                        self.record_values(f"{name}/{FAILOVER}", system, {LONGEST_WAIT: wait_ms})
 
     def measure_matrix(self, chosen: list[str]) -> None:
         if KAFKA in self.systems:
@@ -157,16 +216,23 @@ class Report(Runner):
                     self.measure_row(name, names)
             self.kafka = None
 
-    def description(self) -> str:
-        builds = [f"{'baseline ' if system == BASELINE else ''}{output(binary, '--version')}"
-                  for system, binary in self.binaries.items()]
-        if KAFKA in self.systems:
-            java = " ".join(output("java", "--version").split()[:2])
-            builds.append(f"Apache Kafka {NEWEST_KAFKA} on {java}")
-        # The builds are named by their versions, since paths mean nothing elsewhere.
-        flags = re.sub(r" --(corelog|bench|baseline|results|tmpfs)[ =]('[^']*'|\S+)", "",
-                       shlex.join(["--report", *self.arguments]))
-        return f"`scripts/compare {flags}`: {'; '.join(builds)}. {machine()}."
+    def describe(self) -> dict[str, str]:
+        """Builds with and without a profile have the same version, but not the same checksum."""
+        java = " ".join(output("java", "--version").split()[:2])
+        found: dict[str, str] = {}
+        for system, binary in self.binaries.items():
+            name = "build" if system == CORELOG else system
+            with binary.open("rb") as file:
+                found |= {name: output(binary, "--version"),
+                          f"{name}'s SHA-256": hashlib.file_digest(file, "sha256").hexdigest()}
+        flags = []
+        for name, default in DEFAULTS.items():
+            if (value := getattr(self.options, name)) != default:
+                flag = f"--{name.replace('_', '-')}"
+                flags += [flag if one is True else f"{flag}={one}"
+                          for one in (value if isinstance(value, list) else [value])]
+        return found | {"rival": f"Apache Kafka {NEWEST_KAFKA} on {java}", "machine": machine(),
+                        "flags": shlex.join(flags)}
 
     def measure_bound(self, name: str, column: str, load: Readings) -> None:
         found = measure_disk(
@@ -234,7 +300,7 @@ class Report(Runner):
         profile = first if first in PROFILES else None
         with self.cluster(system, ROWS[name].nodes, first == TMPFS, profile) as cluster:
             readings = self.measure(self.topic(cluster, name, first), system, name, columns)
-            if system == CORELOG and first in (STEADY, GROWING):
+            if system == CORELOG and first in (STEADY, GROWING) and not self.options.is_page:
                 # Before the data are deleted, since discards would lower the bound.
                 cluster.close()
                 await_reports(self.options.scale)
@@ -259,14 +325,17 @@ class Report(Runner):
         return readings
 
     def report(self) -> None:
-        if self.path.exists():
-            saved = Saved(self.path)
-            parts = parts_of(saved)
-            print("\n\n".join(part.markdown() for part in parts.values()))
-            if self.options.publish or saved.is_complete():
-                with self.attempt("publishing"):
-                    publish(self.bench, parts if self.options.publish else {MATRIX: saved})
-                    log("wrote bench/RESULTS.md and bench/ratios.svg")
-            log(f"the results are in {self.path}")
+        options, saved = self.options, self.saved
+        is_brief = options.is_page and not options.render
+        print("\n\n".join(blocks(saved).values()) if is_brief else details(saved))
+        missing = dict.fromkeys(
+            line.load for line in page.LINES if not line.is_measured(saved, page.ROUNDS))
+        if missing and options.is_page:
+            log(f"the page lacks {page.ROUNDS} rounds of {', '.join(missing)}")
+        if options.publish or not (missing or saved.conditions.get("flags")):
+            with self.attempt("publishing"):
+                publish(self.bench, saved, options.page)
+                log(f"wrote {options.page}, its charts and {DATA}")
+        log(f"the results are in {saved.path}")
         for failure in self.failures:
             print(f"failed: {failure}; brokers' logs are in {OUT}", file=sys.stderr)

@@ -2,19 +2,17 @@
 
 import argparse
 import contextlib
-import json
 import shutil
 import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from dataclasses import asdict
 from pathlib import Path
+from typing import TypeVar
 
 from cluster.admin import NotYet
 
 from .common import OUT, log, lto_build, pgo_build
-from .goals import MATRIX, PRODUCTION
 from .jit import WARM_COMPILING, WARM_RISE, CompilerMeter, compilers_first
 from .matrix import (
     BASELINE,
@@ -26,20 +24,24 @@ from .matrix import (
     WARMED_FOR,
     profile_settings,
 )
+from .parts import MATRIX, PRODUCTION
 from .render import brief
-from .scenarios import Readings, measure_disk
+from .rounds import Rounds
+from .scenarios import STEAL, Readings, measure_disk
 from .standing import Standing, Values
 from .systems import BROKERS, BenchCluster, Setup, default_memory_mib
-from .table import Result
+from .usage import machine_ticks, steal_since
 
 # The launcher reports a node that does not start as an AssertionError.
 FAILURES = (AssertionError, NotYet, OSError, subprocess.CalledProcessError)
+Side = TypeVar("Side")
 
 
 class Runner:
+    saved: Rounds
+
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
-        self.path: Path = options.results or OUT / time.strftime("report-%Y%m%d-%H%M%S.jsonl")
         self.bench: Path = (options.bench or lto_build("corelog-bench")).resolve()
         self.binaries: dict[str, Path] = {}
         if CORELOG in options.system and not options.render:
@@ -49,13 +51,12 @@ class Runner:
         self.systems = [*self.binaries, *([KAFKA] if KAFKA in options.system else [])]
         self.failures: list[str] = []
         self.round = 1
-
-    def save(self, line: object) -> None:
-        with self.path.open("a") as file:
-            file.write(f"{json.dumps(line)}\n")
+        self.ticks = machine_ticks()
 
     def record(self, scenario: str, system: str, readings: Readings) -> None:
-        self.save(asdict(Result(scenario, system, self.round, readings)))
+        """A load that has not measured the steal gets that of its whole attempt."""
+        steal = {} if STEAL in readings else {STEAL: [steal_since(self.ticks)]}
+        self.saved.add((scenario, system), self.round, readings | steal)
         log(f"round {self.round}, {scenario}, {system}: {brief(readings)}")
 
     def record_values(self, scenario: str, system: str, values: Values) -> None:
@@ -63,6 +64,7 @@ class Runner:
 
     @contextlib.contextmanager
     def attempt(self, what: str) -> Iterator[None]:
+        self.ticks = machine_ticks()
         try:
             yield
         except FAILURES as error:
@@ -136,8 +138,8 @@ class Runner:
                     started[KAFKA].settle()
             yield [started[system] for system in self.systems]
 
-    def rounds(self, clusters: list[Standing]) -> Iterator[list[Standing]]:
+    def rounds(self, sides: list[Side]) -> Iterator[list[Side]]:
         """Begins each round, and gives its order."""
         for number in range(1, self.options.rounds + 1):
             self.round = number
-            yield clusters if number % 2 else clusters[::-1]
+            yield sides if number % 2 else sides[::-1]

@@ -76,6 +76,7 @@ DISTURBANCES = ("elections of the quorum", "fenced brokers", "ISR changes")
 STEAL = "steal, %"
 DRIFT = "requests, second half ÷ first"
 CPU_PER_GB = "CPU of all brokers per GB, s"
+CPU_PER_REQUEST = "CPU of all brokers per request, µs"
 IN_FLIGHT = "bytes in flight"
 BOUND = "durable bound, MB/s"
 OF_BOUND = "share of the durable bound"
@@ -187,7 +188,7 @@ class Driver:
                 for label, key in PERCENTILES.items():
                     values[f"{kind} {label}, ms"] = latencies[kind][key] / 1000
         requests = latencies["answer"]["count"]
-        values["CPU of all brokers per request, µs"] = sum(usage.cpu_seconds) * 1e6 / requests
+        values[CPU_PER_REQUEST] = sum(usage.cpu_seconds) * 1e6 / requests
         values["context switches of all brokers per request"] = usage.switches / requests
         values |= {label: reported[key] for key, label in COPIED.items() if key in reported}
         events = [second["events"] for second in report["timeline"]]

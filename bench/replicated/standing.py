@@ -15,7 +15,7 @@ from cluster.nodes import scrape
 
 from .balloon import await_reports
 from .common import log
-from .goals import BROKER_CPU, DEVICE_READS, DEVICE_WRITES, RESIDENT
+from .parts import BROKER_CPU, DEVICE_READS, DEVICE_WRITES, RESIDENT
 from .scenarios import PERCENTILES, STEAL, take_report
 from .systems import BenchCluster
 from .topics import MIN_S

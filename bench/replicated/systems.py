@@ -122,7 +122,9 @@ class BenchCluster(Cluster):
             path = self.log_dir(node, is_on_tmpfs=True)
             node.settings["log.dirs"] = f"{node.data},{path}" if self.is_kafka else path
         if isinstance(node, JavaBroker):
-            node.settings["offsets.topic.replication.factor"] = len(self.kinds)
+            for topic in "offsets.topic", "share.coordinator.state.topic":
+                node.settings[f"{topic}.replication.factor"] = len(self.kinds)
+            node.settings["share.coordinator.state.topic.min.isr"] = min(len(self.kinds), 2)
             # A fixed heap would decide an idle broker's resident size.
             initial_heap = [] if self.is_idle else [f"-Xms{mib}m"]
             node.jvm = [*PRODUCTION_JVM, *initial_heap, f"-Xmx{mib}m", LOG_READY_LINE]

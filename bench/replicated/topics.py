@@ -8,7 +8,7 @@ from pathlib import Path
 from cluster.admin import Admin, ask, require, until
 
 from .jit import CompilerMeter
-from .matrix import COMPILING, STORED, Row
+from .matrix import COMPILING, JOURNALS, SPARES, STORED, Row
 from .scenarios import DELETION_S, Driver, Readings
 from .systems import BenchCluster
 
@@ -82,13 +82,16 @@ class Topic:
         readings = self.driver.measure(self.name, self.row.command, max(seconds, MIN_S), *flags)
         if self.cluster.is_kafka:
             readings[COMPILING] = [meter.percent_of_cores()]
-        return readings | {STORED: [self.stored_bytes() / 1e6]}
+        else:
+            readings |= {JOURNALS: [self.stored_mb("journal")], SPARES: [self.stored_mb("removed")]}
+        return readings | {STORED: [self.stored_mb()]}
 
-    def stored_bytes(self) -> int:
+    def stored_mb(self, folder: str = "") -> float:
         """Of the whole directories, with journals, spares and files that await deletion."""
         total = 0
-        for parent, _, names in (found for one in self.directories for found in os.walk(one)):
+        for parent, _, names in (found for one in self.directories
+                                 for found in os.walk(one / folder)):
             for name in names:
                 with contextlib.suppress(FileNotFoundError):
                     total += Path(parent, name).stat().st_blocks * 512
-        return total
+        return total / 1e6
