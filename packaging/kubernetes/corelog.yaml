@@ -98,7 +98,7 @@ spec:
                 export CORELOG_BROKER_RACK
               fi
               if ((DNS_CACHE_SECONDS)) && [[ ! -e /dev/shm/address-is-known ]]; then
-                echo "waiting $DNS_CACHE_SECONDS s for DNS caches to forget the previous pod's address" >&2
+                echo "waiting $DNS_CACHE_SECONDS s for DNS caches to forget the last address" >&2
                 trap 'exit 0' TERM
                 sleep $((DNS_CACHE_SECONDS + 2)) &
                 wait $!

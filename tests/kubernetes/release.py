@@ -39,6 +39,10 @@ class Release:
                   *flags, input=json.dumps(self.values | values))
         self.values |= values
 
+    def force(self):
+        """Helm 4 needs a flag to change a field that kubectl has set."""
+        return ["--force-conflicts"] if self.helm("version", "--short").startswith("v4") else []
+
     def refuses(self, reason, *flags, hook="before", **values):
         """The hook of an upgrade fails, and the StatefulSet is as it was."""
         before = self.get("statefulset", self.name)["spec"]

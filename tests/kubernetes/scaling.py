@@ -111,7 +111,7 @@ def scaling_by_hand_and_a_deleted_stateful_set_lose_nothing(cluster):
             held = replicas(site)
             site.kubectl("scale", "statefulset", site.name, "--replicas=3")
             site.refuses("still hold replicas", hook="after", nodes=3)
-            site.deploy(nodes=4)
+            site.deploy(*site.force(), nodes=4)
             site.settle(4)
             assert replicas(site) == held
 

@@ -116,7 +116,7 @@ def the_manifest_of_an_earlier_release_is_updated_and_adopted(cluster):
             assert "0.2.0" not in site.corelog("--version")
             pods, site.values = site.uids(), {}
             site.deploy("--take-ownership")
-            site.deploy(nodes=4)
+            site.deploy(*site.force(), nodes=4)
             site.settle(4)
         ledger.never_lacked_replicas()
         assert first < claims() and pods.items() < site.uids().items()
