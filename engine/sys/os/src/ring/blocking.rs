@@ -1,9 +1,9 @@
 //! Performs an operation with a blocking system call: on epoll, or if io_uring has no worker.
 
 use std::io::{self, IoSlice};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
-use rustix::io::{ReadWriteFlags, pread, pwrite, pwritev2, retry_on_intr};
+use rustix::io::{Errno, ReadWriteFlags, pread, pwrite, pwritev, pwritev2, retry_on_intr};
 use rustix::pipe::{SpliceFlags, splice};
 
 use super::{Completion, Op};
@@ -31,8 +31,7 @@ fn call(op: &mut Op, opened: &mut Option<OwnedFd>) -> rustix::io::Result<usize> 
         Op::Write { file, at, from } => pwrite(&*file, &from[..], *at),
         Op::WriteVectored { file, at, from, syncs } => {
             let pieces: Vec<_> = from.iter().map(|piece| IoSlice::new(piece)).collect();
-            let flags = if *syncs { ReadWriteFlags::DSYNC } else { ReadWriteFlags::empty() };
-            pwritev2(&*file, &pieces, *at, flags)
+            write_vectored(file.as_fd(), &pieces, *at, *syncs)
         }
         Op::SyncData { file } => rustix::fs::fdatasync(&*file).map(|()| 0),
         Op::Read { file, at, into, len } => {
@@ -48,5 +47,25 @@ fn call(op: &mut Op, opened: &mut Option<OwnedFd>) -> rustix::io::Result<usize> 
             splice(&*file, Some(&mut at), &*pipe, None, *len as usize, SpliceFlags::NONBLOCK)
         }
         Op::Poll { .. } | Op::Cancel { .. } => unreachable!("{op:?} needs no worker"),
+    }
+}
+
+/// qemu-user, which runs the containers of other architectures, has no pwritev2.
+fn write_vectored(
+    file: BorrowedFd<'_>,
+    pieces: &[IoSlice<'_>],
+    at: u64,
+    syncs: bool,
+) -> rustix::io::Result<usize> {
+    let flags = if syncs { ReadWriteFlags::DSYNC } else { ReadWriteFlags::empty() };
+    match pwritev2(file, pieces, at, flags) {
+        Err(Errno::NOSYS) => {
+            let count = pwritev(file, pieces, at)?;
+            if syncs {
+                rustix::fs::fdatasync(file)?;
+            }
+            Ok(count)
+        }
+        result => result,
     }
 }
