@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use corelog_config::broker::Config;
@@ -27,6 +27,7 @@ use corelog_quorum::host::{
     self, Boxed, Front, Listeners, Metadata, Peer, QuorumError, Security, Survivor,
 };
 use corelog_quorum::{Handle, Options, Running, Service};
+use corelog_security::clock::now_ms;
 use corelog_security::endpoint::NodeSecurity;
 use corelog_security::sasl::Credentials;
 
@@ -70,8 +71,7 @@ pub(crate) fn options(config: &Config, meta: Option<&Formatted>) -> Options {
 
 /// The time of day.
 pub(crate) fn now() -> Timestamp {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    Timestamp(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+    Timestamp(now_ms())
 }
 
 /// A running controller.

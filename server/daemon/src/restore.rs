@@ -2,7 +2,7 @@
 
 use std::os::unix::net;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use corelog_client::nonblocking::{BoxFuture, Broker, Connection, Connector, Identity};
 use corelog_client::{ClientError, Options};
@@ -19,6 +19,7 @@ use corelog_metrics::version::VERSION;
 use corelog_restore::Jobs;
 use corelog_restore::host::{Host, Node, Operator};
 use corelog_restore::report::Order;
+use corelog_security::clock::now_ms;
 use corelog_security::endpoint::NodeSecurity;
 use corelog_store::Store;
 use corelog_wire::messages::api_versions::ApiVersionsRequest;
@@ -76,8 +77,7 @@ impl Host for BrokerHost {
     }
 
     fn now(&self) -> Timestamp {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Timestamp(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+        Timestamp(now_ms())
     }
 
     fn image(&self) -> BoxFuture<'_, Option<Arc<Image>>> {

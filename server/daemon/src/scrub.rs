@@ -4,7 +4,7 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use corelog_core::id::Timestamp;
@@ -13,6 +13,7 @@ use corelog_core::io::verify::{Verified, Verify};
 use corelog_core::log::ReadError;
 use corelog_core::scrub::schedule::{Cursor, Pass, ScrubbedLog};
 use corelog_metrics::monitor::Monitor;
+use corelog_security::clock::now_ms;
 use tokio::runtime;
 use tokio::time::sleep;
 
@@ -139,5 +140,5 @@ fn store(path: &Path, cursor: Cursor) {
 }
 
 fn now() -> Timestamp {
-    Timestamp(SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as i64))
+    Timestamp(now_ms())
 }

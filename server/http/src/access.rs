@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -10,6 +10,7 @@ use corelog_core::acl::{CLUSTER, Decision, Operation, Policy, ResourceType, Subj
 use corelog_core::metadata::Image;
 use corelog_http_listener::{LogGate, add_challenges};
 use corelog_metrics::monitor::Monitor;
+use corelog_security::clock::now_ms;
 use corelog_security::endpoint::ListenerSecurity;
 use corelog_security::principal::Principal;
 use corelog_security::sasl::{Credentials, HttpLogin, Mechanism, SaslServer};
@@ -141,11 +142,6 @@ impl Access {
             }
         }
     }
-}
-
-fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
 /// Status 401. It is the same for missing and for wrong credentials.

@@ -4,6 +4,7 @@
 //! configurations for rustls, [`sasl`] has the mechanisms, and [`session`] exchanges their tokens
 //! in Kafka's frames. Authorization is in the engine's core.
 
+pub mod clock;
 pub mod endpoint;
 pub mod nodes;
 mod pattern;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use corelog_config::remote::Remote;
 use corelog_core::finding::{Finding, Findings};
@@ -18,6 +18,7 @@ use corelog_core::tiered;
 use corelog_drive::{ObjectStore, random_id};
 use corelog_metrics::monitor::Monitor;
 use corelog_metrics::store::UNSAVED_METADATA_MS;
+use corelog_security::clock::now_ms;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{self, sleep, sleep_until, timeout};
@@ -116,7 +117,7 @@ impl Host {
     }
 
     fn now(&self) -> Now {
-        let wall = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as i64);
+        let wall = now_ms();
         Now { instant: Instant(self.started.elapsed().as_micros() as u64), wall: Timestamp(wall) }
     }
 

@@ -1,11 +1,11 @@
 //! The platform of a real machine.
 
 use std::sync::{Arc, Mutex};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use corelog_core::id::Timestamp;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
+use corelog_security::clock::now_ms;
 use tokio::runtime::Handle;
 
 use super::outbound::{Connector, KEEP_ALIVE_MS};
@@ -37,8 +37,7 @@ pub(super) struct System {
 }
 
 pub(super) fn wall() -> Timestamp {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    Timestamp(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+    Timestamp(now_ms())
 }
 
 impl Platform for System {

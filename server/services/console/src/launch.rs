@@ -1,10 +1,11 @@
 //! Parses a request's command, starts the command on a thread, and ends it when its user is gone.
 
 use std::sync::Arc;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use bytes::Bytes;
 use corelog_http_listener::{ApiError, LogGate, Stage, Tenant, reserve};
+use corelog_security::clock::now_ms;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
@@ -71,7 +72,13 @@ pub(crate) async fn start(
     let job = (effect == Effect::Changes).then(random_id);
     if let Some(id) = &job {
         run.announce_job(id);
-        console.jobs().start(id.clone(), caller.principal.clone(), &args, now_ms(), run.clone());
+        console.jobs().start(
+            id.clone(),
+            caller.principal.clone(),
+            &args,
+            now_ms().unsigned_abs(),
+            run.clone(),
+        );
     }
     let ending = Ending { console: console.clone(), run: run.clone(), job };
     let runtime = Handle::current();
@@ -135,9 +142,4 @@ async fn watch(console: Arc<Console>, user: User, run: Arc<Run>, effect: Effect,
         let principal = &*user.caller.principal;
         tracing::info!(principal, why, "cancelled a command of the console");
     }
-}
-
-fn now_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

@@ -9,10 +9,11 @@ mod delivery;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::record::Codec;
+use corelog_security::clock::now_ms;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use futures_util::future::join_all;
@@ -203,9 +204,4 @@ impl Client {
 
 fn for_all(batches: &[Batch], outcome: &Outcome) -> Vec<(i32, Outcome)> {
     batches.iter().map(|batch| (batch.partition, outcome.clone())).collect()
-}
-
-fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }

@@ -4,7 +4,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::http::{self, Endpoint, Grant, Location};
 use super::jws::{self, Jws};
 use super::{SEPARATOR, is_field, is_token};
+use crate::clock::now_ms;
 use crate::properties::SettingError;
 use crate::sasl::quoted;
 use crate::sasl::settings::Settings;
@@ -242,8 +243,4 @@ fn form_encoded(text: &str) -> String {
 /// A number of seconds, as milliseconds.
 fn time_ms(seconds: &Value) -> Option<i64> {
     seconds.as_f64().filter(|seconds| *seconds >= 0.0).map(|seconds| (seconds * 1000.0) as i64)
-}
-
-fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as i64)
 }
