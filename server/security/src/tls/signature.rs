@@ -114,6 +114,34 @@ pub(super) fn verify(
     }
 }
 
+/// The methods that rustls's verifiers of servers and of clients have in common.
+macro_rules! verifier_methods {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            leaf: &rustls::pki_types::CertificateDer<'_>,
+            signed: &rustls::DigitallySignedStruct,
+        ) -> Result<rustls::client::danger::HandshakeSignatureValid, rustls::Error> {
+            $crate::tls::signature::verify(rustls::ProtocolVersion::TLSv1_2, message, leaf, signed)
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            leaf: &rustls::pki_types::CertificateDer<'_>,
+            signed: &rustls::DigitallySignedStruct,
+        ) -> Result<rustls::client::danger::HandshakeSignatureValid, rustls::Error> {
+            $crate::tls::signature::verify(rustls::ProtocolVersion::TLSv1_3, message, leaf, signed)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<rustls::SignatureScheme> {
+            $crate::tls::signature::schemes()
+        }
+    };
+}
+pub(super) use verifier_methods;
+
 /// A private key with at least one scheme. It signs with the first.
 #[derive(Debug)]
 pub(super) struct Key(PKey<Private>, Vec<Scheme>);
