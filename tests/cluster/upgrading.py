@@ -12,6 +12,7 @@ from report import Report
 
 from . import CLIENTS, growing, registry
 from .admin import require, until
+from .checks import Fate
 from .launch import ARRANGEMENTS
 from .nodes import CorelogNode, Node, kill_together
 from .operating import COMMAND_S, ask, command, corelog
@@ -25,6 +26,8 @@ RELEASE_LEVEL, NEWEST_LEVEL = 30, 33
 RAISE = f"feature upgrade metadata.version={NEWEST_LEVEL}"
 RAISE_GROUPS = "feature upgrade share.version=2 streams.version=1"
 DENY_RANGE = "acl add --principal * --deny --host 192.0.2.0/24 --topic * --operation all"
+# The workload compares the replicas of each topic from offset 0.
+UNPRUNED = QUEUE_SETTINGS | {"share.coordinator.state.topic.prune.interval.ms": 24 * 3600 * 1000}
 
 
 @functools.cache
@@ -49,7 +52,9 @@ def leading(stage: Stage, node: Node) -> Iterator[None]:
     others = ",".join(str(one.id) for one in stage.cluster.nodes if one is not node)
     corelog(stage, f"config set broker all drained.nodes={others}")
     until(lambda: require(stage.admin.active_controller() is node, f"{node} does not lead"))
-    (stage.queue if isinstance(stage, QueueStage) else stage.workload).await_progress()
+    stage.workload.await_progress()
+    if isinstance(stage, QueueStage):
+        stage.queue.await_progress()
     yield
     corelog(stage, "config set broker all --unset drained.nodes")
     stage.check()
@@ -95,24 +100,25 @@ def roll(current: Path, stage: Stage) -> None:
 
 
 def roll_services(current: Path, stage: Stage) -> None:
-    """Each binary leads the share state and `_schemas` that the other has written."""
-    (first, second, third), earlier = stage.cluster.nodes, stage.cluster.binary
-    stage.cluster.binary = current
-    schemas: dict[int, str] = {}
-    for node, binary, is_killed in [(third, earlier, False), (first, current, False),
-                                    (first, earlier, True), (second, current, True),
-                                    (third, current, False), (first, current, False)]:
-        registry.enable(node)
+    """Each binary leads the ledger, the share state and `_schemas` that the other has written."""
+    cluster = registry.registries(stage)
+    (first, second, third), earlier = cluster.nodes, cluster.binary
+    cluster.binary = current
+
+    def change_schemas(node: Node) -> None:
+        cluster.register(node, "shared")
+        for fate in (Fate.SOFT_DELETED, Fate.GONE):
+            cluster.delete(node, cluster.register(node), fate)
+
+    for node in cluster.nodes:
+        change_schemas(node)
+    for node, binary, is_killed in [(first, current, False), (first, earlier, True),
+                                    (second, current, True), (third, current, False),
+                                    (first, current, False)]:
         restart(stage, node, binary, is_killed)
-        text = registry.schema(f"field{len(schemas)}")
-        # The first registration creates `_schemas`, which needs three nodes that are not drained.
-        with leading(stage, node) if schemas else contextlib.nullcontext():
-            added = registry.call(node, "POST", "/subjects/s/versions", {"schema": text})["id"]
-        assert added not in schemas, f"{node} has given the id {added} to a second schema"
-        schemas[added] = text
-    for node in stage.cluster.nodes:
-        for number, text in schemas.items():
-            assert registry.call(node, "GET", f"/schemas/ids/{number}")["schema"] == text
+        with leading(stage, node):
+            change_schemas(node)
+        cluster.check()
     expect_level(stage, NEWEST_LEVEL, NEWEST_LEVEL)
     await_health(stage)
 
@@ -173,8 +179,7 @@ def read_only_registry(current: Path, stage: Stage) -> None:
 
 # The release, the test's name and body, and the arguments of its stage.
 TESTS: list[tuple[str, str, Callable[[Path, Stage], None], dict[str, Any]]] = [
-    (QUEUES, "rolling", roll_services,
-     {"is_loaded": False, "settings": QUEUE_SETTINGS, "features": ()}),
+    (QUEUES, "rolling", roll_services, {"make": registry.Registries, "settings": UNPRUNED}),
     (QUEUES, "single-node", functools.partial(from_release, level=NEWEST_LEVEL),
      {"make": growing.SingleNode}),
     (RELEASE, "rolling", roll, {"security": "SASL_SSL"}),
