@@ -1,10 +1,12 @@
 """Every kind of load at once, on a node with one core and 512 MiB."""
 
 import json
+import re
 import subprocess
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPException
 from pathlib import Path
 
 from common import wait_until
@@ -80,7 +82,7 @@ def repeat(step, first, end):
         try:
             status, body = step(first + outcomes.total())
             outcomes[status if status in (200, 503) else f"{status} {body[:150]}"] += 1
-        except OSError as error:
+        except (OSError, HTTPException) as error:
             outcomes[type(error).__name__] += 1
             time.sleep(1)
     return outcomes
@@ -119,9 +121,11 @@ def check_limits(image, binaries, *options):
             assert "oom_kill 0" in events.splitlines(), events
             assert "the process of the services has ended" not in node.log()
             ledger.advances()
-        assert all(outcomes[200] for outcomes in totals.values()), "a load was never served"
+        for name, outcomes in totals.items():
+            # On a slow disk a producer gives up before its end.
+            topic = re.match(r"produce --topic (\w+)", name)
+            is_served = topic and node.eventually(f"corelog consume {topic[1]} -n 1 --format %o")
+            assert is_served or outcomes[200], f"never served: {name}"
         wait_until(lambda: has_succeeded(*console(8080, "topic", "list")))
         check_services(8080, "after")
-        print(" ", *(line for line in node.eventually("cat /proc/1/status").splitlines()
-                     if line.startswith("VmHWM")))
         node.stop()
