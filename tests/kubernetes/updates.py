@@ -115,7 +115,7 @@ def the_manifest_of_an_earlier_release_is_updated_and_adopted(cluster):
             assert site.settle()["cluster_id"] == cluster_id
             assert "0.2.0" not in site.corelog("--version")
             pods, site.values = site.uids(), {}
-            site.deploy("--take-ownership")
+            site.deploy("--take-ownership", *site.force())
             site.deploy(*site.force(), nodes=4)
             site.settle(4)
         ledger.never_lacked_replicas()
