@@ -1,16 +1,19 @@
 //! A broker's process on its machine: the driver's part of starting, running and stopping it.
 
+use std::collections::BTreeSet;
 use std::mem::take;
 use std::sync::Arc;
 
 use corelog_core::boot::{DirectoryFacts, MembershipPlan, Refetch, Salvage};
 use corelog_core::file::SegmentId;
-use corelog_core::id::{ShardId, Ticket};
+use corelog_core::id::{ShardId, Ticket, TopicPartition};
 use corelog_core::io::effect::{Effects, Notice, SnapshotFault};
 use corelog_core::io::event::{Event, Failure};
 use corelog_core::io::handover::HandoverStep;
 use corelog_core::io::lifecycle::ClusterFailure;
-use corelog_core::io::notice::repair::RepairNotice::{Copied, Patched, Rebuilt, Unrepairable};
+use corelog_core::io::notice::repair::RepairNotice::{
+    Blocked, Copied, Patched, Rebuilt, Unrepairable,
+};
 use corelog_core::io::peer::{PeerRequest, SendToPeer};
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::Image;
@@ -87,6 +90,8 @@ pub(super) struct Broker {
     pub(super) has_power: bool,
     /// Whether it has ever started with a torn segment.
     pub(super) was_torn: bool,
+    /// The partitions whose repair it has reported as blocked, and not as done since.
+    pub(super) blocked: BTreeSet<TopicPartition>,
     /// The segments in which a defect has moved a batch within a gap.
     pub(super) moved: Vec<SegmentId>,
     /// A part of it is offline until a restart.
@@ -117,6 +122,7 @@ impl Broker {
             boot_id: 0,
             has_power: true,
             was_torn: false,
+            blocked: BTreeSet::new(),
             moved: Vec::new(),
             is_ill: false,
             has_had_disk_faults: false,
@@ -421,6 +427,9 @@ impl Cluster {
         self.counters.count_notice(notice);
         if let Notice::Repair(partition, Patched(..) | Copied(..) | Rebuilt) = notice {
             self.audit.count_incident(*partition, Incident::Repair, &mut self.counters);
+            self.broker(id).blocked.remove(partition);
+        } else if let Notice::Repair(partition, Blocked(_)) = notice {
+            self.broker(id).blocked.insert(*partition);
         }
         let has_had_disk_faults = self.broker(id).has_had_disk_faults;
         let disks = self.broker(id).node.directories.all_mut();

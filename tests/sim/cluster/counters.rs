@@ -67,6 +67,8 @@ pub enum Path {
     Rollback,
     /// A broker has started with a torn segment block whose commits are lost.
     TornBlock,
+    /// A bad block had the only copy of uncommitted records, on a leader without a successor.
+    OnlyCopyRestored,
     /// A flipped bit has moved a batch within a gap of a compacted log.
     MovedBatch,
     /// A comparison has shown that an eligible replica lacks committed records.

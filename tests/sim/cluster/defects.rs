@@ -217,6 +217,27 @@ impl Cluster {
         }
     }
 
+    /// The operator's part. A defect hits only committed batches, but an unreadable block also
+    /// takes their neighbours, which no follower may have yet. If no replica can succeed that
+    /// leader, it must report its repair as blocked. The disk is then made readable again.
+    pub(super) fn restore_only_copies(&mut self) {
+        let Some(id) = self.defective else { return };
+        let broker = &mut self.brokers[id.0 as usize - 1];
+        for partition in broker.blocked.clone() {
+            let ledger = self.audit.ledgers.get(&partition);
+            let Some((ledger, (shard, log))) = ledger.zip(broker.log(partition)) else { continue };
+            let (state, others) = (&ledger.state, ledger.replicas.iter());
+            let others = others.filter(|(other, _)| **other != id);
+            let copied = others.map(|(_, other)| other.view.durable).fold(ledger.end, Offset::max);
+            let has_successor = state.isr != [id] || !state.eligible.is_empty();
+            if !has_successor && log.damage().any(|damage| damage.until > copied) {
+                broker.node.directories[shard].disk.remove_defects(partition);
+                broker.blocked.remove(&partition);
+                self.counters.count(Path::OnlyCopyRestored);
+            }
+        }
+    }
+
     fn scrub(&mut self, id: BrokerId, SegmentId { partition, base: from, .. }: SegmentId) {
         if self.broker(id).accepts() {
             let (until, max_bytes) = (Offset(i64::MAX), u64::MAX);

@@ -127,6 +127,7 @@ impl Cluster {
         }
         self.elect_where_records_are_lost();
         self.reclaim_diverged();
+        self.restore_only_copies();
         let is_safe = self.audit.are_transactions_safe();
         let mut ledgers = self.audit.ledgers.iter();
         let partition =
