@@ -1,5 +1,6 @@
 """Helm and the programs of Kubernetes, from conda-forge."""
 
+import contextlib
 import shutil
 from pathlib import Path
 
@@ -35,3 +36,9 @@ def kubernetes(version):
 
 def minio():
     return Installer(ROOT / "tests/clients/.cache/stack").conda("minio-server") / "bin/minio"
+
+
+if __name__ == "__main__":
+    # The tests that need Helm say why they are skipped.
+    with contextlib.suppress(Skipped):
+        helm()
