@@ -147,6 +147,11 @@ impl Rebuild {
                 Scanned::Damage(damage) => {
                     self.points.note_damage();
                     self.damaged = self.damaged.or(Some(damage.from));
+                    // The lost records may be the newest, so no search by time may pass over them.
+                    if damage.until > log.watermarks().log_start() {
+                        let newest = log.segment_of(self.segment.base).max_timestamp;
+                        self.max_timestamp = self.max_timestamp.max(newest);
+                    }
                 }
             }
         }

@@ -148,6 +148,34 @@ fn readers_and_verification_find_the_same_ranges_with_or_without_an_index() {
 }
 
 #[test]
+fn a_search_by_time_does_not_pass_over_damage_that_is_older_than_the_index() {
+    let mut broker = Broker::start(&mut Directory::default(), 1).expect("fresh");
+    broker.create_with(1, &[("segment.bytes", "1048576")]);
+    assert!((0..1_100).all(|number| broker.append(0, number)));
+    let (mut directory, first) = (broker.stop(), SegmentId::new(partition(0), Offset(0)));
+    // More than the distance of two index points.
+    let (lost, len) = (50..130, numbered(0).len());
+    let bytes = directory.files.get_mut(&Name::Segment(first)).expect("the first segment");
+    bytes[lost.start * len..lost.end * len].fill(0);
+    directory.files.remove(&Name::Index(first)).expect("its index");
+    // The log start offset, the record whose time is sought, and the result.
+    for (from, sought, found) in
+        [(0, 10, Some(10)), (0, 100, None), (0, 1_050, Some(1_050)), (130, 500, Some(500))]
+    {
+        let mut broker = start(&directory);
+        broker.delete(0, DeletedRange::Before(Some(Offset(from)))).expect("deleted");
+        let (target, isolation, reader) =
+            (Target::At(Timestamp(1_000 + sought)), Default::default(), Default::default());
+        let lookup = Lookup { partition: partition(0), epoch: None, target, isolation, reader };
+        let Some(Reply::Lookup(mut parts)) = broker.ask(Request::Lookup(vec![lookup])) else {
+            panic!("a lookup is not answered");
+        };
+        let offset = parts.remove(0).ok().map(|one| one.record.expect("a record is that late").0);
+        assert_eq!(offset, found.map(Offset), "{sought}");
+    }
+}
+
+#[test]
 fn searches_truncations_coordinators_and_the_cleaner_report_damage() {
     let readers: [fn(&mut Broker); 4] = [
         |broker| {

@@ -146,7 +146,7 @@ fn notice(case: &str, left: &Left, mut directory: Directory, name: Name) -> Noti
     noticed
 }
 
-/// What a start may make of a loss. The table of docs/design/storage.md.
+/// What a start may make of a loss. The table of docs/reference/directories.md.
 fn allowed(name: Name, loss: Loss) -> &'static [Noticed] {
     use Noticed::{Offline, Refused, WhenRead, Whole};
     let metadata = |partition: TopicPartition| partition == TopicPartition::METADATA;
