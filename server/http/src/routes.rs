@@ -55,9 +55,17 @@ async fn ready(
     RawQuery(query): RawQuery,
     hides_names: bool,
 ) -> Result<Response, Unhealthy> {
-    let mut problems = collector.problems().await?;
     let query = query.unwrap_or_default();
-    for excluded in query.split('&').filter_map(|pair| pair.strip_prefix("exclude=")) {
+    let values = |key: &'static str| query.split('&').filter_map(move |one| one.strip_prefix(key));
+    // Ignoring a misspelt check would let a rolling restart go on too early.
+    if values("include=").any(|included| included != Check::Replicas.name()) {
+        return Ok((StatusCode::BAD_REQUEST, "`include` takes only `replicas`.\n").into_response());
+    }
+    let mut problems = collector.problems().await?;
+    if values("include=").next().is_some() {
+        problems.extend(collector.replicas_problem().await?);
+    }
+    for excluded in values("exclude=") {
         problems.retain(|problem| problem.check.name() != excluded);
     }
     if hides_names {
@@ -71,6 +79,10 @@ fn hide_names(problem: &mut Problem) {
         Check::Directories => "a data directory is offline",
         Check::Disk => "a disk is full, and producers are refused",
         Check::Partitions => "a partition is offline",
+        Check::Replicas => {
+            problem.reason = "a replica is not in sync yet".to_owned();
+            return;
+        }
         Check::Running | Check::Shards | Check::Controller | Check::Quorum | Check::Unfenced => {
             return;
         }

@@ -24,6 +24,8 @@ pub enum Check {
     Controller,
     /// That controller knows the leader of its quorum.
     Quorum,
+    /// Since the start, all replicas were once in sync. Only checked on request.
+    Replicas,
 }
 
 impl Check {
@@ -37,6 +39,7 @@ impl Check {
             Check::Unfenced => "unfenced",
             Check::Controller => "controller",
             Check::Quorum => "quorum",
+            Check::Replicas => "replicas",
         }
     }
 }

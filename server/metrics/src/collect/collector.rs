@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use corelog_client::ClientSecurity;
 use corelog_core::finding::Findings;
+use corelog_core::metadata::record::BrokerId;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
@@ -15,6 +16,7 @@ use super::groups::{self, Lag, Listed};
 use super::leaders::Leaders;
 use super::logs::{self, Logs};
 use super::process::Process;
+use super::rejoin::Rejoin;
 use super::request_times::RequestTimes;
 use super::rotation::Rotation;
 use super::{counters, disk, health, replication};
@@ -82,6 +84,7 @@ pub struct Collector {
     offsets_topic: &'static str,
     max_series: usize,
     is_clustered: bool,
+    rejoin: Rejoin,
     /// Locked during a scrape: there is one at a time.
     previous: Mutex<Previous>,
 }
@@ -94,6 +97,7 @@ impl Collector {
             offsets_topic,
             max_series,
             is_clustered: false,
+            rejoin: Rejoin::default(),
             previous: Mutex::default(),
         }
     }
@@ -131,6 +135,16 @@ impl Collector {
             &directories,
             &logs,
         ))
+    }
+
+    /// The check `replicas`, if it fails.
+    pub async fn replicas_problem(&self) -> Result<Option<Problem>, Problem> {
+        if !self.is_clustered || self.monitor.is_controller_only() {
+            return Ok(None);
+        }
+        let shards = self.monitor.shards()?;
+        let image = shards.ask(0, Question::Image).await?;
+        Ok(self.rejoin.check(&image, BrokerId(shards.identity.node_id)))
     }
 
     /// The counters of shards, partitions, topics and clients.

@@ -13,6 +13,7 @@ mod leaders;
 mod logs;
 mod process;
 mod recorder;
+mod rejoin;
 mod replication;
 mod request_times;
 mod rotation;

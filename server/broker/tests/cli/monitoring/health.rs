@@ -17,7 +17,7 @@ fn a_broker_that_has_said_ready_is_whatever_others_send() {
         socket.write_all(bytes).expect("a reader");
         socket
     });
-    for path in ["/readyz", "/healthz"] {
+    for path in ["/readyz", "/readyz?include=replicas", "/healthz"] {
         assert_eq!(watched.get(path), (200, "{\"healthy\":true,\"problems\":[]}\n".to_owned()));
     }
     assert!(watched.get("/version").1.contains(env!("CARGO_PKG_VERSION")));

@@ -11,4 +11,4 @@ mod lag;
 mod metrics;
 mod recycling;
 mod remote;
-mod watched;
+pub(crate) mod watched;

@@ -15,6 +15,16 @@ use crate::wire::RawConnection;
 
 pub(super) const HOUR: f64 = 3600.0;
 
+/// Status and body.
+pub(crate) fn get(http: &str, path: &str) -> (u16, String) {
+    let mut socket = TcpStream::connect(http).expect("it listens");
+    write!(socket, "GET {path} HTTP/1.1\r\nHost: test\r\n\r\n").expect("a reader");
+    let mut response = String::new();
+    socket.read_to_string(&mut response).expect("UTF-8");
+    let (head, body) = response.split_once("\r\n\r\n").expect("a head");
+    (head[9..12].parse().expect("a status"), body.to_owned())
+}
+
 pub(super) struct Watched {
     pub(super) broker: BrokerProcess,
     pub(super) http: String,
@@ -30,12 +40,7 @@ impl Watched {
 
     /// Status and body.
     pub(super) fn get(&self, path: &str) -> (u16, String) {
-        let mut socket = TcpStream::connect(&self.http).expect("it listens");
-        write!(socket, "GET {path} HTTP/1.1\r\nHost: test\r\n\r\n").expect("a reader");
-        let mut response = String::new();
-        socket.read_to_string(&mut response).expect("UTF-8");
-        let (head, body) = response.split_once("\r\n\r\n").expect("a head");
-        (head[9..12].parse().expect("a status"), body.to_owned())
+        get(&self.http, path)
     }
 
     pub(super) fn scrape(&self) -> Scraped {

@@ -1,13 +1,11 @@
 //! The connections of followers move to the leader's shard that owns their partitions.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
-
 use corelog_core::record::{BatchBuilder, Codec, NewRecord};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
 use super::nodes::{Cluster, eventually, stop};
+use crate::monitoring::watched::get;
 use crate::wire::RawConnection;
 
 /// Each of three nodes leads one for each of its four shards.
@@ -17,9 +15,7 @@ const PARTITIONS: i32 = 12;
 const REQUESTS: usize = 200;
 
 fn handoffs(http: &str) -> f64 {
-    let (mut socket, mut response) = (TcpStream::connect(http).expect("it listens"), String::new());
-    write!(socket, "GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n").expect("a reader");
-    socket.read_to_string(&mut response).expect("UTF-8");
+    let (_, response) = get(http, "/metrics");
     let series = response.lines().filter(|line| line.starts_with("corelog_connection_handoffs"));
     series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()
 }

@@ -12,6 +12,7 @@ mod metadata_directory;
 mod moving;
 pub(crate) mod nodes;
 mod operating;
+mod readiness;
 mod recover;
 mod releases;
 mod repairs;
