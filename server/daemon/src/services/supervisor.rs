@@ -26,7 +26,7 @@ use tokio::time::{sleep, timeout};
 use super::answers::Answers;
 use super::channel::Channel;
 use super::kinds::{COPIER, Kind, SERVICES};
-use super::messages::{Outbox, ToBroker, ToChild};
+use super::messages::{Outbox, Setup, ToBroker, ToChild};
 use super::mirrors::CopierLink;
 use super::restarts::Restarts;
 use super::setup::{LiveState, SetupSource};
@@ -196,10 +196,13 @@ impl Supervisor {
             (UnixStream::pair()?, UnixStream::pair()?);
         errors.set_nonblocking(true)?;
         let (channel, errors) = (Channel::new(control)?, tokio::net::UnixStream::from_std(errors)?);
-        let mut process = spawn(self.kind, childs_control.into(), childs_errors.into())?;
+        let live = self.live();
+        let setup = self.source.setup(&live);
+        let is_frugal = setup.is_confined && self.copier.is_none();
+        let mut process = spawn(self.kind, is_frugal, childs_control.into(), childs_errors.into())?;
         let last_error = tokio::spawn(log_errors(self.kind, errors));
         let failure = tokio::select! {
-            failure = self.serve(&channel, process.0.id()) => failure,
+            failure = self.serve(&channel, (setup, live), process.0.id()) => failure,
             failure = self.terminate(&process.0) => Some(failure),
         };
         let status = process.end();
@@ -229,10 +232,13 @@ impl Supervisor {
     }
 
     /// Returns when the control socket fails, or the child is no longer needed.
-    async fn serve(&self, channel: &Channel, pid: u32) -> Option<io::Error> {
+    async fn serve(
+        &self,
+        channel: &Channel,
+        (setup, live): (Setup, LiveState),
+        pid: u32,
+    ) -> Option<io::Error> {
         let (outbox, queue) = mpsc::unbounded_channel();
-        let live = self.live();
-        let setup = self.source.setup(&live);
         let send = async {
             let sockets = Vec::from_iter(self.source.ports.iter().map(|port| port.socket.as_fd()));
             match channel.send(&setup, &sockets).await {
@@ -310,9 +316,14 @@ impl Supervisor {
 
 /// An upgrade replaces the binary's path, but not `/proc/self/exe`. The child logs to its standard
 /// output, which is the broker's log. Its own process group keeps Ctrl-C from it.
-fn spawn(kind: &Kind, control: OwnedFd, errors: OwnedFd) -> io::Result<Process> {
+fn spawn(kind: &Kind, is_frugal: bool, control: OwnedFd, errors: OwnedFd) -> io::Result<Process> {
     let mut command = Command::new("/proc/self/exe");
     corelog_store::hide_keys(&mut command);
+    if is_frugal {
+        // Otherwise glibc keeps large buffers in each thread's arena, and `RLIMIT_DATA` counts the
+        // sum of the arenas' peaks. A buffer with a mapping of its own is returned once freed.
+        command.env("MALLOC_MMAP_THRESHOLD_", (256 << 10).to_string());
+    }
     command.arg0("corelog").arg(kind.command).process_group(0);
     command.stdin(control).stdout(io::stderr()).stderr(errors).spawn().map(Process)
 }
