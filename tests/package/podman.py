@@ -94,6 +94,8 @@ def enter():
 
 
 def skip(reason):
+    if os.environ.get("REQUIRE_CONTAINERS"):
+        sys.exit(f"FAILED containers: {reason}")
     print(f"skipped containers: {reason}\n0 passed, 0 failed, 1 skipped")
     sys.exit()
 
