@@ -53,6 +53,8 @@ spec:
   replicas: 3
   # The first pod cannot become ready alone.
   podManagementPolicy: Parallel
+  # An earlier image is ready while it still catches up. This is its time before the next pod stops.
+  minReadySeconds: 60
   selector:
     matchLabels: {app.kubernetes.io/name: "corelog"}
   template:

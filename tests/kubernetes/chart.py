@@ -94,6 +94,17 @@ def scaling_restarts_no_pod():
     assert three.replace("replicas: 3\n", "replicas: 9\n") == nine
 
 
+def installs_run_both_hooks():
+    text = helm("template", "logs", values={}).stdout
+    assert set(re.findall(r"helm.sh/hook: (.*)", text)) == {
+        f"{when}-install,{when}-upgrade,{when}-rollback" for when in ("pre", "post")}
+
+
+def a_pod_has_time_to_catch_up():
+    for values, seconds in ({}, 60), ({"minReadySeconds": 0}, 0):
+        assert f"\n  minReadySeconds: {seconds}\n" in stateful_set(values)
+
+
 def the_chart_has_the_version_of_the_workspace():
     cargo = tomllib.loads((tools.ROOT / "Cargo.toml").read_text())
     found = re.findall(r"^(?:appV|v)ersion: (.*)", (tools.CHART / "Chart.yaml").read_text(), re.M)
@@ -111,6 +122,8 @@ sys.exit(run_tests([
     wrong_values_are_refused,
     settings_become_variables,
     scaling_restarts_no_pod,
+    installs_run_both_hooks,
+    a_pod_has_time_to_catch_up,
     the_chart_has_the_version_of_the_workspace,
     the_manifest_is_current,
 ]))

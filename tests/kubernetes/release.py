@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 import subprocess
 import threading
 import time
@@ -14,7 +15,8 @@ from tools import CHART
 
 PARTITIONS = 6
 # The three nodes are one machine, whose cores the pods share.
-SMALL = {"resources": {"requests": {"cpu": "100m", "memory": "256Mi"}}}
+# Readiness alone must make an update safe, as it must before Kubernetes 1.34.
+SMALL = {"resources": {"requests": {"cpu": "100m", "memory": "256Mi"}}, "minReadySeconds": 0}
 TOO_FEW = KafkaError.NOT_ENOUGH_REPLICAS, KafkaError.NOT_ENOUGH_REPLICAS_AFTER_APPEND
 
 
@@ -35,26 +37,30 @@ class Release:
 
     def deploy(self, *flags, **values):
         """Installs or upgrades, with these values over the previous ones."""
-        self.helm("upgrade", "--install", self.name, CHART, "--values=-", f"--timeout={DEADLINE}s",
-                  *flags, input=json.dumps(self.values | values))
+        notes = self.helm("upgrade", "--install", self.name, CHART, f"--timeout={DEADLINE}s",
+                          "--values=-", *flags, input=json.dumps(self.values | values))
         self.values |= values
+        return notes
 
     def force(self):
         """Helm 4 needs a flag to change a field that kubectl has set."""
         return ["--force-conflicts"] if self.helm("version", "--short").startswith("v4") else []
 
     def refuses(self, reason, *flags, hook="before", **values):
-        """The hook of an upgrade fails, and the StatefulSet is as it was."""
+        """The hook fails, and the StatefulSet is as it was."""
         before = self.get("statefulset", self.name)["spec"]
+        self.fails(reason, *flags, hook=hook, **values)
+        assert self.get("statefulset", self.name)["spec"] == before
+
+    def fails(self, reason, *flags, hook, **values):
         try:
             self.deploy(*flags, **values)
         except AssertionError as error:
-            assert "-upgrade hooks failed" in str(error), error
+            assert re.search("(pre|post)-(install|upgrade)", str(error)), error
         else:
             raise AssertionError(f"{values} were accepted")
         log = self.kubectl("logs", f"job/{self.name}-{hook}")
         assert reason in log, log
-        assert self.get("statefulset", self.name)["spec"] == before
 
     def secret(self, name, entries):
         manifest = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name},

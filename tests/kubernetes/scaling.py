@@ -3,7 +3,10 @@
 import threading
 
 from cluster import until
+from confluent_kafka import Consumer, TopicPartition
+from features import certify
 from release import release
+from tools import MANIFEST
 
 
 def replicas(site):
@@ -94,13 +97,53 @@ def one_node_grows_to_three(cluster):
     with release(cluster, "one") as site:
         site.deploy(nodes=1, controllers=1)
         site.settle(1, 1)
-        with site.ledger():
-            site.deploy(nodes=3, controllers=3)
+        with site.ledger() as ledger:
+            # The new pods fit no Kubernetes node, so the Job outlives Helm's timeout.
+            term = {"matchExpressions": [{"key": "absent", "operator": "Exists"}]}
+            nowhere = {"nodeAffinity": {
+                "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}}
+            site.fails("", "--timeout=45s", hook="after", nodes=3, controllers=3, affinity=nowhere)
+            site.refuses("may still add voters")
+            site.kubectl("delete", "job", f"{site.name}-after", "--cascade=foreground")
+            site.deploy()
+            site.settle(1, 1)
+
+            consumer = Consumer(ledger.client | {"group.id": "readers"})
+            consumer.commit(offsets=[TopicPartition("ledger", 0, 1)], asynchronous=False)
+            consumer.close()
+            assert "min.insync.replicas=2" in site.deploy(nodes=3, controllers=3)
             site.settle()
-            site.corelog("topic alter ledger --replication-factor 3")
-            assert replicas(site) == [6, 6, 6]
-            site.deploy(controllers=1)
+            for topic in "ledger", "__consumer_offsets":
+                site.corelog(f"topic alter {topic} --replication-factor 3")
+            assert len(set(replicas(site))) == 1
+            site.corelog("config set broker all min.insync.replicas=2")
+            site.refuses("broker all min.insync.replicas=1", nodes=2, controllers=1)
+            assert "WARNING" not in site.deploy(controllers=1)
             site.settle(3, 1)
+
+
+def installs_over_pods_and_volumes_are_guarded(cluster):
+    with release(cluster, "installs", "corelog") as site:
+        site.kubectl("apply", "--filename", MANIFEST)
+        site.settle()
+        adopt = "--take-ownership", *site.force()
+        certify(site)
+        with site.ledger() as ledger:
+            site.refuses("with and without TLS", *adopt, security={"tlsSecret": "tls"})
+            # Without a release in Helm's history, the next attempt is an install again.
+            site.kubectl("delete", "secrets", "--selector=owner=helm")
+            site.refuses("min.insync.replicas=1", *adopt, nodes=1, controllers=1)
+            # Here the failed release stays, as it does for a user.
+            site.deploy(*adopt, nodes=4)
+            site.settle(4)
+            site.corelog("cluster balance")
+            held = replicas(site)
+        site.helm("uninstall", site.name)
+        site.fails("still hold replicas", hook="after", nodes=3)
+        site.deploy(nodes=4)
+        site.settle(4)
+        assert replicas(site) == held
+        ledger.verify()
 
 
 def scaling_by_hand_and_a_deleted_stateful_set_lose_nothing(cluster):
@@ -128,5 +171,6 @@ TESTS = [
     no_broker_leaves_while_its_replicas_cannot_move,
     voters_join_and_leave,
     one_node_grows_to_three,
+    installs_over_pods_and_volumes_are_guarded,
     scaling_by_hand_and_a_deleted_stateful_set_lose_nothing,
 ]

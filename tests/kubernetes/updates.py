@@ -68,6 +68,20 @@ def a_wrong_setting_stops_one_pod_until_the_rollback(cluster):
         assert [site.uids()[node] == first[node] for node in range(3)] == [True, True, False]
 
 
+def a_second_update_waits_for_the_pod_that_the_first_has_stopped(cluster):
+    with release(cluster, "second") as site:
+        site.deploy("--wait")
+        site.settle()
+        with site.ledger() as ledger:
+            first = site.uids()
+            site.deploy(settings={"num.partitions": 2})
+            until(lambda: site.uids().get(1, first[1]) != first[1])
+            site.helm("rollback", site.name, "--timeout=10m")
+            assert site.ready() >= {0, 1}, site.ready()
+            site.settle()
+        ledger.never_lacked_replicas()
+
+
 def failed_peers_leave_a_pod_ready_and_all_pods_restart(cluster):
     with release(cluster, "failures") as site:
         site.deploy()
@@ -125,6 +139,7 @@ def the_manifest_of_an_earlier_release_is_updated_and_adopted(cluster):
 TESTS = [
     an_update_waits_for_slow_followers,
     a_wrong_setting_stops_one_pod_until_the_rollback,
+    a_second_update_waits_for_the_pod_that_the_first_has_stopped,
     failed_peers_leave_a_pod_ready_and_all_pods_restart,
     the_manifest_of_an_earlier_release_is_updated_and_adopted,
 ]

@@ -26,6 +26,9 @@ resources:
 # How long the cluster's DNS caches a pod's address. A new pod waits so long before it starts its
 # node, because peers and clients still get the address of the previous pod. 0 is no wait.
 dnsCacheSeconds: 30
+# How long a new pod is ready before an update stops the next. It guards an image whose readiness
+# does not wait for replicas in sync. Kubernetes before 1.34 ignores it for these pods.
+minReadySeconds: 60
 # The time for a node to hand over its leaderships and stop.
 terminationGracePeriodSeconds: 120
 

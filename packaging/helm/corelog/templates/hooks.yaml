@@ -1,12 +1,11 @@
 {{- /* The hooks compare the wanted values with the running cluster, and not with an earlier
-revision. So they also hold for a rollback, and after an interrupted upgrade. */ -}}
+revision. So they also hold for a rollback, after an interrupted upgrade, and for an install that
+adopts pods or finds volumes. */ -}}
 {{- $v := .Values -}}
 {{- $tls := $v.security.tlsSecret -}}
 {{- $before := printf "%s-before" .Release.Name -}}
-{{- $events := dict "before" "pre-upgrade,pre-rollback" "after" "post-upgrade,post-rollback" -}}
-{{- if $v.security.usersSecret -}}
-  {{- $_ := set $events "after" (print "post-install," $events.after) -}}
-{{- end -}}
+{{- $events := dict "before" "pre-install,pre-upgrade,pre-rollback"
+  "after" "post-install,post-upgrade,post-rollback" -}}
 {{- range $kind := list "ServiceAccount" "Role" "RoleBinding" }}
 ---
 apiVersion: {{ eq $kind "ServiceAccount" | ternary "v1" "rbac.authorization.k8s.io/v1" }}
@@ -23,7 +22,11 @@ rules:
     resources: [statefulsets]
     resourceNames: [{{ quote $.Release.Name }}]
     verbs: [get]
-  - {apiGroups: [""], resources: [pods], resourceNames: [{{ $.Release.Name }}-0], verbs: [get]}
+  - apiGroups: [batch]
+    resources: [jobs]
+    resourceNames: [{{ $.Release.Name }}-after]
+    verbs: [get]
+  - {apiGroups: [""], resources: [pods], verbs: [get]}
 {{- else if eq $kind "RoleBinding" }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $before }}}
 subjects:

@@ -17,6 +17,8 @@ spec:
   replicas: {{ $v.nodes }}
   # The first pod cannot become ready alone.
   podManagementPolicy: Parallel
+  # An earlier image is ready while it still catches up. This is its time before the next pod stops.
+  minReadySeconds: {{ $v.minReadySeconds }}
   selector:
     matchLabels: {{ include "corelog.selector" . }}
   template:
