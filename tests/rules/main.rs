@@ -277,8 +277,7 @@ const CLOCKS: &[&str] = &[
     // Time-outs of the command line's client, and the time in front of log lines.
     "server/cli/src/",
     "server/daemon/src/",
-    // The validity of certificates, and of tokens on HTTP; none of it runs in a shard's machines.
-    "server/http/src/access.rs",
+    // The validity of certificates; none of it runs in a shard's machines.
     "server/metrics/src/monitor/certificates.rs",
     "server/security/src/tls/authority.rs",
     // Deadlines and timestamps of clients and of the HTTP services, which run on no shard.
@@ -293,8 +292,8 @@ const CLOCKS: &[&str] = &[
     "server/services/registry/src/",
     "server/services/rest/src/",
     "server/services/console/src/",
-    // When a client's OAuth token is due for renewal.
-    "server/security/src/sasl/oauth/token.rs",
+    // The time of day, as for the expiry of tokens.
+    "server/security/src/clock.rs",
     // The deadline of a request to an identity provider, over its redirects.
     "server/security/src/sasl/oauth/http.rs",
     // The audit log's rate limit, which shards, work threads and the controller share.

@@ -80,8 +80,8 @@ Java brokers may know it. Loggers, quotas and features are in
 ";
 
 const TOPIC_DEFAULTS: &str = "\
-[Topic settings](#topic-settings) inherit from broker settings. Such a broker setting is live, and has the
-topic setting's default and allowed values, except for these:
+[Topic settings](#topic-settings) inherit from broker settings. Such a broker setting is live, and
+has the topic setting's default and allowed values, except for these:
 
 ";
 
