@@ -137,7 +137,7 @@ def installs_over_pods_and_volumes_are_guarded(cluster):
             site.deploy(*adopt, nodes=4)
             site.settle(4)
             site.corelog("cluster balance")
-            held = replicas(site)
+        held = replicas(site)
         site.helm("uninstall", site.name)
         site.fails("still hold replicas", hook="after", nodes=3)
         site.deploy(nodes=4)
