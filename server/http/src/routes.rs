@@ -1,6 +1,6 @@
 //! The paths, and what each answers. None changes anything.
 
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use axum::Router;
 use axum::extract::{RawQuery, State};
@@ -57,12 +57,13 @@ async fn ready(
 ) -> Result<Response, Unhealthy> {
     let query = query.unwrap_or_default();
     let values = |key: &'static str| query.split('&').filter_map(move |one| one.strip_prefix(key));
-    // Ignoring a misspelt check would let a rolling restart go on too early.
+    // A probe that was written for an earlier release may have any parameter, and must still pass.
     if values("include=").any(|included| included != Check::Replicas.name()) {
-        return Ok((StatusCode::BAD_REQUEST, "`include` takes only `replicas`.\n").into_response());
+        static WARNING: Once = Once::new();
+        WARNING.call_once(|| tracing::warn!("/readyz ignores any `include` but `replicas`"));
     }
     let mut problems = collector.problems().await?;
-    if values("include=").next().is_some() {
+    if values("include=").any(|included| included == Check::Replicas.name()) {
         problems.extend(collector.replicas_problem().await?);
     }
     for excluded in values("exclude=") {
