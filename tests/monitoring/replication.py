@@ -1,5 +1,6 @@
 """The dashboard and the alerts of a cluster's broker. Run by scripts/monitoring."""
 
+import json
 import re
 import signal
 import tempfile
@@ -18,10 +19,14 @@ def fires(name):
 
 def flap(follower):
     """The controller does not fence the paused follower, so each leader shrinks its ISR."""
+    # A record for the paused broker would wait until the controller has fenced that broker.
+    topic = check.run(check.BINARY, "topic", "describe", "events", "--output=json",
+                      "--bootstrap", check.KAFKA)
+    led = next(one["partition"] for one in json.loads(topic)["partitions"] if one["leader"] == 1)
     for number in range(1, 5):
         follower.send(signal.SIGSTOP)
         check.expect(f"shrink {number}", lambda: check.has_data(f"{UNDER_REPLICATED} > 0"),
-                     lambda: check.client("produce events --acks 1", given="late\n"))
+                     lambda: check.client(f"produce events --acks 1 -p {led}", given="late\n"))
         follower.send(signal.SIGCONT)
         check.expect(f"expansion {number}", lambda: check.has_data(f"{UNDER_REPLICATED} == 0"))
 
