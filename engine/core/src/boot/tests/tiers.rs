@@ -128,3 +128,13 @@ fn a_start_that_dies_before_its_registration_leaves_its_holds_to_the_next() {
         assert_eq!(found, Vec::from_iter((0..held).map(partition)), "{rescanned} {last:?}");
     }
 }
+
+#[test]
+fn a_log_that_is_dropped_for_its_leaders_start_knows_that_start() {
+    for start in [0, 5, 20, 30].map(Offset) {
+        let (mut log, mut records) = rescanned();
+        log.begin_anew(log.starting_at(start), None);
+        record(&mut log, &mut records);
+        assert_eq!(Tiers(&log).known_start(), Some(start));
+    }
+}
