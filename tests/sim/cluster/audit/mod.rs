@@ -12,7 +12,7 @@ use std::rc::Rc;
 use corelog_core::id::{Offset, ProducerId, ShardId, TopicPartition};
 use corelog_core::io::peer::ReplicaFetch;
 use corelog_core::log::{Log, LogImage};
-use corelog_core::metadata::record::{BrokerId, DirectoryId};
+use corelog_core::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
 use corelog_core::position::Position;
 use corelog_core::replica::Role;
 
@@ -93,6 +93,12 @@ impl Audit {
                 ledger.wiped.extend(self.new_disks.keys().filter(|id| !is_registered(id)));
                 ledger
             });
+            // No record can mark an election as unclean while a leader's hold has set that mark.
+            // Without an excuse the election counts as clean, and must then lose nothing.
+            let is_clean = ledger.state.recovery == LeaderRecovery::Recovering
+                && check_election(&ledger.topic, new, &self.doubted).is_err();
+            let new =
+                if is_clean { &Partition { source: Source::Isr, ..new.clone() } } else { new };
             if new.leader != ledger.state.leader && new.leader != BrokerId::NONE {
                 counters.count(match new.source {
                     Source::Isr => Path::Election,

@@ -93,7 +93,7 @@ impl Node {
         let facts = [u64::from(plan.start), u64::from(on.0), plan.incarnations.len() as u64];
         env.trace.note(env.now, "boot", &facts, &(&plan.directories, &self.geometry));
         let was_clean = std::mem::take(&mut self.directories[on].is_clean);
-        let (mut boot, mut answers) = (Boot::new(plan), Vec::new());
+        let (mut boot, mut answers) = (Boot::new(plan.clone()), Vec::new());
         for _ in 0..MOST_STEPS {
             match boot.step(std::mem::take(&mut answers)) {
                 BootStep::Perform(effects) => answers = self.carry_out(env, on, &effects)?,
@@ -132,6 +132,12 @@ impl Node {
                     env.trace.note(env.now, "damage", &[], &refusal);
                     self.needs_salvage = true;
                     return Ok(None);
+                }
+                // A start has died before it had journals, and then the manifest was lost.
+                BootStep::Refuse(BootRefusal::NoJournals(id)) if self.is_damaged => {
+                    assert!(!plan.lost.contains(&id), "the refusal's remedy has no effect");
+                    let lost = [&plan.lost[..], &[id]].concat();
+                    return self.recover(env, on, BootPlan { lost, ..plan });
                 }
                 BootStep::Refuse(refusal) => return broken(format!("refused: {refusal}")),
             }
