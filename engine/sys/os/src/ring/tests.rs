@@ -220,6 +220,24 @@ fn only_a_missing_worker_is_retried_and_the_ring_is_used_again_later() {
     }
 }
 
+#[test]
+fn only_a_sleep_for_a_file_counts_as_iowait() {
+    let (mut ring, dir) = (ring(Backend::IoUring), TestDir::new());
+    let is_iowait =
+        |ring: &mut Ring<()>| !ring.uring().sleep_flags().contains(io_uring::EnterFlags::NO_IOWAIT);
+    let is_old_kernel = !ring.uring().uring.params().is_feature_no_iowait();
+    let fd = EventFd::new().expect("eventfd").descriptor();
+    ring.submit(Op::Poll { fd, until: Readiness::Readable }, ());
+    assert_eq!(is_iowait(&mut ring), is_old_kernel);
+    ring.submit(
+        Op::SyncData { file: shared(&dir.file("a"), Access::Write, Existence::Either) },
+        (),
+    );
+    assert!(is_iowait(&mut ring));
+    assert!(next(&mut ring).result.is_ok());
+    assert_eq!(is_iowait(&mut ring), is_old_kernel);
+}
+
 fn files_are_opened(backend: Backend) {
     let mut ring = ring(backend);
     let dir = TestDir::new();

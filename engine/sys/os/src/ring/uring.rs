@@ -194,11 +194,23 @@ impl<T> Uring<T> {
         }
     }
 
-    fn submit_and_sleep(&self, limit: Option<Duration>) -> io::Result<usize> {
-        let Some(limit) = limit else { return self.uring.submit_and_wait(1) };
-        let limit = types::Timespec::from(limit);
-        let arguments = types::SubmitArgs::new().timespec(&limit);
-        self.uring.submitter().submit_with_args(1, &arguments)
+    fn submit_and_sleep(&mut self, limit: Option<Duration>) -> io::Result<usize> {
+        let (limit, unlimited) = (limit.map(types::Timespec::from), types::SubmitArgs::new());
+        let arguments = limit.as_ref().map_or(unlimited, |limit| unlimited.timespec(limit));
+        let count = self.uring.submission().len() as u32;
+        // SAFETY: `SubmitArgs` is the kernel's argument for EXT_ARG, and `limit` outlives the call.
+        unsafe {
+            self.uring.submitter().enter(count, 1, self.sleep_flags().bits(), Some(&arguments))
+        }
+    }
+
+    /// Linux counts a sleep as iowait even if only polls are in flight, so an idle shard would look
+    /// like a saturated disk. Linux 6.15 can be told otherwise.
+    pub(super) fn sleep_flags(&self) -> EnterFlags {
+        let mut flags = EnterFlags::GETEVENTS | EnterFlags::EXT_ARG;
+        let is_supported = self.uring.params().is_feature_no_iowait();
+        flags.set(EnterFlags::NO_IOWAIT, is_supported && !self.table.has_file_ops());
+        flags
     }
 
     /// Moves what the kernel has completed from its queue, and from behind its queue, to ours.
