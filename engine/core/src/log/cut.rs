@@ -371,13 +371,10 @@ impl Log {
         LogImage { log_start, tiered_start, cleaned, purged, epochs, aborted, ..next }
     }
 
-    /// This log without a record in either tier, and with the next one at this offset.
+    /// This log without a record, and with the next one at this offset.
     #[must_use]
     pub fn starting_at(&self, offset: Offset) -> LogImage {
-        // The store may never hear of that start, if this replica is the next leader.
-        let is_tiered = self.config.tiering.is_enabled && offset > Offset::ZERO;
-        let tiered_start = is_tiered.then_some(offset);
-        LogImage { log_start: offset, tiered_start, ..self.next_life(Vec::new(), offset) }
+        LogImage { log_start: offset, ..self.next_life(Vec::new(), offset) }
     }
 
     /// The next version of this log, with an active segment in a file that none had before.

@@ -101,6 +101,14 @@ impl Tiers<'_> {
         self.0.tiered_start.or(self.0.next_start.tiered).map_or(local, |start| start.min(local))
     }
 
+    /// The log without a record, from an offset that is at most its leader's log start. The store
+    /// may never hear of that start, if this replica is the next leader.
+    #[must_use]
+    pub fn dropped(self, start: Offset) -> LogImage {
+        let is_tiered = self.0.config.tiering.is_enabled && start > Offset::ZERO;
+        LogImage { tiered_start: is_tiered.then_some(start), ..self.0.starting_at(start) }
+    }
+
     /// The log after a restart, and whether its present records must be kept aside.
     #[must_use]
     pub fn seeded(self, seed: &Seed) -> (LogImage, bool) {

@@ -9,8 +9,8 @@ use crate::io::setup::ShardSetup;
 use crate::journal::commit::{Incarnation, Seq};
 use crate::lifecycle::tests::controller::{Controller, DIRECTORY, INCARNATION, ME, partition};
 use crate::log::{
-    Log, LogConfig, LogImage, ManifestEntry, ManifestUpdate, ReadError, Seed, Tiering, Tiers,
-    TiersMut,
+    CutSearch, CutStep, Log, LogConfig, LogImage, ManifestEntry, ManifestUpdate, ReadError, Seed,
+    Tiering, Tiers, TiersMut,
 };
 use crate::manifest::record::{Header, Record, decode, encode};
 use crate::metadata::record::{ConfigRecord, ConfigResource};
@@ -133,8 +133,20 @@ fn a_start_that_dies_before_its_registration_leaves_its_holds_to_the_next() {
 fn a_log_that_is_dropped_for_its_leaders_start_knows_that_start() {
     for start in [0, 5, 20, 30].map(Offset) {
         let (mut log, mut records) = rescanned();
-        log.begin_anew(log.starting_at(start), None);
+        log.begin_anew(Tiers(&log).dropped(start), None);
         record(&mut log, &mut records);
         assert_eq!(Tiers(&log).known_start(), Some(start));
     }
+}
+
+/// After an unclean election, the leader has records below the truncation.
+#[test]
+fn a_truncation_below_the_log_start_leaves_that_start_unknown() {
+    let (mut log, mut records) = rescanned();
+    TiersMut(&mut log).raise_start(Offset(10));
+    record(&mut log, &mut records);
+    let CutStep::Found(image, _) = CutSearch::new(Offset(7)).next(&log) else {
+        panic!("the truncation reads a log that it drops");
+    };
+    assert_eq!((image.log_start, image.tiered_start), (Offset(7), None));
 }
