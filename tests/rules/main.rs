@@ -2,6 +2,8 @@
 //! where they are, where `unsafe` and the clock may be, how long files and functions may grow.
 
 mod circles;
+mod crates;
+mod layers;
 mod methods;
 mod source;
 
@@ -24,214 +26,6 @@ const EXEMPT_FILES: &[(&str, usize)] = &[];
 /// Files that shall stay shorter than others: they only route.
 const SHORT_FILES: &[(&str, usize)] = &[("engine/core/src/shard/mod.rs", 300)];
 const EXEMPT_FUNCTIONS: &[(&str, &str, usize)] = &[];
-
-/// What the pure crates of the engine must not depend on.
-const IMPURE_CRATES: &[&str] =
-    &["glommio", "tokio", "libc", "rustix", "io-uring", "tracing", "rand", "serde"];
-
-/// Which crates of ours a crate may depend on, and which others it must not.
-const GRAPH: &[(&str, &[&str], &[&str])] = &[
-    ("engine/base", &["corelog-mem"], IMPURE_CRATES),
-    ("engine/metadata", &["corelog-base"], IMPURE_CRATES),
-    ("engine/coordinator", &["corelog-base", "corelog-metadata"], IMPURE_CRATES),
-    ("engine/remote", &["corelog-base", "corelog-metadata"], IMPURE_CRATES),
-    (
-        "engine/core",
-        &[
-            "corelog-base",
-            "corelog-coordinator",
-            "corelog-mem",
-            "corelog-metadata",
-            "corelog-remote",
-        ],
-        IMPURE_CRATES,
-    ),
-    ("engine/sys/crc", &[], &["libc", "rustix"]),
-    ("engine/sys/gss", &[], &["libc", "rustix"]),
-    ("engine/sys/pki", &[], &["libc", "rustix"]),
-    ("engine/sys/mem", &[], &["libc", "io-uring"]),
-    ("engine/sys/os", &["corelog-mem"], &["glommio", "tokio"]),
-    ("engine/drive", &["corelog-core", "corelog-mem", "corelog-os"], &["corelog-wire", "tokio"]),
-    ("server/wire", &[], &["glommio", "tokio", "rustix", "libc"]),
-    (
-        "server/security",
-        &["corelog-gss", "corelog-pki", "corelog-wire"],
-        &["glommio", "io-uring", "tokio"],
-    ),
-    (
-        "server/client",
-        &["corelog-config", "corelog-core", "corelog-security", "corelog-wire"],
-        &["glommio", "io-uring"],
-    ),
-    (
-        "server/config",
-        &["corelog-core", "corelog-host", "corelog-security"],
-        &["glommio", "io-uring", "tokio"],
-    ),
-    (
-        "server/metrics",
-        &[
-            "corelog-client",
-            "corelog-config",
-            "corelog-core",
-            "corelog-drive",
-            "corelog-security",
-            "corelog-wire",
-        ],
-        &["glommio", "io-uring"],
-    ),
-    (
-        "server/kafka",
-        &[
-            "corelog-config",
-            "corelog-core",
-            "corelog-drive",
-            "corelog-metrics",
-            "corelog-security",
-            "corelog-wire",
-        ],
-        &["glommio", "io-uring", "tokio"],
-    ),
-    (
-        "server/store",
-        &["corelog-config", "corelog-core", "corelog-drive", "corelog-metrics", "corelog-security"],
-        &["glommio", "io-uring"],
-    ),
-    ("server/host", &[], &["glommio", "io-uring", "libc", "tokio"]),
-    ("server/quorum", &["corelog-core", "corelog-security"], &["glommio", "io-uring", "serde"]),
-    (
-        "server/http",
-        &[
-            "corelog-core",
-            "corelog-drive",
-            "corelog-http-listener",
-            "corelog-metrics",
-            "corelog-security",
-        ],
-        &["glommio", "io-uring"],
-    ),
-    (
-        "server/services/listener",
-        &["corelog-client", "corelog-core", "corelog-security"],
-        &["glommio", "io-uring"],
-    ),
-    ("server/services/schema", &[], &["axum", "glommio", "rustix", "tokio"]),
-    // The services reach the broker only through the client.
-    (
-        "server/services/registry",
-        &[
-            "corelog-client",
-            "corelog-core",
-            "corelog-http-listener",
-            "corelog-schema",
-            "corelog-wire",
-        ],
-        &["glommio", "io-uring"],
-    ),
-    (
-        "server/services/rest",
-        &[
-            "corelog-client",
-            "corelog-core",
-            "corelog-http-listener",
-            "corelog-registry",
-            "corelog-schema",
-            "corelog-wire",
-        ],
-        &["glommio", "io-uring"],
-    ),
-    (
-        "server/services/console",
-        &["corelog-client", "corelog-core", "corelog-http-listener", "corelog-security"],
-        &["glommio", "io-uring"],
-    ),
-    (
-        "server/mirror",
-        &["corelog-client", "corelog-config", "corelog-core", "corelog-security", "corelog-wire"],
-        &["glommio", "io-uring"],
-    ),
-    (
-        "server/restore",
-        &["corelog-client", "corelog-config", "corelog-core", "corelog-mirror", "corelog-wire"],
-        &["glommio", "io-uring"],
-    ),
-    (
-        "server/daemon",
-        &[
-            "corelog-client",
-            "corelog-config",
-            "corelog-console",
-            "corelog-core",
-            "corelog-drive",
-            "corelog-host",
-            "corelog-http",
-            "corelog-http-listener",
-            "corelog-kafka",
-            "corelog-metrics",
-            "corelog-mirror",
-            "corelog-quorum",
-            "corelog-registry",
-            "corelog-rest",
-            "corelog-restore",
-            "corelog-security",
-            "corelog-store",
-            "corelog-wire",
-        ],
-        &["glommio", "io-uring"],
-    ),
-    (
-        "server/cli",
-        &[
-            "corelog-bench",
-            "corelog-client",
-            "corelog-config",
-            "corelog-console",
-            "corelog-core",
-            "corelog-daemon",
-            "corelog-drive",
-            "corelog-host",
-            "corelog-measure",
-            "corelog-metrics",
-            "corelog-mirror",
-            "corelog-restore",
-            "corelog-schema",
-            "corelog-security",
-            "corelog-wire",
-        ],
-        &["glommio", "io-uring"],
-    ),
-    ("server/broker", &["corelog-cli"], &["glommio", "io-uring"]),
-    (
-        "bench",
-        &[
-            "corelog-client",
-            "corelog-core",
-            "corelog-measure",
-            "corelog-mem",
-            "corelog-security",
-            "corelog-security",
-            "corelog-wire",
-        ],
-        &["corelog-drive", "glommio", "tokio", "async-nats", "rabbitmq-stream-client"],
-    ),
-    ("bench/measure", &[], &["clap", "glommio", "tokio"]),
-    // Tokio is here for the clients of other brokers.
-    ("bench/streams", &["corelog-measure"], &["glommio"]),
-    (
-        "tests",
-        &[
-            "corelog-client",
-            "corelog-core",
-            "corelog-mem",
-            "corelog-wire",
-            "corelog-drive",
-            "corelog-quorum",
-            "corelog-sim-runtime",
-        ],
-        &["glommio", "tokio"],
-    ),
-    ("tests/runtime", &[], &["glommio"]),
-];
 
 /// What the pure crates of the engine must not use.
 const IMPURE_WORDS: &[&str] = &[
@@ -305,128 +99,6 @@ const CLOCKS: &[&str] = &[
     "bench/",
 ];
 
-/// The modules of a crate from top to bottom. Each uses only those below it.
-const LAYERS: &[(&str, &[&str])] = &[
-    (
-        "engine/base/src/",
-        &[
-            "sorted",
-            "producer",
-            "record",
-            "big_endian",
-            "position",
-            "file",
-            "little_endian",
-            "limits",
-            "invariant",
-            "id",
-        ],
-    ),
-    ("engine/metadata/src/", &["balance", "placement", "mirror", "metadata", "acl"]),
-    ("engine/coordinator/src/", &["transaction", "group", "share"]),
-    (
-        "engine/core/src/",
-        &[
-            "balance",
-            "quorum",
-            "boot",
-            "shard",
-            "home",
-            "lifecycle",
-            "channel",
-            "observer",
-            "repair",
-            "lanes",
-            "controller",
-            "publisher",
-            "delivery",
-            "coordinate",
-            "scrub",
-            "sealing",
-            "tiering",
-            "partition",
-            "remote_reads",
-            "storage",
-            "replica",
-            "io",
-            "rewrite",
-            "cleaner",
-            "transaction",
-            "group",
-            "log",
-            "placement",
-            "metadata",
-            "acl",
-            "sorted",
-            "manifest",
-            "journal",
-            "producer",
-            "record",
-            "queue",
-            "answers",
-            "big_endian",
-            "finding",
-            "position",
-            "file",
-            "little_endian",
-            "limits",
-            "invariant",
-            "id",
-            "map",
-        ],
-    ),
-    (
-        "engine/drive/src/",
-        &[
-            "run",
-            "peek",
-            "shard",
-            "connection",
-            "peer",
-            "threads",
-            "ring",
-            "storage",
-            "settings",
-            "runtime",
-            "recording",
-            "removed",
-            "memory",
-            "transport",
-            "error",
-            "clock",
-        ],
-    ),
-];
-
-/// Crates in which no module uses itself by way of another.
-const WITHOUT_CIRCLES: &[&str] = &[
-    "engine/base/src/",
-    "engine/metadata/src/",
-    "engine/coordinator/src/",
-    "engine/remote/src/",
-    "engine/core/src/",
-    "engine/sys/mem/src/",
-    "engine/sys/os/src/",
-    "engine/drive/src/",
-    "server/client/src/",
-    "server/config/src/",
-    "server/host/src/",
-    "server/metrics/src/",
-    "server/kafka/src/",
-    "server/quorum/src/",
-    "server/http/src/",
-    "server/services/listener/src/",
-    "server/services/schema/src/",
-    "server/services/registry/src/",
-    "server/services/rest/src/",
-    "server/services/console/src/",
-    "server/daemon/src/",
-    "server/cli/src/",
-    "bench/src/",
-    "bench/measure/src/",
-    "bench/streams/src/",
-];
-
 /// Types that are asked, and whose fields nobody else touches.
 const MACHINES: &[(&str, &str)] = &[
     ("engine/core/src/shard/mod.rs", "Shard"),
@@ -449,32 +121,6 @@ const MACHINES: &[(&str, &str)] = &[
 
 /// Calls on a connected socket, which only the driver's transport makes.
 const SOCKET_CALLS: &[&str] = &["recv_into", "recv_behind", "net::send", "splice::drain"];
-
-#[test]
-fn crates_depend_only_where_the_graph_allows() {
-    let mut wrong = Vec::new();
-    for (folder, ours, never) in GRAPH {
-        let manifest = read(&root().join(folder).join("Cargo.toml"));
-        for dependency in dependencies(&manifest) {
-            let ours = dependency.starts_with("corelog") && !ours.contains(&dependency);
-            if ours || never.contains(&dependency) {
-                wrong.push(format!("{folder} must not depend on {dependency}"));
-            }
-        }
-    }
-    report(&wrong);
-}
-
-#[test]
-fn every_crate_is_in_the_graph() {
-    let manifest = read(&root().join("Cargo.toml"));
-    let members = manifest.lines().skip_while(|line| !line.starts_with("members"));
-    let members = members.skip(1).take_while(|line| !line.starts_with(']'));
-    let mut members: BTreeSet<&str> = members.map(|l| l.trim_matches([' ', '"', ','])).collect();
-    members.insert("bench/streams");
-    let known: BTreeSet<&str> = GRAPH.iter().map(|(folder, ..)| *folder).collect();
-    assert_eq!(members, known);
-}
 
 #[test]
 fn banned_words_do_not_occur() {
@@ -522,34 +168,6 @@ fn one_file_reads_the_clock() {
         }
     }
     report(&wrong);
-}
-
-#[test]
-fn modules_use_only_those_below_them() {
-    let mut wrong = Vec::new();
-    for (source, (folder, layers)) in in_layers() {
-        let floor = |module: &str| layers.iter().position(|known| *known == module);
-        let own = module_of(&source, folder);
-        let Some(own_floor) = floor(&own) else {
-            wrong.push(format!("{}: {own} is not in LAYERS", source.path));
-            continue;
-        };
-        for (number, line) in source.code_lines() {
-            for used in line.split("crate::").skip(1).filter_map(|rest| rest.split("::").next()) {
-                if floor(used).is_some_and(|used| used < own_floor) {
-                    wrong.push(format!("{}:{number}: {own} uses {used}", source.path));
-                }
-            }
-        }
-    }
-    report(&wrong);
-}
-
-#[test]
-fn no_module_uses_itself_by_way_of_another() {
-    let sources = sources();
-    let found = WITHOUT_CIRCLES.iter().flat_map(|folder| circles::circles(&sources, folder));
-    report(&found.collect::<Vec<_>>());
 }
 
 #[test]
@@ -601,16 +219,6 @@ fn one_ledger_knows_how_much_memory_logs_may_take() {
         }
     }
     report(&wrong);
-}
-
-/// The files of crates that have layers, but for `lib.rs`.
-fn in_layers() -> Vec<(Source, (&'static str, &'static [&'static str]))> {
-    let found = sources().into_iter().filter_map(|source| {
-        let crate_of = |(folder, _): &&(&str, &[&str])| source.path.starts_with(folder);
-        let layers = *LAYERS.iter().find(crate_of)?;
-        (module_of(&source, layers.0) != "lib").then_some((source, layers))
-    });
-    found.collect()
 }
 
 fn module_of(source: &Source, folder: &str) -> String {
@@ -677,14 +285,6 @@ fn root() -> PathBuf {
 
 fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
-}
-
-/// The names under `[dependencies]` of a manifest; what only tests use is free.
-fn dependencies(manifest: &str) -> Vec<&str> {
-    let section = manifest.lines().skip_while(|line| line.trim() != "[dependencies]").skip(1);
-    let entries = section.take_while(|line| !line.starts_with('['));
-    let names = entries.filter_map(|line| line.split(['.', ' ', '=']).next());
-    names.filter(|name| !name.is_empty()).collect()
 }
 
 fn sources() -> Vec<Source> {
