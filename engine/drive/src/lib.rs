@@ -33,7 +33,7 @@ pub use connection::local::{LocalAcceptor, LocalConnection};
 pub use connection::service::{Answer, Execution, Response, Service, Session};
 pub use corelog_os::allocations::{heap_bytes, peak_heap_bytes};
 pub use corelog_os::cpu::CoreId;
-pub use corelog_os::heap::keep_freed_memory;
+pub use corelog_os::heap::{keep_freed_memory, map_large_buffers};
 pub use corelog_os::memory::Memory as MachineMemory;
 pub use corelog_os::preflight::Obstacle;
 pub use corelog_os::ring::Backend;

@@ -29,6 +29,18 @@ pub fn keep_freed_memory() {
     }
 }
 
+/// Gives each buffer of 256 KiB or more a mapping of its own, which is unmapped with the buffer.
+///
+/// Otherwise glibc keeps large buffers in each thread's arena, and `RLIMIT_DATA` counts the sum of
+/// the arenas' peaks.
+pub fn map_large_buffers() {
+    // SAFETY: sets a number that the allocator reads under its own lock.
+    #[cfg(target_env = "gnu")]
+    unsafe {
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 256 << 10)
+    };
+}
+
 /// Lets the allocator make so many arenas. Up to that number, each thread has its own.
 ///
 /// glibc fixes the limit when the process has about eight threads, in some versions by the affinity
@@ -51,4 +63,23 @@ pub fn give_back_freed_memory() {
     unsafe {
         libc::malloc_trim(0)
     };
+}
+
+#[cfg(all(test, target_env = "gnu"))]
+mod tests {
+    use std::hint::black_box;
+
+    use super::*;
+
+    /// By itself glibc raises its threshold to the size of a mapping that was freed.
+    #[test]
+    fn a_large_buffer_has_its_own_mapping_after_a_larger_one_was_freed() {
+        const BYTES: usize = 24 << 20;
+        map_large_buffers();
+        drop(black_box(Vec::<u8>::with_capacity(BYTES + (4 << 20))));
+        let _buffer = black_box(Vec::<u8>::with_capacity(BYTES));
+        // SAFETY: reads the allocator's counters under its own locks.
+        let mapped = unsafe { libc::mallinfo2() }.hblkhd;
+        assert!(mapped >= BYTES, "{mapped} bytes are in mappings of their own");
+    }
 }

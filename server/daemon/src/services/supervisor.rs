@@ -198,8 +198,7 @@ impl Supervisor {
         let (channel, errors) = (Channel::new(control)?, tokio::net::UnixStream::from_std(errors)?);
         let live = self.live();
         let setup = self.source.setup(&live);
-        let is_frugal = setup.is_confined && self.copier.is_none();
-        let mut process = spawn(self.kind, is_frugal, childs_control.into(), childs_errors.into())?;
+        let mut process = spawn(self.kind, childs_control.into(), childs_errors.into())?;
         let last_error = tokio::spawn(log_errors(self.kind, errors));
         let failure = tokio::select! {
             failure = self.serve(&channel, (setup, live), process.0.id()) => failure,
@@ -316,14 +315,9 @@ impl Supervisor {
 
 /// An upgrade replaces the binary's path, but not `/proc/self/exe`. The child logs to its standard
 /// output, which is the broker's log. Its own process group keeps Ctrl-C from it.
-fn spawn(kind: &Kind, is_frugal: bool, control: OwnedFd, errors: OwnedFd) -> io::Result<Process> {
+fn spawn(kind: &Kind, control: OwnedFd, errors: OwnedFd) -> io::Result<Process> {
     let mut command = Command::new("/proc/self/exe");
     corelog_store::hide_keys(&mut command);
-    if is_frugal {
-        // Otherwise glibc keeps large buffers in each thread's arena, and `RLIMIT_DATA` counts the
-        // sum of the arenas' peaks. A buffer with a mapping of its own is returned once freed.
-        command.env("MALLOC_MMAP_THRESHOLD_", (256 << 10).to_string());
-    }
     command.arg0("corelog").arg(kind.command).process_group(0);
     command.stdin(control).stdout(io::stderr()).stderr(errors).spawn().map(Process)
 }

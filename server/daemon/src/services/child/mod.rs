@@ -86,6 +86,7 @@ async fn serve(commands: Arc<dyn Commands>) -> Result<(), Failure> {
     set_levels(&setup.live.levels);
     if setup.is_confined {
         keep_compute_threads();
+        corelog_drive::map_large_buffers();
     }
     let stacks = compute_threads() * COMPUTE_STACK_BYTES + Workers::stack_bytes();
     let data_limit = process::prepare(c"corelog-service", setup.heap_bytes, stacks)?;
