@@ -85,7 +85,8 @@ class Client(threading.Thread):
                     self.step()
                 except (KafkaException, KafkaFailure, RuntimeError, OSError) as error:
                     self.settings["logger"].warning("recovers from %s", error)
-                    assert not FORBIDDEN.search(str(error)), error
+                    is_known = any(one in str(error) for one in self.cluster.known_errors)
+                    assert is_known or not FORBIDDEN.search(str(error)), error
                     self.recover()
         except Exception as failure:
             self.failure = failure

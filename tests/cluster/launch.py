@@ -107,6 +107,9 @@ class Cluster:
     `kafka` is the release of the Java nodes and tools.
     """
 
+    # Clients' errors that come from a bug of Apache Kafka, in a cluster without a Corelog node.
+    known_errors: tuple[str, ...] = ()
+
     def __init__(
             self, binary: Path | str, directory: Path | str, kinds: Sequence[str] = CORELOGS, *,
             controllers: int = 1, controller_kind: str = APACHE,

@@ -25,6 +25,9 @@ SETTINGS = QUEUE_SETTINGS | {
 class ZooKeeperCluster(Cluster):
     """Brokers of Kafka 3.9. They write old message formats only with a protocol before 3.0."""
 
+    # Its coordinator throws if a commit arrives while the transaction is timing out.
+    known_errors = ("EndTxn commit failed: Unknown broker error",)
+
     def prepare(self) -> None:
         keeper = ZooKeeper(1, self.directory / "zookeeper")
         self.controllers = [keeper]
