@@ -3,7 +3,8 @@
 //! A range only takes the very batches that it has lost. A less compacted replica could bring back
 //! a key whose tombstone this log has dropped, and a more compacted one could lack a tombstone that
 //! this log still needs. There are two proofs: the remains of a lost batch's header match, or the
-//! batches have a record at every offset and exactly the length of the range.
+//! batches have a record at every offset and exactly the length of the range. The store of
+//! a tiered log needs only that length, since its batches will replace the local ones anyway.
 //!
 //! A skip takes batches without such a proof, and drops only the offsets that no replica serves.
 
@@ -52,6 +53,7 @@ pub struct Patch {
     /// An index point below which all records are deleted. The scrub finds no damage there.
     first_live: Option<Point>,
     is_compacted: bool,
+    is_tiered: bool,
     may_skip: bool,
     purged: Offset,
     markers: Markers,
@@ -87,6 +89,7 @@ impl Patch {
             log_start,
             first_live: index.find(|points| points.by_offset(log_start)).ok().flatten(),
             is_compacted: log.config().compaction.compacts,
+            is_tiered: log.config().tiering.is_enabled,
             may_skip,
             purged: log.purged_offset(),
             markers: Markers::new(log, source, may_skip),
@@ -296,7 +299,16 @@ impl Patch {
             self.misses.is_skipped = true;
             return Err(if self.is_compacted { Rejection::Compacted } else { Rejection::Lacking });
         }
-        let is_proven = is_only || self.continues(hole, header);
+        let is_measured = purged.is_none() && self.is_proven_by_length(hole);
+        let room = (hole.end - hole.at).checked_sub(self.filled);
+        if is_measured && base >= hole.until && room == Some(0) {
+            self.end_hole(output);
+            return Ok(());
+        }
+        let left = room.and_then(|room| room.checked_sub(batch.len() as u64));
+        let may_follow = header.next_offset() < hole.until;
+        let is_sized = is_measured && left.is_some_and(|left| left == 0 || may_follow);
+        let is_proven = is_only || is_sized || self.continues(hole, header);
         if base >= hole.until || !(is_proven || self.may_skip) {
             return Err(Rejection::Compacted);
         }
@@ -349,6 +361,12 @@ impl Patch {
             // Deleted and dropped batches are missing from the length.
             false => is_dense && (has_length || hole.from < self.log_start.max(self.lost_until)),
         }
+    }
+
+    /// Whether the store's batches may have gaps, as a mirror's do, if their length is the range's.
+    /// The other replicas may have deleted their local copies, so no whole copy can follow.
+    fn is_proven_by_length(&self, hole: Damage) -> bool {
+        self.is_tiered && !self.may_skip && self.purged <= hole.from
     }
 
     /// Continues at the next offset that a replica may have.

@@ -17,6 +17,7 @@ use crate::metadata::record::{BrokerId, ConfigResource};
 use crate::placement::offline_id;
 use crate::record::batch::stamp;
 use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split};
+use crate::rewrite::{Input, Need, Output, Patch, Recipe, Rejection, Rewrite, Rewritten};
 
 const ALL: &[i64] = &[0, 1, 2, 3, 4, 5, 6, 7];
 const PRODUCER: ProducerId = ProducerId(9);
@@ -242,6 +243,46 @@ fn a_skip_keeps_all_that_another_replica_serves_and_blocks_no_later_repair() {
             later.repair(true);
             assert_eq!(later.first_segment(), pair.first_segment(), "{policy}, {damaged:?}");
         }
+    }
+}
+
+#[test]
+fn the_store_of_a_tiered_log_fills_a_range_with_gaps_if_the_length_is_the_same() {
+    const OWN: &[i64] = &[0, 2, 4, 7];
+    for (name, is_tiered, lost, stored, is_patched) in [
+        ("equal logs", true, &[2, 4][..], OWN, true),
+        ("a range at the end", true, &[4, 7], OWN, true),
+        ("a backup", false, &[2, 4], OWN, false),
+        ("fewer batches", true, &[2, 4], &[0, 4, 7], false),
+        ("more batches", true, &[2, 4], ALL, false),
+    ] {
+        let mut pair = Pair::damaged(OWN, zeroed(lost), "delete");
+        pair.repair(false);
+        let enable = is_tiered.then_some("true");
+        pair.configure(ConfigResource::Topic, "remote.storage.enable", enable);
+        let log = pair.ours(0);
+        let source = log.sources(Offset::ZERO, Offset(1))[0];
+        let recipe = Recipe::Patch(Patch::new(log, source, log.damage().collect(), false));
+        let mut rewrite = Rewrite { recipe, output: Output::new(100) };
+        let file = Bytes::from(pair.world.stored[&source.segment].clone());
+        let result = loop {
+            let input = match rewrite.need() {
+                Need::Read(_, at, len) => {
+                    Input::Own(file.slice(at as usize..).slice(..len as usize))
+                }
+                Need::Fetch(from) => {
+                    let offsets = stored.iter().copied().filter(|one| *one >= from.0);
+                    Input::Stored(offsets.flat_map(batch_at).collect())
+                }
+                Need::Seal(_) => break Ok(rewrite.output.seal(source.segment).2.bytes),
+            };
+            match rewrite.run(input) {
+                Rewritten { result: Err(rejection), .. } => break Err(rejection),
+                next => rewrite = next.rewrite,
+            }
+        };
+        let expected = is_patched.then_some(source.end.bytes).ok_or(Rejection::Compacted);
+        assert_eq!(result, expected, "{name}");
     }
 }
 
