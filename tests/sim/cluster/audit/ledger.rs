@@ -1,6 +1,7 @@
 //! The true history of one partition, against which its replicas and their responses are checked.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::replace;
 use std::rc::Rc;
 
 use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
@@ -204,6 +205,9 @@ impl Ledger {
         let (batch, is_compacted) =
             (self.with_true_epoch(broker, batch), self.topic.is_compacted());
         self.check_first_of_epoch(&batch)?;
+        // As in Kafka, a leader cannot tell where a follower diverges below the leader's log start.
+        let leader = self.replicas.get(&self.state.leader).filter(|_| !self.is_clean());
+        let unconfirmed = leader.map_or(Offset::ZERO, |leader| leader.view.start);
         let replica = self.replicas.entry(broker).or_default();
         let previous = replica.batches.last().cloned();
         if !self.written.contains_key(&batch.id()) {
@@ -217,7 +221,8 @@ impl Ledger {
             batch.is_copy_of(original, is_compacted),
             "K2: {batch:?} differs from {original:?}"
         );
-        if let Some(previous) = previous.filter(|one| one.end() > replica.view.log_start) {
+        let start = replica.view.log_start.max(unconfirmed);
+        if let Some(previous) = previous.filter(|one| one.end() > start) {
             let (before, after) = (previous.id(), batch.id());
             let fits = previous.end() == batch.base() || (is_compacted && before.1 < after.1);
             ensure!(
@@ -235,12 +240,17 @@ impl Ledger {
         Ok(())
     }
 
-    /// A log has no epochs below its start, so a repair copies a deleted batch with a wrong one.
+    /// A log has no epochs below its start, so a repair or a compaction copies a deleted batch with
+    /// a wrong one.
     fn with_true_epoch(&self, broker: BrokerId, mut batch: Batch) -> Rc<Batch> {
         let is_deleted = batch.end() <= self.replicas[&broker].view.log_start;
         let committed = self.committed_at(batch.base()).filter(|_| is_deleted);
-        if let Some(original) = committed.filter(|one| one.header.crc == batch.header.crc) {
-            batch.header.leader_epoch = original.header.leader_epoch;
+        if let Some(original) = committed {
+            let found = replace(&mut batch.header.leader_epoch, original.header.leader_epoch);
+            let is_same = batch.header.crc == original.header.crc;
+            if !is_same && !batch.is_copy_of(original, self.topic.is_compacted()) {
+                batch.header.leader_epoch = found;
+            }
         }
         Rc::new(batch)
     }

@@ -93,10 +93,12 @@ impl Audit {
                 ledger.wiped.extend(self.new_disks.keys().filter(|id| !is_registered(id)));
                 ledger
             });
-            // No record can mark an election as unclean while a leader's hold has set that mark.
+            // A leader's hold, as after an unconfirmed election, has the mark of an unclean one.
             // Without an excuse the election counts as clean, and must then lose nothing.
-            let is_clean = ledger.state.recovery == LeaderRecovery::Recovering
-                && check_election(&ledger.topic, new, &self.doubted).is_err();
+            let may_be_held =
+                ledger.state.recovery == LeaderRecovery::Recovering || ledger.topic.may_tier();
+            let is_clean =
+                may_be_held && check_election(&ledger.topic, new, &self.doubted).is_err();
             let new =
                 if is_clean { &Partition { source: Source::Isr, ..new.clone() } } else { new };
             if new.leader != ledger.state.leader && new.leader != BrokerId::NONE {
