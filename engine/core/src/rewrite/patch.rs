@@ -68,6 +68,8 @@ pub struct Patch {
     remains: Option<Bytes>,
     /// Bytes that the current range has got.
     filled: u64,
+    /// The current range has taken a batch that only the range's whole length can prove.
+    has_gap: bool,
     /// No replica has the offsets from `next` up to this one.
     lost_until: Offset,
     misses: Misses,
@@ -100,6 +102,7 @@ impl Patch {
             wanted: 0,
             remains: None,
             filled: 0,
+            has_gap: false,
             lost_until: Offset::ZERO,
             misses: Misses::default(),
             moves_batches: false,
@@ -130,7 +133,7 @@ impl Patch {
     pub fn may_drop(&self) -> bool {
         // In a compacted log, the gap before a placeholder is more than the skipped offsets.
         let follows_skip = self.misses.is_skipped && !self.is_compacted;
-        (self.may_skip || follows_skip) && !self.misses.is_refused
+        (self.may_skip || follows_skip) && !self.misses.is_refused && !self.has_gap
     }
 
     /// The offsets that the new file lacks.
@@ -267,7 +270,16 @@ impl Patch {
         }
         let mut result = Err(Rejection::Lacking);
         for (header, batch) in batches {
-            result = self.take_batch(hole, (&header, &batch), purged, output);
+            let room = self.room_for_stored(hole).filter(|_| purged.is_none());
+            if room == Some(0) && header.base_offset >= hole.until {
+                self.end_hole(output);
+                break;
+            }
+            let left = room.and_then(|room| room.checked_sub(batch.len() as u64));
+            let fits = left.is_some_and(|left| left == 0 || header.next_offset() < hole.until);
+            // The replicas are asked for the offsets of the first gap.
+            let is_sized = fits && (self.has_gap || self.next == before);
+            result = self.take_batch(hole, (&header, &batch), (purged, is_sized), output);
             if result.is_err() || self.hole() != Some(hole) {
                 break;
             }
@@ -282,7 +294,7 @@ impl Patch {
         &mut self,
         hole: Damage,
         (header, batch): (&BatchHeader, &[u8]),
-        purged: Option<Offset>,
+        (purged, is_sized): (Option<Offset>, bool),
         output: &mut Output,
     ) -> Result<(), Rejection> {
         let base = header.base_offset;
@@ -299,16 +311,8 @@ impl Patch {
             self.misses.is_skipped = true;
             return Err(if self.is_compacted { Rejection::Compacted } else { Rejection::Lacking });
         }
-        let is_measured = purged.is_none() && self.is_proven_by_length(hole);
-        let room = (hole.end - hole.at).checked_sub(self.filled);
-        if is_measured && base >= hole.until && room == Some(0) {
-            self.end_hole(output);
-            return Ok(());
-        }
-        let left = room.and_then(|room| room.checked_sub(batch.len() as u64));
-        let may_follow = header.next_offset() < hole.until;
-        let is_sized = is_measured && left.is_some_and(|left| left == 0 || may_follow);
-        let is_proven = is_only || is_sized || self.continues(hole, header);
+        let is_exact = is_only || self.continues(hole, header);
+        let is_proven = is_exact || is_sized;
         if base >= hole.until || !(is_proven || self.may_skip) {
             return Err(Rejection::Compacted);
         }
@@ -332,6 +336,7 @@ impl Patch {
                 self.markers.write(self.next..purged.min(base), &self.epochs, output);
             }
         }
+        self.has_gap |= is_proven && !is_exact;
         self.push(header, batch, output);
         self.filled += batch.len() as u64;
         if is_only || self.next == hole.until {
@@ -363,10 +368,12 @@ impl Patch {
         }
     }
 
-    /// Whether the store's batches may have gaps, as a mirror's do, if their length is the range's.
-    /// The other replicas may have deleted their local copies, so no whole copy can follow.
-    fn is_proven_by_length(&self, hole: Damage) -> bool {
-        self.is_tiered && !self.may_skip && self.purged <= hole.from
+    /// The bytes that a range lacks, if the store may fill the range with gaps, as a mirror has
+    /// them. The other replicas may have deleted their local copies, so no whole copy can follow.
+    fn room_for_stored(&self, hole: Damage) -> Option<u64> {
+        let is_whole = hole.from >= self.purged.max(self.log_start).max(self.lost_until);
+        let room = (hole.end - hole.at).checked_sub(self.filled);
+        room.filter(|_| self.is_tiered && !self.may_skip && is_whole)
     }
 
     /// Continues at the next offset that a replica may have.
@@ -395,7 +402,7 @@ impl Patch {
     fn end_hole(&mut self, output: &Output) {
         let hole = self.holes.pop_front().expect("a range is being filled");
         (self.at, self.next, self.remains, self.filled) = (hole.end, hole.until, None, 0);
-        self.offsets = OffsetCheck::default();
+        (self.offsets, self.has_gap) = (OffsetCheck::default(), false);
         self.moves_batches |= output.bytes() != self.at;
     }
 }

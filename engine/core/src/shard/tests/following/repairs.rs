@@ -249,14 +249,16 @@ fn a_skip_keeps_all_that_another_replica_serves_and_blocks_no_later_repair() {
 #[test]
 fn the_store_of_a_tiered_log_fills_a_range_with_gaps_if_the_length_is_the_same() {
     const OWN: &[i64] = &[0, 2, 4, 7];
-    for (name, is_tiered, lost, stored, is_patched) in [
-        ("equal logs", true, &[2, 4][..], OWN, true),
-        ("a range at the end", true, &[4, 7], OWN, true),
-        ("a backup", false, &[2, 4], OWN, false),
-        ("fewer batches", true, &[2, 4], &[0, 4, 7], false),
-        ("more batches", true, &[2, 4], ALL, false),
+    // A log without gaps has another replica, which is damaged at offset 2.
+    for (name, is_tiered, own, lost, stored, is_patched) in [
+        ("equal logs", true, OWN, &[2, 4][..], OWN, true),
+        ("a range at the end", true, OWN, &[4, 7], OWN, true),
+        ("a backup", false, OWN, &[2, 4], OWN, false),
+        ("fewer batches", true, OWN, &[2, 4], &[0, 4, 7], false),
+        ("more batches", true, OWN, &[2, 4], ALL, false),
+        ("a replica has the gap's offsets", true, ALL, &[2, 3, 4], &[0, 2, 4, 7], true),
     ] {
-        let mut pair = Pair::damaged(OWN, zeroed(lost), "delete");
+        let mut pair = Pair::damaged(own, zeroed(lost), "delete");
         pair.repair(false);
         let enable = is_tiered.then_some("true");
         pair.configure(ConfigResource::Topic, "remote.storage.enable", enable);
@@ -269,6 +271,9 @@ fn the_store_of_a_tiered_log_fills_a_range_with_gaps_if_the_length_is_the_same()
             let input = match rewrite.need() {
                 Need::Read(_, at, len) => {
                     Input::Own(file.slice(at as usize..).slice(..len as usize))
+                }
+                Need::Fetch(from) if own == ALL && from > Offset(2) => {
+                    Input::Peer(batch_at(from.0), Offset::ZERO)
                 }
                 Need::Fetch(from) => {
                     let offsets = stored.iter().copied().filter(|one| *one >= from.0);
