@@ -205,7 +205,7 @@ impl Ledger {
         let (batch, is_compacted) =
             (self.with_true_epoch(broker, batch), self.topic.is_compacted());
         self.check_first_of_epoch(&batch)?;
-        // As in Kafka, a leader cannot tell where a follower diverges below the leader's log start.
+        // A leader cannot tell where a follower diverges below the leader's log start.
         let leader = self.replicas.get(&self.state.leader).filter(|_| !self.is_clean());
         let unconfirmed = leader.map_or(Offset::ZERO, |leader| leader.view.start);
         let replica = self.replicas.entry(broker).or_default();
