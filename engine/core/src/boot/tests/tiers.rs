@@ -134,6 +134,7 @@ fn a_log_that_is_dropped_for_its_leaders_start_knows_that_start() {
     for start in [0, 5, 20, 30].map(Offset) {
         let (mut log, mut records) = rescanned();
         log.begin_anew(Tiers(&log).dropped(start), None);
+        log.drop_empty_epochs();
         record(&mut log, &mut records);
         assert_eq!(Tiers(&log).known_start(), Some(start));
     }
