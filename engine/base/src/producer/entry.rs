@@ -135,8 +135,9 @@ impl Entry {
         since: Offset,
         latest: Latest,
         batches: impl Iterator<Item = AppendedBatch>,
+        is_partial: bool,
     ) -> Entry {
-        let mut entry = Entry::new(epoch, since);
+        let mut entry = Entry { is_partial, ..Entry::new(epoch, since) };
         batches.for_each(|batch| entry.push(epoch, batch));
         Entry { latest, ..entry }
     }

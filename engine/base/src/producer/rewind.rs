@@ -16,6 +16,8 @@ use crate::record::{BatchHeader, Sequence};
 pub struct Rewind {
     /// Where the log ends then.
     end: Offset,
+    /// The batches from this offset to the end have been searched.
+    searched: Offset,
     sought: BTreeMap<ProducerId, Sought>,
     /// Unknown producers whose first truncated batch begins an epoch: no transaction of theirs is
     /// open at the end.
@@ -142,6 +144,7 @@ impl Rewind {
     pub fn take(&mut self, from: Position, batches: &[BatchHeader]) {
         let mut at = from.plus(batches.iter().map(|batch| batch.total_len() as u64).sum());
         for batch in batches.iter().rev() {
+            self.searched = batch.base_offset;
             at.at -= batch.total_len() as u64;
             let Some(producer) = batch.producer() else { continue };
             if let Some(sought) = self.sought.get_mut(&producer.id) {
@@ -171,7 +174,7 @@ impl Producers {
         let known = later.filter_map(|id| Some((id, self.entries.get(&id)?)));
         let known = known.filter(|(_, entry)| entry.since() < end);
         let sought = known.map(|(id, entry)| (id, self.sought(entry, end)));
-        Rewind { end, sought: sought.collect(), began_later: BTreeSet::new() }
+        Rewind { end, searched: end, sought: sought.collect(), began_later: BTreeSet::new() }
     }
 
     fn sought(&self, entry: &Entry, end: Offset) -> Sought {
@@ -204,7 +207,8 @@ impl Producers {
             let is_changed = !self.entries.contains_key(&id);
             let Some((epoch, latest)) = sought.latest.filter(|_| is_changed) else { continue };
             let batches = sought.batches.iter().rev().copied();
-            let mut entry = Entry::of(epoch, sought.since, latest, batches);
+            let is_partial = !sought.is_whole && sought.since < rewind.searched;
+            let mut entry = Entry::of(epoch, sought.since, latest, batches, is_partial);
             if let Some(first) = sought.open() {
                 entry.set_open(Some(first.offset));
                 self.transactions.begin(first, id);

@@ -2,6 +2,7 @@
 
 mod awaited;
 mod guard;
+mod rewind;
 
 use std::fmt::Debug;
 

@@ -20,7 +20,7 @@ pub(crate) struct View {
     /// The first local offset.
     pub(crate) log_start: Offset,
     /// The first offset of both tiers.
-    pub(super) start: Offset,
+    pub(crate) start: Offset,
     pub(crate) high_watermark: Offset,
     pub(crate) durable: Offset,
     pub(crate) end: Boundary,
@@ -72,6 +72,11 @@ impl Replica {
         }
     }
 
+    /// Whether the batch was only in the store when later ones of its producer were truncated.
+    fn is_unsearched(&self, batch: &BatchHeader) -> bool {
+        self.unsearched.get(&batch.producer_id).is_some_and(|start| batch.base_offset < *start)
+    }
+
     /// K9: the epoch table and the producers are those that a scan of the log finds. `whole` has
     /// the committed batches, if none of them is ever removed from both tiers.
     pub(super) fn check_derived_state(&self, log: &Log, whole: Option<&[Rc<Batch>]>) -> Step<()> {
@@ -105,13 +110,14 @@ impl Replica {
                 // that write, only its time remains.
                 let is_displaced = newest.is_none() && producer.timestamp > any.max_timestamp;
                 let data = data.filter(|_| !is_displaced);
+                let data = data.filter(|data| newest.is_some() || !self.is_unsearched(data));
                 let newest = data.map(|data| (data.last_sequence(), data.last_offset()));
                 (any.producer_epoch, newest, open.get(&producer.id).copied())
             });
             let is_same = scanned == Some((producer.epoch, newest, producer.open));
             ensure!(is_same || !is_whole, "K9: {producer:?}, but a scan finds {scanned:?}");
         }
-        last.retain(|id, (any, _)| self.unsearched.get(id).is_none_or(|at| any.base_offset >= *at));
+        last.retain(|_, (any, _)| !self.is_unsearched(any));
         ensure!(last.is_empty() || !is_whole, "K9: producers are forgotten: {last:?}");
         Ok(())
     }
