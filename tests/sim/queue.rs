@@ -325,6 +325,11 @@ impl Queue {
                     self.finish_in_flight();
                     return Ok(Progress::Drained(end));
                 }
+                // A late deletion of the group, which a heartbeat would have shown.
+                let is_gone = matches!(result, Ok(state::Reply::Summary { state_epoch: 0, .. }));
+                if is_gone && self.group.has_members && self.group.has_stray_request {
+                    self.workers[who].replace();
+                }
             }
             (Some(Sent::Other), Reply::Share(ShareReply::Done)) => {}
             (sent, reply) => return Err(format!("{}: {sent:?} gets {reply:?}", self.group.key)),

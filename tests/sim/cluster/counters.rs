@@ -67,7 +67,7 @@ pub enum Path {
     Rollback,
     /// A broker has started with a torn segment block whose commits are lost.
     TornBlock,
-    /// A bad block had the only copy of uncommitted records, on a leader without a successor.
+    /// A leader had the only copy of damaged records, which were uncommitted or deleted.
     OnlyCopyRestored,
     /// A flipped bit has moved a batch within a gap of a compacted log.
     MovedBatch,

@@ -219,7 +219,8 @@ impl Cluster {
 
     /// The operator's part. A defect hits only committed batches, but an unreadable block also
     /// takes their neighbours, which no follower may have yet. If no replica can succeed that
-    /// leader, it must report its repair as blocked. The disk is then made readable again.
+    /// leader, it must report its repair as blocked. So must a leader that has missed a deletion,
+    /// and has damage in the deleted records. The disk is then made readable again.
     pub(super) fn restore_only_copies(&mut self) {
         let Some(id) = self.defective else { return };
         let broker = &mut self.brokers[id.0 as usize - 1];
@@ -228,9 +229,12 @@ impl Cluster {
             let Some((ledger, (shard, log))) = ledger.zip(broker.log(partition)) else { continue };
             let (state, others) = (&ledger.state, ledger.replicas.iter());
             let others = others.filter(|(other, _)| **other != id);
-            let copied = others.map(|(_, other)| other.view.durable).fold(ledger.end, Offset::max);
+            let views = others.map(|(_, other)| other.view);
+            let copied = views.clone().map(|view| view.durable).fold(ledger.end, Offset::max);
+            let kept_from = views.map(|view| view.start).min().unwrap_or_default();
             let has_successor = state.isr != [id] || !state.eligible.is_empty();
-            if !has_successor && log.damage().any(|damage| damage.until > copied) {
+            let is_uncopied = !has_successor && log.damage().any(|damage| damage.until > copied);
+            if is_uncopied || log.damage().any(|damage| damage.until <= kept_from) {
                 broker.node.directories[shard].disk.remove_defects(partition);
                 broker.blocked.remove(&partition);
                 self.counters.count(Path::OnlyCopyRestored);

@@ -418,10 +418,14 @@ impl Ledger {
                 return Some(format!("{id:?} is at {view:?}, the leader at {start}..{}", self.end));
             }
         }
-        // A mirrored transaction whose records are all deleted gets no marker.
-        let is_over = |batch: &Rc<Batch>| self.topic.is_mirrored() && batch.end() <= start;
-        let (_, open) = resolve(&self.committed[self.committed.partition_point(is_over)..]);
+        let open = self.open_transactions(&self.committed, start);
         (ends_transactions && !open.is_empty()).then(|| format!("open transactions: {open:?}"))
+    }
+
+    /// A mirrored transaction whose records are all below `start` gets no marker, and is over.
+    fn open_transactions(&self, log: &[Rc<Batch>], start: Offset) -> BTreeMap<ProducerId, Offset> {
+        let is_over = |batch: &Rc<Batch>| self.topic.is_mirrored() && batch.end() <= start;
+        resolve(&log[log.partition_point(is_over)..]).1
     }
 
     /// K1 at rest: every replica has the committed records, or the last of each key.
@@ -442,7 +446,8 @@ impl Ledger {
         };
         let expected = contents(&self.committed);
         for (id, replica) in replicas() {
-            let (open, ours) = (resolve(&self.committed).1, resolve(&replica.batches).1);
+            let open = resolve(&self.committed).1;
+            let ours = self.open_transactions(&replica.batches, replica.view.start);
             let unended = ours.iter().find(|(producer, _)| !open.contains_key(producer));
             ensure!(unended.is_none(), "K1: {id:?} lacks the marker of {unended:?}");
             let found = contents(&replica.batches);
