@@ -213,9 +213,8 @@ impl Producers {
         }
         let verdict = match entry {
             Some(entry) if entry.knows_sequence(batch.epoch) => entry.check(&batch),
-            Some(_) => self.check_unknown(&batch, Decision::default()),
             None if batch.epoch < entry::NO_EPOCH => Verdict::Fenced { current: entry::NO_EPOCH },
-            None => self.check_unknown(&batch, decided),
+            _ => self.check_unknown(&batch, decided),
         };
         let is_allowed = match decided.verification {
             _ if !header.is_transactional() => entry.is_none_or(|entry| entry.open().is_none()),
@@ -235,9 +234,14 @@ impl Producers {
         self.entries.get(&batch.id).is_some_and(|entry| entry.knows_sequence(batch.epoch))
     }
 
+    /// With an epoch per transaction, the first batch of a transaction has sequence 0.
+    fn starts_epoch(&self, batch: &ProducerFields, decided: Decision) -> bool {
+        decided.raises_epoch && !self.is_in_transaction(batch.id, batch.epoch)
+    }
+
     /// What an unknown producer wrote may have expired, but not within a transaction.
     fn check_unknown(&self, batch: &ProducerFields, decided: Decision) -> Verdict {
-        let start = (decided.raises_epoch && batch.first.0 > 0).then_some(Sequence(0));
+        let start = (self.starts_epoch(batch, decided) && batch.first.0 > 0).then_some(Sequence(0));
         match start.or_else(|| self.awaited.before(batch)) {
             Some(expected) => Verdict::OutOfOrder { expected, got: batch.first },
             None => Verdict::Accept,
@@ -263,8 +267,8 @@ impl Producers {
             self.put_off(header, now.wall);
             return true;
         }
-        // With an epoch per transaction `check` accepts only sequence 0.
-        let may_overtake = batch.first.0 > 0 && batch.epoch.0 >= 0 && !decided.raises_epoch;
+        let may_overtake =
+            batch.first.0 > 0 && batch.epoch.0 >= 0 && !self.starts_epoch(&batch, decided);
         may_overtake && !self.knows_sequence(&batch) && self.awaited.needs_retry(&batch, now)
     }
 

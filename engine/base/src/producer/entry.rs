@@ -158,6 +158,10 @@ impl Entry {
         self.coordinator_epoch
     }
 
+    pub(super) fn set_coordinator_epoch(&mut self, epoch: i32) {
+        self.coordinator_epoch = epoch;
+    }
+
     pub(super) fn open(&self) -> Option<Offset> {
         self.open
     }

@@ -38,6 +38,10 @@ struct Sought {
     transaction: Transaction,
     /// Whether one of its markers is truncated.
     lost_marker: bool,
+    /// The epoch and sequence of its first truncated batch.
+    first_truncated: Option<(ProducerEpoch, Sequence)>,
+    /// Of its last marker, truncated or not: every earlier coordinator stays fenced.
+    coordinator_epoch: i32,
 }
 
 /// What is known of a producer's transaction at the end.
@@ -60,7 +64,18 @@ impl Sought {
             is_whole: false,
             transaction: Transaction::Unknown,
             lost_marker: false,
+            first_truncated: None,
+            coordinator_epoch: -1,
         }
+    }
+
+    /// Whether batches are missing between the last one found and the first truncated one.
+    /// Compaction protects only the producer's newest batch, which is now truncated.
+    fn has_gap(&self, epoch: ProducerEpoch) -> bool {
+        let found = self.batches.first().map(|newest| newest.last.plus(1));
+        self.first_truncated.zip(found).is_some_and(|((in_epoch, first), next)| {
+            in_epoch == epoch && first != Sequence::NONE && first != next
+        })
     }
 
     /// Whether to stop the search now could forget a transaction that is open at the end.
@@ -124,8 +139,15 @@ impl Sought {
 impl Rewind {
     /// Takes in batches that are truncated, in order, before any call of [`take`](Self::take).
     pub fn take_truncated(&mut self, batches: &[BatchHeader]) {
-        for batch in batches.iter().filter(|batch| batch.is_transactional()) {
+        for batch in batches {
             let id = batch.producer_id;
+            // The sequences of a mirrored producer are never checked, and may have gaps.
+            if let Some(sought) = self.sought.get_mut(&id).filter(|_| !id.is_mirrored()) {
+                sought.first_truncated.get_or_insert((batch.producer_epoch, batch.base_sequence));
+            }
+            if !batch.is_transactional() {
+                continue;
+            }
             if batch.is_control() && !self.began_later.contains(&id) {
                 self.sought.entry(id).or_insert_with(Sought::forgotten).lost_marker = true;
             } else if batch.base_sequence == Sequence(0) && !self.sought.contains_key(&id) {
@@ -188,7 +210,8 @@ impl Producers {
         let open = open.map(|first| self.transactions.first_of(first));
         let transaction =
             open.map_or(Transaction::Unknown, |first| Transaction::Known(Some(first)));
-        Sought { since: entry.since(), latest, batches, transaction, ..Sought::forgotten() }
+        let (since, coordinator_epoch) = (entry.since(), entry.coordinator_epoch());
+        Sought { since, latest, batches, transaction, coordinator_epoch, ..Sought::forgotten() }
     }
 
     /// What was remembered then, but for producers that have had to make room since, and those of
@@ -206,9 +229,11 @@ impl Producers {
             // It is unchanged if only empty markers of it were truncated.
             let is_changed = !self.entries.contains_key(&id);
             let Some((epoch, latest)) = sought.latest.filter(|_| is_changed) else { continue };
-            let batches = sought.batches.iter().rev().copied();
-            let is_partial = !sought.is_whole && sought.since < rewind.searched;
+            let has_gap = sought.has_gap(epoch);
+            let batches = sought.batches.iter().rev().copied().filter(|_| !has_gap);
+            let is_partial = has_gap || (!sought.is_whole && sought.since < rewind.searched);
             let mut entry = Entry::of(epoch, sought.since, latest, batches, is_partial);
+            entry.set_coordinator_epoch(sought.coordinator_epoch);
             if let Some(first) = sought.open() {
                 entry.set_open(Some(first.offset));
                 self.transactions.begin(first, id);

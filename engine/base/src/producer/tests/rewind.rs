@@ -24,3 +24,53 @@ fn a_producer_continues_if_the_search_finds_only_its_marker() {
         assert_eq!(found, verdict, "{first:?} from {searched}");
     }
 }
+
+/// The producer's first marker is at offset 1, in epoch 1, and the log is truncated after it.
+fn after_a_marker_alone() -> Producers {
+    let (mut producers, kept) = (Producers::new(10), marker(ID.0, 1, 1));
+    append(&mut producers, &within(batch(ID.0, 0, 0, 1, 0)), None);
+    append(&mut producers, &kept, Some(TransactionEnd::Committed));
+    append(&mut producers, &within(batch(ID.0, 1, 0, 1, 2)), None);
+    let mut rewind = producers.rewind(Offset(2));
+    rewind.take(Position { segment: Offset::ZERO, at: 10 }, &[kept]);
+    producers.rewound(rewind)
+}
+
+#[test]
+fn a_transaction_with_its_own_epoch_starts_at_sequence_zero() {
+    let verification = Verification::Passed(Guard { epoch: LeaderEpoch(0), end: Offset(2) });
+    let out_of_order = Verdict::OutOfOrder { expected: Sequence(0), got: Sequence(1) };
+    for (raises_epoch, first, verdict) in
+        [(true, 0, Verdict::Accept), (true, 1, out_of_order), (false, 1, Verdict::Accept)]
+    {
+        let decided = Decision { verification, raises_epoch, ..Decision::default() };
+        let found = after_a_marker_alone().check(&within(batch(ID.0, 1, first, 1, 2)), decided);
+        assert_eq!(found, verdict, "sequence {first}, raises_epoch {raises_epoch}");
+    }
+}
+
+#[test]
+fn a_truncation_keeps_the_coordinator_epoch() {
+    let epochs = Vec::from_iter(after_a_marker_alone().iter().map(|one| one.coordinator_epoch));
+    assert_eq!(epochs, [3]);
+}
+
+/// Compaction protects only the newest batch of a producer, which a truncation may then remove.
+#[test]
+fn a_producer_continues_if_compaction_has_removed_its_last_batch_before_the_truncation() {
+    let log = Vec::from_iter((0..7).map(|at| batch(ID.0, 0, at, 1, i64::from(at))));
+    let out_of_order = Verdict::OutOfOrder { expected: Sequence(2), got: Sequence(3) };
+    // How many of the first two batches remain, the next sequence, and its verdict.
+    for (left, first, verdict) in
+        [(2, 2, Verdict::Accept), (2, 3, out_of_order), (1, 2, Verdict::Accept)]
+    {
+        let mut producers = Producers::new(10);
+        log.iter().for_each(|header| append(&mut producers, header, None));
+        let mut rewind = producers.rewind(Offset(2));
+        rewind.take_truncated(&log[2..]);
+        rewind.take(Position::start_of(Offset::ZERO), &log[..left]);
+        let next = batch(ID.0, 0, first, 1, 2);
+        let found = producers.rewound(rewind).check(&next, Decision::default());
+        assert_eq!(found, verdict, "sequence {first} after {left} batches");
+    }
+}
