@@ -210,7 +210,7 @@ fn the_voter_with_the_longest_log_campaigns_once_a_majority_has_no_leader() {
         (idle(1), vec![led_by(2, 3)], false, vec![]),
         (ahead(1), vec![led_by(2, 3)], false, vec![]),
         (ahead(1), vec![idle(2), led_by(4, 3)], true, vec![]),
-        (idle(1), vec![idle(2), led_by(4, 3)], false, vec![]),
+        (idle(1), vec![idle(2), led_by(4, 3)], true, vec![]),
         (idle(1), vec![], false, vec![alone.clone()]),
         (idle(1), vec![wiped(2)], false, vec![alone.clone()]),
         (idle(1), vec![foreign], false, vec![OtherQuorum(asked(2)), alone]),

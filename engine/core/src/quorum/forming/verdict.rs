@@ -172,7 +172,7 @@ fn as_member(own: &NodeStatus, member: &Member, peers: &[Peer<'_>], verdict: &mu
     let members = statuses.iter().filter_map(|status| Some((*status, status.member()?)));
     // A removed voter hears no more of its last leader, and names that leader until its lease ends.
     let is_removed = |status: &NodeStatus, it: &Member| {
-        !has_voter(member, status) && it.last_entry < member.last_entry
+        has_voter(member, own) && !has_voter(member, status) && it.last_entry <= member.last_entry
     };
     let mut informed = members.clone().filter(|(status, it)| !is_removed(status, it));
     if informed.any(|(_, it)| it.leader.is_some() || it.is_campaigning) {
