@@ -46,6 +46,10 @@ class Release:
         """Helm 4 needs a flag to change a field that kubectl has set."""
         return ["--force-conflicts"] if self.helm("version", "--short").startswith("v4") else []
 
+    def replace(self):
+        """Helm 3 needs a flag to remove a field that a failed upgrade has added."""
+        return ["--force"] if self.helm("version", "--short").startswith("v3") else []
+
     def refuses(self, reason, *flags, hook="before", **values):
         """The hook fails, and the StatefulSet is as it was."""
         before = self.get("statefulset", self.name)["spec"]

@@ -105,7 +105,7 @@ def one_node_grows_to_three(cluster):
             site.fails("", "--timeout=45s", hook="after", nodes=3, controllers=3, affinity=nowhere)
             site.refuses("may still add voters")
             site.kubectl("delete", "job", f"{site.name}-after", "--cascade=foreground")
-            site.deploy()
+            site.deploy(*site.replace())
             site.settle(1, 1)
 
             consumer = Consumer(ledger.client | {"group.id": "readers"})
