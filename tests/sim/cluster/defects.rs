@@ -227,9 +227,9 @@ impl Cluster {
         for partition in broker.blocked.clone() {
             let ledger = self.audit.ledgers.get(&partition);
             let Some((ledger, (shard, log))) = ledger.zip(broker.log(partition)) else { continue };
-            let (state, others) = (&ledger.state, ledger.replicas.iter());
-            let others = others.filter(|(other, _)| **other != id);
-            let views = others.map(|(_, other)| other.view);
+            let state = &ledger.state;
+            let others = state.replicas.iter().filter(|other| **other != id);
+            let views = others.filter_map(|other| Some(ledger.replicas.get(other)?.view));
             let copied = views.clone().map(|view| view.durable).fold(ledger.end, Offset::max);
             let kept_from = views.map(|view| view.start).min().unwrap_or_default();
             let has_successor = state.isr != [id] || !state.eligible.is_empty();

@@ -101,11 +101,16 @@ impl Model {
     ) -> Check {
         let gone = matches!(self.state(partition), TopicState::Deleting | TopicState::Gone);
         let (copied, was_cut) = (self.is_copied(partition), self.was_cut(partition));
+        let caches = self.caches(partition);
         let batch = self.batch(uid);
         let after = batch.after;
         let idempotent = batch.header.producer().is_some();
         let excused = match error {
-            AppendError::UnknownPartition => gone,
+            // With write caching, a batch can be read before its append is answered.
+            AppendError::UnknownPartition => {
+                batch.lost |= caches;
+                gone
+            }
             AppendError::OutOfOrder { .. }
             | AppendError::Fenced { .. }
             | AppendError::Unconfirmed => idempotent,
