@@ -1,16 +1,27 @@
-"""The exception to Schemathesis's checks that its configuration cannot express."""
+"""The exceptions to Schemathesis's checks that its configuration cannot express."""
 
 import schemathesis
 from schemathesis.core.failures import AcceptedNegativeData
+from schemathesis.openapi.checks import UseAfterFree
 
 
 @schemathesis.hook
 def filter_failure(context, failure, case, response):
+    return not (is_ignored_force(failure, case, response) or asks_for_deleted(failure, case))
+
+
+def asks_for_deleted(failure, case):
+    """These parameters of the registry include what is deleted softly."""
+    flags = (str((case.query or {}).get(name)).lower() for name in ("deleted", "deletedOnly"))
+    return isinstance(failure, UseAfterFree) and "true" in flags
+
+
+def is_ignored_force(failure, case, response):
     """A null mode ignores `force`, since programs written against 0dccbc55 may send any value.
 
     OpenAPI cannot make a parameter's type depend on the body, so the document says it in words.
     """
-    is_ignored_force = (
+    return (
         isinstance(failure, AcceptedNegativeData)
         and case.operation.label in ("PUT /mode", "PUT /mode/{subject}")
         and response.status_code == 200
@@ -19,7 +30,6 @@ def filter_failure(context, failure, case, response):
         and (case.query or {}).get("force", "") not in ("", "true", "false")
         and invalid_parts(case) == ["query"]
     )
-    return not is_ignored_force
 
 
 def invalid_parts(case):
