@@ -284,7 +284,7 @@ fn update(
         counters.count(Path::LogReset);
     }
     if is_rewritten {
-        replica.on_rewritten(view);
+        replica.on_rewritten(log, view);
     }
     if is_rewritten || view.end != old.end {
         let from = if is_rewritten { Position::default() } else { old.end.position };

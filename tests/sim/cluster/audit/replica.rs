@@ -40,6 +40,8 @@ pub(crate) struct Replica {
     /// For each producer with truncated batches, the offset below which the search for its earlier
     /// ones could not read.
     unsearched: BTreeMap<ProducerId, Offset>,
+    /// The local start at the last rescan of a tiered log.
+    rescanned_from: Offset,
 }
 
 impl View {
@@ -66,15 +68,20 @@ impl Replica {
     }
 
     /// Empties the copy of a log that has changed other than by appends.
-    pub(super) fn on_rewritten(&mut self, view: View) {
+    pub(super) fn on_rewritten(&mut self, log: &Log, view: View) {
+        if Tiers(log).known_start().is_none() {
+            self.rescanned_from = view.log_start;
+        }
         for batch in self.batches.drain(..).filter(|batch| batch.base() >= view.end.offset) {
             self.unsearched.insert(batch.header.producer_id, view.log_start);
         }
     }
 
-    /// Whether the batch was only in the store when later ones of its producer were truncated.
+    /// Whether the batch was only in the store at a rescan, or when later ones of its producer
+    /// were truncated.
     fn is_unsearched(&self, batch: &BatchHeader) -> bool {
-        self.unsearched.get(&batch.producer_id).is_some_and(|start| batch.base_offset < *start)
+        let truncated = self.unsearched.get(&batch.producer_id).copied().unwrap_or_default();
+        batch.base_offset < truncated.max(self.rescanned_from)
     }
 
     /// K9: the epoch table and the producers are those that a scan of the log finds. `whole` has
