@@ -401,7 +401,8 @@ impl Reading {
             let is_through = end.position.at == len || is_past_cut;
             let has_gap = is_cleaned && is_through && next.base > end.offset;
             let goes_on = next.base == end.offset || (has_gap && self.pass_gap(next.base));
-            if !goes_on {
+            let has_rest = end.position.at < len;
+            if !goes_on || (has_rest && !self.pass_truncation(next)) {
                 self.leftover = Leftover::Yes;
                 self.segments.clear();
                 return;

@@ -4,6 +4,7 @@
 use crate::boot::BootPlan;
 use crate::boot::replay::Offline;
 use crate::boot::rescan::Reading;
+use crate::file::SegmentId;
 use crate::id::{Offset, TopicPartition};
 use crate::journal::scan::FoundEntry;
 use crate::log::LogImage;
@@ -51,6 +52,15 @@ impl Reading {
         }
         self.image.purged = self.image.purged.max(next);
         true
+    }
+
+    /// Whether the log continues at `next`, after a file with further bytes. If that file awaits
+    /// its truncation, its truncated records may have taken the place of a lost segment. The log
+    /// as it was before the truncation is safe, since the leader's epochs truncate it again.
+    pub(super) fn pass_truncation(&self, next: SegmentId) -> bool {
+        let active = self.image.segments.last().expect("a log has an active segment");
+        let is_proven = next.generation.cut == active.generation.cut || self.cut == Some(next.base);
+        is_proven || !self.is_redundant
     }
 
     /// The log is still read to its end, for [`outline`].

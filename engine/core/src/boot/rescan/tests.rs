@@ -59,6 +59,31 @@ fn a_replica_lacks_only_offsets_that_are_known_to_be_deleted() {
     }
 }
 
+#[test]
+fn truncated_records_do_not_replace_a_lost_segment() {
+    let file = |base, cut| SegmentId {
+        generation: SegmentGeneration::appended(cut),
+        ..SegmentId::new(TopicPartition::METADATA, Offset(base))
+    };
+    for (name, first, is_redundant, journal_cut, end) in [
+        ("truncated file", &[0, 1][..], true, None, 4),
+        ("lost segment after a truncated file", &[0], true, None, 1),
+        ("file that awaits its truncation", &[0, 1, 2], true, None, 2),
+        ("the same of the last candidate", &[0, 1, 2], false, None, 4),
+        ("the same with the truncation in the journal", &[0, 1, 2], true, Some(Offset(2)), 4),
+    ] {
+        let files = BTreeMap::from([(file(0, 0), batches(first)), (file(2, 1), batches(&[2, 3]))]);
+        let mut reading = Reading { is_redundant, ..Reading::new(TopicPartition::METADATA) };
+        reading.list(files.iter().map(|(file, bytes)| (*file, bytes.len() as u64)).collect());
+        reading.cut = journal_cut;
+        while let Some((file, _)) = reading.segments.front() {
+            reading.parse(&files[file]);
+            reading.skip_read();
+        }
+        assert_eq!(reading.image.end.offset, Offset(end), "{name}");
+    }
+}
+
 /// The base offset of the segment in a recycled file.
 const BASE: i64 = 1_000;
 
