@@ -54,6 +54,10 @@ struct Reading {
     is_past_cut: bool,
     /// Whether another replica has all records, so that the log may end at any doubt.
     is_redundant: bool,
+    /// For each number of truncations, the highest base offset of a file.
+    last_bases: BTreeMap<u32, Offset>,
+    /// Whether the log ends before an unfinished truncation, so that no journal entry fits it.
+    ends_before_cut: bool,
     /// The offsets that the log may lack; `None` if any may have been deleted.
     deletions: Option<Deletions>,
     /// Whether a read error ends the log, as a damaged batch does.
@@ -195,6 +199,9 @@ impl Rescan {
                 salvaged.stale = remainder.and_then(|(file, it)| Some((*file, it.stale_from()?)));
                 reading.leave_compacted();
             }
+            if reading.ends_before_cut {
+                self.entries.remove(&reading.partition);
+            }
             let Reading { partition, image, partial, leftover, offline, .. } = reading;
             self.rescanned.insert(partition, Rescanned { image, partial, leftover, offline });
         }
@@ -306,6 +313,8 @@ impl Reading {
             cut: None,
             is_past_cut: false,
             is_redundant: false,
+            last_bases: BTreeMap::new(),
+            ends_before_cut: false,
             deletions: None,
             ends_at_error: false,
             offline: None,
@@ -323,6 +332,7 @@ impl Reading {
     /// last cut count, and of them the one that was cleaned least: the others may not be whole.
     /// Where a log was cut, none of before that lies behind.
     fn list(&mut self, mut segments: Vec<(SegmentId, u64)>) {
+        self.last_bases = segments.iter().map(|(it, _)| (it.generation.cut, it.base)).collect();
         segments.dedup_by(|later, last| {
             let same = later.0.base == last.0.base;
             if same && later.0.generation.cut > last.0.generation.cut {
@@ -401,8 +411,7 @@ impl Reading {
             let is_through = end.position.at == len || is_past_cut;
             let has_gap = is_cleaned && is_through && next.base > end.offset;
             let goes_on = next.base == end.offset || (has_gap && self.pass_gap(next.base));
-            let has_rest = end.position.at < len;
-            if !goes_on || (has_rest && !self.pass_truncation(next)) {
+            if !goes_on || !self.pass_truncation(len, next) {
                 self.leftover = Leftover::Yes;
                 self.segments.clear();
                 return;

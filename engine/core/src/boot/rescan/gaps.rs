@@ -54,13 +54,15 @@ impl Reading {
         true
     }
 
-    /// Whether the log continues at `next`, after a file with further bytes. If that file awaits
-    /// its truncation, its truncated records may have taken the place of a lost segment. The log
-    /// as it was before the truncation is safe, since the leader's epochs truncate it again.
-    pub(super) fn pass_truncation(&self, next: SegmentId) -> bool {
-        let active = self.image.segments.last().expect("a log has an active segment");
-        let is_proven = next.generation.cut == active.generation.cut || self.cut == Some(next.base);
-        is_proven || !self.is_redundant
+    /// Whether the log continues at `next`, after a file of `len` bytes. While truncated records
+    /// await their deletion, they may have taken the place of a lost segment. The log as it was
+    /// before the truncation is safe, since the leader's epochs truncate it again.
+    pub(super) fn pass_truncation(&mut self, len: u64, next: SegmentId) -> bool {
+        let cut = self.image.segments.last().expect("a log has an active segment").generation.cut;
+        let has_later_file = self.last_bases.get(&cut).is_some_and(|last| *last >= next.base);
+        let is_unfinished = self.image.end.position.at < len || has_later_file;
+        self.ends_before_cut = self.is_redundant && next.generation.cut > cut && is_unfinished;
+        !self.ends_before_cut
     }
 
     /// The log is still read to its end, for [`outline`].

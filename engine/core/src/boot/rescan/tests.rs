@@ -65,22 +65,24 @@ fn truncated_records_do_not_replace_a_lost_segment() {
         generation: SegmentGeneration::appended(cut),
         ..SegmentId::new(TopicPartition::METADATA, Offset(base))
     };
-    for (name, first, is_redundant, journal_cut, end) in [
-        ("truncated file", &[0, 1][..], true, None, 4),
-        ("lost segment after a truncated file", &[0], true, None, 1),
-        ("file that awaits its truncation", &[0, 1, 2], true, None, 2),
-        ("the same of the last candidate", &[0, 1, 2], false, None, 4),
-        ("the same with the truncation in the journal", &[0, 1, 2], true, Some(Offset(2)), 4),
+    for (name, first, has_old_second, is_redundant, end) in [
+        ("truncated file", &[0, 1][..], false, true, 4),
+        ("lost segment after a truncated file", &[0], false, true, 1),
+        ("file that awaits its truncation", &[0, 1, 2], false, true, 2),
+        ("the same of the last candidate", &[0, 1, 2], false, false, 4),
+        ("closed file whose successor awaits its deletion", &[0, 1], true, true, 2),
     ] {
-        let files = BTreeMap::from([(file(0, 0), batches(first)), (file(2, 1), batches(&[2, 3]))]);
+        let mut files = BTreeMap::from([(file(0, 0), batches(first))]);
+        files.insert(file(2, 1), batches(&[2, 3]));
+        files.extend(has_old_second.then(|| (file(2, 0), batches(&[2]))));
         let mut reading = Reading { is_redundant, ..Reading::new(TopicPartition::METADATA) };
         reading.list(files.iter().map(|(file, bytes)| (*file, bytes.len() as u64)).collect());
-        reading.cut = journal_cut;
         while let Some((file, _)) = reading.segments.front() {
             reading.parse(&files[file]);
             reading.skip_read();
         }
         assert_eq!(reading.image.end.offset, Offset(end), "{name}");
+        assert_eq!(reading.ends_before_cut, end == 2, "{name}");
     }
 }
 
