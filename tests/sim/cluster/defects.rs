@@ -218,9 +218,10 @@ impl Cluster {
     }
 
     /// The operator's part. A defect hits only committed batches, but an unreadable block also
-    /// takes their neighbours, which no follower may have yet. If no replica can succeed that
-    /// leader, it must report its repair as blocked. So must a leader that has missed a deletion,
-    /// and has damage in the deleted records. The disk is then made readable again.
+    /// takes their neighbours, which no follower may have yet. And a follower's disk may fail too.
+    /// If no replica can succeed that leader, it must report its repair as blocked. So must a
+    /// leader that has missed a deletion, and has damage in the deleted records. The disk is then
+    /// made readable again.
     pub(super) fn restore_only_copies(&mut self) {
         let Some(id) = self.defective else { return };
         let broker = &mut self.brokers[id.0 as usize - 1];
@@ -230,7 +231,7 @@ impl Cluster {
             let state = &ledger.state;
             let others = state.replicas.iter().filter(|other| **other != id);
             let views = others.filter_map(|other| Some(ledger.replicas.get(other)?.view));
-            let copied = views.clone().map(|view| view.durable).fold(ledger.end, Offset::max);
+            let copied = views.clone().map(|view| view.durable).max().unwrap_or_default();
             let kept_from = views.map(|view| view.start).min().unwrap_or_default();
             let has_successor = state.isr != [id] || !state.eligible.is_empty();
             let is_uncopied = !has_successor && log.damage().any(|damage| damage.until > copied);
