@@ -215,6 +215,9 @@ impl Audit {
             let replica = self.replicas.entry((node.id, shard, *partition)).or_default();
             let (view, place) =
                 (View::of(log), |why| format!("{why}; {partition:?} on {:?}", node.id));
+            if let Role::Leader { epoch } = core.role(*partition) {
+                history.on_leading(epoch, view.end.offset);
+            }
             let starts = |view: View| (view.start, view.local);
             if replica.view.map(starts) != Some(starts(view)) && may_tier(&history.configs) {
                 env.trace.note(env.now, "starts", &[], &(partition, starts(view)));

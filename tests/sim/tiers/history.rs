@@ -40,7 +40,8 @@ pub(super) struct History {
     pub(super) diverged_in: Option<LeaderEpoch>,
     written: BTreeMap<(LeaderEpoch, Offset), Written>,
     committed_end: Offset,
-    /// Whether two batches were committed at one offset.
+    committed_epoch: LeaderEpoch,
+    /// Whether a leader has lacked committed offsets, or two batches were committed at one offset.
     is_forked: bool,
 }
 
@@ -82,7 +83,14 @@ impl History {
         if !std::mem::replace(&mut written.is_committed, true) {
             self.is_forked |= batch.base() < self.committed_end;
             self.committed_end = self.committed_end.max(batch.end());
+            self.committed_epoch = self.committed_epoch.max(batch.id().0);
         }
+    }
+
+    /// The log of the leader of `epoch` ends at `end`. If its election has lost committed records,
+    /// those that compaction has removed in their favour are lost too.
+    pub(super) fn on_leading(&mut self, epoch: LeaderEpoch, end: Offset) {
+        self.is_forked |= epoch > self.committed_epoch && end < self.committed_end;
     }
 
     /// Whether a deletion, or retention on any branch, allows this log start offset.
