@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use crate::log::offset_check::point_at;
 use crate::log::{Cause, Expected, OffsetCheck, Piece};
 use crate::position::{Boundary, Point, Position};
 use crate::record::BatchHeader;
@@ -197,8 +198,21 @@ impl BatchCheck {
         Ok(())
     }
 
-    /// Accepts the last whole batch. After an error, that is one which the error does not concern.
-    pub(super) fn confirm(&mut self, passed: &mut impl FnMut(Position, BatchHeader)) {
+    /// After an error: accepts the last whole batch, unless one wrong bit explains an unexpected
+    /// gap before it. The next header no longer shows such a move. Returns whether there is one.
+    pub(super) fn settle(&mut self, passed: &mut impl FnMut(Position, BatchHeader)) -> bool {
+        let (Expected { bytes, points, is_compacted, .. }, sound) = (&*self.expected, self.sound);
+        // At a first batch inside a segment, `sound` has only a lower bound of the offset.
+        let is_exact = sound.position.at == 0 || sound.position.at > bytes.start;
+        let is_doubted = !is_compacted && is_exact && point_at(points, sound.position.at).is_none();
+        let wrong_bits = |one: &BatchHeader| (one.base_offset.0 ^ sound.offset.0).count_ones();
+        let moved = self.unconfirmed.take_if(|one| is_doubted && wrong_bits(one) == 1);
+        self.confirm(passed);
+        moved.is_some()
+    }
+
+    /// Accepts the last whole batch.
+    fn confirm(&mut self, passed: &mut impl FnMut(Position, BatchHeader)) {
         if let Some(header) = self.unconfirmed.take() {
             passed(self.sound.position, header);
             let position = self.sound.position.plus(header.total_len() as u64);

@@ -6,6 +6,7 @@ use std::ops::Range;
 use crate::file::SegmentId;
 use crate::id::{LeaderEpoch, Offset};
 use crate::log::Log;
+use crate::log::offset_check::may_have_gaps;
 use crate::position::{Point, Position};
 use crate::record::BatchHeader;
 use crate::record::batch::HEADER_LEN;
@@ -56,6 +57,8 @@ pub struct Expected {
     pub points: Vec<Point>,
     /// The starts of their leader epochs.
     pub epochs: Vec<(LeaderEpoch, Offset)>,
+    /// Whether gaps between their offsets are common.
+    pub is_compacted: bool,
 }
 
 impl Expected {
@@ -86,6 +89,7 @@ impl Expected {
             offsets: lower..upper,
             points: points.flat_map(|points| points.between(from.at, end)).copied().collect(),
             epochs: epochs[first..].iter().take_while(|one| one.1 < upper).copied().collect(),
+            is_compacted: may_have_gaps(log, segment),
         }
     }
 

@@ -230,7 +230,8 @@ impl Scan {
 
     fn begin_damage(&mut self, cause: Cause, found: &mut Vec<Scanned>) {
         if self.damaged.is_none() {
-            self.check.confirm(&mut |at, header| found.push(Scanned::Batch(at, header)));
+            let has_moved = self.check.settle(&mut |at, one| found.push(Scanned::Batch(at, one)));
+            let cause = if has_moved && cause != Cause::Missing { Cause::Offset } else { cause };
             let base = self.segment().base;
             let whole = Boundary { offset: base, position: Position::start_of(base) };
             let start = if cause == Cause::Missing { whole } else { self.check.sound() };

@@ -77,7 +77,7 @@ impl WindowCheck {
     /// The bytes that may be used, and after a failure the offset from which damage is suspected.
     pub(crate) fn finish(mut self) -> (Bytes, Option<Offset>) {
         if self.has_failed {
-            self.check.confirm(&mut |_, _| {});
+            self.check.settle(&mut |_, _| {});
         }
         if self.has_failed || self.wanted.is_none() {
             self.bytes.truncate(self.sound_len());

@@ -106,6 +106,21 @@ fn any_bit_of_a_header_costs_its_batch_and_at_most_the_next() {
 }
 
 #[test]
+fn a_moved_batch_is_found_before_a_damaged_header() {
+    let directory = written(&[]);
+    for (moved, has_index) in [(SECOND, true), (SECOND, false), (30, true), (30, false)] {
+        let mut broker = start(&directory);
+        let original = file(&mut broker).clone();
+        file(&mut broker)[at(moved) + 7] ^= 1;
+        file(&mut broker)[at(moved + 1) + 8] ^= 64;
+        broker.directory.files.retain(|name, _| has_index || *name != Name::Index(segment()));
+        assert_eq!(lost(&mut broker, &original, SECOND..44, 1 << 20), [moved, moved + 1]);
+        broker.pass(4_000);
+        assert_eq!(recorded(&broker), [(moved..moved + 2, Cause::Offset)], "{has_index}");
+    }
+}
+
+#[test]
 fn readers_and_verification_find_the_same_ranges_with_or_without_an_index() {
     type Row = (fn(&mut Broker), Vec<(Range<i64>, Cause)>);
     let rows: [Row; 7] = [

@@ -242,7 +242,14 @@ fn file_piece(frame: &mut Bytes) -> Piece {
     let (at, len, flushed) = (frame.get_u64_le(), frame.get_u64_le(), frame.get_u64_le());
     let bytes = at - at % FILE_BATCH..(at + len).next_multiple_of(FILE_BATCH);
     let (flushed, offsets) = (flushed.max(bytes.end), Offset::ZERO..Offset(i64::MAX));
-    let expected = Arc::new(Expected { segment, bytes, offsets, points: vec![], epochs: vec![] });
+    let expected = Arc::new(Expected {
+        segment,
+        bytes,
+        offsets,
+        points: vec![],
+        epochs: vec![],
+        is_compacted: false,
+    });
     let (directory, lease) = (Default::default(), FileLease::default());
     Piece::File { directory, segment, at, len, flushed, lease, expected }
 }

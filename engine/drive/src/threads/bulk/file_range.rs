@@ -52,8 +52,14 @@ impl FileRange {
 
         let segment = SegmentId::new(Default::default(), Offset(base));
         let (at, end, offsets) = (bytes.start, bytes.end, Offset(base)..Offset(i64::MAX));
-        let expected =
-            Arc::new(Expected { segment, bytes, offsets, points: vec![], epochs: vec![] });
+        let expected = Arc::new(Expected {
+            segment,
+            bytes,
+            offsets,
+            points: vec![],
+            epochs: vec![],
+            is_compacted: false,
+        });
         FileRange { segment: (Default::default(), segment), at, end, flushed: u64::MAX, expected }
     }
 }
