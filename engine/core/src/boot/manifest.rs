@@ -48,6 +48,9 @@ impl ManifestState {
         for record in records {
             state.apply(record)?;
         }
+        for image in state.partitions.values_mut() {
+            image.epochs.trim_before(image.epochs_from());
+        }
         (state.needed > Seq(0)).then_some(state)
     }
 
@@ -158,10 +161,63 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::id::ShardId;
+    use crate::id::{LeaderEpoch, ShardId};
     use crate::journal::commit::Incarnation;
     use crate::log::snapshot;
     use crate::manifest::record::{Committed, decode, encode};
+    use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord};
+
+    fn restarted(image: &LogImage) -> LogImage {
+        let header =
+            Header { start: 1, shard: ShardId(0), shards: 1, incarnation: Incarnation([1; 16]) };
+        let mut records = vec![Record::Header(header), Record::Needed(Seq(1))];
+        records.extend(snapshot(TopicPartition::METADATA, image, Bytes::new()));
+        let state = ManifestState::replay(decode(&encode(&records)).expect("a manifest"));
+        state.expect("its state").partitions[&TopicPartition::METADATA].clone()
+    }
+
+    #[test]
+    fn a_start_keeps_the_epoch_of_the_last_deleted_record() {
+        for (start, tiered_start, deleted) in [
+            (0, None, None),
+            (2, None, Some(1)),
+            (4, None, Some(1)),
+            (7, None, Some(3)),
+            (7, Some(0), None),
+            (7, Some(4), Some(1)),
+        ] {
+            let mut image = LogImage::starting(LogVersion::default(), Offset(start));
+            image.tiered_start = tiered_start.map(Offset);
+            image.epochs.note(LeaderEpoch(1), Offset(0));
+            image.epochs.note(LeaderEpoch(3), Offset(4));
+            _ = image.start_at(Offset(start));
+            let epochs = restarted(&restarted(&image)).epochs;
+            assert_eq!(epochs.last_deleted(), deleted.map(LeaderEpoch), "{start} {tiered_start:?}");
+            assert_eq!(epochs, image.epochs, "{start} {tiered_start:?}");
+        }
+    }
+
+    /// As after an unclean election whose leader lacks the epoch of the deleted records.
+    #[test]
+    fn an_earlier_epoch_follows_that_of_an_emptied_log() {
+        let mut image = LogImage::starting(LogVersion::default(), Offset(7));
+        image.epochs.note(LeaderEpoch(5), Offset(2));
+        _ = image.start_at(Offset(7));
+        let expected = [(LeaderEpoch(3), Offset(9))];
+
+        let mut from_manifest = restarted(&image);
+        from_manifest.epochs.restore(expected.to_vec());
+        assert_eq!(from_manifest.epochs.all(), expected);
+
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.append(NewRecord::default());
+        let batch = builder.build().expect("a small batch");
+        let header = BatchHeader::parse(&batch).expect("a batch");
+        let header = BatchHeader { base_offset: Offset(9), leader_epoch: LeaderEpoch(3), ..header };
+        let mut from_journal = restarted(&image);
+        from_journal.take_batch(&header, &batch, image.end);
+        assert_eq!(from_journal.epochs.all(), expected);
+    }
 
     #[test]
     fn a_start_keeps_the_high_watermark_unless_the_log_ends_below_it() {
@@ -169,16 +225,10 @@ mod tests {
             high_watermark: Offset(high),
             last_stable: Offset(stable),
         };
-        let header =
-            Header { start: 1, shard: ShardId(0), shards: 1, incarnation: Incarnation([1; 16]) };
-        let (partition, log) =
-            (TopicPartition::METADATA, LogImage::starting(LogVersion::default(), Offset(7)));
+        let log = LogImage::starting(LogVersion::default(), Offset(7));
         for (stored, kept) in [((0, 0), (0, 0)), ((7, 5), (7, 5)), ((9, 8), (7, 7))] {
             let image = LogImage { committed: offsets(stored), ..log.clone() };
-            let mut records = vec![Record::Header(header), Record::Needed(Seq(1))];
-            records.extend(snapshot(partition, &image, Bytes::new()));
-            let state = ManifestState::replay(decode(&encode(&records)).expect("a manifest"));
-            assert_eq!(state.expect("its state").partitions[&partition].committed, offsets(kept));
+            assert_eq!(restarted(&image).committed, offsets(kept));
         }
     }
 }

@@ -372,7 +372,7 @@ impl Replay {
             if matches!(self.before, Before::Segments) {
                 self.image.infer_purged(offset, &header);
             }
-            self.image.take_batch(&header, batch, position);
+            self.image.take_batch(&header, batch, Boundary { offset, position });
             (position, offset) = (next, header.next_offset());
         }
         if position != head.end() || offset != head.next_offset {
@@ -467,12 +467,13 @@ impl LogImage {
         Some(self.segments[at].end?.bytes)
     }
 
-    /// Takes note of a batch that is in the active segment.
-    pub(crate) fn take_batch(&mut self, header: &BatchHeader, batch: &[u8], at: Position) {
+    /// Takes note of a batch that follows `end` in the active segment.
+    pub(crate) fn take_batch(&mut self, header: &BatchHeader, batch: &[u8], end: Boundary) {
+        let at = end.position;
         if let Some(active) = self.segments.last_mut() {
             active.note(header.base_offset, at.at, header.max_timestamp, Timestamp::NONE);
         }
-        self.epochs.note(header.leader_epoch, header.base_offset);
+        self.epochs.append(header.leader_epoch, header.base_offset, end.offset);
         let ended = self.producers.append(header, Marker::of(header, batch), at);
         ended.into_iter().for_each(|ended| self.aborted.note(ended, &self.producers));
     }

@@ -436,7 +436,7 @@ impl Reading {
             let header = BatchHeader::parse(rest).ok().filter(|header| {
                 header.base_offset >= end.offset
                     && header.total_len() as u64 <= left
-                    && header.leader_epoch >= self.image.epochs.latest()
+                    && header.leader_epoch >= self.image.epochs.before(end.offset)
             });
             let Some(header) = header else { break };
             let needed = left.min((header.total_len() + stale::lookahead(end.position.at)) as u64);
@@ -458,7 +458,7 @@ impl Reading {
                 break;
             }
             self.image.infer_purged(end.offset, &header);
-            self.image.take_batch(&header, batch, end.position);
+            self.image.take_batch(&header, batch, end);
             self.partial.extend_from_slice(batch);
             let position = end.position.plus(header.total_len() as u64);
             self.image.end = Boundary { offset: header.next_offset(), position };

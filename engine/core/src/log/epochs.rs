@@ -21,8 +21,8 @@ pub struct EpochEnd {
 pub struct Epochs {
     /// Where each one starts: epochs and offsets both ascend.
     starts: Vec<(LeaderEpoch, Offset)>,
-    /// The epoch of the last deleted record, which no manifest keeps.
-    last_deleted: Option<LeaderEpoch>,
+    /// The epoch and the offset of the last deleted record.
+    last_deleted: Option<(LeaderEpoch, Offset)>,
 }
 
 impl Epochs {
@@ -57,10 +57,20 @@ impl Epochs {
     }
 
     /// Appends what a manifest holds. An epoch that is known started earlier, in a part of the log
-    /// that has been deleted since.
+    /// that has been deleted since. An earlier epoch can follow one whose records are all deleted.
     pub fn restore(&mut self, starts: Vec<(LeaderEpoch, Offset)>) {
-        let latest = self.starts.last().map(|(latest, _)| *latest);
-        self.starts.extend(starts.into_iter().filter(|(epoch, _)| Some(*epoch) > latest));
+        for (epoch, start) in starts {
+            match self.starts.last() {
+                Some(&(latest, at)) if latest == epoch || (latest > epoch && at > start) => {}
+                _ => self.start(epoch, start),
+            }
+        }
+    }
+
+    /// The epoch of the record before `offset`, or -1.
+    #[must_use]
+    pub fn before(&self, offset: Offset) -> LeaderEpoch {
+        self.at(offset.plus(-1)).unwrap_or(LeaderEpoch(-1))
     }
 
     /// Adds the epochs that start below `until` and before the known ones.
@@ -78,7 +88,8 @@ impl Epochs {
     /// The log starts at `offset`: only the epoch of that offset, and later ones, have records
     /// (Kafka's `LeaderEpochFileCache.truncateFromStart`).
     pub fn trim_before(&mut self, offset: Offset) {
-        self.last_deleted = self.at(Offset(offset.0 - 1)).or(self.last_deleted);
+        let last = Offset(offset.0 - 1);
+        self.last_deleted = self.at(last).zip(Some(last)).or(self.last_deleted);
         let started = self.starts.partition_point(|(_, start)| *start <= offset);
         if let Some(ended) = started.checked_sub(1) {
             self.starts.drain(..ended);
@@ -89,7 +100,18 @@ impl Epochs {
     /// The epoch of the last record before the log start offset, if that epoch is still known.
     #[must_use]
     pub fn last_deleted(&self) -> Option<LeaderEpoch> {
-        self.last_deleted
+        self.last_deleted.map(|(epoch, _)| epoch)
+    }
+
+    /// What a new manifest keeps of a table that begins at `from`: the last deleted record's epoch,
+    /// and the epochs that start below `to`. [`Epochs::trim_before`] restores the table from that.
+    #[must_use]
+    pub fn stored(&self, from: Offset, to: Offset) -> Vec<(LeaderEpoch, Offset)> {
+        let is_apart = |last: Offset| last.plus(1) == from && self.at(last).is_none();
+        let deleted = self.last_deleted.filter(|(_, last)| is_apart(*last));
+        let mut stored = Epochs { starts: deleted.into_iter().collect(), last_deleted: None };
+        stored.restore(self.between(Offset::ZERO, to));
+        stored.starts
     }
 
     /// The log ends at `offset`: epochs that started there, or behind, have no record.

@@ -34,7 +34,7 @@ pub fn snapshot(partition: TopicPartition, image: &LogImage, producers: Bytes) -
             appended: active.appended,
             indexed: active.index.stored(),
             points: active.index.recent().all().to_vec(),
-            epochs: image.epochs.all().to_vec(),
+            epochs: image.epochs.stored(image.epochs_from(), Offset(i64::MAX)),
             aborted: image.aborted.all().to_vec(),
             producers,
         }));
@@ -111,6 +111,13 @@ impl Log {
         let told = since.filter(|since| since.position.segment == segment.base);
         let from = told.map_or(0, |since| since.position.at).max(sync.indexed);
         let told_until = since.map_or(Offset::ZERO, |since| since.boundary.offset);
+        let epochs = match since {
+            Some(_) => self.epochs.between(told_until, sync.boundary.offset),
+            None => {
+                let from = self.tiered_start.unwrap_or(self.watermarks.log_start());
+                self.epochs.stored(from, sync.boundary.offset)
+            }
+        };
         Some(Record::Synced(Synced {
             partition: self.partition,
             generation: segment.generation,
@@ -122,7 +129,7 @@ impl Log {
             indexed: sync.indexed,
             // A point on the position itself waits: its batch may not become durable.
             points: segment.index.recent().between(from, sync.position.at).to_vec(),
-            epochs: self.epochs.between(told_until, sync.boundary.offset),
+            epochs,
             aborted: self.aborted.between(told_until, sync.boundary.offset).to_vec(),
             producers,
         }))

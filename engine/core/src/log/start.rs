@@ -97,11 +97,16 @@ impl Log {
 }
 
 impl LogImage {
+    /// The offset at which the epoch table begins.
+    pub(crate) fn epochs_from(&self) -> Offset {
+        self.tiered_start.unwrap_or(self.log_start)
+    }
+
     /// The log starts at `offset`, or later if it did; gives the segments of which no record is
     /// left.
     pub fn start_at(&mut self, offset: Offset) -> Vec<Segment> {
         self.log_start = self.log_start.max(offset);
-        self.epochs.trim_before(self.tiered_start.unwrap_or(self.log_start));
+        self.epochs.trim_before(self.epochs_from());
         self.aborted.trim_before(self.log_start);
         let deleted = deleted(&self.segments, self.log_start);
         self.segments.drain(..deleted).collect()

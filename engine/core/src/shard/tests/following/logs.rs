@@ -369,3 +369,20 @@ fn an_emptied_log_reports_its_last_epoch() {
         assert_eq!(reports[0].epochs, [(LeaderEpoch(0), Offset(4))], "{is_tiered}");
     }
 }
+
+#[test]
+fn a_new_manifest_has_the_last_epoch_of_an_emptied_log() {
+    let mut pair = Pair::new(1);
+    pair.produce(0, 4, 10);
+    pair.run(10);
+    pair.theirs(0).start = Offset(4);
+    pair.run(2_000);
+    let slot = pair.world.shard.partitions.slot(pair.own[0]).expect("it is hosted");
+    let log = pair.world.shard.partitions.storage_mut().any_log_mut(slot);
+    let records = log.records(log.recorded(), crate::log::ManifestUpdate::Whole);
+    let epochs = records.into_iter().find_map(|record| match record {
+        crate::manifest::record::Record::Synced(synced) => Some(synced.epochs),
+        _ => None,
+    });
+    assert_eq!(epochs, Some(vec![(LeaderEpoch(0), Offset(3))]));
+}
