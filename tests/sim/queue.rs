@@ -325,10 +325,12 @@ impl Queue {
                     self.finish_in_flight();
                     return Ok(Progress::Drained(end));
                 }
-                // A late deletion of the group, which a heartbeat would have shown.
+                // A late deletion of the group, which a heartbeat or a write would have shown.
                 let is_gone = matches!(result, Ok(state::Reply::Summary { state_epoch: 0, .. }));
                 if is_gone && self.group.has_members && self.group.has_stray_request {
                     self.workers[who].replace();
+                } else if is_gone && self.group.may_rewind() {
+                    self.begin(Change::Reset);
                 }
             }
             (Some(Sent::Other), Reply::Share(ShareReply::Done)) => {}

@@ -120,6 +120,10 @@ impl Ledger {
         state: &Partition,
         is_registered: impl Fn(&BrokerId) -> bool,
     ) {
+        // A reassignment may end before the controller hears of the rollback.
+        if self.stale.is_some_and(|stale| state.replicas == [stale]) && self.end > Offset::ZERO {
+            self.excuse = Excuse::OnlyCopy;
+        }
         let is_empty = self.wiped.contains(&state.leader) && is_registered(&state.leader);
         let is_unclean = state.source == Source::AnyReplica || is_empty || self.is_excused(state);
         if state.leader != self.state.leader && (is_unclean || self.forked.contains(&state.leader))

@@ -8,6 +8,7 @@ use corelog_core::file::EntryFile;
 use corelog_core::id::{DirectoryIndex, TopicPartition};
 use corelog_core::journal::commit::Incarnation;
 use corelog_core::metadata::record::Broker;
+use corelog_mem::BLOCK;
 
 use super::Node;
 use crate::sim::disk::{Disk, Landing, Name, Op};
@@ -83,6 +84,23 @@ impl Node {
         }
     }
 
+    /// Whether a partition is offline for a defect in blocks that a journal entry refers to.
+    fn is_reference_defective(
+        &self,
+        on: DirectoryIndex,
+        partition: TopicPartition,
+        why: &str,
+    ) -> bool {
+        self.directories[on].disk.defects().any(|defect| {
+            let Name::Segment(segment) = defect.name else { return false };
+            let block = defect.at - defect.at % BLOCK as u64;
+            let mut starts = (0..=block).step_by(BLOCK);
+            let is_named =
+                |at| why.ends_with(&format!("at byte {at} of segment {}", segment.base.0));
+            segment.partition == partition && why.contains("do not fit") && starts.any(is_named)
+        })
+    }
+
     /// Recovers one directory; nothing if a fault has it refused.
     fn recover(
         &mut self,
@@ -106,6 +124,7 @@ impl Node {
                         self.is_injected(env, on, why)
                             || self.removed_unrecorded.contains_key(partition)
                             || self.harmed.contains(partition)
+                            || self.is_reference_defective(on, *partition, why)
                     };
                     if !report.offline.iter().all(is_excused) {
                         return broken(format!("offline: {report:?}"));
