@@ -136,6 +136,10 @@ impl Replica {
         let bytes = node.read_pieces(&log.pieces_from(from));
         let Some(Ok(new)) = bytes.as_ref().map(Batch::parse_all) else { return Ok(()) };
         for batch in new.into_iter().map(Rc::new) {
+            // A repair copies deleted batches as they are.
+            if batch.end() <= view.start && history.has_in_other_epoch(&batch) {
+                continue;
+            }
             history.add(&batch, self.batches.last().map(Rc::as_ref), wall)?;
             self.batches.push(batch);
         }

@@ -78,6 +78,14 @@ impl History {
         Ok(())
     }
 
+    /// Whether `batch` is known only with another leader epoch, which no checksum covers.
+    pub(super) fn has_in_other_epoch(&self, batch: &Batch) -> bool {
+        let is_same =
+            |one: &Batch| (one.base(), one.header.crc) == (batch.base(), batch.header.crc);
+        !self.written.contains_key(&batch.id())
+            && self.written.values().any(|one| is_same(&one.batch))
+    }
+
     pub(super) fn commit(&mut self, batch: &Batch) {
         let written = self.written.get_mut(&batch.id()).expect("the batch was added");
         if !std::mem::replace(&mut written.is_committed, true) {
