@@ -53,9 +53,17 @@ impl Credentials for Users {
 
 /// Panics unless `input` has the credential for this login: alice's password, or a bearer token.
 pub fn check_login(principal: &Principal, input: &[u8]) {
-    let has = |part: &[u8]| input.windows(part.len()).any(|window| window == part);
+    let has = |text: &[u8], part: &[u8]| text.windows(part.len()).any(|window| window == part);
     assert_eq!(principal.as_str(), "User:alice");
     let seed = include_bytes!("../seeds/mechanisms/bearer");
     let token = seed.split(|byte| matches!(byte, b' ' | 1)).find(|part| part.starts_with(b"eyJ"));
-    assert!(has(b"\0alice\0fuzz-password") || has(token.expect("the seed has a JWT")));
+    // As in Kafka, a signature may have line breaks, either alphabet, and any unused last bits.
+    let (_, token) = token.and_then(<[u8]>::split_last).expect("the seed has a JWT");
+    let url_safe = |byte: &u8| match byte {
+        b'+' => b'-',
+        b'/' => b'_',
+        _ => *byte,
+    };
+    let joined = Vec::from_iter(input.iter().filter(|it| !it.is_ascii_whitespace()).map(url_safe));
+    assert!(has(input, b"\0alice\0fuzz-password") || has(&joined, token));
 }
