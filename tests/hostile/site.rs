@@ -121,6 +121,8 @@ impl Site {
         let http = free_address()?;
         let launch = launch.set(format!("http.listener={http}")).set("metrics.series.max=10");
         let launch = launch.set("metrics.share.groups.max=10");
+        // The bystander's records date from 1970, and would expire between a write and its read.
+        let launch = launch.set("log.retention.ms=-1");
         let (broker, _) = change(launch).ready(size.cores, READY_WITHIN)?;
         let mut client = broker.connect(SOON)?;
         let topic = NewTopic { name: BYSTANDER, partitions: 1, configs: &[] };
