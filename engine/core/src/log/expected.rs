@@ -5,8 +5,7 @@ use std::ops::Range;
 
 use crate::file::SegmentId;
 use crate::id::{LeaderEpoch, Offset};
-use crate::log::Log;
-use crate::log::offset_check::may_have_gaps;
+use crate::log::{Log, may_have_gaps};
 use crate::position::{Point, Position};
 use crate::record::BatchHeader;
 use crate::record::batch::HEADER_LEN;

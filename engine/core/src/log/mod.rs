@@ -101,7 +101,7 @@ pub use journaling::Journaling;
 pub use kept::KeptRecords;
 pub use manifest::{ManifestUpdate, snapshot};
 pub use moving::{Copies, Difference};
-pub(crate) use offset_check::{OffsetCheck, may_have_gaps};
+pub(crate) use offset_check::OffsetCheck;
 pub use outline::Outline;
 pub use plan::{Found, Oversize, Plan, Want, Window};
 pub use points::{POINT_SPACING, Points};
@@ -250,6 +250,11 @@ pub enum ManifestEntry {
     /// It cannot tell how far the partition is, which is offline: the next start must read its
     /// segments again.
     Lost,
+}
+
+/// Whether a segment's base offsets cannot be verified without its index.
+pub(crate) fn may_have_gaps(log: &Log, segment: &Segment) -> bool {
+    log.config.compaction.compacts || segment.generation.cleaning > 0
 }
 
 impl Log {

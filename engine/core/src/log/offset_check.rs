@@ -2,7 +2,7 @@
 //! has moved within a gap: its CRC matches, and it overlaps no neighbour.
 
 use crate::id::Offset;
-use crate::log::{Cause, Damage, Expected, Log, Segment};
+use crate::log::{Cause, Damage, Expected, Log, Segment, may_have_gaps};
 use crate::position::{OffsetChecksum, Point, Position};
 use crate::record::BatchHeader;
 
@@ -35,11 +35,6 @@ impl OffsetCheck {
 
 pub(super) fn point_at(points: &[Point], at: u64) -> Option<Point> {
     points.binary_search_by_key(&at, |point| point.at).ok().map(|index| points[index])
-}
-
-/// Whether a segment's base offsets cannot be verified without its index.
-pub(crate) fn may_have_gaps(log: &Log, segment: &Segment) -> bool {
-    log.config.compaction.compacts || segment.generation.cleaning > 0
 }
 
 /// The last end up to `end` for a read from `start` that splits no checksum; `None` if there is

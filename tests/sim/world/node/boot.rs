@@ -84,6 +84,18 @@ impl Node {
         }
     }
 
+    fn may_be_offline(
+        &self,
+        env: &Env,
+        on: DirectoryIndex,
+        (partition, why): &(TopicPartition, String),
+    ) -> bool {
+        self.is_injected(env, on, why)
+            || self.removed_unrecorded.contains_key(partition)
+            || self.harmed.contains(partition)
+            || self.is_reference_defective(on, *partition, why)
+    }
+
     /// Whether a partition is offline for a defect in blocks that a journal entry refers to.
     fn is_reference_defective(
         &self,
@@ -120,12 +132,7 @@ impl Node {
                     if self.is_damaged {
                         self.harmed.extend(report.offline.iter().map(|(partition, _)| partition));
                     }
-                    let is_excused = |(partition, why): &(_, String)| {
-                        self.is_injected(env, on, why)
-                            || self.removed_unrecorded.contains_key(partition)
-                            || self.harmed.contains(partition)
-                            || self.is_reference_defective(on, *partition, why)
-                    };
+                    let is_excused = |one: &(_, String)| self.may_be_offline(env, on, one);
                     if !report.offline.iter().all(is_excused) {
                         return broken(format!("offline: {report:?}"));
                     }
