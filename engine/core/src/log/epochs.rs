@@ -325,6 +325,17 @@ mod tests {
     }
 
     #[test]
+    fn the_last_deleted_epoch_is_stored_only_where_the_table_lacks_it() {
+        let mut table = epochs(&[(1, 0), (3, 4)]);
+        table.trim_before(Offset(4));
+        let end = Offset(9);
+        assert_eq!(table.stored(Offset(4), end), epochs(&[(1, 3), (3, 4)]).all());
+        assert_eq!(table.stored(Offset(5), end), epochs(&[(3, 4)]).all());
+        table.prepend(&[(LeaderEpoch(1), Offset(0))], Offset(4));
+        assert_eq!(table.stored(Offset(4), end), epochs(&[(1, 0), (3, 4)]).all());
+    }
+
+    #[test]
     fn a_batch_starts_an_epoch_only_when_it_is_newer() {
         let mut epochs = epochs(&[(3, 0)]);
         for (epoch, base) in [(3, 4), (2, 5), (-1, 6), (7, 7), (7, 8)] {

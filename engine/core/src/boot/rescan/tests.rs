@@ -86,6 +86,18 @@ fn truncated_records_do_not_replace_a_lost_segment() {
     }
 }
 
+#[test]
+fn only_a_later_epoch_with_records_rules_out_a_batch() {
+    for (name, later_start, end) in [("at the log end", 5, 7), ("before the log end", 4, 5)] {
+        let (file, bytes) = (compacted(5), batches(&[5, 6]));
+        let mut reading = Reading::new(TopicPartition::METADATA);
+        reading.list(vec![(file, bytes.len() as u64)]);
+        reading.image.epochs.start(LeaderEpoch(5), Offset(later_start));
+        reading.parse(&bytes);
+        assert_eq!(reading.image.end.offset, Offset(end), "{name}");
+    }
+}
+
 /// The base offset of the segment in a recycled file.
 const BASE: i64 = 1_000;
 
