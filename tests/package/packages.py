@@ -89,6 +89,8 @@ def check_files(prefix, symbols):
     for name in "corelog", "corelog-bench":
         binary, debug = Path(prefix, "bin", name), Path(symbols, f"{name}.debug")
         sections = run("readelf", "--section-headers", "--wide", binary)
+        # rustc loads the name of its GDB script with the program, so stripping keeps that section.
+        sections = sections.replace(".debug_gdb_scripts", "")
         assert ".symtab" not in sections and ".debug_" not in sections, sections
         assert ".symtab" in run("readelf", "--section-headers", "--wide", debug)
         run("objcopy", "--dump-section", ".gnu_debuglink=/run/link", binary, "/run/copy")
