@@ -65,6 +65,8 @@ pub(super) struct Attempt {
     peers: Peers,
     asks_store: bool,
     has_used_store: bool,
+    /// The store has sent sound batches, and the patch has not taken them.
+    is_unproven: bool,
     /// Why the replicas have not supplied the offset for which the store is asked.
     lack: Option<Obstacle>,
     /// Whether all transactions of the segments had ended at the start.
@@ -96,6 +98,7 @@ impl Attempt {
             slot,
             asks_store: has_store && matches!(recipe, Recipe::Patch(_)),
             has_used_store: false,
+            is_unproven: false,
             lack: None,
             rewrite: Some(Rewrite { recipe, output: Output::new(log.config().index_spacing) }),
             peers,
@@ -111,6 +114,11 @@ impl Attempt {
 
     pub(super) fn slot(&self) -> LogSlot {
         self.slot
+    }
+
+    /// Whether the store's sound batches were refused; `None` if the store is not asked.
+    pub(super) fn is_unproven(&self) -> Option<bool> {
+        self.asks_store.then_some(self.is_unproven)
     }
 
     /// The effect in flight has ended.
@@ -173,7 +181,7 @@ impl Attempt {
                 if self.awaited == Awaited::Peer {
                     self.peers.accept();
                 } else if self.awaited == Awaited::Store {
-                    (self.lack, self.has_used_store) = (None, true);
+                    (self.lack, self.has_used_store, self.is_unproven) = (None, true, false);
                 }
             }
             Err(Rejection::MoreDamage(offset)) => return Err(Obstacle::MoreDamage(offset)),
@@ -264,7 +272,10 @@ impl Attempt {
     ) -> Result<Progress, Obstacle> {
         let log = view.0.log(self.slot).map_err(|_| Obstacle::Changed)?;
         match result {
-            Ok(batches) => Ok(self.run(Input::Stored(batches), cx)),
+            Ok(batches) => {
+                self.is_unproven = !batches.is_empty();
+                Ok(self.run(Input::Stored(batches), cx))
+            }
             Err(Miss::Pending) => Ok(Progress::Downloads(offset)),
             // An outage must delay neither a copy from a replica nor a rebuild.
             Err(Miss::Failed(stall @ Stall::Store(..), _)) => Err(match self.lack.take() {

@@ -57,6 +57,8 @@ pub(super) struct Case {
     pub(super) unrecorded: Option<RepairNotice>,
     /// The reason why rounds keep failing.
     pub(super) blocked: Option<Obstacle>,
+    /// The last patch has failed since the store's sound batches are not provably the lost ones.
+    pub(super) is_unproven: bool,
     round: Option<Round>,
     /// The segment of the last round. One that no replica has must not hold up the others.
     last: Option<Offset>,
@@ -73,6 +75,7 @@ impl Case {
             skip: Skip::default(),
             unrecorded: None,
             blocked: None,
+            is_unproven: false,
             round: None,
             last: None,
             copy_until: Offset::ZERO,
@@ -136,6 +139,7 @@ impl Case {
 
     pub(super) fn on_replaced(&mut self, notice: RepairNotice) {
         (self.unrecorded, self.round, self.blocked, self.failures) = (Some(notice), None, None, 0);
+        self.is_unproven = false;
     }
 
     /// An attempt has failed. Returns the milliseconds until the next one.

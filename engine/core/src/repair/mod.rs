@@ -284,6 +284,8 @@ impl Repairs {
                 self.schedule(slot, now);
             }
             Err(obstacle) => {
+                let case = self.case(slot);
+                case.is_unproven = attempt.is_unproven().unwrap_or(case.is_unproven);
                 attempt.abandon(view, cx);
                 self.fail(slot, (obstacle, now.ms_since(since)), view, cx);
             }
@@ -302,12 +304,13 @@ impl Repairs {
         }
         let case = self.case(slot);
         let was_blocked = case.blocked.is_some();
+        let is_unproven = case.is_unproven && case.skip.segments.is_empty();
         let wait_ms = case.on_failed(obstacle, took_ms);
         if let Some(obstacle) = &case.blocked {
             if !was_blocked {
                 cx.notice(Notice::Repair(case.partition, RepairNotice::Blocked(obstacle.clone())));
             }
-            if view.0.log(slot).is_ok_and(|log| needs_rebuild(log, obstacle, cx)) {
+            if view.0.log(slot).is_ok_and(|log| needs_rebuild(log, obstacle, is_unproven, cx)) {
                 view.fail_log(slot, cx);
             }
         }
@@ -317,11 +320,16 @@ impl Repairs {
 
 /// Whether a replica is stuck with records that may never have been committed, and that no other
 /// replica has. A follower cannot truncate them, and a leader's followers cannot pass them.
-fn needs_rebuild(log: &Log, obstacle: &Obstacle, cx: &Context<'_>) -> bool {
+///
+/// A tiered follower can also be stuck if the store's batches are sound but `is_unproven`: its
+/// peers have evicted theirs, and a follower that must truncate first does not evict the segment.
+fn needs_rebuild(log: &Log, obstacle: &Obstacle, is_unproven: bool, cx: &Context<'_>) -> bool {
     let (image, own, high) =
         (cx.placement.image(), cx.placement.broker(), log.high_watermark_offset());
     let Some(mut state) = image.partition(log.partition()) else { return false };
-    let is_uncommitted = match obstacle {
+    let is_offloaded = is_unproven && Tiers(log).is_tiered() && state.leader != own;
+    let is_stuck = match obstacle {
+        Obstacle::Undecided | Obstacle::NoCopy(_) | Obstacle::Compacted(_) if is_offloaded => true,
         Obstacle::Undecided if state.leader != own => high < log.watermarks().end().offset,
         Obstacle::Undecided | Obstacle::NoCopy(_) | Obstacle::Compacted(_) => {
             log.damage().any(|damage| damage.until > high)
@@ -341,7 +349,7 @@ fn needs_rebuild(log: &Log, obstacle: &Obstacle, cx: &Context<'_>) -> bool {
         state.eligible_leaders = &[];
     }
     let has_successor = has_candidate && state.replicas.iter().filter(is_up).count() >= needed;
-    is_uncommitted && if state.leader == own { has_successor } else { is_redundant(own, state) }
+    is_stuck && if state.leader == own { has_successor } else { is_redundant(own, state) }
 }
 
 fn answer(call: OwnerCall, results: Vec<Result<Offset, ReadError>>, cx: &mut Context<'_>) {

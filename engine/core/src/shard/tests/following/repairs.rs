@@ -10,6 +10,7 @@ use crate::io::event::Event;
 use crate::io::message::Message;
 use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::io::peer::{PeerError, PeerFailure, PeerRequest};
+use crate::io::remote::RemoteLimits;
 use crate::io::request::{Delete, DeletedRange, Deletion, Reply, Request};
 use crate::io::verify::Verify;
 use crate::metadata::Record;
@@ -51,8 +52,20 @@ impl Pair {
     }
 
     /// A follower with these offsets, of which one has its first bytes zeroed, or else a wrong bit.
-    fn damaged(own: &[i64], (lost, zeros): (i64, usize), policy: &str) -> Pair {
-        let mut pair = Pair::unassigned(1, |limits| limits.cleaner.is_enabled = false);
+    fn damaged(own: &[i64], damage: (i64, usize), policy: &str) -> Pair {
+        Pair::damaged_with(None, own, damage, policy)
+    }
+
+    /// The same on a broker that may have a store.
+    pub(super) fn damaged_with(
+        remote: Option<RemoteLimits>,
+        own: &[i64],
+        (lost, zeros): (i64, usize),
+        policy: &str,
+    ) -> Pair {
+        let mut pair = Pair::unassigned(1, |limits| {
+            (limits.remote, limits.cleaner.is_enabled) = (remote, false);
+        });
         pair.assign(0, 2, &[2, 1], &[2, 1]);
         pair.configure(ConfigResource::Topic, "cleanup.policy", Some(policy));
         for offset in own {
@@ -79,17 +92,20 @@ impl Pair {
 
     /// Runs jobs and serves the fetches of repairs for twenty seconds.
     fn repair(&mut self, is_reachable: bool) {
-        for _ in 0..400 {
-            self.world.pass(50);
-            while !self.world.jobs.is_empty() {
-                self.world.run_job();
-            }
-            for send in std::mem::take(&mut self.world.fx.peers) {
-                let PeerRequest::FetchForRepair(fetch) = send.request else { continue };
-                let poll = self.leader.accept(&fetch).expect("it needs no session");
-                let response = self.leader.respond(&poll, true).filter(|_| is_reachable);
-                self.world.step(Event::Peer(send.id, response.ok_or(PeerFailure::TimedOut)));
-            }
+        (0..400).for_each(|_| self.repair_briefly(is_reachable));
+    }
+
+    /// The same for 50 ms.
+    pub(super) fn repair_briefly(&mut self, is_reachable: bool) {
+        self.world.pass(50);
+        while !self.world.jobs.is_empty() {
+            self.world.run_job();
+        }
+        for send in std::mem::take(&mut self.world.fx.peers) {
+            let PeerRequest::FetchForRepair(fetch) = send.request else { continue };
+            let poll = self.leader.accept(&fetch).expect("it needs no session");
+            let response = self.leader.respond(&poll, true).filter(|_| is_reachable);
+            self.world.step(Event::Peer(send.id, response.ok_or(PeerFailure::TimedOut)));
         }
     }
 

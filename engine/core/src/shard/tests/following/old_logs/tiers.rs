@@ -3,7 +3,10 @@
 use crate::id::{LeaderEpoch, Offset, Timestamp};
 use crate::io::effect::Quarantine::{Conclude, Replica};
 use crate::io::event::Event;
+use crate::io::notice::repair::RepairNotice;
+use crate::io::remote::RemoteLimits;
 use crate::metadata::record::ConfigResource;
+use crate::partition::RemoteView;
 use crate::remote::keys;
 use crate::remote::manifest::{Claim, Manifest, Name, Purpose, RemoteLog};
 use crate::remote::memory::MemoryStore;
@@ -39,9 +42,13 @@ impl Pair {
     fn run_with(&mut self, store: &mut MemoryStore) {
         for _ in 0..300 {
             self.run(10);
-            for request in std::mem::take(&mut self.world.fx.remote) {
-                self.world.step(Event::Stored(request.id, store.perform(&request.operation)));
-            }
+            self.serve(store);
+        }
+    }
+
+    fn serve(&mut self, store: &mut MemoryStore) {
+        for request in std::mem::take(&mut self.world.fx.remote) {
+            self.world.step(Event::Stored(request.id, store.perform(&request.operation)));
         }
     }
 }
@@ -68,5 +75,43 @@ fn an_old_log_stays_while_a_covering_object_is_missing() {
         let changes = &pair.world.quarantine[..];
         let [Replica(_, old), .., Conclude(_, new)] = changes else { panic!("{changes:?}") };
         assert!(old.is_replaced_by(new), "{missing}: {changes:?}");
+    }
+}
+
+#[test]
+fn a_redundant_follower_is_rebuilt_if_the_store_cannot_repair_its_offloaded_records() {
+    // The store has a gap at the damaged offset, as the copy of a compacted source can.
+    for (name, is_tiered, is_sound, isr, is_rebuilt) in [
+        ("outside the ISR", true, true, &[2][..], true),
+        ("in the ISR", true, true, &[2, 1], false),
+        ("only a backup", false, true, &[2], false),
+        ("damaged objects", true, false, &[2], false),
+    ] {
+        let remote = Some(RemoteLimits::new([1; 16]));
+        let mut pair = Pair::damaged_with(remote, &[0, 1, 2, 3, 4, 5], (3, 61), "delete");
+        pair.configure(ConfigResource::Topic, tiered::ENABLE, Some(&is_tiered.to_string()));
+        pair.publish(&[tiered::config_record(tiered::OWNER, Some("us"))]);
+        pair.theirs(0).batches.remove(3);
+        let (mut store, all) = pair.offload();
+        for key in all.into_iter().filter(|_| !is_sound) {
+            let zeros = vec![0; store.objects[&key].len()];
+            store.objects.insert(key, zeros.into());
+        }
+        // A replica answers a repair's fetch below its local start as it does for damage.
+        pair.theirs(0).local_start = Offset::ZERO;
+        pair.theirs(0).damaged.extend(0..6);
+        let partition = pair.own[0];
+        let manifest = Manifest::decode(partition, &store.objects[&keys::manifest(partition)]);
+        let manifest = manifest.expect("a manifest").into();
+        RemoteView(&mut pair.world.shard.partitions).set_manifest(partition, manifest);
+        pair.assign(0, 2, &[2, 1], isr);
+        for _ in 0..400 {
+            pair.repair_briefly(true);
+            pair.serve(&mut store);
+        }
+        let notices = pair.repairs();
+        let is_blocked = notices.iter().any(|one| matches!(one, RepairNotice::Blocked(_)));
+        let is_offline = notices.contains(&RepairNotice::Unrepairable);
+        assert_eq!((is_blocked, is_offline), (true, is_rebuilt), "{name}: {notices:?}");
     }
 }
