@@ -111,7 +111,8 @@ impl Partitions {
                 _ => AppendError::UnknownPartition,
             });
         };
-        if self.replication.held.contains(&append.partition) && !recovery::is_marker(append) {
+        let is_held = self.replication.held.contains(&append.partition);
+        if is_held && !recovery::is_marker(append) && self.storage.log(slot).is_ok() {
             self.storage.any_log_mut(slot).put_off(&append.header, cx.now);
             return Err(AppendError::NotLeader);
         }

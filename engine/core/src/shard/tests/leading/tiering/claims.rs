@@ -79,6 +79,19 @@ fn only_a_held_leader_gives_way_to_the_store() {
 }
 
 #[test]
+fn a_held_leader_whose_log_is_offline_reports_the_storage_error() {
+    let mut node = uploaded();
+    node.set_down(true);
+    node.write(1);
+    node.elect(1, LeaderRecovery::Recovering);
+    let request = || Append { partition: own(), ..crate::shard::tests::append(0, 10) };
+    assert_eq!(node.cluster.world.produce(request()), Some(Err(AppendError::NotLeader)));
+    node.cluster.world.disk = Disk::Refuses(Failure::Io(5));
+    node.run(10_000);
+    assert_eq!(node.cluster.world.produce(request()), Some(Err(AppendError::Offline)));
+}
+
+#[test]
 fn a_transaction_is_uploaded_with_its_outcome_which_a_held_leader_repeats() {
     let ends = [(TransactionEnd::Committed, 0), (TransactionEnd::Aborted, 1)];
     for ((end, aborted), is_wiped) in ends.into_iter().flat_map(|end| [(end, true), (end, false)]) {
