@@ -15,7 +15,7 @@ use crate::lanes::roster::Turn;
 use crate::lanes::untruncated::Remedy;
 use crate::lanes::{Lanes, PIECE};
 use crate::metadata::record::BrokerId;
-use crate::partition::Partitions;
+use crate::partition::{Outlook, Partitions};
 use crate::replica::Role;
 use crate::storage::RepairView;
 
@@ -33,6 +33,8 @@ pub(super) struct Member {
     lag: u64,
     /// Whether it has had a fault, and no progress since.
     is_failed: bool,
+    /// The repair that its truncation waits for.
+    repair: Option<Outlook>,
     /// Whether it is in [`Lanes::starts`].
     checks_start: bool,
     /// Whether the role has ended. The member stays until its calls are answered.
@@ -48,7 +50,7 @@ pub(super) enum Place {
     /// It appends batches that this lane has fetched in this round.
     Committing(LaneKey, u64),
     Backoff(Instant),
-    /// It waits for new metadata.
+    /// It waits for new metadata, or a repair.
     Stopped,
 }
 
@@ -61,6 +63,7 @@ impl Member {
             reported_start: Offset::ZERO,
             lag: 0,
             is_failed: false,
+            repair: None,
             checks_start: false,
             is_retired: false,
         }
@@ -106,6 +109,23 @@ impl Lanes {
         self.start_over(partition, (leader, epoch), partitions, cx);
     }
 
+    /// A follower that waits for the repair tries its truncation again, since only a fetch tells
+    /// whether the leader has deleted the damaged records meanwhile.
+    pub(crate) fn on_repair_blocked(
+        &mut self,
+        partition: TopicPartition,
+        outlook: Outlook,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let waits = |one: &&Member| one.repair.is_some() && one.place == Place::Stopped;
+        if let Some(member) = self.members.get(&partition).filter(waits) {
+            self.start_over(partition, (member.leader, member.follower.epoch()), partitions, cx);
+            self.set_failed(partition, true);
+            self.member(partition).repair = Some(outlook);
+        }
+    }
+
     fn start_over(
         &mut self,
         partition: TopicPartition,
@@ -124,6 +144,7 @@ impl Lanes {
         }
         self.set_lag(partition, 0);
         self.set_failed(partition, false);
+        self.member(partition).repair = None;
         let step = self.member(partition).follower.reset(epoch);
         self.perform(partition, step, partitions, cx);
     }
@@ -176,6 +197,7 @@ impl Lanes {
         }
         if step == Step::Fetch {
             self.set_failed(partition, false);
+            self.member(partition).repair = None;
         }
         if step != Step::Append {
             self.follow_leader(partition, partitions, cx);
@@ -193,8 +215,11 @@ impl Lanes {
         let Some(slot) = partitions.slot(partition) else { return Step::BackOff(Some(fault)) };
         let Ok(log) = partitions.storage().log(slot) else { return Step::BackOff(Some(fault)) };
         let member = self.member(partition);
-        match Remedy::of(log, member.follower.leader_start(), cx) {
-            Remedy::Repair => Step::Fail(Some(fault)),
+        match Remedy::of(log, member.follower.leader_start(), member.repair, cx) {
+            Remedy::Repair => {
+                let is_reported = member.repair.replace(Outlook::Open).is_some();
+                Step::Fail((!is_reported).then_some(fault))
+            }
             Remedy::Rebuild if !member.is_retired => {
                 RepairView(partitions.storage_mut()).fail_log(slot, cx);
                 Step::BackOff(Some(fault))
@@ -254,7 +279,8 @@ impl Lanes {
                 Place::Backoff(at)
             }
             Step::Fail(fault) => {
-                self.set_failed(partition, false);
+                let is_reported = fault.is_none() && self.member(partition).repair.is_some();
+                self.set_failed(partition, is_reported);
                 self.report_fault(partition, fault, FollowerEvent::Failed, cx);
                 Place::Stopped
             }

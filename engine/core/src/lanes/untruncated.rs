@@ -4,35 +4,43 @@ use crate::id::Offset;
 use crate::io::cluster::has_corelog_controllers;
 use crate::io::context::Context;
 use crate::lanes::is_redundant;
-use crate::log::Log;
+use crate::log::{Log, Tiers};
+use crate::partition::Outlook;
 
 /// The way out of a failed truncation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Remedy {
     /// Truncate again after a backoff.
     Retry,
-    /// Stop. The end of the damage restarts the follower.
+    /// Stop. The end of the damage restarts the follower, and so does a blocked repair.
     Repair,
     /// Go offline, and be rebuilt from the leader.
     Rebuild,
 }
 
 impl Remedy {
-    /// A truncation also reads deleted batches, which no repair brings back. The log may have
-    /// committed records as well, so it is rebuilt only once no election depends on it.
-    pub(super) fn of(log: &Log, leader_start: Offset, cx: &Context<'_>) -> Remedy {
+    /// A truncation also reads batches that no repair brings back: deleted ones, and offloaded ones
+    /// that the store holds in another form. The log may have committed records as well, so it is
+    /// rebuilt only once no election depends on it.
+    pub(super) fn of(
+        log: &Log,
+        leader_start: Offset,
+        repair: Option<Outlook>,
+        cx: &Context<'_>,
+    ) -> Remedy {
         let start = log.watermarks().log_start();
-        let (is_deleted, otherwise) = match log.damage().next() {
-            Some(first) => (first.from.max(start) < leader_start, Remedy::Repair),
+        let is_offloaded = repair == Some(Outlook::Unproven) && Tiers(log).is_tiered();
+        let (is_lost, otherwise) = match log.damage().next() {
+            Some(first) => (is_offloaded || first.from.max(start) < leader_start, Remedy::Repair),
             None => (log.damage_with_deleted().next().is_some(), Remedy::Retry),
         };
         let (image, own) = (cx.placement.image(), cx.placement.broker());
-        let Some(mut state) = image.partition(log.partition()).filter(|_| is_deleted) else {
+        let Some(mut state) = image.partition(log.partition()).filter(|_| is_lost) else {
             return otherwise;
         };
-        // No event tells a stopped follower that it has left the ISR.
+        // Only a blocked repair restarts a stopped follower that has left the ISR.
         if cx.is_fenced || state.isr.contains(&own) {
-            return Remedy::Retry;
+            return if repair.is_some() { otherwise } else { Remedy::Retry };
         }
         if has_corelog_controllers(image) {
             // They drop an offline replica from the ELR.

@@ -116,9 +116,8 @@ impl Attempt {
         self.slot
     }
 
-    /// Whether the store's sound batches were refused; `None` if the store is not asked.
-    pub(super) fn is_unproven(&self) -> Option<bool> {
-        self.asks_store.then_some(self.is_unproven)
+    pub(super) fn is_unproven(&self) -> bool {
+        self.is_unproven
     }
 
     /// The effect in flight has ended.

@@ -8,6 +8,7 @@ use crate::io::context::Context;
 use crate::io::message::OwnerCall;
 use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::log::{Log, Replacement};
+use crate::partition::Outlook;
 use crate::repair::attempt::Attempt;
 use crate::repair::peers::{Peer, Peers};
 use crate::rewrite::{LogCopy, Patch, Recipe};
@@ -36,6 +37,16 @@ struct Round {
     /// The time that its attempts have taken.
     spent_ms: u64,
     obstacle: Option<Obstacle>,
+    is_unproven: bool,
+}
+
+/// The end of an attempt that has repaired nothing.
+#[derive(Debug)]
+pub(super) struct Failed {
+    pub(super) obstacle: Obstacle,
+    pub(super) took_ms: u64,
+    /// The store has sent sound batches that are not provably the lost ones.
+    pub(super) is_unproven: bool,
 }
 
 /// The operator's permission to drop records.
@@ -57,8 +68,6 @@ pub(super) struct Case {
     pub(super) unrecorded: Option<RepairNotice>,
     /// The reason why rounds keep failing.
     pub(super) blocked: Option<Obstacle>,
-    /// The last patch has failed since the store's sound batches are not provably the lost ones.
-    pub(super) is_unproven: bool,
     round: Option<Round>,
     /// The segment of the last round. One that no replica has must not hold up the others.
     last: Option<Offset>,
@@ -75,7 +84,6 @@ impl Case {
             skip: Skip::default(),
             unrecorded: None,
             blocked: None,
-            is_unproven: false,
             round: None,
             last: None,
             copy_until: Offset::ZERO,
@@ -91,7 +99,8 @@ impl Case {
         let patch = (!peers.is_empty() || has_store || !may_skip).then_some(Method::Patch);
         let copies = peers.iter().filter(|peer| peer.may_be_copied).cloned().map(Method::Copy);
         let methods = patch.into_iter().chain(copies).chain(may_skip.then_some(Method::Skip));
-        Round { segment, methods: methods.collect(), spent_ms: 0, obstacle: None }
+        let methods = methods.collect();
+        Round { segment, methods, spent_ms: 0, obstacle: None, is_unproven: false }
     }
 
     /// Begins the next attempt; `None` until the manifest has its segments as closed.
@@ -139,13 +148,15 @@ impl Case {
 
     pub(super) fn on_replaced(&mut self, notice: RepairNotice) {
         (self.unrecorded, self.round, self.blocked, self.failures) = (Some(notice), None, None, 0);
-        self.is_unproven = false;
     }
 
-    /// An attempt has failed. Returns the milliseconds until the next one.
-    pub(super) fn on_failed(&mut self, obstacle: Obstacle, took_ms: u64) -> u64 {
+    /// An attempt has failed. Returns the milliseconds until the next one, and the outlook if a
+    /// round has ended and the repair is blocked.
+    pub(super) fn on_failed(&mut self, failure: Failed) -> (u64, Option<Outlook>) {
+        let Failed { obstacle, took_ms, is_unproven } = failure;
         let mut round = self.round.take().expect("an attempt belongs to a round");
         round.spent_ms += took_ms;
+        round.is_unproven |= is_unproven;
         let mut is_lost = matches!(obstacle, Obstacle::NoCopy(_) | Obstacle::Compacted(_));
         let was_patch = matches!(round.methods.pop_front(), Some(Method::Patch));
         if !was_patch && matches!(obstacle, Obstacle::Compacted(_)) {
@@ -162,13 +173,21 @@ impl Case {
         }
         if !round.methods.is_empty() {
             self.round = Some(round);
-            return 0;
+            return (0, None);
         }
         let backoff_ms = BACKOFF_MS << self.failures.min(DOUBLINGS);
         self.failures = self.failures.saturating_add(1);
         let has_waited =
             matches!(round.obstacle, Some(Obstacle::Unavailable(..) | Obstacle::Store(_)));
         self.blocked = round.obstacle.filter(|_| self.failures >= PATIENCE);
-        backoff_ms.max(round.spent_ms * if has_waited { 1 } else { REST })
+        let outlook = self.blocked.as_ref().map(|obstacle| match obstacle {
+            Obstacle::Undecided | Obstacle::NoCopy(_) | Obstacle::Compacted(_)
+                if round.is_unproven && self.skip.segments.is_empty() =>
+            {
+                Outlook::Unproven
+            }
+            _ => Outlook::Open,
+        });
+        (backoff_ms.max(round.spent_ms * if has_waited { 1 } else { REST }), outlook)
     }
 }

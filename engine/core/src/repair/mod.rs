@@ -28,7 +28,7 @@ use crate::partition::{Partitions, RemoteState, RemoteView, lost_replicas};
 use crate::rewrite::PIECE_BYTES;
 use crate::storage::{LogSlot, RepairView};
 use attempt::{Attempt, Progress};
-use case::{Case, Skip};
+use case::{Case, Failed, Skip};
 use peers::Peer;
 
 /// Milliseconds between two checks of a log that waits for its storage, for another replica, and
@@ -147,7 +147,7 @@ impl Repairs {
         let result = reads.copy(partition, (offset, PIECE_BYTES), cx);
         let view = &mut RepairView(partitions.storage_mut());
         let step = attempt.on_download((offset, result), view, cx);
-        self.settle((attempt, since), step, view, cx);
+        self.settle((attempt, since), step, partitions, cx);
     }
 
     /// Takes an event that it [`awaits`](Self::awaits).
@@ -160,7 +160,7 @@ impl Repairs {
         let (mut attempt, since, _) = self.running.take().expect("the event is awaited");
         let view = &mut RepairView(partitions.storage_mut());
         let step = attempt.on_event(event, view, cx);
-        self.settle((attempt, since), step, view, cx);
+        self.settle((attempt, since), step, partitions, cx);
     }
 
     pub(crate) fn add_findings(&self, findings: &mut Findings, cx: &Context<'_>) {
@@ -232,9 +232,12 @@ impl Repairs {
             Ok(None) => return Some(STORAGE_POLL_MS),
             Ok(Some(mut attempt)) => {
                 let step = attempt.advance(view, cx);
-                self.settle((attempt, cx.now.instant), step, view, cx);
+                self.settle((attempt, cx.now.instant), step, partitions, cx);
             }
-            Err(obstacle) => self.fail(slot, (obstacle, 0), view, cx),
+            Err(obstacle) => {
+                let failure = Failed { obstacle, took_ms: 0, is_unproven: false };
+                self.fail(slot, failure, partitions, cx);
+            }
         }
         None
     }
@@ -269,7 +272,7 @@ impl Repairs {
         &mut self,
         (attempt, since): (Attempt, Instant),
         step: Result<Progress, Obstacle>,
-        view: &mut RepairView<'_>,
+        partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
         let (slot, now) = (attempt.slot(), cx.now.instant);
@@ -284,10 +287,9 @@ impl Repairs {
                 self.schedule(slot, now);
             }
             Err(obstacle) => {
-                let case = self.case(slot);
-                case.is_unproven = attempt.is_unproven().unwrap_or(case.is_unproven);
-                attempt.abandon(view, cx);
-                self.fail(slot, (obstacle, now.ms_since(since)), view, cx);
+                let (took_ms, is_unproven) = (now.ms_since(since), attempt.is_unproven());
+                attempt.abandon(&mut RepairView(partitions.storage_mut()), cx);
+                self.fail(slot, Failed { obstacle, took_ms, is_unproven }, partitions, cx);
             }
         }
     }
@@ -295,23 +297,25 @@ impl Repairs {
     fn fail(
         &mut self,
         slot: LogSlot,
-        (obstacle, took_ms): (Obstacle, u64),
-        view: &mut RepairView<'_>,
+        failure: Failed,
+        partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
-        if let Obstacle::MoreDamage(offset) = obstacle {
+        let view = &mut RepairView(partitions.storage_mut());
+        if let Obstacle::MoreDamage(offset) = failure.obstacle {
             view.0.suspect(slot, offset);
         }
         let case = self.case(slot);
         let was_blocked = case.blocked.is_some();
-        let is_unproven = case.is_unproven && case.skip.segments.is_empty();
-        let wait_ms = case.on_failed(obstacle, took_ms);
+        let (wait_ms, outlook) = case.on_failed(failure);
         if let Some(obstacle) = &case.blocked {
             if !was_blocked {
                 cx.notice(Notice::Repair(case.partition, RepairNotice::Blocked(obstacle.clone())));
             }
-            if view.0.log(slot).is_ok_and(|log| needs_rebuild(log, obstacle, is_unproven, cx)) {
+            if view.0.log(slot).is_ok_and(|log| needs_rebuild(log, obstacle, cx)) {
                 view.fail_log(slot, cx);
+            } else if let Some(outlook) = outlook {
+                partitions.announce_blocked_repair(case.partition, outlook);
             }
         }
         self.schedule(slot, cx.now.instant.plus_ms(wait_ms));
@@ -320,16 +324,11 @@ impl Repairs {
 
 /// Whether a replica is stuck with records that may never have been committed, and that no other
 /// replica has. A follower cannot truncate them, and a leader's followers cannot pass them.
-///
-/// A tiered follower can also be stuck if the store's batches are sound but `is_unproven`: its
-/// peers have evicted theirs, and a follower that must truncate first does not evict the segment.
-fn needs_rebuild(log: &Log, obstacle: &Obstacle, is_unproven: bool, cx: &Context<'_>) -> bool {
+fn needs_rebuild(log: &Log, obstacle: &Obstacle, cx: &Context<'_>) -> bool {
     let (image, own, high) =
         (cx.placement.image(), cx.placement.broker(), log.high_watermark_offset());
     let Some(mut state) = image.partition(log.partition()) else { return false };
-    let is_offloaded = is_unproven && Tiers(log).is_tiered() && state.leader != own;
-    let is_stuck = match obstacle {
-        Obstacle::Undecided | Obstacle::NoCopy(_) | Obstacle::Compacted(_) if is_offloaded => true,
+    let is_uncommitted = match obstacle {
         Obstacle::Undecided if state.leader != own => high < log.watermarks().end().offset,
         Obstacle::Undecided | Obstacle::NoCopy(_) | Obstacle::Compacted(_) => {
             log.damage().any(|damage| damage.until > high)
@@ -349,7 +348,7 @@ fn needs_rebuild(log: &Log, obstacle: &Obstacle, is_unproven: bool, cx: &Context
         state.eligible_leaders = &[];
     }
     let has_successor = has_candidate && state.replicas.iter().filter(is_up).count() >= needed;
-    is_stuck && if state.leader == own { has_successor } else { is_redundant(own, state) }
+    is_uncommitted && if state.leader == own { has_successor } else { is_redundant(own, state) }
 }
 
 fn answer(call: OwnerCall, results: Vec<Result<Offset, ReadError>>, cx: &mut Context<'_>) {

@@ -64,6 +64,9 @@ impl Shard {
                     watch.on_role(partition, &self.partitions, cx);
                 }
             }
+            PartitionNews::RepairBlocked(partition, outlook) => {
+                self.lanes.on_repair_blocked(partition, outlook, &mut self.partitions, cx);
+            }
             PartitionNews::Stopped(ticket) => {
                 // Other shards may take longer; what a timer appended meanwhile would be flushed
                 // by nobody.

@@ -8,8 +8,9 @@ use crate::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use crate::io::effect::{Notice, Quarantine};
 use crate::io::event::Event;
 use crate::io::message::Message;
+use crate::io::notice::lane::{FollowerEvent, LaneNotice};
 use crate::io::notice::repair::{Obstacle, RepairNotice};
-use crate::io::peer::{PeerError, PeerFailure, PeerRequest};
+use crate::io::peer::{PeerError, PeerFailure, PeerRequest, SendToPeer};
 use crate::io::remote::RemoteLimits;
 use crate::io::request::{Delete, DeletedRange, Deletion, Reply, Request};
 use crate::io::verify::Verify;
@@ -92,17 +93,28 @@ impl Pair {
 
     /// Runs jobs and serves the fetches of repairs for twenty seconds.
     fn repair(&mut self, is_reachable: bool) {
-        (0..400).for_each(|_| self.repair_briefly(is_reachable));
+        for _ in 0..400 {
+            self.world.pass(50);
+            self.serve_repairs(is_reachable);
+        }
     }
 
-    /// The same for 50 ms.
-    pub(super) fn repair_briefly(&mut self, is_reachable: bool) {
-        self.world.pass(50);
+    /// The same for 10 ms, in which the follower is served too.
+    pub(super) fn follow_and_repair(&mut self) {
+        for _ in 0..10 {
+            self.serve_repairs(true);
+            self.run(1);
+        }
+    }
+
+    fn serve_repairs(&mut self, is_reachable: bool) {
         while !self.world.jobs.is_empty() {
             self.world.run_job();
         }
-        for send in std::mem::take(&mut self.world.fx.peers) {
-            let PeerRequest::FetchForRepair(fetch) = send.request else { continue };
+        let is_repair =
+            |one: &mut SendToPeer| matches!(one.request, PeerRequest::FetchForRepair(_));
+        while let Some(send) = { self.world.fx.peers.extract_if(.., is_repair).next() } {
+            let PeerRequest::FetchForRepair(fetch) = send.request else { unreachable!() };
             let poll = self.leader.accept(&fetch).expect("it needs no session");
             let response = self.leader.respond(&poll, true).filter(|_| is_reachable);
             self.world.step(Event::Peer(send.id, response.ok_or(PeerFailure::TimedOut)));
@@ -222,6 +234,22 @@ fn a_redundant_follower_is_rebuilt_if_deleted_damage_prevents_its_truncation() {
             assert!(pair.repairs().contains(&RepairNotice::Rebuilt), "{name}");
         }
     }
+}
+
+#[test]
+fn a_follower_that_waits_for_a_repair_learns_that_the_leader_has_deleted_the_damage() {
+    let mut pair = Pair::damaged(ALL, (3, 0), "delete");
+    pair.theirs(0).damaged = vec![3];
+    pair.elect(0, 7);
+    pair.produce(0, 2, 10);
+    pair.assign(0, 2, &[2, 1], &[2]);
+    (0..2_000).for_each(|_| pair.follow_and_repair());
+    assert_eq!((pair.end(0), pair.world.shard.followers().failed), (8, 1));
+    let is_stop = |one: &_| matches!(one, LaneNotice::Follower(.., FollowerEvent::Failed(_)));
+    assert_eq!(pair.notices().into_iter().filter(is_stop).count(), 1);
+    pair.theirs(0).start = Offset(4);
+    (0..1_000).for_each(|_| pair.follow_and_repair());
+    assert_eq!(pair.repairs(), [RepairNotice::Unrepairable]);
 }
 
 #[test]

@@ -79,13 +79,14 @@ fn an_old_log_stays_while_a_covering_object_is_missing() {
 }
 
 #[test]
-fn a_redundant_follower_is_rebuilt_if_the_store_cannot_repair_its_offloaded_records() {
+fn a_redundant_follower_is_rebuilt_if_its_truncation_needs_what_the_store_cannot_repair() {
     // The store has a gap at the damaged offset, as the copy of a compacted source can.
-    for (name, is_tiered, is_sound, isr, is_rebuilt) in [
-        ("outside the ISR", true, true, &[2][..], true),
-        ("in the ISR", true, true, &[2, 1], false),
-        ("only a backup", false, true, &[2], false),
-        ("damaged objects", true, false, &[2], false),
+    for (name, must_truncate, is_tiered, is_sound, isr, is_rebuilt) in [
+        ("outside the ISR", true, true, true, &[2][..], true),
+        ("catching up", false, true, true, &[2], false),
+        ("in the ISR", true, true, true, &[2, 1], false),
+        ("only a backup", true, false, true, &[2], false),
+        ("damaged objects", true, true, false, &[2], false),
     ] {
         let remote = Some(RemoteLimits::new([1; 16]));
         let mut pair = Pair::damaged_with(remote, &[0, 1, 2, 3, 4, 5], (3, 61), "delete");
@@ -104,9 +105,12 @@ fn a_redundant_follower_is_rebuilt_if_the_store_cannot_repair_its_offloaded_reco
         let manifest = Manifest::decode(partition, &store.objects[&keys::manifest(partition)]);
         let manifest = manifest.expect("a manifest").into();
         RemoteView(&mut pair.world.shard.partitions).set_manifest(partition, manifest);
+        if must_truncate {
+            pair.theirs(0).elect(Offset(5));
+        }
         pair.assign(0, 2, &[2, 1], isr);
-        for _ in 0..400 {
-            pair.repair_briefly(true);
+        for _ in 0..2_000 {
+            pair.follow_and_repair();
             pair.serve(&mut store);
         }
         let notices = pair.repairs();
