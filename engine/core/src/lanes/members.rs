@@ -12,10 +12,10 @@ use crate::io::request::Deletion;
 use crate::lanes::follower::{Follower, Step};
 use crate::lanes::lane::{CLASSES, Lane, LaneKey};
 use crate::lanes::roster::Turn;
-use crate::lanes::untruncated::Remedy;
+use crate::lanes::untruncated::{Outlook, Remedy};
 use crate::lanes::{Lanes, PIECE};
 use crate::metadata::record::BrokerId;
-use crate::partition::{Outlook, Partitions};
+use crate::partition::Partitions;
 use crate::replica::Role;
 use crate::storage::RepairView;
 

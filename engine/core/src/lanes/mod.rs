@@ -50,6 +50,7 @@ use notices::Notices;
 use old_logs::OldLogs;
 use revival::Revival;
 pub(crate) use revival::is_redundant;
+pub(crate) use untruncated::Outlook;
 
 /// Partitions or batches that one step handles: about a millisecond's worth.
 const PIECE: usize = if cfg!(test) { 4 } else { 384 };

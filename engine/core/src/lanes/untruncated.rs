@@ -5,7 +5,15 @@ use crate::io::cluster::has_corelog_controllers;
 use crate::io::context::Context;
 use crate::lanes::is_redundant;
 use crate::log::{Log, Tiers};
-use crate::partition::Outlook;
+
+/// The prospects of a blocked repair.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outlook {
+    /// A replica or the store may yet supply the batches, or a skip drop them.
+    Open,
+    /// The store's batches are sound, but not provably the lost ones.
+    Unproven,
+}
 
 /// The way out of a failed truncation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

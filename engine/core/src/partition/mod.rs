@@ -120,19 +120,8 @@ pub(crate) enum PartitionNews {
     Reset(LogSlot),
     /// A partition has another role, leader epoch or ISR, or is gone or offline.
     Role(TopicPartition),
-    /// Another round of a blocked repair has failed.
-    RepairBlocked(TopicPartition, Outlook),
     /// Everything is written, as was asked for.
     Stopped(Ticket),
-}
-
-/// The prospects of a blocked repair.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outlook {
-    /// A replica or the store may yet supply the batches, or a skip drop them.
-    Open,
-    /// The store's batches are sound, but not provably the lost ones.
-    Unproven,
 }
 
 /// An acknowledgement that waits for `end` to be durable, or replicated.

@@ -18,7 +18,7 @@ use crate::io::throttle::Throttle;
 use crate::log::{Log, ReadError, Tiers};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::mirror::mirror_of;
-use crate::partition::{Outlook, PartitionNews, Partitions};
+use crate::partition::{PartitionNews, Partitions};
 use crate::placement::Placement;
 use crate::replica::{IsrReport, Leader, Presence, Replica, Role, View};
 use crate::storage::LogSlot;
@@ -255,11 +255,6 @@ impl Partitions {
             let partition = self.storage.any_log_mut(slot).partition();
             self.decided.push_back(PartitionNews::Role(partition));
         }
-    }
-
-    /// Tells a follower that waits for the repair of its log.
-    pub(crate) fn announce_blocked_repair(&mut self, partition: TopicPartition, outlook: Outlook) {
-        self.decided.push_back(PartitionNews::RepairBlocked(partition, outlook));
     }
 
     /// The role that the metadata give a replica.

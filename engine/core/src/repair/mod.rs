@@ -10,7 +10,7 @@ mod attempt;
 mod case;
 mod peers;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use crate::finding::{Finding, Findings};
@@ -21,7 +21,7 @@ use crate::io::effect::Notice;
 use crate::io::event::Event;
 use crate::io::message::{Answer, METADATA_SHARD, Message, OwnerCall};
 use crate::io::notice::repair::{Obstacle, RepairNotice};
-use crate::lanes::is_redundant;
+use crate::lanes::{Outlook, is_redundant};
 use crate::log::{Damage, Log, ReadError, Tiers};
 use crate::metadata::record::BrokerId;
 use crate::partition::{Partitions, RemoteState, RemoteView, lost_replicas};
@@ -57,6 +57,8 @@ pub(crate) struct Repairs {
     running: Option<(Attempt, Instant, Wait)>,
     /// The requests to skip damage that are not answered.
     calls: BTreeMap<OwnerCall, LogSlot>,
+    /// Failed rounds of blocked repairs, which the followers have yet to hear of.
+    blocked: VecDeque<(TopicPartition, Outlook)>,
 }
 
 impl Repairs {
@@ -70,6 +72,10 @@ impl Repairs {
             _ => None,
         };
         self.timers.first().map(|(at, _)| *at).into_iter().chain(poll).min()
+    }
+
+    pub(crate) fn next_blocked(&mut self) -> Option<(TopicPartition, Outlook)> {
+        self.blocked.pop_front()
     }
 
     /// Whether an event ends the effect in flight.
@@ -147,7 +153,7 @@ impl Repairs {
         let result = reads.copy(partition, (offset, PIECE_BYTES), cx);
         let view = &mut RepairView(partitions.storage_mut());
         let step = attempt.on_download((offset, result), view, cx);
-        self.settle((attempt, since), step, partitions, cx);
+        self.settle((attempt, since), step, view, cx);
     }
 
     /// Takes an event that it [`awaits`](Self::awaits).
@@ -160,7 +166,7 @@ impl Repairs {
         let (mut attempt, since, _) = self.running.take().expect("the event is awaited");
         let view = &mut RepairView(partitions.storage_mut());
         let step = attempt.on_event(event, view, cx);
-        self.settle((attempt, since), step, partitions, cx);
+        self.settle((attempt, since), step, view, cx);
     }
 
     pub(crate) fn add_findings(&self, findings: &mut Findings, cx: &Context<'_>) {
@@ -232,11 +238,11 @@ impl Repairs {
             Ok(None) => return Some(STORAGE_POLL_MS),
             Ok(Some(mut attempt)) => {
                 let step = attempt.advance(view, cx);
-                self.settle((attempt, cx.now.instant), step, partitions, cx);
+                self.settle((attempt, cx.now.instant), step, view, cx);
             }
             Err(obstacle) => {
                 let failure = Failed { obstacle, took_ms: 0, is_unproven: false };
-                self.fail(slot, failure, partitions, cx);
+                self.fail(slot, failure, view, cx);
             }
         }
         None
@@ -272,7 +278,7 @@ impl Repairs {
         &mut self,
         (attempt, since): (Attempt, Instant),
         step: Result<Progress, Obstacle>,
-        partitions: &mut Partitions,
+        view: &mut RepairView<'_>,
         cx: &mut Context<'_>,
     ) {
         let (slot, now) = (attempt.slot(), cx.now.instant);
@@ -288,8 +294,8 @@ impl Repairs {
             }
             Err(obstacle) => {
                 let (took_ms, is_unproven) = (now.ms_since(since), attempt.is_unproven());
-                attempt.abandon(&mut RepairView(partitions.storage_mut()), cx);
-                self.fail(slot, Failed { obstacle, took_ms, is_unproven }, partitions, cx);
+                attempt.abandon(view, cx);
+                self.fail(slot, Failed { obstacle, took_ms, is_unproven }, view, cx);
             }
         }
     }
@@ -298,24 +304,23 @@ impl Repairs {
         &mut self,
         slot: LogSlot,
         failure: Failed,
-        partitions: &mut Partitions,
+        view: &mut RepairView<'_>,
         cx: &mut Context<'_>,
     ) {
-        let view = &mut RepairView(partitions.storage_mut());
         if let Obstacle::MoreDamage(offset) = failure.obstacle {
             view.0.suspect(slot, offset);
         }
         let case = self.case(slot);
-        let was_blocked = case.blocked.is_some();
+        let (partition, was_blocked) = (case.partition, case.blocked.is_some());
         let (wait_ms, outlook) = case.on_failed(failure);
         if let Some(obstacle) = &case.blocked {
             if !was_blocked {
-                cx.notice(Notice::Repair(case.partition, RepairNotice::Blocked(obstacle.clone())));
+                cx.notice(Notice::Repair(partition, RepairNotice::Blocked(obstacle.clone())));
             }
             if view.0.log(slot).is_ok_and(|log| needs_rebuild(log, obstacle, cx)) {
                 view.fail_log(slot, cx);
             } else if let Some(outlook) = outlook {
-                partitions.announce_blocked_repair(case.partition, outlook);
+                self.blocked.push_back((partition, outlook));
             }
         }
         self.schedule(slot, cx.now.instant.plus_ms(wait_ms));

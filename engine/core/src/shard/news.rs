@@ -14,6 +14,8 @@ impl Shard {
     pub(super) fn route_next(&mut self, cx: &mut Context<'_>) -> bool {
         if let Some(news) = self.partitions.next_news(cx) {
             self.on_news(news, cx);
+        } else if let Some((partition, outlook)) = self.repairs.next_blocked() {
+            self.lanes.on_repair_blocked(partition, outlook, &mut self.partitions, cx);
         } else if let Some(message) = cx.own.pop_front() {
             self.on_message(self.id, message, cx);
         } else {
@@ -63,9 +65,6 @@ impl Shard {
                 {
                     watch.on_role(partition, &self.partitions, cx);
                 }
-            }
-            PartitionNews::RepairBlocked(partition, outlook) => {
-                self.lanes.on_repair_blocked(partition, outlook, &mut self.partitions, cx);
             }
             PartitionNews::Stopped(ticket) => {
                 // Other shards may take longer; what a timer appended meanwhile would be flushed
