@@ -190,15 +190,18 @@ impl Producers {
     }
 
     /// The last record of each producer behind this one, by id; of one that has written none in its
-    /// epoch, its last marker.
+    /// epoch, its last marker. A batch that ends below `committed` is preferred, since a truncation
+    /// may remove the later ones.
     pub fn last_offsets(
         &self,
         after: Option<ProducerId>,
+        committed: Offset,
     ) -> impl Iterator<Item = (ProducerId, Offset)> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let some = self.entries.range((from, Bound::Unbounded));
-        some.map(|(id, entry)| {
-            let newest = entry.newest().map(|newest| newest.last_offset);
+        some.map(move |(id, entry)| {
+            let safe = entry.batches().iter().rfind(|batch| batch.last_offset < committed);
+            let newest = safe.copied().or(entry.newest()).map(|batch| batch.last_offset);
             (*id, newest.unwrap_or(entry.latest().offset))
         })
     }

@@ -70,8 +70,8 @@ impl Stage {
     pub(super) fn look_up(&mut self, log: &Log, rules: &mut Rules) -> bool {
         *self = match *self {
             Stage::Producers(after) => {
-                let some: LastOffsets =
-                    log.producers().last_offsets(after).take(PRODUCERS).collect();
+                let all = log.producers().last_offsets(after, log.high_watermark_offset());
+                let some: LastOffsets = all.take(PRODUCERS).collect();
                 let last = some.keys().next_back().copied().filter(|_| some.len() == PRODUCERS);
                 Arc::make_mut(&mut rules.producers).extend(some);
                 last.map_or(Stage::Aborted(Offset::ZERO), |last| Stage::Producers(Some(last)))

@@ -33,7 +33,8 @@ pub(super) fn admits_local(log: &Log, header: &BatchHeader) -> Result<bool, Mirr
 
 /// Whether each transaction of the producer has a marker that is durable and replicated.
 fn is_stable(log: &Log, id: ProducerId) -> bool {
-    let from_id = log.producers().last_offsets(Some(ProducerId(id.0.saturating_sub(1)))).next();
+    let (before, end) = (ProducerId(id.0.saturating_sub(1)), log.watermarks().end().offset);
+    let from_id = log.producers().last_offsets(Some(before), end).next();
     let Some((_, last)) = from_id.filter(|(of, _)| *of == id) else { return true };
     let safe = log.high_watermark_offset().min(log.watermarks().durable().offset);
     last < log.last_stable().offset

@@ -55,7 +55,18 @@ fn a_truncation_keeps_the_coordinator_epoch() {
     assert_eq!(epochs, [3]);
 }
 
-/// Compaction protects only the newest batch of a producer, which a truncation may then remove.
+#[test]
+fn compaction_protects_the_last_committed_batch_of_a_producer() {
+    let mut producers = Producers::new(10);
+    (0..7).for_each(|at| append(&mut producers, &batch(ID.0, 0, at, 1, i64::from(at)), None));
+    // Only the batches from offset 2 on are remembered.
+    for (committed, last) in [(7, 6), (6, 5), (3, 2), (2, 6)] {
+        let found = Vec::from_iter(producers.last_offsets(None, Offset(committed)));
+        assert_eq!(found, [(ID, Offset(last))], "committed below {committed}");
+    }
+}
+
+/// Compaction may protect a batch that a truncation then removes, if five are uncommitted.
 #[test]
 fn a_producer_continues_if_compaction_has_removed_its_last_batch_before_the_truncation() {
     let log = Vec::from_iter((0..7).map(|at| batch(ID.0, 0, at, 1, i64::from(at))));
