@@ -404,6 +404,8 @@ impl Log {
         producers: Option<Rewind>,
     ) -> Vec<(SegmentId, Remains, FileLease)> {
         self.check(self.is_settled(), || format!("it is cut, but not settled: {self:?}"));
+        // The last stable offset needs the producers as they were.
+        let (layout, high) = (self.layout.next(), self.high_watermark_truncated(image.end.offset));
         if let Some(rewind) = producers {
             let known = std::mem::replace(&mut self.producers, Producers::new(1));
             image.producers = known.rewound(rewind);
@@ -420,7 +422,6 @@ impl Log {
         };
         let files = self.segments.iter().enumerate().filter_map(of).collect();
         let (partition, config, epoch) = (self.partition, self.config.clone(), self.epoch);
-        let (layout, high) = (self.layout.next(), self.high_watermark_truncated(image.end.offset));
         let mut log = Log::new(partition, image, config, epoch, ManifestEntry::Missing);
         // A repair of an earlier segment continues, and its file has this generation.
         log.cleaning.last = self.cleaning.last;

@@ -142,6 +142,26 @@ fn a_log_below_the_leaders_start_restarts_there() {
 }
 
 #[test]
+fn a_truncation_keeps_a_transaction_unstable_until_its_marker_is_committed() {
+    let (producer, epoch) = (ProducerId(9), ProducerEpoch(0));
+    let mut data = BatchBuilder::new(Codec::None).producer(producer, epoch, Sequence(0));
+    data.append(NewRecord::default());
+    let marker = Marker { end: TransactionEnd::Committed, coordinator_epoch: 0 };
+    let mut pair = Pair::new(1);
+    pair.theirs(0).push(&data.transactional().build().expect("a batch"));
+    pair.theirs(0).push(&marker.batch(producer, epoch, Timestamp(1)).1);
+    pair.produce(0, 1, 10);
+    pair.theirs(0).high_watermark = Some(Offset(1));
+    pair.run(100);
+    pair.elect(0, 2);
+    for (high_watermark, last_stable) in [(1, 0), (2, 2)] {
+        pair.theirs(0).high_watermark = Some(Offset(high_watermark));
+        pair.run(2_000);
+        assert_eq!((pair.end(0), pair.ours(0).last_stable().offset.0), (2, last_stable));
+    }
+}
+
+#[test]
 fn the_leaders_log_start_is_followed_and_reported() {
     let mut pair = Pair::new(1);
     pair.produce(0, 6, 10);
