@@ -55,7 +55,8 @@ impl Follower {
             return Ok(());
         }
         let manifest = read_manifest(&mut self.receiver, v)?.map(|(manifest, _)| manifest);
-        self.manifest = manifest.filter(|manifest| manifest.purpose == Purpose::Tiered);
+        let is_backup = manifest.as_ref().is_some_and(|one| one.purpose == Purpose::Backup);
+        self.manifest = manifest.filter(|_| !is_backup);
         // While nothing changes, the pauses double up to a day.
         let seen = (end, due, self.manifest.as_ref().map(|manifest| manifest.log.end));
         if std::mem::replace(&mut self.seen, seen) != seen {
@@ -71,6 +72,10 @@ impl Follower {
         } else if let Some(manifest) = &self.manifest {
             let (mut log, slot) = v.log_mut();
             log.note_stored_start(slot, manifest.log.start);
+        } else if is_backup && !v.policy.uploads {
+            // The backup may never be converted, and an election would keep the local start.
+            let (mut log, slot) = v.log_mut();
+            log.note_stored_start(slot, local);
         }
         Ok(())
     }

@@ -21,6 +21,8 @@ pub(crate) struct View {
     pub(crate) log_start: Offset,
     /// The first offset of both tiers.
     pub(crate) start: Offset,
+    /// The start that a follower tells its leader, also while `start` is unknown.
+    pub(super) reported_start: Offset,
     pub(crate) high_watermark: Offset,
     pub(crate) durable: Offset,
     pub(crate) end: Boundary,
@@ -50,6 +52,7 @@ impl View {
             role,
             log_start: log.watermarks().log_start(),
             start: Tiers(log).log_start(),
+            reported_start: Tiers(log).reported_start(),
             high_watermark: log.high_watermark_offset(),
             durable: log.watermarks().durable().offset,
             end: log.watermarks().end(),
@@ -115,7 +118,14 @@ impl Replica {
             let scanned = last.remove(&producer.id).map(|(any, data)| {
                 // A manifest lacks the batches that a later write has displaced. If a crash takes
                 // that write, only its time remains.
-                let is_displaced = newest.is_none() && producer.timestamp > any.max_timestamp;
+                let is_lost_write = |batch: &Rc<Batch>| {
+                    let BatchHeader { producer_id, max_timestamp, .. } = batch.header;
+                    batch.base() >= self.view.end.offset
+                        && (producer_id, max_timestamp) == (producer.id, producer.timestamp)
+                };
+                let has_later_time = producer.timestamp > any.max_timestamp
+                    || whole.unwrap_or_default().iter().any(is_lost_write);
+                let is_displaced = newest.is_none() && has_later_time;
                 let data = data.filter(|_| !is_displaced);
                 let data = data.filter(|data| newest.is_some() || !self.is_unsearched(data));
                 let newest = data.map(|data| (data.last_sequence(), data.last_offset()));

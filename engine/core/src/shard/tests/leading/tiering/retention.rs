@@ -111,6 +111,25 @@ fn tiering_goes_off_and_on_again() {
 }
 
 #[test]
+fn a_follower_confirms_its_own_start_if_the_store_remains_a_backup() {
+    for (is_copy_disabled, reported) in [("true", 8), ("false", 0)] {
+        let mut leader = Node::with(with_backups(), &[]);
+        leader.write(5);
+        leader.run(BACKUP_MS + 1_000);
+        let mut node = Node::without_owner(Some(limits()), &[]);
+        node.write(13);
+        node.delete_before(8);
+        node.run(1_000);
+        node.cluster.assign((2, 1), &[1, 2], &[1, 2]);
+        node.configure(&[("remote.log.copy.disable", is_copy_disabled), ON]);
+        node.own(leader.store);
+        node.run(10_000);
+        let log = node.cluster.world.shard.partitions.follower_log(own()).expect("a log");
+        assert_eq!((log.start.0, Tiers(node.log()).known_start()), (reported, None));
+    }
+}
+
+#[test]
 fn a_follower_that_starts_beyond_the_store_confirms_a_deletion_that_the_store_has() {
     let mut leader = Node::new(&[ON]);
     leader.write(5);
