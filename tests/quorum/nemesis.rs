@@ -337,6 +337,8 @@ impl World {
         self.disturbed_until = self.disturbed_until.max(now()) + self.plan.unit;
         (self.is_healed, self.weather, self.intent.drained) = (true, Weather::FAIR, None);
         self.network.cuts.clear();
+        // A later delay would outlast `disturbed_until`.
+        self.processes.iter_mut().for_each(|process| process.starved_until = 0);
         for machine in self.machines.values_mut() {
             (machine.trigger, machine.lapses, machine.health) = (None, false, Health::default());
         }
