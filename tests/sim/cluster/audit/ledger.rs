@@ -5,7 +5,7 @@ use std::mem::replace;
 use std::rc::Rc;
 
 use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
-use corelog_core::metadata::record::BrokerId;
+use corelog_core::metadata::record::{BrokerId, LeaderRecovery};
 use corelog_core::record::{BatchHeader, Sequence};
 use corelog_core::replica::Role;
 
@@ -391,7 +391,12 @@ impl Ledger {
     /// K1 and K6: the leader, and every replica that may be elected, has all committed batches on
     /// its disk.
     pub(super) fn check_candidates(&self) -> Step<()> {
-        let Partition { isr, eligible, leader, .. } = &self.state;
+        let Partition { isr, eligible, leader, recovery, .. } = &self.state;
+        // A held leader has served nothing, and takes its seed again if a crash loses that seed.
+        let is_held = self.topic.may_tier() && *recovery != LeaderRecovery::Recovered;
+        if is_held && !self.is_clean() && self.committed.is_empty() {
+            return Ok(());
+        }
         let candidates = isr.iter().chain(eligible).filter(|id| self.stale != Some(**id));
         for id in candidates.filter(|id| !self.wiped.contains(id) && !self.forked.contains(id)) {
             let (check, replica) = (if id == leader { "K1" } else { "K6" }, self.replicas.get(id));
@@ -442,6 +447,10 @@ impl Ledger {
         }
         let replicas = || self.state.replicas.iter().map(|id| (id, &self.replicas[id]));
         let start = replicas().map(|(_, replica)| replica.view.log_start).max().unwrap_or_default();
+        // The history of a leader that was seeded from the store begins at its seed.
+        let first = self.committed.first().map_or(self.end, |batch| batch.base());
+        let start =
+            if self.topic.may_tier() && !self.is_clean() { start.max(first) } else { start };
         let contents = |log: &[Rc<Batch>]| {
             let records = resolve(log).0.into_iter().filter(|record| record.offset >= start);
             let by_key =
