@@ -21,6 +21,11 @@ impl World {
     /// Copies a directory now, and restores it in a crash after so many microseconds.
     pub(crate) fn plan_rollback(&mut self, host: Host, crash: Crash, us: u64) {
         let Some((index, _)) = self.machine(host).directory else { return };
+        // A voter that returns to a time without other voters has no witness to ask.
+        let members = self.stored(host).and_then(|stored| stored.memberships.last().cloned());
+        if members.is_some_and(|members| members.voters.iter().all(|set| set.len() == 1)) {
+            return;
+        }
         let copy = self.directories[index].clone();
         spawn(HARNESS, async move {
             sleep(us).await;
