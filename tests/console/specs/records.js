@@ -152,9 +152,10 @@ test("a record is shown exactly, and sent again", async () => {
   await picture(page, "details");
   await choose(region(page, "Value"), "Hex");
   await button(page, "Copy link").click();
+  const link = await eventually(() => page.evaluate(() => navigator.clipboard.readText()));
   await page.reload();
   await see(region(page, "Value"), "7b 22 69 64");
-  await visit(page, await page.evaluate(() => navigator.clipboard.readText()));
+  await visit(page, link);
   await see(region(page, "Record"), "Partition 0, offset 0", BIG);
 
   const dialog = await openAction(page, "Send again");
