@@ -14,7 +14,7 @@ use corelog_core::io::handover::{Delay, PinNotice};
 use corelog_core::io::verify::DamageNotice;
 use corelog_core::log::{Expired, Lack};
 use corelog_core::metadata::Image;
-use corelog_drive::{LogDirectory, ShardHandle};
+use corelog_drive::{LogDirectory, LogRate, ShardHandle};
 
 use super::refusal::Refusal;
 use super::severity::Severity;
@@ -22,6 +22,11 @@ use super::{cluster_notice, limit_log, remote_notice, repair_notice};
 
 /// Whether a completed index has been logged at level info.
 static INDEX_COMPLETED: AtomicBool = AtomicBool::new(false);
+
+thread_local! {
+    /// The rate of routine rebalances on this shard. A client can cause one with each request.
+    static REBALANCES: LogRate = LogRate::new(10, 5_000);
+}
 
 /// Logs a notice of one shard.
 pub(crate) fn log(shard: &ShardHandle, notice: &Notice) {
@@ -42,6 +47,11 @@ pub(crate) fn log(shard: &ShardHandle, notice: &Notice) {
         Severity::Once => tracing::info!("{words}; further ones are told at level debug"),
         Severity::Error => tracing::error!("{words}"),
         Severity::Warn => tracing::warn!("{words}"),
+        Severity::Info if matches!(notice, Notice::Rebalanced(..)) => {
+            if let Some(suppressed) = REBALANCES.with(|rate| rate.admit(shard.now().instant)) {
+                tracing::info!(suppressed, "{words}");
+            }
+        }
         Severity::Info => tracing::info!("{words}"),
     }
 }

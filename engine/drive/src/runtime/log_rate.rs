@@ -15,7 +15,9 @@ pub struct LogRate {
 }
 
 impl LogRate {
-    pub(crate) fn new(lines: u32, interval_ms: u64) -> LogRate {
+    /// At most so many lines in each interval.
+    #[must_use]
+    pub fn new(lines: u32, interval_ms: u64) -> LogRate {
         let (interval_end, left, suppressed) = Default::default();
         LogRate { lines, interval_ms, interval_end, left, suppressed }
     }
