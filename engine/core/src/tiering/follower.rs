@@ -73,9 +73,10 @@ impl Follower {
             let (mut log, slot) = v.log_mut();
             log.note_stored_start(slot, manifest.log.start);
         } else if is_backup && !v.policy.uploads {
-            // The backup may never be converted, and an election would keep the local start.
+            // The backup may never be converted. If it is, an election must not lower the start
+            // with which this follower has confirmed deletions.
             let (mut log, slot) = v.log_mut();
-            log.note_stored_start(slot, local);
+            log.set_start(slot, local, &[]);
         }
         Ok(())
     }

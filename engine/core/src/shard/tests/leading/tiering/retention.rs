@@ -111,21 +111,34 @@ fn tiering_goes_off_and_on_again() {
 }
 
 #[test]
-fn a_follower_confirms_its_own_start_if_the_store_remains_a_backup() {
+fn a_follower_that_confirms_its_own_start_beside_a_backup_keeps_that_start_as_the_leader() {
     for (is_copy_disabled, reported) in [("true", 8), ("false", 0)] {
+        let configs = [("remote.log.copy.disable", is_copy_disabled), ON];
         let mut leader = Node::with(with_backups(), &[]);
-        leader.write(5);
+        leader.write(13);
         leader.run(BACKUP_MS + 1_000);
         let mut node = Node::without_owner(Some(limits()), &[]);
         node.write(13);
         node.delete_before(8);
         node.run(1_000);
         node.cluster.assign((2, 1), &[1, 2], &[1, 2]);
-        node.configure(&[("remote.log.copy.disable", is_copy_disabled), ON]);
-        node.own(leader.store);
+        node.configure(&configs);
+        node.own(leader.store.clone());
         node.run(10_000);
         let log = node.cluster.world.shard.partitions.follower_log(own()).expect("a log");
-        assert_eq!((log.start.0, Tiers(node.log()).known_start()), (reported, None));
+        assert_eq!(log.start.0, reported);
+
+        // The leader converts the backup, and fails before the store learns of any deletion.
+        leader.configure(&configs);
+        leader.run(3_000);
+        assert_eq!(
+            (leader.manifest().purpose, leader.manifest().log.start.0),
+            (Purpose::Tiered, 0)
+        );
+        node.store = leader.store;
+        node.elect(2, LeaderRecovery::Recovered);
+        node.run(3_000);
+        assert_eq!(node.starts(), (reported, 8), "remote.log.copy.disable={is_copy_disabled}");
     }
 }
 
