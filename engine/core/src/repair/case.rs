@@ -191,3 +191,38 @@ impl Case {
         (backoff_ms.max(round.spent_ms * if has_waited { 1 } else { REST }), outlook)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::file::SegmentGeneration;
+    use crate::id::{PartitionIndex, TopicId};
+
+    #[test]
+    fn a_repair_is_unproven_only_if_no_skip_or_retry_can_end_it() {
+        let partition = TopicPartition { topic: TopicId([1; 16]), index: PartitionIndex(0) };
+        let generation = SegmentGeneration { cut: 0, cleaning: 0 };
+        let segment = SegmentId { partition, base: Offset::ZERO, generation };
+        // The obstacle, whether the store's batches are unproven, and whether a skip is pending.
+        for (obstacle, is_unproven, may_skip, expected) in [
+            (Obstacle::NoCopy(Offset(3)), true, false, Outlook::Unproven),
+            (Obstacle::Compacted(Offset(3)), true, false, Outlook::Unproven),
+            (Obstacle::Undecided, true, false, Outlook::Unproven),
+            (Obstacle::Undecided, true, true, Outlook::Open),
+            (Obstacle::Undecided, false, false, Outlook::Open),
+            (Obstacle::Changed, true, false, Outlook::Open),
+        ] {
+            let mut case = Case::new(partition);
+            case.skip.segments.extend(may_skip.then_some(segment));
+            for rounds in 1..=PATIENCE {
+                let methods = [Method::Patch].into();
+                let round =
+                    Round { segment, methods, spent_ms: 0, obstacle: None, is_unproven: false };
+                case.round = Some(round);
+                let failure = Failed { obstacle: obstacle.clone(), took_ms: 0, is_unproven };
+                let (_, outlook) = case.on_failed(failure);
+                assert_eq!(outlook, (rounds == PATIENCE).then_some(expected), "{case:?}");
+            }
+        }
+    }
+}

@@ -230,27 +230,53 @@ fn a_sole_replica_stores_its_high_watermark_too() {
     assert_eq!(restarted(cluster).high(), 2, "it has gained a follower meanwhile");
 }
 
-#[test]
-fn compaction_stays_below_the_high_watermark() {
+/// A compacted log of 70-byte batches with one key. Some have a producer's sequence.
+fn compacted(segment_bytes: &str, sequences: &[Option<i32>]) -> Cluster {
     let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
-    for (name, value) in
-        [("segment.bytes", "1"), ("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0")]
-    {
+    for (name, value) in [
+        ("segment.bytes", segment_bytes),
+        ("cleanup.policy", "compact"),
+        ("min.cleanable.dirty.ratio", "0"),
+    ] {
         cluster.configure(ConfigResource::Topic, name, value);
     }
-    for _ in 0..6 {
+    for sequence in sequences {
         let mut builder = BatchBuilder::new(Codec::None);
+        if let Some(sequence) = sequence {
+            builder = builder.producer(ProducerId(5), ProducerEpoch(0), Sequence(*sequence));
+        }
         builder.append(NewRecord { key: Some(b"k"), value: Some(b"v"), ..NewRecord::default() });
         let batch = builder.build().expect("a batch");
-        cluster.produce(Append::new(own(), BatchHeader::parse(&batch).expect("a header"), batch));
+        let append = Append::new(own(), BatchHeader::parse(&batch).expect("a header"), batch);
+        cluster.produce(Append { decided: Decision::trusted(), ..append });
     }
+    cluster
+}
+
+fn commit_and_compact(cluster: &mut Cluster, high: i64) {
+    cluster.reach(2, high);
+    cluster.world.pass(40_000);
+    while !cluster.world.jobs.is_empty() {
+        cluster.world.run_job();
+    }
+    cluster.world.pass(10_000);
+}
+
+#[test]
+fn compaction_keeps_the_last_committed_batch_of_a_producer() {
+    for (high, is_kept) in [(4, true), (6, false)] {
+        let mut cluster = compacted("150", &[Some(0), None, None, None, Some(1), None, None]);
+        commit_and_compact(&mut cluster, high);
+        let offsets = cluster.fetch(ANY, 0).expect("a read");
+        assert_eq!(offsets[0] == 0, is_kept, "{high}: {offsets:?}");
+    }
+}
+
+#[test]
+fn compaction_stays_below_the_high_watermark() {
+    let mut cluster = compacted("1", &[None; 6]);
     for high in [0, 3, 5] {
-        cluster.reach(2, high);
-        cluster.world.pass(40_000);
-        while !cluster.world.jobs.is_empty() {
-            cluster.world.run_job();
-        }
-        cluster.world.pass(10_000);
+        commit_and_compact(&mut cluster, high);
         let slot = cluster.world.shard.partitions.slot(own()).expect("it is hosted");
         let log = cluster.world.shard.partitions.storage().log(slot).expect("it is online");
         assert_eq!(log.image().cleaned, Offset(high));
