@@ -394,10 +394,9 @@ impl Ledger {
         let Partition { isr, eligible, leader, recovery, .. } = &self.state;
         // A held leader has served nothing, and takes its seed again if a crash loses that seed.
         let is_held = self.topic.may_tier() && *recovery != LeaderRecovery::Recovered;
-        if is_held && !self.is_clean() && self.committed.is_empty() {
-            return Ok(());
-        }
-        let candidates = isr.iter().chain(eligible).filter(|id| self.stale != Some(**id));
+        let seeding = (is_held && !self.is_clean() && self.committed.is_empty()).then_some(*leader);
+        let is_checked = |id: &&BrokerId| ![self.stale, seeding].contains(&Some(**id));
+        let candidates = isr.iter().chain(eligible).filter(is_checked);
         for id in candidates.filter(|id| !self.wiped.contains(id) && !self.forked.contains(id)) {
             let (check, replica) = (if id == leader { "K1" } else { "K6" }, self.replicas.get(id));
             let (durable, end) = (replica.map_or(Offset::ZERO, |one| one.view.durable), self.end);
