@@ -55,8 +55,9 @@ impl Follower {
             return Ok(());
         }
         let manifest = read_manifest(&mut self.receiver, v)?.map(|(manifest, _)| manifest);
-        let is_backup = manifest.as_ref().is_some_and(|one| one.purpose == Purpose::Backup);
-        self.manifest = manifest.filter(|_| !is_backup);
+        let backup = manifest.as_ref().filter(|one| one.purpose == Purpose::Backup);
+        let backup_end = backup.map(|backup| backup.log.end);
+        self.manifest = manifest.filter(|_| backup_end.is_none());
         // While nothing changes, the pauses double up to a day.
         let seen = (end, due, self.manifest.as_ref().map(|manifest| manifest.log.end));
         if std::mem::replace(&mut self.seen, seen) != seen {
@@ -72,11 +73,16 @@ impl Follower {
         } else if let Some(manifest) = &self.manifest {
             let (mut log, slot) = v.log_mut();
             log.note_stored_start(slot, manifest.log.start);
-        } else if is_backup && !v.policy.uploads {
+        } else if let Some(backup_end) = backup_end.filter(|_| !v.policy.uploads) {
             // The backup may never be converted. If it is, an election must not lower the start
-            // with which this follower has confirmed deletions.
+            // with which this follower has confirmed deletions. A shorter backup cannot lower that
+            // start, and may be an old version of a manifest that has earlier records.
             let (mut log, slot) = v.log_mut();
-            log.set_start(slot, local, &[]);
+            if backup_end >= local {
+                log.set_start(slot, local, &[]);
+            } else {
+                log.note_stored_start(slot, local);
+            }
         }
         Ok(())
     }

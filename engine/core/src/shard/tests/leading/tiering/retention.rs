@@ -112,10 +112,12 @@ fn tiering_goes_off_and_on_again() {
 
 #[test]
 fn a_follower_that_confirms_its_own_start_beside_a_backup_keeps_that_start_as_the_leader() {
-    for (is_copy_disabled, reported) in [("true", 8), ("false", 0)] {
+    // Whether uploads are disabled, the backup's end, and the reported and the recorded start.
+    let rows = [("true", 13, 8, Some(8)), ("true", 5, 8, None), ("false", 13, 0, None)];
+    for row @ (is_copy_disabled, backup_end, reported, known) in rows {
         let configs = [("remote.log.copy.disable", is_copy_disabled), ON];
         let mut leader = Node::with(with_backups(), &[]);
-        leader.write(13);
+        leader.write(backup_end);
         leader.run(BACKUP_MS + 1_000);
         let mut node = Node::without_owner(Some(limits()), &[]);
         node.write(13);
@@ -126,9 +128,11 @@ fn a_follower_that_confirms_its_own_start_beside_a_backup_keeps_that_start_as_th
         node.own(leader.store.clone());
         node.run(10_000);
         let log = node.cluster.world.shard.partitions.follower_log(own()).expect("a log");
-        assert_eq!(log.start.0, reported);
+        let starts = (log.start.0, Tiers(node.log()).known_start());
+        assert_eq!(starts, (reported, known.map(Offset)), "{row:?}");
 
         // The leader converts the backup, and fails before the store learns of any deletion.
+        leader.write(13 - backup_end);
         leader.configure(&configs);
         leader.run(3_000);
         assert_eq!(
@@ -138,7 +142,7 @@ fn a_follower_that_confirms_its_own_start_beside_a_backup_keeps_that_start_as_th
         node.store = leader.store;
         node.elect(2, LeaderRecovery::Recovered);
         node.run(3_000);
-        assert_eq!(node.starts(), (reported, 8), "remote.log.copy.disable={is_copy_disabled}");
+        assert_eq!(node.starts(), (reported, 8), "{row:?}");
     }
 }
 
