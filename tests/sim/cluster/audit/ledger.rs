@@ -391,10 +391,11 @@ impl Ledger {
     /// K1 and K6: the leader, and every replica that may be elected, has all committed batches on
     /// its disk.
     pub(super) fn check_candidates(&self) -> Step<()> {
-        let Partition { isr, eligible, leader, recovery, .. } = &self.state;
+        let Partition { isr, eligible, leader, last_leader, recovery, .. } = &self.state;
         // A held leader has served nothing, and takes its seed again if a crash loses that seed.
         let is_held = self.topic.may_tier() && *recovery != LeaderRecovery::Recovered;
-        let seeding = (is_held && !self.is_clean() && self.committed.is_empty()).then_some(*leader);
+        let elected = if *leader == BrokerId::NONE { *last_leader } else { Some(*leader) };
+        let seeding = elected.filter(|_| is_held && !self.is_clean() && self.committed.is_empty());
         let is_checked = |id: &&BrokerId| ![self.stale, seeding].contains(&Some(**id));
         let candidates = isr.iter().chain(eligible).filter(is_checked);
         for id in candidates.filter(|id| !self.wiped.contains(id) && !self.forked.contains(id)) {
