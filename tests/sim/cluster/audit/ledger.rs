@@ -394,7 +394,9 @@ impl Ledger {
         let Partition { isr, eligible, leader, last_leader, recovery, .. } = &self.state;
         // A held leader has served nothing, and takes its seed again if a crash loses that seed.
         let is_held = self.topic.may_tier() && *recovery != LeaderRecovery::Recovered;
-        let elected = if *leader == BrokerId::NONE { *last_leader } else { Some(*leader) };
+        // Without ELR, a fenced leader remains as the only member of the ISR.
+        let fenced = if let [only] = isr[..] { Some(only) } else { *last_leader };
+        let elected = if *leader == BrokerId::NONE { fenced } else { Some(*leader) };
         let seeding = elected.filter(|_| is_held && !self.is_clean() && self.committed.is_empty());
         let is_checked = |id: &&BrokerId| ![self.stale, seeding].contains(&Some(**id));
         let candidates = isr.iter().chain(eligible).filter(is_checked);
