@@ -391,15 +391,14 @@ impl Ledger {
     /// K1 and K6: the leader, and every replica that may be elected, has all committed batches on
     /// its disk.
     pub(super) fn check_candidates(&self) -> Step<()> {
-        let Partition { isr, eligible, leader, last_leader, recovery, .. } = &self.state;
-        // A held leader has served nothing, and takes its seed again if a crash loses that seed.
+        let Partition { isr, eligible, leader, recovery, .. } = &self.state;
+        // A held leader has served nothing, and no follower has fetched its seed. Any candidate is
+        // held in turn, and takes that seed from the store.
         let is_held = self.topic.may_tier() && *recovery != LeaderRecovery::Recovered;
-        // Without ELR, a fenced leader remains as the only member of the ISR.
-        let fenced = if let [only] = isr[..] { Some(only) } else { *last_leader };
-        let elected = if *leader == BrokerId::NONE { fenced } else { Some(*leader) };
-        let seeding = elected.filter(|_| is_held && !self.is_clean() && self.committed.is_empty());
-        let is_checked = |id: &&BrokerId| ![self.stale, seeding].contains(&Some(**id));
-        let candidates = isr.iter().chain(eligible).filter(is_checked);
+        if is_held && !self.is_clean() && self.committed.is_empty() {
+            return Ok(());
+        }
+        let candidates = isr.iter().chain(eligible).filter(|id| self.stale != Some(**id));
         for id in candidates.filter(|id| !self.wiped.contains(id) && !self.forked.contains(id)) {
             let (check, replica) = (if id == leader { "K1" } else { "K6" }, self.replicas.get(id));
             let (durable, end) = (replica.map_or(Offset::ZERO, |one| one.view.durable), self.end);
