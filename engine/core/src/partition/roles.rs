@@ -311,7 +311,11 @@ impl Partitions {
         match (before, role) {
             _ if is_newly_held || !leads && matches!(before, Role::Leader { .. }) => {
                 self.fail_waiters(slot, &AppendError::NotLeader, cx);
-                self.fail_deletes(slot, ReadError::NotLeader, cx);
+                // A held leader's restart continues, since only its end reopens the log.
+                let deleting = &mut self.all.get_mut(&slot).expect("it has a log").deleting;
+                for one in std::mem::take(deleting) {
+                    self.deleted(one.part, Err(ReadError::NotLeader), cx);
+                }
             }
             // A parked follower may have lost its replica.
             _ if before == role && has_new_state => self.wake_followers(slot),

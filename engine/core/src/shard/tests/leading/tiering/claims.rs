@@ -232,3 +232,32 @@ fn a_held_leader_keeps_the_records_whose_object_is_missing() {
     node.run(3_000);
     assert!(is_released(&mut node) && !node.cluster.world.kept.is_empty());
 }
+
+#[test]
+fn a_held_leader_that_is_replaced_completes_its_restart() {
+    // The restart waits for the flush, for keeping the records that differ, or for the manifest.
+    for (batches, key, is_flushed) in [(5, 0, false), (5, 100, true), (0, 0, true)] {
+        for leader in [2, -1] {
+            let mut node = other_run();
+            node.next_key = key;
+            node.write(batches);
+            node.run(if is_flushed { 10_000 } else { 0 });
+            node.elect(1, LeaderRecovery::Recovered);
+            node.is_hanging = true;
+            node.own(uploaded().store);
+            node.elect(2, LeaderRecovery::Recovering);
+            (node.is_hanging, node.cluster.world.disk) = (false, Disk::Unsynced);
+            node.run(3_000);
+            let is_open = |node: &Node| {
+                node.cluster.world.shard.partitions.follower_log(own()).expect("a log").is_durable
+            };
+            assert!(!is_open(&node) && !is_released(&mut node));
+
+            node.cluster.assign((leader, 3), &[1, 2], &[2]);
+            node.cluster.world.disk = Disk::Works;
+            node.cluster.world.settle();
+            node.run(3_000);
+            assert_eq!((is_open(&node), node.starts()), (true, (0, 8)), "{batches}, {key}");
+        }
+    }
+}
