@@ -14,7 +14,7 @@ use corelog_security::protocol::SecurityProtocol;
 use crate::acting::Actor;
 use crate::fetch::follower_session::FollowerSession;
 use crate::grants::Grants;
-use crate::late_requests::CoordinatorEpoch;
+use crate::late_requests::{CoordinatorEpoch, LateMarkers};
 use crate::pipelined_refusals::PipelinedRefusals;
 use crate::quotas::throttle::Throttle;
 use crate::share_sessions::OwnedSessions;
@@ -39,6 +39,7 @@ pub(crate) struct Client {
     pub(crate) peer: SocketAddr,
     pub(crate) liveness: Liveness,
     pub(crate) coordinator_epoch: CoordinatorEpoch,
+    pub(crate) late_markers: LateMarkers,
     pub(crate) refusals: RefCell<PipelinedRefusals>,
     /// Its quotas.
     pub(crate) throttle: Throttle,
@@ -103,6 +104,7 @@ impl Client {
             peer,
             liveness: context.liveness.clone(),
             coordinator_epoch: CoordinatorEpoch::default(),
+            late_markers: LateMarkers::default(),
             refusals: RefCell::default(),
             grants: Grants::default(),
             meter,
@@ -176,6 +178,7 @@ impl Client {
             host: _,
             peer: _,
             liveness: _,
+            late_markers: _,
             meter: _,
             follower_session: _,
         } = self;

@@ -1,4 +1,5 @@
-//! Recognizes a coordinator request that a network partition may have delayed beyond its retry.
+//! Recognizes a request to or from a coordinator that a network partition may have delayed beyond
+//! its retry.
 //!
 //! When the partition heals, the kernel delivers requests on connections that clients have given
 //! up. If this broker is the coordinator again by then, an OffsetCommit would move an offset back,
@@ -16,6 +17,9 @@ use corelog_core::metadata::Topic;
 /// Requests that arrive this soon after a refused one were delayed with it. Clients wait about
 /// 100 ms before a retry.
 const BURST_MS: u64 = 50;
+
+/// The silence after which a coordinator may have timed out.
+const SILENCE_MS: u64 = 1_000;
 
 /// A coordinator's partition and its leader epoch.
 type Coordinator = (TopicPartition, LeaderEpoch);
@@ -45,9 +49,48 @@ impl CoordinatorEpoch {
     }
 }
 
+/// Refuses markers that follow a silence on their connection. The refusal ends the silence, so a
+/// coordinator that still waits succeeds with its retry.
+#[derive(Default)]
+pub(crate) struct LateMarkers {
+    /// Each doubles the permitted silence, so that retries over a slow link get through.
+    refusals_in_a_row: Cell<u32>,
+}
+
+impl LateMarkers {
+    /// Records a request that came `silent_ms` after the last response. Returns whether to refuse
+    /// the request.
+    pub(crate) fn refuses(&self, silent_ms: u64) -> bool {
+        let refusals = self.refusals_in_a_row.get();
+        let is_refused = silent_ms >= SILENCE_MS.saturating_mul(2_u64.saturating_pow(refusals));
+        self.refusals_in_a_row.set(if is_refused { refusals.saturating_add(1) } else { 0 });
+        is_refused
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn markers_after_a_silence_are_refused_until_a_retry_is_quick_enough() {
+        // The silence before each request of a connection, and whether the request is refused.
+        let rows: [&[(u64, bool)]; 4] = [
+            &[(0, false), (999, false), (1_000, true), (1, false), (1_000, true)],
+            // A slow link.
+            &[(2_500, true), (2_500, true), (2_500, false), (2_500, true)],
+            // The retry is delayed too.
+            &[(1_000, true), (30_000, true)],
+            // A closed connection.
+            &[(u64::MAX, true); 70],
+        ];
+        for row in rows {
+            let connection = LateMarkers::default();
+            for &(silent_ms, is_refused) in row {
+                assert_eq!(connection.refuses(silent_ms), is_refused, "{row:?}");
+            }
+        }
+    }
 
     #[test]
     fn the_whole_burst_after_a_new_epoch_is_refused() {

@@ -43,6 +43,12 @@ impl Liveness {
         self.0.upgrade().is_none_or(|state| state.is_abandoned())
     }
 
+    /// Milliseconds since the last response; `u64::MAX` once the connection is closed.
+    #[must_use]
+    pub fn silent_ms(&self) -> u64 {
+        self.0.upgrade().map_or(u64::MAX, |state| state.silent_ms())
+    }
+
     /// Lets the serial request in progress run to its end even if the client hangs up. The
     /// connection keeps its slot and its memory until then.
     pub fn finish_request(&self) {

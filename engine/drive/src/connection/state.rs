@@ -264,6 +264,11 @@ impl ConnectionState {
         self.was_abandoned.get()
     }
 
+    /// Milliseconds since the peer was last sent something.
+    pub(crate) fn silent_ms(&self) -> u64 {
+        self.clock.instant().ms_since(self.sent_flow.moved_at.get())
+    }
+
     fn note_abandonment(&self, now: Instant) {
         let silent_ms = now.ms_since(self.sent_flow.moved_at.get());
         if silent_ms >= ABANDONED_MS && self.transport.has_hung_up() {

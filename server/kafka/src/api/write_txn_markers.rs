@@ -20,7 +20,7 @@ use crate::authorization::{Access, Denial, is_broker};
 use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
 use crate::cost::Cost;
-use crate::peers::MARKER_SENDER;
+use crate::peers::{MARKER_SENDER, SOFTWARE};
 use crate::{topics, translate};
 
 /// From this transaction version on an end has a later epoch than the records (KIP-890).
@@ -38,6 +38,11 @@ impl Handler for WriteTxnMarkersRequest {
         // The sender has retried, and a second marker could end the producer's next transaction.
         if call.client.liveness.is_abandoned() {
             return Err(Close::because("the sender hung up before its WriteTxnMarkers arrived"));
+        }
+        if may_end_later_transaction(&self, &call)
+            && call.client.late_markers.refuses(call.client.liveness.silent_ms())
+        {
+            return call.respond(refuse(self, ErrorCode::NotLeaderOrFollower)).await;
         }
         let broker = &call.broker;
         let timeout_ms = broker.config.cluster.as_ref().map(|cluster| cluster.request_timeout_ms);
@@ -75,6 +80,15 @@ fn is_from_coordinator(call: &Call) -> bool {
     call.broker.is_clustered()
         && call.client_id.ends_with(MARKER_SENDER)
         && is_broker(&call.broker, &call.client)
+}
+
+/// Whether a late copy of the request could end a later transaction. A Java coordinator does not
+/// reset a connection that has timed out, so after a network partition the kernel delivers the
+/// request, ahead of the hang-up. Before Kafka 4.2 a marker does not tell its transaction version.
+fn may_end_later_transaction(request: &WriteTxnMarkersRequest, call: &Call) -> bool {
+    request.markers.iter().any(|marker| marker.transaction_version < RAISES_FROM)
+        && call.client.software().split(' ').next() != Some(SOFTWARE)
+        && is_from_coordinator(call)
 }
 
 fn refuse(request: WriteTxnMarkersRequest, error_code: ErrorCode) -> WriteTxnMarkersResponse {

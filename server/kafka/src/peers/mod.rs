@@ -147,6 +147,9 @@ impl Link for ShardLink<'_> {
     }
 }
 
+/// The software name that a broker sends in ApiVersions.
+pub(crate) const SOFTWARE: &str = "corelog";
+
 /// The end of the client id under which a coordinator sends its markers.
 pub(crate) const MARKER_SENDER: &str = "-txn-marker-sender";
 

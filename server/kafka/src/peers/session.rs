@@ -16,6 +16,7 @@ use corelog_wire::text::Str;
 use corelog_wire::writer::Piece;
 
 use crate::peer_versions::PeerVersions;
+use crate::peers::SOFTWARE;
 use crate::peers::call::{PeerCall, ResponseOf, Sender};
 use crate::peers::controller::{AllocateProducerIds, AlterPartition, AssignDirectories, Tiering};
 use crate::peers::dead_letters::Produce;
@@ -138,7 +139,7 @@ impl Session {
     ) -> Result<ApiVersionsResponse, PeerFailure> {
         let header = self.header(version);
         let request = header.encode(&ApiVersionsRequest {
-            client_software_name: Str::from_static("corelog"),
+            client_software_name: Str::from_static(SOFTWARE),
             client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
             sender_cluster_id: Some(self.sender.cluster_id.clone()),
             ..ApiVersionsRequest::default()
