@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use super::entry::Entry;
+use super::odd_spaces;
 use super::origin::Origin;
 use super::problem::{Problem, Wrong};
 use super::value::Raw;
@@ -14,6 +15,10 @@ pub(super) fn parse(path: &Arc<str>, text: &str) -> (Vec<Entry>, Vec<Problem>) {
     for (line, logical) in logical_lines(text) {
         let origin = Origin::File { path: Arc::clone(path), line };
         let (name, value) = split(&logical);
+        if let Some(space) = odd_space(name, value) {
+            problems.push(Problem { origin, wrong: Wrong::Syntax(odd_spaces::fault(space)) });
+            continue;
+        }
         match (unescape(name), unescape(value)) {
             (Some(name), Some(value)) => {
                 entries.push(Entry { name, raw: Raw::Plain(value), origin });
@@ -25,6 +30,12 @@ pub(super) fn parse(path: &Arc<str>, text: &str) -> (Vec<Entry>, Vec<Problem>) {
         }
     }
     (entries, problems)
+}
+
+/// A space around a name or before a value that Java would take for a part of it.
+fn odd_space(name: &str, value: &str) -> Option<char> {
+    let edges = [name.chars().next(), name.chars().next_back(), value.chars().next()];
+    edges.into_iter().flatten().find(|edge| odd_spaces::is_odd(*edge))
 }
 
 /// Lines without comments and blank ones, with continuations joined, and their first line numbers.
@@ -161,6 +172,20 @@ mod tests {
         assert_eq!(read(text), expected);
         assert_eq!(read("# a comment does not continue \\\na=1").len(), 1);
         assert_eq!(read(" \t\n\n"), []);
+    }
+
+    #[test]
+    fn a_no_break_space_beside_the_separator_is_named() {
+        for line in ["a\u{a0}= 1", "a =\u{a0}1", "a\u{a0}=\u{a0}1", "\u{a0}a = 1", "a \u{a0}= 1"] {
+            for parse in [parse, crate::toml_file::parse] {
+                let (entries, problems) = parse(&Arc::from("f"), &format!("b = 1\n{line}\n"));
+                let said = Vec::from_iter(problems.iter().map(ToString::to_string));
+                assert!(said.len() == 1 && said[0].starts_with("f:2: "), "{line:?}: {said:?}");
+                assert!(said[0].contains("no-break space (U+00A0)"), "{line:?}: {said:?}");
+                assert_eq!(entries.len(), 1, "{line:?}");
+            }
+        }
+        assert_eq!(read("a=\\u00a0b\u{a0}c")[0].2, "\u{a0}b\u{a0}c");
     }
 
     #[test]

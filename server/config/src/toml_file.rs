@@ -7,6 +7,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::core_fault::CoreFault;
 use super::entry::Entry;
+use super::odd_spaces;
 use super::origin::Origin;
 use super::problem::{Problem, Wrong};
 use super::value::Raw;
@@ -36,6 +37,10 @@ pub(super) fn parse(path: &Arc<str>, text: &str) -> (Vec<Entry>, Vec<Problem>) {
 /// collide as dotted keys, in either order.
 fn syntax(message: &str, line: &str, entries: &[(usize, Entry)]) -> Wrong {
     let header = line.split('#').next().unwrap_or_default().trim();
+    let unquoted = line.split(['"', '\'']).step_by(2).flat_map(str::chars);
+    if let Some(space) = unquoted.take_while(|it| *it != '#').find(|it| odd_spaces::is_odd(*it)) {
+        return Wrong::Syntax(odd_spaces::fault(space));
+    }
     let is_unquoted_list = header.contains(',') && !header.contains(['"', '\'']);
     if header.starts_with("[cores.") || (header.starts_with("[core.") && is_unquoted_list) {
         return Wrong::Core(CoreFault::BadName(header.to_owned()));
