@@ -3,8 +3,7 @@
 //! Quotes and backslashes stay as they are: ordinary text is unchanged, and escaping twice is
 //! harmless. `-o json` has the exact text.
 
-pub(super) use corelog_client::escape::Escaped;
-pub(super) use corelog_daemon::escape::json;
+pub(super) use corelog_client::escape::{Escaped, json};
 
 /// Escapes everything but the newlines.
 pub(super) fn lines(text: &str) -> String {

@@ -20,6 +20,9 @@ use super::progress;
 /// Bytes that the console gets at once.
 const CONSOLE_BUFFER: usize = 64 << 10;
 
+/// A longer cell does not widen its column. It shifts the rest of its own row instead.
+const WIDEST_COLUMN: usize = 100;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum OutputFormat {
     Text,
@@ -42,7 +45,9 @@ pub(super) fn print(
     let text = match format {
         // Tables escape their cells; other text must escape its own newlines.
         OutputFormat::Text => escape::lines(&found.to_string()),
-        OutputFormat::Json => serde_json::to_string_pretty(found).map_err(io::Error::from)?,
+        OutputFormat::Json => {
+            escape::json(&serde_json::to_string_pretty(found).map_err(io::Error::from)?)
+        }
     };
     progress::stop();
     Ok(writeln!(io::stdout().lock(), "{text}")?)
@@ -120,15 +125,15 @@ impl Display for Table {
         let rows: Vec<Vec<String>> = self.0.iter().map(escaped).collect();
         let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
         let cells = |column: usize| rows.iter().filter_map(move |row| row.get(column));
-        let width = |column| cells(column).map(|cell| cell.chars().count()).max().unwrap_or(0);
+        let lengths = |column| cells(column).map(|cell| cell.chars().count());
+        let width = |column| lengths(column).filter(|it| *it <= WIDEST_COLUMN).max().unwrap_or(0);
         let widths: Vec<usize> = (0..columns).map(width).collect();
         for (index, row) in rows.iter().enumerate() {
-            // `format!` panics on a width above 65,535, which a list of partitions can have.
             let (mut line, mut padding) = (String::new(), 0);
             for (cell, width) in row.iter().zip(&widths) {
                 line.extend(std::iter::repeat_n(' ', padding));
                 line.push_str(cell);
-                padding = width - cell.chars().count() + 2;
+                padding = width.saturating_sub(cell.chars().count()) + 2;
             }
             let newline = if index == 0 { "" } else { "\n" };
             write!(f, "{newline}{}", line.trim_end())?;
@@ -267,6 +272,13 @@ mod tests {
         let wide = "x".repeat(70_000);
         let rows = vec![vec!["a\n".to_owned(), wide.clone()], vec!["b".to_owned(), "c".to_owned()]];
         assert_eq!(Table(rows).to_string(), format!("a\\n  {wide}\nb    c"));
+    }
+
+    #[test]
+    fn one_long_cell_pads_no_other_row() {
+        let long = "x".repeat(20_000);
+        let rows = [&long, "ab", "a"].map(|name| vec![name.to_owned(), "1".to_owned()]);
+        assert_eq!(Table(rows.into()).to_string(), format!("{long}  1\nab  1\na   1"));
     }
 
     #[test]

@@ -134,7 +134,9 @@ pub(super) fn run(arguments: &TopArguments) -> Result<(), Failure> {
     for _ in 0..count.unwrap_or(if is_live { u64::MAX } else { 1 }) {
         let top = Top::new(&watch.measure(&mut last)?, *sort, *rows);
         let page = match watch.output {
-            OutputFormat::Json => serde_json::to_string(&top).map_err(io::Error::from)?,
+            OutputFormat::Json => {
+                super::escape::json(&serde_json::to_string(&top).map_err(io::Error::from)?)
+            }
             OutputFormat::Text if is_live => format!("{CLEAR}{top}"),
             OutputFormat::Text => top.to_string(),
         };

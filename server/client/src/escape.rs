@@ -24,3 +24,17 @@ pub fn needs_escape(c: char) -> bool {
                 | '\u{2066}'..='\u{2069}' | '\u{feff}'
         )
 }
+
+/// JSON with those characters escaped, too, that JSON allows in a string.
+#[must_use]
+pub fn json(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for c in text.chars() {
+        // A newline can only be between two tokens.
+        match needs_escape(c) && c != '\n' {
+            true => escaped.push_str(&format!("\\u{:04x}", u32::from(c))),
+            false => escaped.push(c),
+        }
+    }
+    escaped
+}

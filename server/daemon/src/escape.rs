@@ -27,16 +27,3 @@ impl Write for Escaping<'_> {
         })
     }
 }
-
-/// Compact JSON with those characters escaped, too, that JSON allows in a string.
-#[must_use]
-pub fn json(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for c in text.chars() {
-        match needs_escape(c) {
-            true => escaped.push_str(&format!("\\u{:04x}", u32::from(c))),
-            false => escaped.push(c),
-        }
-    }
-    escaped
-}

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use corelog_client::escape;
 use serde_json::{Map, Value};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
@@ -9,7 +10,7 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-use super::{escape, lines};
+use super::lines;
 use corelog_config::loggers::Logger;
 
 /// The format.

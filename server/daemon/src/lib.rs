@@ -51,7 +51,7 @@ mod storage;
 mod voter_features;
 mod waivers;
 
-pub mod escape;
+mod escape;
 mod json_lines;
 mod lines;
 mod logging;

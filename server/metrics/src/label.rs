@@ -4,6 +4,8 @@ use std::borrow::Cow;
 use std::fmt::Display;
 use std::hash::{DefaultHasher, Hasher};
 
+use corelog_client::escape::needs_escape;
+
 /// Bytes of a name that are kept.
 const LONGEST: usize = 255;
 
@@ -33,12 +35,7 @@ pub(super) fn write_all<'a>(
     let start = text.len();
     for (index, (name, value)) in labels.enumerate() {
         text.extend([if index == 0 { "{" } else { "," }, name, "=\""]);
-        for character in value.to_string().chars() {
-            match character {
-                '\\' | '"' | '\n' => text.extend(character.escape_default()),
-                _ => text.push(character),
-            }
-        }
+        write_value(text, &value.to_string());
         text.push('"');
     }
     if text.len() > start {
@@ -46,9 +43,37 @@ pub(super) fn write_all<'a>(
     }
 }
 
+/// Prometheus has escapes only for backslashes, quotes and newlines. Other control characters become
+/// text such as `\u{1b}`, and so does the backslash of such text, so that names stay distinct.
+fn write_value(text: &mut String, value: &str) {
+    for (at, character) in value.char_indices() {
+        if (needs_escape(character) && character != '\n') || value[at..].starts_with("\\u{") {
+            text.push('\\');
+            text.extend(character.escape_unicode());
+        } else if matches!(character, '\\' | '"' | '\n') {
+            text.extend(character.escape_default());
+        } else {
+            text.push(character);
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn values_cannot_control_a_terminal_and_stay_distinct() {
+        for (value, written) in [
+            ("a\\b\"\n\u{e9}", "a\\\\b\\\"\\n\u{e9}"),
+            ("\x1b\x07\u{9b}\u{202e}", r"\\u{1b}\\u{7}\\u{9b}\\u{202e}"),
+            (r"\u{1b}", r"\\u{5c}u{1b}"),
+        ] {
+            let mut text = String::new();
+            write_value(&mut text, value);
+            assert_eq!(text, written);
+        }
+    }
 
     #[test]
     fn long_names_become_short_and_stay_distinct() {

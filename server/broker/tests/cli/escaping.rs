@@ -42,7 +42,9 @@ fn ids_and_error_messages_are_escaped_in_text_and_exact_in_json() {
     printed(broker.ask(&["topic", "create", "t"]));
     printed(broker.ask(&["group", "reset", ID, "--topic", "t", "--to", "earliest"]));
     leave_ids(&broker);
-    assert_eq!(json(broker.ask(&["group", "list", "-o", "json"]))["groups"][0]["name"], ID);
+    let listed = broker.ask(&["group", "list", "-o", "json"]);
+    assert!(!text(&listed.stdout).contains(['\x1b', '\u{9b}']), "{listed:?}");
+    assert_eq!(json(listed)["groups"][0]["name"], ID);
     let unknown_config = format!("{ID}=1");
     for (command, code) in [
         (&["group", "list"][..], 0),

@@ -41,7 +41,9 @@ impl Line {
 
     fn write_json(&self, out: &mut dyn Write) -> io::Result<()> {
         write!(out, r#"{{"type":"{}""#, self.kind)?;
-        self.fields.iter().try_for_each(|(name, value)| write!(out, r#","{name}":{value}"#))?;
+        for (name, value) in &self.fields {
+            write!(out, r#","{name}":{}"#, escape::json(&value.to_string()))?;
+        }
         out.write_all(b"}\n")
     }
 }
