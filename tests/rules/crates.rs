@@ -81,6 +81,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     (
         "server/http",
         &[
+            "corelog-client",
             "corelog-core",
             "corelog-drive",
             "corelog-http-listener",

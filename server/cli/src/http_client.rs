@@ -1,6 +1,7 @@
 //! Asks a broker's HTTP listener.
 
 use std::error::Error;
+use std::sync::Once;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use bytes::Bytes;
 use clap::Args;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
-use hyper::{Request, StatusCode};
+use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -19,10 +20,11 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::failure::Failure;
-use super::output::OutputFormat;
+use super::output::{OutputFormat, print_warning};
 use corelog_client::{ClientSettings, SecurityFlags, tls_error};
 use corelog_config::setting::Unit;
 use corelog_config::{DEFAULT_HTTP_LISTENER, units};
+use corelog_metrics::names::HIDDEN_HEADER;
 use corelog_metrics::report::Health;
 use corelog_metrics::traffic::Traffic;
 use corelog_security::protocol::SecurityProtocol;
@@ -31,6 +33,10 @@ use corelog_security::tls::{TlsClient, explain, server_name};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 pub(super) const LARGEST_BODY: usize = 256 << 20;
+
+const HIDDEN_NAMES: &str = "the node is secured, so pseudonyms stand for the names of topics, \
+    groups and clients; run this on its host with the --command-config of a SASL user who has \
+    DESCRIBE on the cluster";
 
 /// What the commands that watch a broker are told.
 #[derive(Debug, Args)]
@@ -103,13 +109,24 @@ async fn get<T: DeserializeOwned>(
 ) -> Result<T, Box<dyn Error>> {
     let request = || Request::get(path).header(HOST, address).body(Body::empty());
     let socket = TcpStream::connect(address).await?;
-    let (mut status, mut body) = send(socket, address, is_https, request()?).await?;
-    if status == StatusCode::UNAUTHORIZED {
+    let is_local = socket.peer_addr()?.ip().is_loopback();
+    let mut response = send(socket, address, is_https, request()?).await?;
+    let hides_names = |response: &Response<Bytes>| response.headers().contains_key(HIDDEN_HEADER);
+    let login = match response.status() {
+        StatusCode::UNAUTHORIZED => Some(credentials(is_https || is_local).map_err(Refusal)?),
+        _ if is_local && hides_names(&response) => credentials(true).ok(),
+        _ => None,
+    };
+    if let Some(login) = login {
         let (socket, mut request) = (TcpStream::connect(address).await?, request()?);
-        let is_private = is_https || socket.peer_addr()?.ip().is_loopback();
-        request.headers_mut().insert(AUTHORIZATION, credentials(is_private).map_err(Refusal)?);
-        (status, body) = send(socket, address, is_https, request).await?;
+        request.headers_mut().insert(AUTHORIZATION, login);
+        response = send(socket, address, is_https, request).await?;
     }
+    if hides_names(&response) {
+        static WARNING: Once = Once::new();
+        WARNING.call_once(|| print_warning(HIDDEN_NAMES));
+    }
+    let (status, body) = (response.status(), response.into_body());
     let refusal = match status {
         StatusCode::OK => return Ok(serde_json::from_slice(&body)?),
         StatusCode::UNAUTHORIZED => "the credentials were not accepted",
@@ -148,7 +165,7 @@ async fn send(
     address: &str,
     is_https: bool,
     request: Request<Body>,
-) -> Result<(StatusCode, Bytes), Box<dyn Error>> {
+) -> Result<Response<Bytes>, Box<dyn Error>> {
     if !is_https {
         return exchange(socket, request).await.map_err(|error| match error.is::<hyper::Error>() {
             true => format!("{error}; a listener with TLS needs --http https://{address}").into(),
@@ -185,9 +202,9 @@ pub(super) async fn sender(
 async fn exchange(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     request: Request<Body>,
-) -> Result<(StatusCode, Bytes), Box<dyn Error>> {
+) -> Result<Response<Bytes>, Box<dyn Error>> {
     let (head, body) = sender(socket).await?.send_request(request).await?.into_parts();
-    Ok((head.status, to_bytes(Body::new(body), LARGEST_BODY).await?))
+    Ok(Response::from_parts(head, to_bytes(Body::new(body), LARGEST_BODY).await?))
 }
 
 #[cfg(test)]

@@ -28,7 +28,9 @@ pub(super) fn start(
     if address.is_ipv4() && address.ip().is_unspecified() {
         address.set_ip(any_address(config));
     }
-    let access = access(config, monitor.clone(), security.http.clone());
+    let kafka_listeners = security.listeners.clone();
+    let access =
+        Access { kafka_listeners, ..access(config, monitor.clone(), security.http.clone()) };
     let scheme = if security.http.tls.is_some() { "https" } else { "http" };
     let collector = collector(config, monitor, security, config.max_series);
     match corelog_http::serve(address, collector, access) {
@@ -66,6 +68,7 @@ pub(super) fn collector(
 pub(super) fn access(config: &Config, monitor: Arc<Monitor>, security: ListenerSecurity) -> Access {
     Access {
         security,
+        kafka_listeners: Vec::new(),
         policy: config.security.authorizer.clone(),
         monitor,
         credentials: |image| Box::new(ImageCredentials(image)),

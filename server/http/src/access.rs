@@ -10,6 +10,7 @@ use corelog_core::acl::{CLUSTER, Decision, Operation, Policy, ResourceType, Subj
 use corelog_core::metadata::Image;
 use corelog_http_listener::{LogGate, add_challenges};
 use corelog_metrics::monitor::Monitor;
+use corelog_metrics::names::Names;
 use corelog_security::clock::now_ms;
 use corelog_security::endpoint::ListenerSecurity;
 use corelog_security::principal::Principal;
@@ -26,6 +27,8 @@ static CHECKS: Semaphore = Semaphore::const_new(2);
 pub struct Access {
     /// The listener's TLS and users.
     pub security: ListenerSecurity,
+    /// The broker's listeners. They decide who gets names if this listener asks for no login.
+    pub kafka_listeners: Vec<ListenerSecurity>,
     /// `None` without an authorizer.
     pub policy: Option<Arc<Policy>>,
     /// The source of the metadata, which hold SCRAM credentials and ACLs.
@@ -51,28 +54,64 @@ pub(crate) struct Peer {
 
 impl Access {
     /// Whether the listener asks clients who they are.
-    pub(crate) fn authenticates(&self) -> bool {
-        self.security.sasl.is_some() || self.client_auth() != ClientAuth::None
+    fn authenticates(&self) -> bool {
+        self.security.sasl.is_some() || client_auth(&self.security) != ClientAuth::None
     }
 
-    fn client_auth(&self) -> ClientAuth {
-        self.security.tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth())
+    /// Whether a Kafka client can connect without a login. A controller has no such clients.
+    fn serves_anonymous_clients(&self) -> bool {
+        let is_open =
+            |it: &ListenerSecurity| it.sasl.is_none() && client_auth(it) != ClientAuth::Required;
+        self.kafka_listeners.is_empty() || self.kafka_listeners.iter().any(is_open)
     }
 
-    /// The response that refuses a request, or `None` if it is allowed.
-    pub(crate) async fn refusal(
+    /// Whether some callers may not learn names.
+    pub(crate) fn is_secured(&self) -> bool {
+        self.authenticates() || self.policy.is_some() || !self.serves_anonymous_clients()
+    }
+
+    /// Whether the caller gets names, or the response that refuses its request.
+    pub(crate) async fn admit(
         &self,
         peer: &Peer,
         header: Option<HeaderValue>,
-    ) -> Option<Response> {
-        if !self.authenticates() {
-            return None;
-        }
+    ) -> Result<Names, Box<Response>> {
         let has_acls = self.monitor.has_current_image();
-        match self.login(peer, header).await {
-            Ok(principal) => self.denial(peer, &principal, has_acls).await,
-            Err(refusal) => Some(*refusal),
+        if !self.authenticates() {
+            let may_describe = self.may_describe(peer, header, has_acls).await;
+            return Ok(if may_describe { Names::Shown } else { Names::Hidden });
         }
+        let principal = self.login(peer, header).await?;
+        self.denial(peer, &principal, has_acls).await.map_or(Ok(Names::Shown), |it| Err(it.into()))
+    }
+
+    /// Whether the caller of a listener that demands no login could describe the cluster as a
+    /// Kafka client.
+    async fn may_describe(&self, peer: &Peer, header: Option<HeaderValue>, has_acls: bool) -> bool {
+        let user = self.optional_login(peer, header).await;
+        let can_connect = user.is_some() || self.serves_anonymous_clients();
+        let Some(policy) = &self.policy else { return can_connect };
+        // Somebody who cannot connect gains nothing from a missing ACL.
+        let allows_without_acl = policy.allows_without_acl && can_connect;
+        let policy = Policy { super_users: policy.super_users.clone(), allows_without_acl };
+        let image = if has_acls { self.monitor.image().await } else { None };
+        let allows = |principal: &Principal| match &image {
+            Some(image) => describe_cluster(image, &policy, principal, peer).is_allowed(),
+            None => policy.super_users.contains(principal.as_str()),
+        };
+        user.iter().chain([&Principal::anonymous()]).any(allows)
+    }
+
+    /// The Kafka user of a caller on this host. From other hosts, a listener that is not set up for
+    /// logins is no place to send or to guess a password.
+    async fn optional_login(&self, peer: &Peer, header: Option<HeaderValue>) -> Option<Principal> {
+        let login = http_login(header).filter(|_| peer.address.ip().is_loopback())?;
+        let servers = self.kafka_listeners.iter().filter_map(|listener| listener.sasl.clone());
+        let user = self.check_with(servers.collect(), peer.address, login).await;
+        if user.is_none() && self.is_secured() {
+            sleep(self.failure_delay).await;
+        }
+        user
     }
 
     /// The caller, or the response that refuses its credentials.
@@ -81,14 +120,14 @@ impl Access {
         peer: &Peer,
         header: Option<HeaderValue>,
     ) -> Result<Principal, Box<Response>> {
-        if self.client_auth() == ClientAuth::Required && peer.certificate.is_none() {
+        if client_auth(&self.security) == ClientAuth::Required && peer.certificate.is_none() {
             return Err(forbid(peer, "a client certificate is required; send one").into());
         }
         let Some(sasl) = &self.security.sasl else {
             let principal = peer.certificate.clone().unwrap_or_else(|| Ok(Principal::anonymous()));
             return principal.map_err(|why| forbid(peer, &why).into());
         };
-        if let Some(login) = header.and_then(|header| HttpLogin::parse(header.to_str().ok()?)) {
+        if let Some(login) = http_login(header) {
             match self.check(peer.address, login).await {
                 Some(principal) => return Ok(principal),
                 None => sleep(self.failure_delay).await,
@@ -106,10 +145,7 @@ impl Access {
             let text = "the ACLs are not loaded yet; wait, or ask as a super user\n";
             return Some((StatusCode::SERVICE_UNAVAILABLE, text).into_response());
         };
-        let host = host_text(peer.address.ip());
-        let subject = Subject { principal: principal.as_str(), host: &host };
-        let (operation, resource) = (Operation::Describe, ResourceType::Cluster);
-        let decision = image.acls().authorize(policy, subject, operation, resource, CLUSTER);
+        let decision = describe_cluster(&image, policy, principal, peer);
         (!decision.is_allowed()).then(|| {
             let name = principal.as_str();
             (self.audit_denial)(name, peer.address.ip(), Some(&decision));
@@ -119,20 +155,30 @@ impl Access {
 
     /// The principal of a password or a token. `None` if it is wrong, which is logged.
     pub async fn check(&self, peer: SocketAddr, login: HttpLogin) -> Option<Principal> {
+        self.check_with(Vec::from_iter(self.security.sasl.clone()), peer, login).await
+    }
+
+    /// The same with the users of any of these listeners.
+    async fn check_with(
+        &self,
+        servers: Vec<Arc<SaslServer>>,
+        peer: SocketAddr,
+        login: HttpLogin,
+    ) -> Option<Principal> {
         static LOG: LogGate = LogGate::new();
-        let sasl = self.security.sasl.clone()?;
         let credentials = (self.credentials)(self.monitor.image().await.unwrap_or_default());
         let permit = CHECKS.acquire().await.ok()?;
         let check = move || {
             let _permit = permit;
-            match login {
+            let results = servers.iter().map(|sasl| match &login {
                 HttpLogin::Basic(user, password) => {
-                    sasl.check_password(&user, password.expose(), &*credentials)
+                    sasl.check_password(user, password.expose(), &*credentials)
                 }
                 HttpLogin::Bearer(token) => sasl.check_bearer(token.expose(), now_ms()),
-            }
+            });
+            results.reduce(Result::or)
         };
-        match spawn_blocking(check).await.ok()? {
+        match spawn_blocking(check).await.ok()?? {
             Ok(principal) => Some(principal),
             Err(error) => {
                 if LOG.opens() {
@@ -142,6 +188,25 @@ impl Access {
             }
         }
     }
+}
+
+fn client_auth(listener: &ListenerSecurity) -> ClientAuth {
+    listener.tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth())
+}
+
+fn http_login(header: Option<HeaderValue>) -> Option<HttpLogin> {
+    HttpLogin::parse(header?.to_str().ok()?)
+}
+
+fn describe_cluster<'a>(
+    image: &'a Image,
+    policy: &Policy,
+    principal: &Principal,
+    peer: &Peer,
+) -> Decision<'a> {
+    let host = host_text(peer.address.ip());
+    let subject = Subject { principal: principal.as_str(), host: &host };
+    image.acls().authorize(policy, subject, Operation::Describe, ResourceType::Cluster, CLUSTER)
 }
 
 /// Status 401. It is the same for missing and for wrong credentials.

@@ -2,15 +2,17 @@
 
 use std::sync::{Arc, Once};
 
-use axum::Router;
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::{Extension, Router};
 use serde::Serialize;
 
+use corelog_client::escape;
 use corelog_metrics::collect::Collector;
+use corelog_metrics::names::Names;
 use corelog_metrics::prometheus;
 use corelog_metrics::report::{Check, Health, Problem};
 use corelog_metrics::version::{VERSION, commit};
@@ -21,13 +23,15 @@ const PATHS: &str = "Corelog serves /metrics, /healthz, /readyz, /version, /stat
 pub(super) const OPEN: [&str; 2] = ["/healthz", "/readyz"];
 
 type Shared = State<Arc<Collector>>;
+type Caller = Extension<Names>;
 
-/// If the listener `authenticates`, the open paths name no partition and no directory.
-pub(super) fn router(collector: Collector, authenticates: bool) -> Router {
+/// On a node that `is_secured`, the open paths name no partition and no directory. Requests for the
+/// other paths carry [`Names`] as an extension.
+pub(super) fn router(collector: Collector, is_secured: bool) -> Router {
     Router::new()
         .route("/metrics", get(metrics))
         .route("/healthz", get(alive))
-        .route("/readyz", get(move |state, query| ready(state, query, authenticates)))
+        .route("/readyz", get(move |state, query| ready(state, query, is_secured)))
         .route("/version", get(version))
         .route("/status", get(status))
         .route("/traffic", get(traffic))
@@ -35,8 +39,11 @@ pub(super) fn router(collector: Collector, authenticates: bool) -> Router {
         .with_state(Arc::new(collector))
 }
 
-async fn metrics(State(collector): Shared) -> Result<Response, Unhealthy> {
-    let text = prometheus::text(&collector.scrape_node().await?);
+async fn metrics(
+    State(collector): Shared,
+    Extension(names): Caller,
+) -> Result<Response, Unhealthy> {
+    let text = prometheus::text(&collector.scrape_node().await?, names);
     Ok(([(CONTENT_TYPE, prometheus::CONTENT_TYPE)], text).into_response())
 }
 
@@ -70,25 +77,9 @@ async fn ready(
         problems.retain(|problem| problem.check.name() != excluded);
     }
     if hides_names {
-        problems.iter_mut().for_each(hide_names);
+        problems.iter_mut().for_each(Problem::hide_names);
     }
     Ok(verdict(problems))
-}
-
-fn hide_names(problem: &mut Problem) {
-    let fault = match problem.check {
-        Check::Directories => "a data directory is offline",
-        Check::Disk => "a disk is full, and producers are refused",
-        Check::Partitions => "a partition is offline",
-        Check::Replicas => {
-            problem.reason = "a replica is not in sync yet".to_owned();
-            return;
-        }
-        Check::Running | Check::Shards | Check::Controller | Check::Quorum | Check::Unfenced => {
-            return;
-        }
-    };
-    problem.reason = format!("{fault}; `corelog status` names it");
 }
 
 async fn version() -> Response {
@@ -96,12 +87,23 @@ async fn version() -> Response {
     json(StatusCode::OK, &body)
 }
 
-async fn status(State(collector): Shared) -> Response {
-    json(StatusCode::OK, &collector.status().await)
+async fn status(State(collector): Shared, Extension(names): Caller) -> Response {
+    let mut status = collector.status().await;
+    if names == Names::Hidden {
+        status.hide_names();
+    }
+    json(StatusCode::OK, &status)
 }
 
-async fn traffic(State(collector): Shared) -> Result<Response, Unhealthy> {
-    Ok(json(StatusCode::OK, &collector.traffic().await?))
+async fn traffic(
+    State(collector): Shared,
+    Extension(names): Caller,
+) -> Result<Response, Unhealthy> {
+    let mut traffic = collector.traffic().await?;
+    if names == Names::Hidden {
+        traffic.hide_names();
+    }
+    Ok(json(StatusCode::OK, &traffic))
 }
 
 /// A problem that ends a request.
@@ -126,7 +128,7 @@ fn verdict(problems: Vec<Problem>) -> Response {
 }
 
 fn json(status: StatusCode, body: &impl Serialize) -> Response {
-    match serde_json::to_string(body) {
+    match serde_json::to_string(body).map(|text| escape::json(&text)) {
         Ok(text) => (status, [(CONTENT_TYPE, "application/json")], text + "\n").into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }

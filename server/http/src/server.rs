@@ -9,7 +9,7 @@ use std::{io, thread};
 use axum::Router;
 use hyper::Request;
 use hyper::body::Incoming;
-use hyper::header::AUTHORIZATION;
+use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::TokioIo;
@@ -25,6 +25,7 @@ use super::access::{Access, Peer};
 use super::routes::{OPEN, router};
 use corelog_http_listener::LogGate;
 use corelog_metrics::collect::Collector;
+use corelog_metrics::names::{HIDDEN_HEADER, Names};
 use corelog_security::tls::explain;
 
 const THREAD: &str = "corelog-control";
@@ -59,7 +60,7 @@ pub fn serve(address: SocketAddr, collector: Collector, access: Access) -> io::R
         runtime::Builder::new_current_thread().enable_all().thread_name(THREAD).build()?;
     let listener = runtime.block_on(async { listen(address) })?;
     let address = listener.local_addr()?;
-    let router = router(collector, access.authenticates());
+    let router = router(collector, access.is_secured());
     let run = move || runtime.block_on(accept(listener, router, Arc::new(access)));
     thread::Builder::new().name(THREAD.to_owned()).spawn(run)?;
     Ok(address)
@@ -133,21 +134,31 @@ impl Connection {
     async fn answer(self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
         let Connection { peer: client, router, access, has_asked } = self;
         let peer = client.address;
-        let service = service_fn(move |request: Request<Incoming>| {
+        let service = service_fn(move |mut request: Request<Incoming>| {
             let has_asked = has_asked.clone();
             let (routes, access) = (TowerToHyperService::new(router.clone()), access.clone());
             let (client, header) = (client.clone(), request.headers().get(AUTHORIZATION).cloned());
             let is_open = OPEN.contains(&request.uri().path());
             async move {
-                let refusal = if is_open { None } else { access.refusal(&client, header).await };
-                match refusal {
-                    Some(response) => Ok(response),
-                    None => {
-                        // Only now, so that delayed failures keep no slot from a health check.
-                        has_asked.store(true, Ordering::Relaxed);
-                        routes.call(request).await
-                    }
+                let names = match is_open {
+                    true => None,
+                    false => match access.admit(&client, header).await {
+                        Ok(names) => Some(names),
+                        Err(refusal) => return Ok(*refusal),
+                    },
+                };
+                // Only now, so that delayed failures keep no slot from a health check.
+                has_asked.store(true, Ordering::Relaxed);
+                if let Some(names) = names {
+                    request.extensions_mut().insert(names);
                 }
+                routes.call(request).await.map(|mut response| {
+                    if names == Some(Names::Hidden) {
+                        let value = HeaderValue::from_static("true");
+                        response.headers_mut().insert(HIDDEN_HEADER, value);
+                    }
+                    response
+                })
             }
         });
         let mut http = http1::Builder::new();

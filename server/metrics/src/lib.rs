@@ -15,6 +15,7 @@ pub mod histogram;
 mod label;
 pub mod mirrors;
 pub mod monitor;
+pub mod names;
 pub mod prometheus;
 pub mod report;
 pub mod services;

@@ -86,7 +86,7 @@ fn run<T>(future: impl Future<Output = T>) -> T {
 
 /// The series of a scrape, each with its value.
 fn series(collector: &Collector) -> Vec<String> {
-    let text = super::text(&run(collector.scrape_node()).unwrap());
+    let text = super::text(&run(collector.scrape_node()).unwrap(), crate::names::Names::Shown);
     text.lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
 }
 

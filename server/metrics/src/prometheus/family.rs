@@ -5,6 +5,7 @@ use std::fmt::{Display, Write};
 use crate::collect::{NodeScrape, Scrape};
 use crate::histogram::{BOUNDS_US, Histogram};
 use crate::label;
+use crate::names::Names;
 
 /// The names of labels.
 pub(super) type Labels = &'static [&'static str];
@@ -59,13 +60,13 @@ impl Family {
         Family { node_samples: Some(samples), ..self }
     }
 
-    pub(super) fn write(&self, node: &NodeScrape, text: &mut String) {
+    pub(super) fn write(&self, node: &NodeScrape, names: Names, text: &mut String) {
         if node.broker.is_none() && self.node_samples.is_none() {
             return;
         }
         for name in [self.name].into_iter().chain(self.alias) {
             let _ = writeln!(text, "# HELP {name} {}\n# TYPE {name} {}", self.help, self.kind);
-            let out = &mut Samples { name, labels: self.labels, text };
+            let out = &mut Samples { name, labels: self.labels, names, text };
             if let Some(scrape) = &node.broker {
                 (self.samples)(scrape, out);
             }
@@ -80,6 +81,7 @@ impl Family {
 pub(super) struct Samples<'a> {
     name: &'static str,
     labels: Labels,
+    names: Names,
     text: &'a mut String,
 }
 
@@ -108,7 +110,10 @@ impl Samples<'_> {
     fn line(&mut self, suffix: &str, labels: &[&dyn Display], value: impl Display) {
         self.text.extend([self.name, suffix]);
         let names = self.labels.iter().chain(&["le"]);
-        label::write_all(self.text, names.copied().zip(labels));
+        let shown = |(name, value): (&'static str, &&dyn Display)| {
+            (name, self.names.of_label(name, value.to_string()))
+        };
+        label::write_all(self.text, names.copied().zip(labels).map(shown));
         let _ = writeln!(self.text, " {value}");
     }
 }

@@ -13,17 +13,19 @@ mod series;
 mod tests;
 
 use crate::collect::NodeScrape;
+use crate::names::Names;
 
 /// The media type of [`text`].
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// The body of `/metrics`.
-pub fn text(node: &NodeScrape) -> String {
+pub fn text(node: &NodeScrape, names: Names) -> String {
     let mut text = String::new();
     for family in own::FAMILIES.iter().chain(kafka::FAMILIES).chain(controller::FAMILIES) {
-        family.write(node, &mut text);
+        family.write(node, names, &mut text);
     }
-    if let Some(scrape) = &node.broker {
+    // Clients choose the labels of their series, and any of them may hold a name.
+    if let (Some(scrape), Names::Shown) = (&node.broker, names) {
         clients::write(scrape, &mut text);
     }
     text

@@ -7,13 +7,13 @@ use std::path::PathBuf;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use corelog_security::properties::Properties;
-use corelog_security::protocol::SecurityProtocol::{SaslSsl, Ssl};
+use corelog_security::protocol::SecurityProtocol::{Plaintext, SaslPlaintext, SaslSsl, Ssl};
 use corelog_security::tls::rustls::{ClientConnection, StreamOwned};
 use corelog_security::tls::{TlsClient, server_name};
 
 use super::{ADMIN, HOST, Secured, Site, TIMEOUT, password};
-use crate::broker::Directory;
-use crate::printed;
+use crate::broker::{Directory, corelog, run};
+use crate::{printed, text};
 
 pub(super) const LISTENER: &str = "http.listener=127.0.0.1:0";
 const GUARDED: [&str; 5] = ["/metrics", "/status", "/traffic", "/version", "/healthz/../metrics"];
@@ -120,6 +120,76 @@ fn the_open_health_check_names_no_partition_and_no_directory() {
     let (_, guarded) = http.get("/status", None, &basic(ADMIN, &password(ADMIN)));
     for name in ["payroll", &path] {
         assert!(!open.contains(name) && guarded.contains(name), "{open}\n{guarded}");
+    }
+}
+
+const NAMES: [&str; 2] = ["payroll", "auditors"];
+
+/// Writes to a topic, and lets a group lag in it.
+fn leave_names(secured: &Secured) {
+    let [topic, group] = NAMES;
+    printed(secured.ask(ADMIN, &["topic", "create", topic]));
+    printed(secured.feed(ADMIN, &["produce", topic], b"one\n"));
+    printed(secured.ask(ADMIN, &["group", "reset", group, "--topic", topic, "--to", "earliest"]));
+}
+
+/// Whether the responses have the names. Either way they have the figures.
+fn shows_names(http: &Http, login: &str) -> bool {
+    let all = ["/metrics", "/status", "/traffic"].map(|path| http.get(path, None, login));
+    let lag = all[0].1.lines().find(|line| line.starts_with("corelog_group_lag_records{"));
+    assert!(lag.is_some_and(|line| line.ends_with(" 1")), "{}", all[0].1);
+    let has_names = all.each_ref().map(|(status, response)| {
+        let has_names = NAMES.iter().any(|name| response.contains(name));
+        assert_eq!((*status, response.contains("corelog-names-hidden")), (200, !has_names));
+        has_names
+    });
+    assert_eq!(has_names, [has_names[0]; 3]);
+    has_names[0]
+}
+
+#[test]
+fn an_open_listener_names_only_what_its_caller_could_describe() {
+    let (no_acls, open) = ("authorizer.class.name=", "allow.everyone.if.no.acl.found=true");
+    // Whether a caller without a login gets names, and whether a user without ACLs does.
+    for (protocols, settings, expected) in [
+        (&[SaslPlaintext][..], &[][..], [false, false]),
+        (&[SaslPlaintext], &[open], [false, true]),
+        (&[SaslPlaintext], &[no_acls], [false, true]),
+        (&[SaslPlaintext, Plaintext], &[], [false, false]),
+        (&[SaslPlaintext, Plaintext], &[open], [true, true]),
+        (&[SaslPlaintext, Plaintext], &[no_acls], [true, true]),
+    ] {
+        let secured = Site::new().start(protocols, &[settings, &[LISTENER]].concat());
+        leave_names(&secured);
+        let (http, [anybody, user]) = (Http::of(&secured), expected);
+        for (login, expected) in [
+            (String::new(), anybody),
+            (basic(ADMIN, "wrong"), anybody),
+            (basic("alice", &password("alice")), user),
+            (basic(ADMIN, &password(ADMIN)), true),
+        ] {
+            assert_eq!(shows_names(&http, &login), expected, "{protocols:?} {settings:?} {login}");
+        }
+    }
+}
+
+#[test]
+fn top_logs_in_for_names_and_an_acl_opens_them_to_a_host() {
+    let secured = Secured::start(&[LISTENER]);
+    leave_names(&secured);
+    let http = Http::of(&secured);
+    let file = secured.site.client_file("top.properties", &secured.site.client(SaslSsl, ADMIN));
+    for flags in [&["--command-config", &file][..], &[]] {
+        let mut top = corelog();
+        top.args(["top", "--since-start", "--http", &http.0]).args(flags);
+        let (output, has_login) = (run(top, b""), !flags.is_empty());
+        assert_eq!(text(&output.stderr).contains("pseudonyms"), !has_login);
+        assert_eq!(text(&output.stdout).contains(NAMES[0]), has_login);
+    }
+    for (host, expected) in [("192.0.2.1", false), (HOST, true)] {
+        let line = "acl add --principal ANONYMOUS --cluster --operation describe --host";
+        printed(secured.ask(ADMIN, &Vec::from_iter(line.split(' ').chain([host]))));
+        assert_eq!(shows_names(&http, ""), expected, "{host}");
     }
 }
 
