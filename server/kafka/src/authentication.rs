@@ -19,6 +19,8 @@ pub(crate) struct Authentication {
     /// Only on a listener with SASL.
     sasl: Option<Box<Authenticator>>,
     is_authenticated: bool,
+    /// The version of the newest image that was seen to have the user.
+    checked_version: u64,
     /// Only on a listener without SASL.
     watch: RevocationWatch,
     /// Closes the connection once its responses have left.
@@ -49,7 +51,13 @@ impl Authentication {
     /// For a new connection.
     pub(crate) fn new(broker: &Broker, client: &Client) -> Authentication {
         let watch = RevocationWatch::default();
-        let mut new = Authentication { sasl: None, is_authenticated: false, watch, refusal: None };
+        let mut new = Authentication {
+            sasl: None,
+            is_authenticated: false,
+            checked_version: 0,
+            watch,
+            refusal: None,
+        };
         if !client.protocol.uses_tls() {
             new.refusal = new.begin(broker, client, None).err();
         }
@@ -59,7 +67,13 @@ impl Authentication {
     /// For a local connection, whose client has its principal from the start.
     pub(crate) fn local() -> Authentication {
         let watch = RevocationWatch::default();
-        Authentication { sasl: None, is_authenticated: true, watch, refusal: None }
+        Authentication {
+            sasl: None,
+            is_authenticated: true,
+            checked_version: 0,
+            watch,
+            refusal: None,
+        }
     }
 
     /// Begins after the TLS handshake, if there is one. Without SASL that gives the principal.
@@ -111,6 +125,14 @@ impl Authentication {
             assert!(self.is_authenticated, "a frame before the TLS handshake");
             return Ok(Receiver::Handler);
         };
+        // Another shard, to which the connection has moved, may have an older image.
+        if broker.shard.image_version() > self.checked_version {
+            if sasl.is_user_removed(&ImageCredentials(broker.image())) {
+                client.meter.login(LoginEvent::Expired);
+                return Err(Close::because("its user has been removed".to_owned()));
+            }
+            self.checked_version = broker.shard.image_version();
+        }
         let (now_ms, was_complete) = (broker.shard.now().wall.0, sasl.is_complete());
         match sasl.route(frame, now_ms) {
             Route::Serve => Ok(Receiver::Handler),
@@ -142,6 +164,7 @@ impl Authentication {
         }
         let mut sasl = self.sasl.take().expect("only SASL routes a frame here");
         let (credentials, now_ms) = (ImageCredentials(broker.image()), shard.now().wall.0);
+        self.checked_version = credentials.0.version();
         let step = move || (sasl.step(frame, &credentials, now_ms), sasl);
         let queue = AuthQueue::Listener(client.listener_index);
         let (Reply { frame, failure: error }, sasl) = shard.authenticate(queue, step).await;

@@ -158,6 +158,15 @@ impl Authenticator {
         self.expiry_ms.is_some_and(|expiry| now_ms > expiry)
     }
 
+    /// Whether the session is that of a SCRAM user who has no credential left.
+    #[must_use]
+    pub fn is_user_removed(&self, credentials: &dyn Credentials) -> bool {
+        let is_scram = self.mechanism.is_some_and(|mechanism| mechanism.scram().is_some());
+        let user = self.principal.as_ref().filter(|it| is_scram && !it.is_token_authenticated);
+        let mut hashes = Mechanism::ALL.iter().filter_map(|mechanism| mechanism.scram());
+        user.is_some_and(|user| hashes.all(|hash| credentials.scram(user.name(), hash).is_none()))
+    }
+
     /// Decides on the next frame. It reads only the API key.
     pub fn route(&mut self, frame: &[u8], now_ms: i64) -> Route {
         if let Err(why) = self.watch.check() {

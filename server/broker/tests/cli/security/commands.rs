@@ -175,6 +175,17 @@ fn a_user_logs_in_between_its_addition_and_its_removal() {
     assert_eq!(users["users"][0]["name"], "carol");
     assert_eq!(users["users"][0]["credentials"][1]["iterations"], 4096);
     printed(login("SCRAM-SHA-256"));
+    let plain = site.write("plain", &password("dave"));
+    printed(broker.ask(ADMIN, &["user", "add", "dave", "--password-file", &plain]));
+    let mut client = site.client(SaslSsl, "dave");
+    client.set("sasl.mechanism", "SCRAM-SHA-256");
+    let mut session = broker.try_connect(SaslSsl, client).expect("a login");
+    for (line, is_open) in
+        [("user remove dave --mechanism scram-sha-256", true), ("user remove dave", false)]
+    {
+        printed(broker.ask(ADMIN, &words(line)));
+        assert_eq!(session.call(&MetadataRequest::default()).is_ok(), is_open, "{line}");
+    }
 
     printed(broker.ask(ADMIN, &words("user remove carol --mechanism scram-sha-256")));
     refused(&login("SCRAM-SHA-256"), 1, &["authentication at"]);
