@@ -99,6 +99,8 @@ pub enum RunError {
         /// The one that has the metadata.
         other: PathBuf,
     },
+    /// A single node has so many ACLs, and no authorizer to enforce them.
+    UnenforcedAcls(usize),
     /// An address cannot be listened on.
     Bind {
         /// The address.
@@ -166,6 +168,11 @@ impl fmt::Display for RunError {
             RunError::OlderMetadata { path, other } => {
                 write!(f, "{} is newer than the metadata in {}", path.display(), other.display())
             }
+            RunError::UnenforcedAcls(count) => write!(
+                f,
+                "the node has ACLs ({count}) but no authorizer, so it would allow every client \
+                 everything"
+            ),
             RunError::Bind { address, error } => write!(f, "cannot listen on {address}: {error}"),
             RunError::Refused(refusal) => write!(f, "recovery refused: {refusal}"),
             RunError::Cluster(failure) => failure.fmt(f),

@@ -83,6 +83,7 @@ pub fn run<S: Service>(
     accept::check_free(&settings.listen)?;
     let mut recovered =
         directories.recover(&settings, |all, at, role| plan(&settings, all, at, role, clock))?;
+    check_acls(&settings, &recovered)?;
     let shard_settings = shards_in(&settings, &directories.usable);
     let mut addresses = settings.listen.clone();
     let listeners = listen(&settings, &mut addresses, &shard_settings)?;
@@ -207,6 +208,14 @@ fn check_cores(settings: &Settings) -> Result<(), RunError> {
     }
     let checked = settings.cores.iter().try_for_each(|core| u16::try_from(*core).map(drop));
     checked.map_err(io::Error::other).context("reading the cores of", "the settings")
+}
+
+/// A cluster's broker makes this check when it has caught up with the controllers.
+fn check_acls(settings: &Settings, Recovered { image, .. }: &Recovered) -> Result<(), RunError> {
+    match settings.limits.cluster.is_none() && !settings.has_authorizer && image.has_acls() {
+        true => Err(RunError::UnenforcedAcls(image.acls().len())),
+        false => Ok(()),
+    }
 }
 
 /// Plans the registration that follows recovery. `bound` has the listeners' addresses.

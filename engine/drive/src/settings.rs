@@ -110,6 +110,8 @@ pub struct Settings {
     pub defaults: Arc<LogConfig>,
     /// Whether the operator has set the retention time in `defaults`.
     pub has_retention_time: bool,
+    /// Whether ACLs are enforced. If not, a single node that has some does not start.
+    pub has_authorizer: bool,
     /// Features, besides `metadata.version`, that a fresh directory finalizes.
     pub features: Vec<(&'static str, i16)>,
     /// The SCRAM credentials with which a single node's empty metadata begin.

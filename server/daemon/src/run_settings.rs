@@ -134,6 +134,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
             (STREAMS_VERSION, *STREAMS_VERSIONS.end()),
             (TRANSACTION_VERSION, *TRANSACTION_VERSIONS.end()),
         ],
+        has_authorizer: config.security.authorizer.is_some(),
         bootstrap: Vec::new(),
         record: None,
         metadata_source: None,

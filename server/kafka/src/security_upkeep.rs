@@ -1,5 +1,4 @@
-//! A single node's background work for security. In a cluster the controller removes tokens, and
-//! a broker without an authorizer refuses ACLs.
+//! A single node's background work for security. In a cluster the controller removes tokens.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -26,18 +25,11 @@ pub(crate) async fn beside(broker: Rc<Broker>, other: impl Future<Output = ()>) 
     .await;
 }
 
-/// Warns of ACLs that are not enforced, and then removes expired tokens periodically.
+/// Removes expired tokens periodically.
 async fn run(broker: Rc<Broker>) {
     let (shard, security) = (&broker.shard, &broker.config.security);
     if broker.is_clustered() || shard.shard() != ShardId(0) {
         return;
-    }
-    if security.authorizer.is_none() && broker.image().has_acls() {
-        tracing::warn!(
-            acls = broker.image().acls().len(),
-            "ACLs are stored but NOT ENFORCED: every client may read, write and delete \
-             everything; set authorizer.class.name to enforce them"
-        );
     }
     let Some(tokens) = &security.tokens else { return };
     loop {

@@ -61,6 +61,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         idle_connection_ms: 600_000,
         defaults: Arc::new(LogConfig::default()),
         has_retention_time: false,
+        has_authorizer: false,
         features: Vec::new(),
         bootstrap: Vec::new(),
         record: None,

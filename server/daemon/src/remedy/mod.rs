@@ -8,6 +8,7 @@ mod system;
 #[cfg(test)]
 mod tests;
 
+use corelog_config::security::STANDARD_AUTHORIZER;
 use corelog_drive::RunError;
 
 use super::refusal::Refusal;
@@ -89,6 +90,11 @@ fn of_directory(error: &RunError) -> Refusal {
              `log.dirs`"
                 .to_owned()
         }
+        RunError::UnenforcedAcls(_) => format!(
+            "set authorizer.class.name={STANDARD_AUTHORIZER} and super.users, or with --dev add \
+             --secure. To open the node to everybody, start it once with the authorizer, and run \
+             `corelog acl remove` as a super user"
+        ),
         _ => "set `cores` to `all`, or to cores that this process may use".to_owned(),
     };
     Refusal { what: directory_fact(error), remedy }

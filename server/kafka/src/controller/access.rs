@@ -19,7 +19,7 @@ use crate::translate::ApiError;
 /// A controller's metadata, without a request to its machine.
 #[derive(Clone, Debug, Default)]
 pub struct Committed {
-    /// The latest image. It may be empty if there is no authorizer.
+    /// The latest image. It may be empty if there is neither an authorizer nor an ACL.
     pub image: Arc<Image>,
     /// Whether the controller has caught up with a leader since its start.
     pub is_loaded: bool,

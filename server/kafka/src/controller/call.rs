@@ -135,7 +135,7 @@ impl ControllerCall {
 
     /// Checks the right that covers the whole request, if its API has one.
     pub(super) fn authorize(&self) -> Result<(), ApiError> {
-        let Some(policy) = &self.config.security.authorizer else { return Ok(()) };
+        let Some(policy) = &self.config.security.authorizer else { return self.check_no_acls() };
         if matches!(
             self.api,
             ApiKey::ApiVersions | ApiKey::SaslHandshake | ApiKey::SaslAuthenticate
@@ -144,6 +144,17 @@ impl ControllerCall {
         }
         self.quorum.committed().check_loaded(policy, (&self.principal, self.address), self.api)?;
         self.access().check_controller_request()
+    }
+
+    /// A broker leaves the rights of a forwarded request to the controller. One without an
+    /// authorizer would grant a client what the cluster's ACLs deny it.
+    fn check_no_acls(&self) -> Result<(), ApiError> {
+        let why = "The cluster has ACLs, but its active controller has no authorizer; set \
+                   authorizer.class.name on every controller.";
+        match self.is_forwarded && self.quorum.committed().image.has_acls() {
+            true => Err(ApiError::new(ErrorCode::ClusterAuthorizationFailed, why)),
+            false => Ok(()),
+        }
     }
 
     /// Checks the node id under which the request was sent; a negative one names no node. The

@@ -272,6 +272,7 @@ pub fn start(
         connector: connector.clone(),
         metadata: metadata.clone(),
         shares_image: has_sasl || security.has_authorizer,
+        no_image: Arc::default(),
         on_failure: Mutex::new(Some(on_failure)),
     });
     let stored = metadata.clone();

@@ -33,6 +33,8 @@ pub(super) struct System {
     pub(super) metadata: Arc<Mutex<Metadata>>,
     /// Not if nothing reads it: a shared image makes each commit copy the parts it changes.
     pub(super) shares_image: bool,
+    /// Stands for an image that is not shared.
+    pub(super) no_image: Arc<Image>,
     pub(super) on_failure: Mutex<Option<OnFailure>>,
 }
 
@@ -79,13 +81,11 @@ impl Platform for System {
     }
 
     fn publish(&self, image: &Arc<Image>) {
-        if self.shares_image {
-            let new = Metadata { image: image.clone(), is_loaded: true };
-            // A large image is freed without the lock.
-            let _old = std::mem::replace(&mut *lock(&self.metadata), new);
-        } else {
-            lock(&self.metadata).is_loaded = true;
-        }
+        let is_read = self.shares_image || image.has_acls();
+        let image = if is_read { image.clone() } else { self.no_image.clone() };
+        // A large image is freed without the lock.
+        let _old =
+            std::mem::replace(&mut *lock(&self.metadata), Metadata { image, is_loaded: true });
     }
 
     fn wall(&self) -> Timestamp {

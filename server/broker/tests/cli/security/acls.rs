@@ -10,8 +10,8 @@ use corelog_wire::messages::acls::{
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 
 use super::{ADMIN, Secured, Site};
-use crate::broker::BrokerProcess;
-use crate::printed;
+use crate::broker::{BrokerProcess, run, start_command};
+use crate::{printed, refused};
 
 /// Lets a user describe the cluster, and so list ACLs.
 pub(super) fn may_list(user: &str) -> AclCreation {
@@ -104,9 +104,12 @@ fn acls_take_effect_at_once_and_survive_a_crash() {
     assert_eq!(list(&mut alice, None), Err(denied));
 
     let (_, _, site) = secured.stop();
-    let open = BrokerProcess::start(&site.data);
-    printed(open.ask(&["topic", "create", "t"]));
-    assert!(open.terminate().1.contains("ACLs are stored but NOT ENFORCED"));
+    let open = run(start_command(&site.data, "127.0.0.1:0"), b"");
+    refused(&open, 1, &["has ACLs (3) but no authorizer", "`corelog acl remove`"]);
+    let secured = site.start(&[SaslPlaintext], &[]);
+    printed(secured.ask(ADMIN, &["acl", "remove", "--yes"]));
+    let (_, _, site) = secured.stop();
+    printed(BrokerProcess::start(&site.data).ask(&["topic", "create", "t"]));
 }
 
 #[test]

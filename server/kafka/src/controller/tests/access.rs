@@ -123,6 +123,24 @@ fn an_envelope_needs_cluster_action_and_has_only_the_rights_of_its_client() {
 }
 
 #[test]
+fn a_controller_without_an_authorizer_serves_no_client_once_there_is_an_acl() {
+    let with_acls = front("broker", true).quorum.committed.lock().unwrap().clone();
+    for (committed, expected) in [(Committed::default(), SERVED), (with_acls, Denied)] {
+        let open = Front::giving(Err(PeerError::BrokerIdNotRegistered.into()));
+        *open.quorum.committed.lock().unwrap() = committed;
+        let envelope = EnvelopeRequest {
+            request_data: frame(0, 8, &UnregisterBrokerRequest::default()),
+            request_principal: Some(encode_principal(&Principal::user("bob"))),
+            client_host_address: vec![10, 0, 0, 1].into(),
+        };
+        let data = open.call(0, &envelope).response_data.expect("a response");
+        let (_, inner) = decode_response::<UnregisterBrokerResponse>(data, 0).unwrap();
+        assert_eq!(inner.error_code, expected);
+        assert_eq!(open.call(1, &BrokerHeartbeatRequest::default()).error_code, SERVED);
+    }
+}
+
+#[test]
 fn only_an_audited_change_outlasts_its_connection() {
     let (change, heartbeat) = (
         frame(0, 7, &UnregisterBrokerRequest::default()),
