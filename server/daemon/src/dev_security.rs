@@ -1,8 +1,9 @@
 //! `corelog start --dev --secure`: a CA, a certificate, an administrator and client files.
 //!
-//! The administrator's password is in a JAAS file, so it is in no setting and no argument. With it
-//! the nodes log in to each other, and this process stores the SCRAM credentials once they serve.
-//! That also works for a directory that has run without `--secure`.
+//! The nodes are a super user of their own, whose password is in a JAAS file, so it is in no setting
+//! and no argument. As that user this process stores the administrator's SCRAM credentials, once the
+//! nodes serve. That also works for a directory that has run without `--secure`. It is done once
+//! for each cluster, so that a changed password and a removal of the administrator last.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
@@ -34,6 +35,9 @@ use crate::refusal::Refusal;
 use crate::remedy::shell_word;
 
 const ADMIN: &str = "admin";
+const NODE: &str = "corelog-node";
+/// Lists the ids of the clusters that have been given the password in the file `password`.
+const CLUSTERS: &str = "clusters";
 const MECHANISM: &str = "SCRAM-SHA-512";
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
@@ -46,9 +50,15 @@ const PATIENCE: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub struct DevSecurity {
     directory: PathBuf,
-    password: Secret,
+    passwords: Passwords,
     /// A name of the listener that its certificate has.
     host: String,
+}
+
+#[derive(Debug)]
+struct Passwords {
+    admin: Secret,
+    node: Secret,
 }
 
 impl DevSecurity {
@@ -78,11 +88,11 @@ impl DevSecurity {
         let console = console.as_ref().map(|address| &*address.host);
         let hosts = hosts.chain(console.filter(|host| !matches!(*host, "" | "0.0.0.0" | "::")));
         let hosts = BTreeSet::from_iter(hosts);
-        let password = write_files(&directory, &hosts, registry.as_ref()).map_err(|error| {
+        let passwords = write_files(&directory, &hosts, registry.as_ref()).map_err(|error| {
             let fact = format!("{} cannot be written: {error}", directory.display());
             Refusal::new(fact, "choose another directory with --data-dir")
         })?;
-        let dev = DevSecurity { directory, password, host: host.to_owned() };
+        let dev = DevSecurity { directory, passwords, host: host.to_owned() };
         let is_listeners = |pair: &String| {
             let name = pair.split('=').next().unwrap_or_default();
             ["listeners", "advertised.listeners"].contains(&name.trim())
@@ -111,7 +121,7 @@ impl DevSecurity {
             "sasl.mechanism.controller.protocol=PLAIN".to_owned(),
             format!("java.security.auth.login.config={}", self.path("jaas.conf")),
             format!("authorizer.class.name={STANDARD_AUTHORIZER}"),
-            format!("super.users=User:{ADMIN}"),
+            format!("super.users=User:{ADMIN};User:{NODE}"),
         ]
     }
 
@@ -120,19 +130,34 @@ impl DevSecurity {
         Address { host: self.host.as_str().into(), port }.to_string()
     }
 
-    /// Stores the administrator's SCRAM credentials, and waits until every node accepts them.
-    pub(crate) fn add_admin(&self, addresses: &[String], stop: &Stop) {
+    /// Stores the administrator's SCRAM credentials, unless this cluster has had them, and waits
+    /// until every node accepts them.
+    pub(crate) fn add_admin(&self, cluster_id: &str, addresses: &[String], stop: &Stop) {
+        let list = self.directory.join(CLUSTERS);
+        let clusters = fs::read_to_string(&list).unwrap_or_default();
+        if clusters.lines().any(|listed| listed == cluster_id) {
+            return;
+        }
         let (started, mut is_stored) = (Instant::now(), false);
         while !stop.is_requested() {
             let stored = if is_stored { Ok(()) } else { self.store_credentials(&addresses[0]) };
             is_stored = stored.is_ok();
-            let log_in = |address: &String| self.connect(address, MECHANISM).map(drop);
+            let log_in = |address: &String| {
+                self.connect(address, MECHANISM, ADMIN, &self.passwords.admin).map(drop)
+            };
             match stored.and_then(|()| addresses.iter().try_for_each(log_in)) {
-                Ok(()) => return,
+                Ok(()) => {
+                    if let Err(error) = write_private(&list, &format!("{clusters}{cluster_id}\n")) {
+                        let list = list.display();
+                        tracing::error!(
+                            "{list} cannot be written: {error}; the next start resets the password \
+                             of {ADMIN}"
+                        );
+                    }
+                    return;
+                }
                 Err(why) if started.elapsed() > PATIENCE => {
-                    return tracing::error!(
-                        "{ADMIN} cannot log in by SCRAM: {why}; use PLAIN, or start again"
-                    );
+                    return tracing::error!("{ADMIN} cannot log in: {why}; start again");
                 }
                 Err(_) => thread::sleep(Duration::from_millis(100)),
             }
@@ -140,12 +165,12 @@ impl DevSecurity {
     }
 
     fn store_credentials(&self, address: &str) -> Result<(), String> {
-        let mut connection = self.connect(address, "PLAIN")?;
+        let mut connection = self.connect(address, "PLAIN", NODE, &self.passwords.node)?;
         // A request may change one credential of a user.
         for mechanism in [ScramMechanism::Sha512, ScramMechanism::Sha256] {
             let (salt, iterations) = (scram::random_salt(), scram::MIN_ITERATIONS);
             let salted =
-                scram::salted_password(mechanism, self.password.expose(), &salt, iterations);
+                scram::salted_password(mechanism, self.passwords.admin.expose(), &salt, iterations);
             let upsertion = ScramCredentialUpsertion {
                 name: ADMIN.into(),
                 mechanism: mechanism as i8,
@@ -165,13 +190,19 @@ impl DevSecurity {
         Ok(())
     }
 
-    fn connect(&self, address: &str, mechanism: &str) -> Result<Connection, String> {
+    fn connect(
+        &self,
+        address: &str,
+        mechanism: &str,
+        user: &str,
+        password: &Secret,
+    ) -> Result<Connection, String> {
         let properties = Properties::from_iter([
             ("ssl.truststore.type", "PEM"),
             ("ssl.truststore.location", self.path("ca.pem").as_str()),
             ("sasl.mechanism", mechanism),
-            ("sasl.username", ADMIN),
-            ("sasl.password", self.password.expose()),
+            ("sasl.username", user),
+            ("sasl.password", password.expose()),
         ]);
         let protocol = SecurityProtocol::SaslSsl;
         let settings = EndpointSettings { listener: String::new(), protocol, properties };
@@ -210,27 +241,34 @@ pub(crate) fn announce_console(
     out.flush()
 }
 
-/// Returns the administrator's password.
+/// The password in a file, if it needs no quoting anywhere.
+fn stored_password(path: &Path) -> Option<String> {
+    let text = fs::read_to_string(path).ok()?.trim().to_owned();
+    (!text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric())).then_some(text)
+}
+
+fn new_password() -> String {
+    String::from_utf8(scram::random_salt()).expect("a salt is letters and digits")
+}
+
 fn write_files(
     directory: &Path,
     hosts: &BTreeSet<&str>,
     registry: Option<&Address>,
-) -> io::Result<Secret> {
+) -> io::Result<Passwords> {
     fs::create_dir_all(directory)?;
     fs::set_permissions(directory, Permissions::from_mode(0o700))?;
     write_certificates(directory, &Vec::from_iter(hosts.iter().copied()))?;
-    let stored = fs::read_to_string(directory.join("password")).unwrap_or_default();
-    let password = match stored.trim() {
-        kept if !kept.is_empty() && kept.bytes().all(|byte| byte.is_ascii_alphanumeric()) => {
-            kept.to_owned()
-        }
-        _ => String::from_utf8(scram::random_salt()).expect("a salt is letters and digits"),
+    let password = match stored_password(&directory.join("password")) {
+        Some(kept) => kept,
+        None => write_private(&directory.join(CLUSTERS), "").map(|()| new_password())?,
     };
+    let node = stored_password(&directory.join("node-password")).unwrap_or_else(new_password);
     let (login, ca) =
         (format!("username=\"{ADMIN}\" password=\"{password}\""), directory.join("ca.pem"));
     let jaas = format!(
-        "KafkaServer {{\n  {PLAIN_MODULE} required\n    {login} user_{ADMIN}=\"{password}\";\n  \
-         {SCRAM_MODULE} required;\n}};\n"
+        "KafkaServer {{\n  {PLAIN_MODULE} required\n    username=\"{NODE}\" password=\"{node}\" \
+         user_{NODE}=\"{node}\";\n  {SCRAM_MODULE} required;\n}};\n"
     );
     let common = format!("security.protocol=SASL_SSL\nsasl.mechanism={MECHANISM}\n");
     let registry = registry.map(|address| format!("schema.registry.url=https://{address}\n"));
@@ -247,12 +285,13 @@ fn write_files(
     let password_file = format!("{password}\n");
     let files = [
         ("password", password_file),
+        ("node-password", format!("{node}\n")),
         ("jaas.conf", jaas),
         ("client.properties", java),
         ("kcat.conf", kcat),
     ];
     files.iter().try_for_each(|(name, text)| write_private(&directory.join(name), text))?;
-    Ok(password.into())
+    Ok(Passwords { admin: password.into(), node: node.into() })
 }
 
 /// The CA's key is not kept, so a new certificate comes with a new CA.

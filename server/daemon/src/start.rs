@@ -240,7 +240,7 @@ fn run(
         let cores: Vec<usize> = seen.per_core.keys().copied().collect();
         let dev = dev.as_ref().map(|dev| (dev, [dev.address(ready.addresses[0].port())]));
         if let Some((dev, addresses)) = &dev {
-            dev.add_admin(addresses, &stopping);
+            dev.add_admin(&ready.identity.cluster_id, addresses, &stopping);
         }
         initial_topics::create(config, &ready.addresses, &stopping);
         services.set_ready();

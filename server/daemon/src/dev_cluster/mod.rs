@@ -116,7 +116,7 @@ impl Cluster {
                 if ready == self.nodes.len() {
                     if let Some(dev) = &self.dev {
                         let addresses = self.nodes.iter().map(|node| node.address.to_string());
-                        dev.add_admin(&Vec::from_iter(addresses), stop);
+                        dev.add_admin(cluster_id(&line), &Vec::from_iter(addresses), stop);
                     }
                     // The cluster runs whether or not anybody reads this.
                     let _ = self.announce(&line, cores, &mut io::stdout().lock());
@@ -162,7 +162,7 @@ impl Cluster {
             all(|node| node.address.to_string()),
             all(|node| node.directory.display().to_string()),
             comma_separated(cores),
-            ready.rsplit(' ').next().unwrap_or_default()
+            cluster_id(ready)
         )?;
         for (index, child) in &self.children {
             let node @ Node { id, address, .. } = &self.nodes[*index];
@@ -227,6 +227,11 @@ impl Cluster {
         }
         tracing::info!("stopped");
     }
+}
+
+/// The last word of a node's `ready` line.
+fn cluster_id(ready: &str) -> &str {
+    ready.rsplit(' ').next().unwrap_or_default()
 }
 
 fn failed_start(node: &Node) -> Refusal {

@@ -39,6 +39,18 @@ impl Running {
         printed(run(shell, b""))
     }
 
+    /// Whether `admin` logs in with this password, by each mechanism.
+    fn logins(&self, directory: &Directory, password: &str) -> [bool; 3] {
+        let address = self.lines[0].trim_start_matches("corelog ready on ").split(',').next();
+        ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"].map(|mechanism| {
+            let mut list = corelog();
+            list.args(["topic", "list", "--bootstrap", address.expect("an address")]);
+            list.args(["--sasl-user", "admin", "--sasl-mechanism", mechanism, "--tls-ca"]);
+            list.arg(directory.0.join("security/ca.pem")).env("CORELOG_SASL_PASSWORD", password);
+            run(list, b"").status.success()
+        })
+    }
+
     fn stop(mut self) {
         kill_process(Pid::from_child(&self.child), Signal::TERM).expect("our own child");
         assert!(self.child.wait().expect("it ends").success());
@@ -85,6 +97,31 @@ fn a_directory_with_data_is_secured_and_its_files_are_reused() {
 }
 
 #[test]
+fn the_first_password_ends_with_a_change_or_a_removal_also_after_a_restart() {
+    let directory = Directory::new();
+    let start = || Running::start(&directory, "127.0.0.1:0", &[]);
+    let (file, changed) = (directory.0.join("security/password"), directory.0.join("changed"));
+    let password = || fs::read_to_string(&file).expect("a password").trim().to_owned();
+    fs::write(&changed, "second").expect("writable");
+    let change = format!("user add admin --password-file {}", changed.display());
+    let mut running = start();
+    for (words, is_second_valid) in [(&change[..], true), ("user remove admin", false)] {
+        assert_eq!(running.logins(&directory, &password()), [true, true, false]);
+        running.ask(words);
+        assert_eq!(running.logins(&directory, &password()), [false; 3], "{words}");
+        running.stop();
+        running = start();
+        assert_eq!(running.logins(&directory, &password()), [false; 3], "{words}");
+        assert_eq!(running.logins(&directory, "second")[0], is_second_valid, "{words}");
+        running.stop();
+        // The way back in.
+        fs::remove_file(&file).expect("writable");
+        running = start();
+    }
+    running.stop();
+}
+
+#[test]
 fn three_nodes_replicate_with_no_secret_in_their_arguments_or_settings() {
     // Voters need fixed ports, so no other test has this address.
     let [low, high, ..] = std::process::id().to_le_bytes();
@@ -96,8 +133,10 @@ fn three_nodes_replicate_with_no_secret_in_their_arguments_or_settings() {
     let mut paths = Vec::from_iter(pids.map(|pid| Path::new("/proc").join(pid).join("cmdline")));
     assert_eq!(paths.len(), 3, "{:?}", running.lines);
     paths.extend(["node-1.properties", "node-1.log"].map(|name| directory.0.join(name)));
+    let own = fs::read_to_string(directory.0.join("security/node-password")).expect("a password");
     for path in paths {
-        assert!(!fs::read_to_string(path).expect("readable").contains(password.trim()));
+        let text = fs::read_to_string(path).expect("readable");
+        assert!(!text.contains(password.trim()) && !text.contains(own.trim()));
     }
     running.stop();
 }
