@@ -22,6 +22,8 @@ from .stage import Options, Stage
 
 # The first release with queues and the registry; 0.2.0; and 0.1.0, which has no clusters.
 QUEUES, RELEASE, SINGLE = "0dccbc55", "ce72bf86", "fc2dec7"
+# 0.3.0, the first release with tiers, backups and mirrors.
+TIERS = "b83c5c66"
 RELEASE_LEVEL, NEWEST_LEVEL = 30, 33
 RAISE = f"feature upgrade metadata.version={NEWEST_LEVEL}"
 RAISE_GROUPS = "feature upgrade share.version=2 streams.version=1"
@@ -179,6 +181,9 @@ def read_only_registry(current: Path, stage: Stage) -> None:
 
 # The release, the test's name and body, and the arguments of its stage.
 TESTS: list[tuple[str, str, Callable[[Path, Stage], None], dict[str, Any]]] = [
+    (TIERS, "rolling", roll_services, {"make": registry.Registries, "settings": UNPRUNED}),
+    (TIERS, "single-node", functools.partial(from_release, level=NEWEST_LEVEL),
+     {"make": growing.SingleNode}),
     (QUEUES, "rolling", roll_services, {"make": registry.Registries, "settings": UNPRUNED}),
     (QUEUES, "single-node", functools.partial(from_release, level=NEWEST_LEVEL),
      {"make": growing.SingleNode}),

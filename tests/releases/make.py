@@ -4,10 +4,11 @@
     tests/clients/.cache/venv/bin/python tests/releases/make.py BINARY NAME
 
 NAME is the release's version. tests/releases/NAME.tar.gz is a single node, and
-tests/releases/clusters/NAME.tar.gz has three combined nodes. Each holds `data/`, as SIGKILL left
-it, and `expected.json`, which lists what the clients sent and had acknowledged.
-server/broker/tests/cli/releases.rs opens every fixture. Never regenerate an existing one with a
-later binary.
+tests/releases/clusters/NAME.tar.gz has three combined nodes. tests/releases/sites/NAME.tar.gz is a
+node with a tiered topic, a backup in `store/`, and a mirror of the node in `source/`. Each holds
+`data/`, as SIGKILL left it, and `expected.json`, which lists what the clients sent and had
+acknowledged. `cargo test -p corelog --test cli release` opens every fixture. Never regenerate an
+existing one with a later binary.
 """
 
 import json
@@ -46,6 +47,7 @@ CLUSTER_SETTINGS = [
     "metadata.log.max.record.bytes.between.snapshots=4KiB",
 ]
 REGISTRY = f"{HOST}:21081"
+SOURCE = "127.0.6.2:21092"
 # For the releases after 0.2.0. Of three nodes, the first to start gets the registry's port.
 QUEUE_SETTINGS = [
     "share.coordinator.state.topic.num.partitions=1",
@@ -61,8 +63,8 @@ SCHEMAS = {
 
 
 class Broker:
-    def __init__(self, binary, data, settings):
-        command = [binary, "start", "--listen", "127.0.0.1:0", "--data-dir", data]
+    def __init__(self, binary, data, settings, listen="127.0.0.1:0"):
+        command = [binary, "start", "--listen", listen, "--data-dir", data]
         # The first release has neither an HTTP listener nor `corelog status`.
         if subprocess.run([binary, "help", "status"], capture_output=True).returncode == 0:
             settings = [*settings, "http.listener=off"]
@@ -346,6 +348,56 @@ def write_directory(binary, data):
     return expected
 
 
+def wait_until(holds):
+    deadline = time.monotonic() + 120
+    while not holds():
+        assert time.monotonic() < deadline, "timed out"
+        time.sleep(0.5)
+
+
+def write_site_records(binary, source, broker, expected):
+    """Returns when the mirror has copied them, and the tiered ones are only in the store."""
+    def ask(line):
+        return corelog(binary, broker, line)
+
+    write_records(broker, expected)
+    for node, topic in [(source, "mirrored"), (broker, "tiered")]:
+        producer = Producer(node.config | {"enable.idempotence": True})
+        end = 1 + max(send(producer, expected, topic, 0, f"{topic} " * 50) for _ in range(5))
+    wait_until(lambda: "mirrored" in ask("topic list"))
+    wait_until(lambda: len(ask("consume mirrored").splitlines()) == end)
+    described = "topic describe tiered -o json"
+    wait_until(lambda: json.loads(ask(described))["partitions"][0]["remote"]["local_start"] == end)
+
+
+def write_site(binary, data):
+    expected = {"topics": {}, "groups": {}, "transactions": {}, "aborted": []}
+    settings = [*SETTINGS, "transaction.state.log.num.partitions=2",
+                "remote.log.storage.system.enable=true",
+                f"remote.log.storage.url=file://{data.with_name('store')}",
+                "remote.log.backup.interval.ms=1000", "remote.log.manager.task.interval.ms=200",
+                "log.retention.check.interval.ms=200"]
+    data.with_name("store").mkdir()
+    with Broker(binary, data.with_name("source"), SETTINGS, SOURCE) as source:
+        create_topic(source, expected, "mirrored", {"retention.ms": "-1"})
+        with Broker(binary, data, settings) as broker:
+            expected |= identity(data)
+            create_topics(broker, expected, has_retention=True)
+            create_topic(broker, expected, "tiered", {
+                "remote.storage.enable": "true", "retention.ms": "-1", "local.retention.ms": "1"})
+            corelog(binary, broker, f"mirror create standby --from {SOURCE}")
+            write_site_records(binary, source, broker, expected)
+            broker.stop()
+        with Broker(binary, data, settings) as broker:
+            commit_offsets(broker, expected)
+            write_site_records(binary, source, broker, expected)
+            # Ten intervals, for the backup to have everything.
+            time.sleep(10)
+            corelog(binary, broker, "cluster verify --remote")
+        source.stop()
+    return expected
+
+
 def anonymous(entry):
     entry.uid = entry.gid = 0
     entry.uname = entry.gname = ""
@@ -357,7 +409,8 @@ def main():
         sys.exit(__doc__)
     binary, name = sys.argv[1:]
     here = Path(__file__).resolve().parent
-    for folder, write in [(here, write_directory), (here / "clusters", write_cluster)]:
+    for folder, write in [(here, write_directory), (here / "clusters", write_cluster),
+                          (here / "sites", write_site)]:
         # Not in /tmp, which may be a tmpfs.
         with tempfile.TemporaryDirectory(dir=here) as directory:
             root = Path(directory)

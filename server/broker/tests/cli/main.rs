@@ -38,6 +38,7 @@ mod quorum;
 mod quotas;
 mod recorded_host;
 mod release_services;
+mod release_sites;
 mod releases;
 mod remote_faults;
 mod remote_reads;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::net::TcpListener;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -48,7 +49,7 @@ impl Fixture {
         BrokerProcess::start_with(&self.data, &[&SETTINGS, more].concat())
     }
 
-    fn each(&self, kind: &str) -> &Map<String, Value> {
+    pub(crate) fn each(&self, kind: &str) -> &Map<String, Value> {
         self.expected[kind].as_object().expect("an object")
     }
 }
@@ -59,6 +60,16 @@ pub(crate) fn wait_until(condition: &str, mut holds: impl FnMut() -> bool) {
         assert!(Instant::now() < deadline, "timed out: {condition}");
         thread::sleep(Duration::from_millis(50));
     }
+}
+
+/// Other runs of a test on the same machine wait until the listener is dropped.
+pub(crate) fn reserve(host: &str, port: u16) -> TcpListener {
+    let mut listener = None;
+    wait_until("the fixture's address is free", || {
+        listener = TcpListener::bind((host, port)).ok();
+        listener.is_some()
+    });
+    listener.expect("bound")
 }
 
 /// Returns once retention has deleted an old record of a new topic.
@@ -75,7 +86,7 @@ fn is_empty(broker: &BrokerProcess, topic: &str) -> bool {
     output.status.success() && output.stdout.is_empty()
 }
 
-fn records(broker: &BrokerProcess, topic: &str, partition: usize) -> Vec<String> {
+pub(crate) fn records(broker: &BrokerProcess, topic: &str, partition: usize) -> Vec<String> {
     let flags = ["consume", topic, "-p", &partition.to_string(), "--format", r"%o %T %k %h %v\n"];
     printed(broker.ask(&flags)).lines().map(str::to_owned).collect()
 }
@@ -138,7 +149,7 @@ pub(crate) fn check_transactions_and_groups(fixture: &Fixture, broker: &BrokerPr
 
 /// The fixtures of single nodes.
 pub(crate) fn archives() -> Vec<PathBuf> {
-    archives_in("", 4)
+    archives_in("", 6)
 }
 
 pub(crate) fn archives_in(folder: &str, at_least: usize) -> Vec<PathBuf> {

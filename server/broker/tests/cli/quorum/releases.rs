@@ -1,27 +1,16 @@
 //! The cluster of each release opens whole, with its quorum directories.
 
 use std::fs;
-use std::net::TcpListener;
 
 use super::nodes::{Cluster, PORTS, create, eventually};
 use crate::broker::{BrokerProcess, Directory};
-use crate::releases::{self, Fixture, wait_until};
+use crate::releases::{self, Fixture};
 use crate::{json, printed, release_services};
 
 /// The address that `tests/releases/make.py` gives the voters.
 const HOST: &str = "127.0.6.1";
 const AUTHORIZER: &str = "super.users=User:ANONYMOUS\n\
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-
-/// Other runs of this test on the same machine wait until the listener is dropped.
-fn reserve_host() -> TcpListener {
-    let mut listener = None;
-    wait_until("the fixture's address is free", || {
-        listener = TcpListener::bind((HOST, PORTS)).ok();
-        listener.is_some()
-    });
-    listener.expect("bound")
-}
 
 fn check(fixture: &Fixture, broker: &BrokerProcess, level: i64) {
     assert!(broker.line.ends_with(fixture.expected["cluster"].as_str().expect("an id")));
@@ -41,8 +30,8 @@ fn check(fixture: &Fixture, broker: &BrokerProcess, level: i64) {
 
 #[test]
 fn the_cluster_of_each_release_opens_whole_and_keeps_its_level() {
-    let _reserved = reserve_host();
-    for archive in releases::archives_in("clusters", 2) {
+    let _reserved = releases::reserve(HOST, PORTS);
+    for archive in releases::archives_in("clusters", 4) {
         let fixture = Fixture::unpack(&archive);
         let cluster = Cluster { root: Directory(fixture.data.0.clone()), host: HOST.to_owned() };
         let settings =
