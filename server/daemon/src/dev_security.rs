@@ -1,9 +1,9 @@
 //! `corelog start --dev --secure`: a CA, a certificate, an administrator and client files.
 //!
-//! The nodes are a super user of their own, whose password is in a JAAS file, so it is in no setting
-//! and no argument. As that user this process stores the administrator's SCRAM credentials, once the
-//! nodes serve. That also works for a directory that has run without `--secure`. It is done once
-//! for each cluster, so that a changed password and a removal of the administrator last.
+//! The nodes are a super user of their own, whose password is in a JAAS file, so it is in no
+//! setting and no argument. As that user this process stores the administrator's SCRAM credentials,
+//! once the nodes serve. That also works for a directory that has run without `--secure`. It is
+//! done once for each cluster, so that a changed password and a removal of the administrator last.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};

@@ -43,8 +43,8 @@ pub(super) fn write_all<'a>(
     }
 }
 
-/// Prometheus has escapes only for backslashes, quotes and newlines. Other control characters become
-/// text such as `\u{1b}`, and so does the backslash of such text, so that names stay distinct.
+/// Prometheus has escapes only for backslashes, quotes and newlines. Other control characters
+/// become text such as `\u{1b}`. So does the backslash of such text, so that names stay distinct.
 fn write_value(text: &mut String, value: &str) {
     for (at, character) in value.char_indices() {
         if (needs_escape(character) && character != '\n') || value[at..].starts_with("\\u{") {

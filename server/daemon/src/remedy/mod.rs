@@ -32,6 +32,14 @@ pub(super) fn of_run(error: &RunError, is_in_cluster: bool) -> Vec<Refusal> {
              replicas, so each needs another one in sync. If Corelog made the directory, restore \
              the file",
         )],
+        RunError::UnenforcedAcls(_) => vec![Refusal::new(
+            error.to_string(),
+            format!(
+                "set authorizer.class.name={STANDARD_AUTHORIZER} and super.users, or with --dev \
+                 add --secure. To open the node to everybody, start it once with the authorizer, \
+                 and run `corelog acl remove` as a super user"
+            ),
+        )],
         other => vec![of_directory(other)],
     }
 }
@@ -90,11 +98,6 @@ fn of_directory(error: &RunError) -> Refusal {
              `log.dirs`"
                 .to_owned()
         }
-        RunError::UnenforcedAcls(_) => format!(
-            "set authorizer.class.name={STANDARD_AUTHORIZER} and super.users, or with --dev add \
-             --secure. To open the node to everybody, start it once with the authorizer, and run \
-             `corelog acl remove` as a super user"
-        ),
         _ => "set `cores` to `all`, or to cores that this process may use".to_owned(),
     };
     Refusal { what: directory_fact(error), remedy }
