@@ -122,7 +122,8 @@ def check_names():
 
 
 def check_alerts(folder: Path) -> None:
-    for name in ("security_alerts.yml", "mirror_alerts.yml", "store_alerts.yml"):
+    for name in ("security_alerts.yml", "mirror_alerts.yml", "store_alerts.yml",
+                 "queue_alerts.yml"):
         tests = shutil.copy(Path(__file__).with_name(name), folder)
         subprocess.run(["promtool", "test", "rules", tests], check=True)
         print(f"ok  the alerts of {name} fire and end")

@@ -1,6 +1,9 @@
-//! Log lines about the dead-letter topics of share groups.
+//! Log lines about the dead-letter topics of share groups, and about jobs that get no letter.
 
 use corelog_core::io::dead_letters::{DeadLetterFault, DeadLetterNotice};
+use corelog_core::metadata::Image;
+use corelog_core::share::ShareKey;
+use corelog_core::share::partition::{DiscardCause, Discarded};
 
 use crate::refusal::Refusal;
 use crate::severity::Severity;
@@ -11,7 +14,6 @@ pub(crate) fn words(notice: &DeadLetterNotice) -> (Severity, Refusal) {
     let line = |severity, found: &str, remedy: &str| {
         (severity, Refusal::new(format!("{subject} {found}"), remedy.to_owned()))
     };
-    let dropped = |why: &str, remedy| line(Severity::Error, &format!("are dropped: {why}"), remedy);
     match fault {
         DeadLetterFault::ToBeCreated => line(
             Severity::Info,
@@ -30,26 +32,36 @@ pub(crate) fn words(notice: &DeadLetterNotice) -> (Severity, Refusal) {
             "their headers name the offsets; for large records raise the topic's \
              max.message.bytes; a topic that validates schemas gets no copies",
         ),
-        DeadLetterFault::Missing => dropped(
-            "the topic does not exist",
-            "create it with errors.deadletterqueue.group.enable=true, or set \
-             errors.deadletterqueue.auto.create.topics.enable",
-        ),
-        DeadLetterFault::InvalidName => dropped(
-            "no topic can have this name",
-            "correct the group's errors.deadletterqueue.topic.name",
-        ),
-        DeadLetterFault::WrongPrefix => dropped(
-            "the name must begin with errors.deadletterqueue.topic.name.prefix, and not with __",
-            "correct the group's errors.deadletterqueue.topic.name",
-        ),
-        DeadLetterFault::NotEnabled => dropped(
-            "the topic does not allow them",
-            "set errors.deadletterqueue.group.enable=true on the topic",
-        ),
-        DeadLetterFault::Refused => dropped(
-            "the topic does not take them",
-            "check its max.message.bytes; a compacted topic takes only copies of records with keys",
-        ),
+        DeadLetterFault::Missing
+        | DeadLetterFault::InvalidName
+        | DeadLetterFault::WrongPrefix
+        | DeadLetterFault::NotEnabled
+        | DeadLetterFault::Refused => {
+            let (why, remedy) = fault.misconfiguration().expect("these faults are of configs");
+            line(Severity::Error, &format!("cannot be written, so their jobs wait: {why}"), remedy)
+        }
     }
+}
+
+pub(crate) fn discarded(image: &Image, key: &ShareKey, sum: &Discarded) -> (Severity, Refusal) {
+    const KEEP: &str = "to keep such jobs, set the group's errors.deadletterqueue.topic.name";
+    let (ShareKey { group, partition }, Discarded { cause, count, first, last }) = (key, sum);
+    let topic = image.topic_by_id(partition.topic).map_or("?", |topic| &topic.name);
+    let (jobs, offsets) = match count {
+        1 => ("1 job".to_owned(), format!("at offset {first}")),
+        _ => (format!("{count} jobs"), format!("from offset {first} to {last}")),
+    };
+    let (why, remedy) = match cause {
+        DiscardCause::Rejected => ("rejected by a worker", KEEP),
+        DiscardCause::Exhausted => ("not accepted within share.delivery.count.limit", KEEP),
+        DiscardCause::Deleted => (
+            "deleted from the topic while unfinished",
+            "unless they were deleted on purpose, raise the topic's retention or add workers",
+        ),
+    };
+    let found = format!(
+        "share group {group:?} has discarded {jobs} of {topic}-{}, {offsets}: {why}",
+        partition.index.0
+    );
+    (Severity::Warn, Refusal::new(found, remedy))
 }

@@ -113,6 +113,7 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         Notice::Repair(partition, notice) => repair_notice::words(names.image, *partition, notice),
         Notice::Remote(partition, notice) => remote_notice::words(names.image, *partition, notice),
         Notice::DeadLetters(notice) => crate::dead_letter_notice::words(notice),
+        Notice::Discarded(key, sum) => crate::dead_letter_notice::discarded(names.image, key, sum),
         Notice::Cluster(notice) => cluster_notice::words(names.image, notice),
         Notice::ShareLoss(loss) => crate::share_loss_notice::words(names.image, loss),
         Notice::Rebalanced(group, rebalance) => rebalanced(group, rebalance),

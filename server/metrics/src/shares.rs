@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicU64;
 
 use corelog_core::id::Instant;
 use corelog_core::io::followers::ClusterFacts;
+use corelog_core::io::share::DiscardCause;
 
 use crate::label::{OTHERS, shortened};
 
@@ -102,7 +103,8 @@ pub(crate) struct QueueTotals {
     pub(crate) writes: u64,
     pub(crate) failed_writes: u64,
     pub(crate) dead_letters: u64,
-    pub(crate) dropped_dead_letters: u64,
+    /// By the number of the cause.
+    pub(crate) discarded: [u64; DiscardCause::ALL.len()],
 }
 
 impl QueueTotals {
@@ -113,7 +115,9 @@ impl QueueTotals {
         self.writes += facts.shares.writes;
         self.failed_writes += facts.shares.failed_writes;
         self.dead_letters += facts.dead_letters;
-        self.dropped_dead_letters += facts.dropped_dead_letters;
+        for (sum, count) in self.discarded.iter_mut().zip(facts.shares.discarded) {
+            *sum = sum.saturating_add(count);
+        }
     }
 }
 

@@ -8,7 +8,7 @@ import time
 import uuid
 
 import codec
-from check_queues import ask, dead_letters, describe, fill, queue, until, work, worker
+from check_queues import ask, dead_letters, depth, describe, fill, queue, until, work, worker
 from connection import Connection
 from nodes import PASSWORDS
 from protocol import Unsupported
@@ -99,7 +99,7 @@ def attributes(node, topic):
 def check_local_and_remote_dead_letters_follow_their_topic(site):
     """Each broker leads a partition of the queue, and one of them also the dead-letter topic."""
     nodes, name = site.cluster, "shares-letters"
-    node, dropped = nodes[0], "corelog_share_dead_letters_dropped_total"
+    node = nodes[0]
 
     def leaders(topic):
         return [row["leader"] for row in ask(node, "topic", "describe", topic)["partitions"]]
@@ -115,7 +115,7 @@ def check_local_and_remote_dead_letters_follow_their_topic(site):
         ("cleanup.policy=compact", ["keyed"], 0),
         ("confluent.value.schema.validation=true", ["null", "null"], 0),
     )):
-        group, before = f"{name}-{number}", sum(one.metric(dropped) for one in nodes)
+        group = f"{name}-{number}"
         own, letters = dead_letters(node, group), f"dlq.{group}"
         node.cli("config", "set", "topic", letters, *configs.split())
         node.cli("config", "set", "group", group, "share.auto.offset.reset=earliest", *own,
@@ -125,8 +125,12 @@ def check_local_and_remote_dead_letters_follow_their_topic(site):
         work(node, name, "-n", "6", "--exec", "exit 65", group=group)
         eventually(lambda letters=letters: sorted(node.cli("consume", letters).split()),
                    sorted(values * 3), f"the letters under {configs}")
-        eventually(lambda before=before: sum(one.metric(dropped) for one in nodes) - before,
-                   6 - 3 * len(values), f"the dropped letters under {configs}")
+        # A compacted topic takes no letter without a key, so those jobs wait for another policy.
+        eventually(lambda group=group: depth(node, group), 6 - 3 * len(values),
+                   f"the waiting jobs under {configs}")
+        node.cli("config", "set", "topic", letters, "cleanup.policy=delete")
+        eventually(lambda group=group: depth(node, group), 0, f"the depth after {configs}")
+        expect(len(node.cli("consume", letters).split()), 6, f"all letters after {configs}")
         leader = nodes[leaders(letters)[0] - 1]
         expect(attributes(leader, letters), {flags}, f"the attributes under {configs}")
 

@@ -2,6 +2,7 @@
 //!
 //! A job makes one batch at a time, and the next follows when all in-sync replicas have that one.
 //! Nothing is retried here. After a failure the sender asks again, so duplicates are possible.
+//! No letter is given up: its record waits until the topic takes it.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -25,6 +26,7 @@ use crate::io::request::{Append, AppendError, MirrorRefusal};
 use crate::io::share::DeadLetters;
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Topic, name};
+use crate::share::ShareKey;
 use crate::share::settings::{DEAD_LETTER_TOPIC_CONFIG, DeadLetterConfig, ShareSettings};
 
 /// Milliseconds between two notices of one condition of a topic.
@@ -42,8 +44,8 @@ pub(crate) struct DeadLetterWriter {
     outbox: Outbox<RemoteBatch>,
     /// Conditions that were reported, with the time from which they are again.
     reported: Vec<(Arc<str>, mem::Discriminant<DeadLetterFault>, Instant)>,
-    /// Records that were written, and records that were given up.
-    counts: (u64, u64),
+    /// Letters since the start.
+    written: u64,
     delayed: DelayedLetters,
 }
 
@@ -51,12 +53,12 @@ pub(crate) struct DeadLetterWriter {
 struct Write {
     letters: Arc<DeadLetters>,
     target: TopicPartition,
-    /// The first offset that no batch has had.
+    /// The letters before this offset are written.
+    unwritten: Offset,
+    /// The offset behind the latest batch.
     next: Offset,
-    /// The records of the latest batch.
+    /// The records of that batch.
     records: u64,
-    /// The letters that were left out of that batch.
-    refused: u64,
     step: Step,
 }
 
@@ -108,19 +110,18 @@ impl DeadLetterWriter {
         settings: ShareSettings,
         cluster: Option<Arc<ClusterSettings>>,
     ) -> DeadLetterWriter {
-        let (writes, reported, counts, delayed) = Default::default();
+        let (writes, reported, written, delayed) = Default::default();
         DeadLetterWriter {
             settings,
             writes,
             outbox: Outbox::new(cluster),
             reported,
-            counts,
+            written,
             delayed,
         }
     }
 
-    /// Takes dead letters. The call is answered `true` when they are written or given up, and
-    /// `false` if they are to be sent again.
+    /// Takes dead letters. The call is answered when all are written, or at the first failure.
     pub(crate) fn on_letters(&mut self, call: CallId, letters: DeadLetters, cx: &mut Context<'_>) {
         let placement = cx.placement.clone();
         match find_topic(placement.image(), &letters.config) {
@@ -128,17 +129,12 @@ impl DeadLetterWriter {
                 let index = PartitionIndex(letters.key.partition.index.0 % topic.partitions.max(1));
                 let (letters, target) = (letters.into(), TopicPartition { topic: topic.id, index });
                 let (next, step) = (Offset::ZERO, Step::Sending);
-                let write = Write { letters, target, next, records: 0, refused: 0, step };
+                let write = Write { letters, target, unwritten: next, next, records: 0, step };
                 self.build_next(call, write, cx);
             }
             Err(fault) => {
-                let is_given_up = fault != DeadLetterFault::ToBeCreated;
-                if is_given_up {
-                    self.delayed.on_written(&letters.config.topic, letters.key.partition);
-                    self.counts.1 += letters.offsets(Offset::ZERO).count() as u64;
-                }
                 self.report(&letters, fault, cx);
-                answer(call, is_given_up, cx);
+                answer(call, Err(Offset::ZERO), cx);
             }
         }
     }
@@ -146,13 +142,13 @@ impl DeadLetterWriter {
     /// Has the next batch made, or answers if no record is left.
     fn build_next(&mut self, call: CallId, mut write: Write, cx: &mut Context<'_>) {
         if write.letters.offsets(write.next).next().is_none() {
-            return answer(call, true, cx);
+            return answer(call, Ok(()), cx);
         }
         let placement = cx.placement.clone();
         let topics = [write.letters.key.partition, write.target];
         let [Some(source), Some(target)] = topics.map(|it| placement.image().topic_by_id(it.topic))
         else {
-            return answer(call, false, cx);
+            return answer(call, Err(write.unwritten), cx);
         };
         let job = BuildLetters {
             letters: write.letters.clone(),
@@ -179,13 +175,15 @@ impl DeadLetterWriter {
     /// Sends a batch to the leader of its partition.
     pub(crate) fn on_built(&mut self, id: EffectId, built: LetterBatch, cx: &mut Context<'_>) {
         let (call, mut write) = self.take(Step::Building(id));
-        let LetterBatch { batch, refused, next, lacks_copies } = built;
-        (write.next, write.refused) = (next, refused);
+        let LetterBatch { batch, next, lacks_copies } = built;
+        write.next = next;
         write.records = batch.as_ref().map_or(0, |(facts, _)| facts.record_count().into());
         if lacks_copies {
             self.report(&write.letters, DeadLetterFault::NotCopied, cx);
         }
-        let Some((facts, batch)) = batch else { return self.on_written(call, write, Ok(()), cx) };
+        let Some((facts, batch)) = batch else {
+            return self.on_written(call, write, Err(DeadLetterFault::Refused), cx);
+        };
         let partition = write.target;
         let leader = cx.placement.image().partition(partition).map(|state| state.leader);
         match (leader, self.outbox.is_clustered()) {
@@ -259,31 +257,24 @@ impl DeadLetterWriter {
     fn on_written(
         &mut self,
         call: CallId,
-        write: Write,
+        mut write: Write,
         result: Result<(), DeadLetterFault>,
         cx: &mut Context<'_>,
     ) {
-        let mut refused = write.refused;
-        match result {
-            Ok(()) => self.counts.0 += write.records,
-            Err(DeadLetterFault::Refused) => refused += write.records,
-            Err(fault) => {
-                self.report(&write.letters, fault, cx);
-                return answer(call, false, cx);
-            }
+        if let Err(fault) = result {
+            self.report(&write.letters, fault, cx);
+            return answer(call, Err(write.unwritten), cx);
         }
-        self.delayed.on_written(&write.letters.config.topic, write.letters.key.partition);
-        if refused > 0 {
-            self.counts.1 += refused;
-            self.report(&write.letters, DeadLetterFault::Refused, cx);
-        }
+        self.written += write.records;
+        write.unwritten = write.next;
+        self.delayed.on_written(&write.letters.config.topic, &write.letters.key);
         self.build_next(call, write, cx);
     }
 
     fn report(&mut self, letters: &DeadLetters, fault: DeadLetterFault, cx: &mut Context<'_>) {
         let (now, topic, kind) = (cx.now.instant, &letters.config.topic, mem::discriminant(&fault));
-        if matches!(fault, DeadLetterFault::Delayed(_) | DeadLetterFault::ToBeCreated) {
-            self.delayed.on_failed(topic, letters.key.partition, now);
+        if fault != DeadLetterFault::NotCopied {
+            self.delayed.on_failed(topic, &letters.key, &fault, now);
         }
         self.reported.retain(|(.., until)| *until > now);
         if self.reported.iter().any(|(name, reported, _)| name == topic && *reported == kind) {
@@ -300,8 +291,13 @@ impl DeadLetterWriter {
     }
 
     pub(crate) fn add_findings(&self, findings: &mut Findings, cx: &Context<'_>) {
-        let exists = |source| cx.placement.image().partition(source).is_some();
-        self.delayed.add_findings(findings, exists, cx.now.instant);
+        let image = cx.placement.image();
+        let is_current = |topic: &str, source: &ShareKey| {
+            let config = self.settings.of(image, &source.group).dead_letters;
+            image.partition(source.partition).is_some()
+                && config.is_some_and(|config| *config.topic == *topic)
+        };
+        self.delayed.add_findings(findings, is_current, cx.now.instant);
     }
 
     /// Calls that are not answered.
@@ -309,9 +305,9 @@ impl DeadLetterWriter {
         self.writes.len()
     }
 
-    /// The records that were written since the start, and those that were given up.
-    pub(crate) fn counts(&self) -> (u64, u64) {
-        self.counts
+    /// The letters that were written since the start.
+    pub(crate) fn written(&self) -> u64 {
+        self.written
     }
 }
 
@@ -334,6 +330,6 @@ fn find_topic<'a>(
     }
 }
 
-fn answer(call: CallId, is_done: bool, cx: &mut Context<'_>) {
-    cx.send(cx.shard, Message::Answer(call, Answer::DeadLetters(is_done)));
+fn answer(call: CallId, result: Result<(), Offset>, cx: &mut Context<'_>) {
+    cx.send(cx.shard, Message::Answer(call, Answer::DeadLetters(result)));
 }

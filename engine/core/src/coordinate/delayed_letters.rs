@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::finding::{Finding, Findings};
-use crate::id::{Instant, TopicPartition};
+use crate::id::Instant;
+use crate::io::dead_letters::DeadLetterFault;
+use crate::share::ShareKey;
 
-/// Failures for so many milliseconds are a fault. An election takes less.
+/// Failures for so many milliseconds are a fault. An election takes less. A wrong config is a
+/// fault at once.
 const LASTING_MS: u64 = 20_000;
 
 /// Letters that have not failed for so long are no longer sent, as after a change of leader.
@@ -16,45 +19,61 @@ const ABANDONED_MS: u64 = 40_000;
 #[derive(Debug, Default)]
 pub(super) struct DelayedLetters(BTreeMap<Arc<str>, Delay>);
 
-/// The failures of the first partition whose letters were delayed.
+/// The failures of the first share-partition whose letters were delayed.
 #[derive(Debug)]
 struct Delay {
-    source: TopicPartition,
+    source: ShareKey,
     first: Instant,
     last: Instant,
+    /// The cause and the remedy of the last failure, if a config is wrong.
+    misconfiguration: Option<(&'static str, &'static str)>,
 }
 
 impl DelayedLetters {
-    pub(super) fn on_failed(&mut self, topic: &Arc<str>, source: TopicPartition, now: Instant) {
+    pub(super) fn on_failed(
+        &mut self,
+        topic: &Arc<str>,
+        source: &ShareKey,
+        fault: &DeadLetterFault,
+        now: Instant,
+    ) {
         self.0.retain(|_, delay| now.ms_since(delay.last) < ABANDONED_MS);
-        let delay = self.0.entry(topic.clone()).or_insert(Delay { source, first: now, last: now });
-        if delay.source == source {
-            delay.last = now;
+        let new =
+            || Delay { source: source.clone(), first: now, last: now, misconfiguration: None };
+        let delay = self.0.entry(topic.clone()).or_insert_with(new);
+        if delay.source == *source {
+            (delay.last, delay.misconfiguration) = (now, fault.misconfiguration());
         }
     }
 
-    pub(super) fn on_written(&mut self, topic: &str, source: TopicPartition) {
-        if self.0.get(topic).is_some_and(|delay| delay.source == source) {
+    pub(super) fn on_written(&mut self, topic: &str, source: &ShareKey) {
+        if self.0.get(topic).is_some_and(|delay| delay.source == *source) {
             self.0.remove(topic);
         }
     }
 
-    /// Only for sources that exist: a deleted topic has no queue.
+    /// Only for sources that still exist, and still have this dead-letter topic.
     pub(super) fn add_findings(
         &self,
         findings: &mut Findings,
-        exists: impl Fn(TopicPartition) -> bool,
+        is_current: impl Fn(&str, &ShareKey) -> bool,
         now: Instant,
     ) {
-        for (topic, Delay { source, first, last }) in &self.0 {
-            let is_lasting = last.ms_since(*first) >= LASTING_MS;
-            if is_lasting && now.ms_since(*last) < ABANDONED_MS && exists(*source) {
+        for (topic, Delay { source, first, last, misconfiguration }) in &self.0 {
+            let is_lasting = misconfiguration.is_some() || last.ms_since(*first) >= LASTING_MS;
+            if is_lasting && now.ms_since(*last) < ABANDONED_MS && is_current(topic, source) {
+                let (cause, remedy) = misconfiguration.unwrap_or((
+                    "the writes keep failing",
+                    "give that topic a leader and enough in-sync replicas, and allow the brokers \
+                     to write to it; the broker's log has the error",
+                ));
                 let problem = format!(
-                    "dead letters cannot be written to {topic}, and the queue stops behind them"
+                    "dead letters of share group {:?} cannot be written to {topic:?}: {cause}; \
+                     their jobs wait, and the queue stops behind them",
+                    source.group
                 );
-                let remedy = "give that topic a leader and enough in-sync replicas, and allow the \
-                              brokers to write to it; the broker's log has the error";
-                findings.add(Finding::fault("dead_letters_delayed", problem, remedy).of(*source));
+                let finding = Finding::fault("dead_letters_delayed", problem, remedy);
+                findings.add(finding.of(source.partition));
             }
         }
     }
@@ -63,23 +82,25 @@ impl DelayedLetters {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::{PartitionIndex, TopicId};
+    use crate::id::TopicPartition;
 
     #[test]
-    fn lasting_failures_are_a_fault_until_they_end_or_the_source_is_deleted() {
-        let source = TopicPartition { topic: TopicId([1; 16]), index: PartitionIndex(0) };
-        for (failing_ms, quiet_ms, exists, expected) in [
-            (LASTING_MS - 1, 0, true, 0),
-            (LASTING_MS, 0, true, 1),
-            (LASTING_MS, ABANDONED_MS, true, 0),
-            (LASTING_MS, 0, false, 0),
+    fn lasting_failures_and_wrong_configs_are_a_fault_until_they_end_or_the_source_is_deleted() {
+        let source = ShareKey { group: "g".into(), partition: TopicPartition::default() };
+        let delayed = DeadLetterFault::Delayed(String::new());
+        for (fault, failing_ms, quiet_ms, exists, expected) in [
+            (&delayed, LASTING_MS - 1, 0, true, 0),
+            (&delayed, LASTING_MS, 0, true, 1),
+            (&delayed, LASTING_MS, ABANDONED_MS, true, 0),
+            (&delayed, LASTING_MS, 0, false, 0),
+            (&DeadLetterFault::Missing, 0, 0, true, 1),
         ] {
             let (mut delayed, mut findings) = (DelayedLetters::default(), Findings::default());
             let last = Instant(0).plus_ms(failing_ms);
             for now in [Instant(0), last] {
-                delayed.on_failed(&"letters".into(), source, now);
+                delayed.on_failed(&"letters".into(), &source, fault, now);
             }
-            delayed.add_findings(&mut findings, |_| exists, last.plus_ms(quiet_ms));
+            delayed.add_findings(&mut findings, |_, _| exists, last.plus_ms(quiet_ms));
             assert_eq!(findings.kinds().count(), expected, "{failing_ms} {quiet_ms} {exists}");
         }
     }

@@ -40,8 +40,7 @@ impl Delivery {
         let is_waiting = queue.has_letters_in_flight || queue.letters_pause.is_some();
         let Some(first) = state.next_dead().filter(|_| !is_waiting) else { return };
         let Some(config) = queue.config.dead_letters.clone() else {
-            // The group no longer has a dead-letter topic.
-            return state.archive(&state.dead(Offset(i64::MAX), u32::MAX, &queue.config));
+            return state.discard_dead(&queue.config);
         };
         if self.letters_in_flight >= CALLS {
             queue.letters_pause = Some(cx.now.instant.plus_ms(BUSY_MS));
@@ -91,15 +90,23 @@ impl Delivery {
         queue.letters_pause = Some(cx.now.instant.plus_ms(RETRY_MS));
     }
 
-    /// The letters in flight are done, with their ranges, or have failed for now.
-    pub(super) fn on_letters(&mut self, id: QueueId, done: Option<&[DeadRange]>, cx: &Context<'_>) {
+    /// The letters of these ranges are written, or only those before the offset of the error.
+    pub(super) fn on_letters(
+        &mut self,
+        id: QueueId,
+        mut ranges: Vec<DeadRange>,
+        result: Result<(), Offset>,
+        cx: &Context<'_>,
+    ) {
         self.letters_in_flight -= 1;
         let Some(queue) = self.queues.get_mut(&id) else { return };
         queue.has_letters_in_flight = false;
-        match (done, &mut queue.state) {
-            (Some(ranges), Some(state)) => state.archive(ranges),
-            _ => self.pause_letters(id, cx),
+        if let Err(unwritten) = result {
+            ranges.retain(|range| range.first < unwritten);
+            ranges.iter_mut().for_each(|range| range.last = range.last.min(unwritten.plus(-1)));
+            queue.letters_pause = Some(cx.now.instant.plus_ms(RETRY_MS));
         }
+        queue.state.iter_mut().for_each(|state| state.archive(&ranges));
     }
 }
 

@@ -6,7 +6,7 @@
 //! - `fetches`: parked fetches, served in order of arrival; `reads`: their batches
 //! - `acknowledgements`: one write for all of a turn, and one in flight
 //! - `validation`: whether the stored state is still the loaded one; `holds`: who waits for that
-//! - `letters`: records that are due for a dead-letter topic
+//! - `letters`: records that are due for a dead-letter topic; `discards`: those that get none
 //!
 //! An event only changes state and marks a share-partition as ready. `advance` then does whatever
 //! that share-partition can do, so no event needs to know what it has made possible.
@@ -15,6 +15,7 @@
 
 mod acknowledgements;
 mod cache;
+mod discards;
 mod fetches;
 mod holds;
 mod letters;
@@ -189,8 +190,8 @@ impl Delivery {
                 }
                 self.on_written(id, result.map(drop), cx);
             }
-            (Pending::Letters(ranges), Answer::DeadLetters(is_done)) => {
-                self.on_letters(id, is_done.then_some(&ranges[..]), cx);
+            (Pending::Letters(ranges), Answer::DeadLetters(result)) => {
+                self.on_letters(id, ranges, result, cx);
             }
             (pending, answer) => panic!("{answer:?} answers {pending:?}"),
         }
@@ -227,6 +228,7 @@ impl Delivery {
     /// Books a share-partition's memory, its next write and its timer, or drops it if it is unused.
     fn settle(&mut self, id: QueueId, cx: &mut Context<'_>) {
         let Some(queue) = self.queues.get_mut(&id) else { return };
+        queue.report_discards(self.is_stopped, &mut self.counts, cx);
         if queue.is_unused() {
             return self.remove(id, ShareError::NotLoaded, cx);
         }
@@ -284,8 +286,12 @@ impl Delivery {
     }
 
     /// The shard stops: no lock expires any more.
-    pub(crate) fn stop(&mut self) {
+    pub(crate) fn stop(&mut self, cx: &mut Context<'_>) {
         self.is_stopped = true;
+        for id in self.ids.values().flat_map(BTreeMap::values) {
+            let queue = self.queues.get_mut(id).expect("it is listed");
+            queue.report_discards(true, &mut self.counts, cx);
+        }
     }
 
     pub(crate) fn counts(&self) -> ShareCounts {

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::delivery::cache::Cache;
+use crate::delivery::discards::Unreported;
 use crate::delivery::holds::Validations;
 use crate::id::{CallId, Instant, LeaderEpoch, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::CallPart;
-use crate::io::share::ShareCall;
+use crate::io::share::{ShareCall, ShareCounts};
 use crate::log::{Isolation, ReadError, Tiers};
 use crate::partition::{Partitions, recovery};
 use crate::replica::Role;
@@ -110,6 +111,7 @@ pub(super) struct Queue {
     pub(super) validations: Validations,
     pub(super) has_letters_in_flight: bool,
     pub(super) letters_pause: Option<Instant>,
+    unreported: Unreported,
     pub(super) is_ready: bool,
     pub(super) timer: Option<Instant>,
 }
@@ -160,6 +162,7 @@ impl Queue {
             validations: Validations::default(),
             has_letters_in_flight: false,
             letters_pause: None,
+            unreported: Unreported::default(),
             is_ready: false,
             timer: None,
         }
@@ -269,6 +272,17 @@ impl Queue {
         self.state.as_mut().map_or(0, |state| state.expire(now, &self.config))
     }
 
+    /// Counts and logs the records that were discarded since the last call.
+    pub(super) fn report_discards(
+        &mut self,
+        is_last: bool,
+        counts: &mut ShareCounts,
+        cx: &mut Context<'_>,
+    ) {
+        let new = self.state.as_mut().map_or_else(Vec::new, SharePartition::take_discards);
+        self.unreported.report((&self.key, new), is_last, counts, cx);
+    }
+
     /// When [`on_time`](Self::on_time) has something to do.
     pub(super) fn due(&self) -> Instant {
         let times = [
@@ -278,6 +292,7 @@ impl Queue {
             self.reads.downloads.first().map(|(_, until)| *until),
             self.writes.pause,
             self.letters_pause,
+            self.unreported.due(),
             self.overdue(),
         ];
         times.into_iter().flatten().fold(self.next_sweep, Instant::min)

@@ -205,6 +205,7 @@ impl Delivery {
     fn take(&mut self, id: QueueId, error: ShareError, cx: &mut Context<'_>) -> Option<Box<Queue>> {
         self.fail_waiters(id, error, cx);
         let mut queue = self.queues.remove(&id)?;
+        queue.report_discards(true, &mut self.counts, cx);
         let groups = self.ids.get_mut(&queue.key.partition).expect("it is listed");
         groups.remove(&queue.key.group);
         if groups.is_empty() {

@@ -69,7 +69,7 @@ pub struct DeadLetterNotice {
     pub fault: DeadLetterFault,
 }
 
-/// Why dead letters are late, incomplete or not written.
+/// Why dead letters are late or incomplete. A record waits until its letter is written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DeadLetterFault {
     /// The topic is missing, and the broker is to create it. The records wait.
@@ -87,8 +87,39 @@ pub enum DeadLetterFault {
     WrongPrefix,
     /// The topic's config does not allow dead letters.
     NotEnabled,
-    /// The topic does not take some letters, and never will.
+    /// With its present configs, the topic does not take the next letter.
     Refused,
+}
+
+impl DeadLetterFault {
+    /// The cause and the remedy, if the letters wait until an operator changes a config.
+    #[must_use]
+    pub fn misconfiguration(&self) -> Option<(&'static str, &'static str)> {
+        const RENAME: &str = "correct the group's errors.deadletterqueue.topic.name";
+        Some(match self {
+            Self::ToBeCreated | Self::Delayed(_) | Self::NotCopied => return None,
+            Self::Missing => (
+                "the topic does not exist",
+                "correct the group's errors.deadletterqueue.topic.name, or create the topic with \
+                 errors.deadletterqueue.group.enable=true",
+            ),
+            Self::InvalidName => ("no topic can have this name", RENAME),
+            Self::WrongPrefix => (
+                "the name must begin with errors.deadletterqueue.topic.name.prefix, and not with \
+                 __",
+                RENAME,
+            ),
+            Self::NotEnabled => (
+                "the topic does not allow dead letters",
+                "set errors.deadletterqueue.group.enable=true on the topic",
+            ),
+            Self::Refused => (
+                "the topic refuses the next letter",
+                "raise the topic's max.message.bytes, or set its cleanup.policy to delete: a \
+                 compacted topic takes only copies of records with keys",
+            ),
+        })
+    }
 }
 
 /// Makes the next batch of some dead letters.
@@ -106,10 +137,8 @@ pub struct BuildLetters {
 /// The result of [`BuildLetters`].
 #[derive(Clone, Debug)]
 pub struct LetterBatch {
-    /// As a producer sends it; `None` if the topic takes none of the letters.
+    /// As a producer sends it; `None` if the topic does not take the first letter.
     pub(crate) batch: Option<(Validated, Bytes)>,
-    /// Letters that are left out, since the topic does not take them.
-    pub(crate) refused: u64,
     /// The offset behind its last source record.
     pub(crate) next: Offset,
     /// Whether a record that was to be copied has only its headers.
@@ -122,15 +151,13 @@ struct Draft<'a> {
     builder: BatchBuilder,
     next: Offset,
     lacks_copies: bool,
-    refused: u64,
 }
 
 impl BuildLetters {
-    /// Takes records while they fit, and at least one. Holds one decompressed batch at a time.
+    /// Takes records while they fit and the topic takes them. Holds one decompressed batch at most.
     pub(crate) fn run(&self) -> LetterBatch {
         let builder = BatchBuilder::new(self.rules.codec);
-        let mut draft =
-            Draft { job: self, builder, next: self.from, lacks_copies: false, refused: 0 };
+        let mut draft = Draft { job: self, builder, next: self.from, lacks_copies: false };
         let mut offsets = self.letters.offsets(self.from).peekable();
         let source = Bytes::from(self.letters.batches.concat());
         let has_room = split(&source)
@@ -139,12 +166,13 @@ impl BuildLetters {
         if has_room {
             offsets.all(|(offset, range)| draft.add(offset, range, None, false));
         }
-        let Draft { builder, next, lacks_copies, refused, .. } = draft;
-        let count = builder.count() as u64;
+        let Draft { builder, next, lacks_copies, .. } = draft;
+        if builder.count() == 0 {
+            return LetterBatch { batch: None, next, lacks_copies };
+        }
         let batch = builder.build().expect("a batch of dead letters is far below 2 GiB");
         let batch = validate(&batch, &self.rules.batch, self.now).ok().map(|facts| (facts, batch));
-        let refused = refused + if batch.is_none() { count } else { 0 };
-        LetterBatch { batch, refused, next, lacks_copies }
+        LetterBatch { batch, next, lacks_copies }
     }
 }
 
@@ -173,7 +201,7 @@ impl Draft<'_> {
         true
     }
 
-    /// Adds one dead letter, unless the batch is full.
+    /// Adds one dead letter, unless the batch is full or the topic would refuse the letter.
     fn add(
         &mut self,
         offset: Offset,
@@ -218,10 +246,9 @@ impl Draft<'_> {
         let headers = Vec::from_iter(headers.iter().map(|(name, it)| (*name, Some(it.as_bytes()))));
         let (key, value) = record.map_or((None, None), |record| (record.key, record.value));
         if rules.batch.compacted && key.is_none() {
-            self.refused += 1;
-        } else {
-            self.builder.append(NewRecord { timestamp: *now, key, value, headers: &headers });
+            return false;
         }
+        self.builder.append(NewRecord { timestamp: *now, key, value, headers: &headers });
         self.lacks_copies |= letters.config.copies_record && record.is_none();
         self.next = offset.plus(1);
         true

@@ -291,8 +291,10 @@ pub enum Notice {
     CoordinatorUnreadable(TopicPartition, String),
     /// A transaction is open for longer than any may.
     LateTransaction(LateTransaction),
-    /// Dead letters are late, incomplete or dropped. The sender bounds the rate.
+    /// Dead letters are late or incomplete. The sender bounds the rate.
     DeadLetters(DeadLetterNotice),
+    /// A share group has discarded records. The sender bounds the rate.
+    Discarded(crate::share::ShareKey, crate::share::partition::Discarded),
     /// The state of a share-partition has fallen back.
     ShareLoss(crate::share::state::Loss),
     /// A partition has been moved to this directory.

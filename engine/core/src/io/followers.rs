@@ -19,8 +19,6 @@ pub struct ClusterFacts {
     pub shares: ShareCounts,
     /// Dead letters that it has written since the start.
     pub dead_letters: u64,
-    /// Those that it has dropped.
-    pub dropped_dead_letters: u64,
     /// The active controller, if it is known. Only shard 0 of a cluster's broker knows it.
     pub controller: Option<Address>,
     /// The offset of the last metadata record that every shard has applied; likewise.

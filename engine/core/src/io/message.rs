@@ -187,8 +187,8 @@ pub enum Answer {
     Metadata(Result<metadata::Outcome, MetadataError>),
     /// To a `Share`.
     Share(ShareReply),
-    /// To `DeadLetters`: whether they are written or given up. If not, they are to be sent again.
-    DeadLetters(bool),
+    /// To `DeadLetters`: they are written, or those from this offset on are to be sent again.
+    DeadLetters(Result<(), crate::id::Offset>),
     /// To a `Forward`.
     Forward(Result<Bytes, PeerFailure>),
     /// To a request of a group.

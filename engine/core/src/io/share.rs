@@ -14,7 +14,8 @@ use crate::share::partition::SharePartition;
 use crate::share::settings::DeadLetterConfig;
 
 pub use crate::share::partition::{
-    AcknowledgeType, AcknowledgementBatch, AcquiredRange, DeadRange, OldestRecord, QueueView,
+    AcknowledgeType, AcknowledgementBatch, AcquiredRange, DeadRange, DiscardCause, OldestRecord,
+    QueueView,
 };
 
 /// A request about the share-partitions of one group. Parts are answered in the order given.
@@ -201,6 +202,8 @@ pub struct ShareCounts {
     pub acknowledged: [u64; 5],
     /// Offsets whose locks have expired.
     pub expired: u64,
+    /// Discarded offsets, by the number of their [`DiscardCause`].
+    pub discarded: [u64; DiscardCause::ALL.len()],
     /// Writes to share coordinators.
     pub writes: u64,
     /// The writes that have failed.

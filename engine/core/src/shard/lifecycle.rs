@@ -80,7 +80,7 @@ impl Shard {
         self.verifier.stop();
         self.sealer.stop();
         self.tierer.stop();
-        self.delivery.stop();
+        self.delivery.stop(cx);
         self.persister.stop(cx);
         self.home.stop();
         self.partitions.storage_mut().stop(ticket);

@@ -36,7 +36,6 @@ impl Shard {
 
     pub(super) fn report_facts(&self, ticket: Ticket, cx: &mut Context<'_>) {
         let observer = self.observer_status();
-        let (dead_letters, dropped_dead_letters) = self.dead_letters.counts();
         let directory = cx.placement.directory_of(cx.shard);
         let shards = cx.placement.shards_of(directory).len() as u16;
         let reserved_bytes = self.applying.limits().reserved_disk_bytes(shards);
@@ -44,8 +43,7 @@ impl Shard {
         let facts = ClusterFacts {
             disk: DiskFacts { directory, intake, reserved_bytes },
             shares: self.delivery.counts(),
-            dead_letters,
-            dropped_dead_letters,
+            dead_letters: self.dead_letters.written(),
             findings: self.findings(cx),
             followers: self.followers(),
             metadata_offset: observer.as_ref().map(|status| status.offset),

@@ -198,6 +198,13 @@ groups:
           summary: 'Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind'
           description: '`corelog group describe` shows where. Delete a group that is not used.'
 
+      - alert: CorelogJobsDiscarded
+        expr: increase(corelog_share_discarded_records_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'A queue on {{ $labels.instance }} has discarded {{ $labels.cause }} jobs'
+          description: 'Its log names the share group, the offsets and the remedy.'
+
       - alert: CorelogMirrorLags
         expr: max by (job, mirror) (corelog_mirror_lag_seconds) > 60
         for: 5m

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use corelog_core::io::share::DiscardCause;
 use corelog_drive::{MemoryUsage, deletion_backlog_bytes, heap_bytes, peak_heap_bytes};
 use std::sync::atomic::Ordering;
 
@@ -81,9 +82,9 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_share_dead_letters_total", &[])
         .help("Records written to dead-letter topics.")
         .of(|s, out| out.add(&[], s.logs.queues.dead_letters)),
-    counter("corelog_share_dead_letters_dropped_total", &[])
-        .help("Records archived without their dead letter; the log says why.")
-        .of(|s, out| out.add(&[], s.logs.queues.dropped_dead_letters)),
+    counter("corelog_share_discarded_records_total", &["cause"])
+        .help("Jobs given up without a dead letter: `rejected`, `exhausted` or `deleted`.")
+        .of(discarded),
     gauge("corelog_connections", &["shard"])
         .help("Open connections.")
         .of(|s, out| out.shards(s, |shard| shard.totals.all_connections())),
@@ -402,6 +403,12 @@ fn durations(scrape: &Scrape, out: &mut Samples<'_>) {
 fn acknowledged(scrape: &Scrape, out: &mut Samples<'_>) {
     for (index, kind) in ACKNOWLEDGE_TYPES.iter().enumerate() {
         by_group(scrape, out, &[kind], |totals| totals.acknowledged[index]);
+    }
+}
+
+fn discarded(scrape: &Scrape, out: &mut Samples<'_>) {
+    for (cause, count) in DiscardCause::ALL.iter().zip(scrape.logs.queues.discarded) {
+        out.add(&[&cause.name()], count);
     }
 }
 

@@ -3,8 +3,8 @@
 
 use crate::id::{Instant, Offset};
 use crate::share::DeliveryState;
-use crate::share::partition::SharePartition;
 use crate::share::partition::ranges::{Durability, Range};
+use crate::share::partition::{DiscardCause, SharePartition};
 use crate::share::settings::ShareGroupConfig;
 
 /// What a member did with a record. The numbers are Kafka's.
@@ -127,10 +127,17 @@ impl SharePartition {
         let is_below = batches.first().is_some_and(|batch| batch.first < self.start());
         let mut must_wait = is_below && self.stored.start < self.start();
         for (first, end, kind) in batches.iter().flat_map(AcknowledgementBatch::runs) {
-            self.ranges.update_between(first, end, |range, _| {
+            self.ranges.update_between(first, end, |range, len| {
                 let Some(state) = outcome(kind, range, config) else {
                     return range.lock.iter_mut().for_each(|lock| lock.until = renewed);
                 };
+                // A failed write may take effect, so a discard is reported now, and only once.
+                let is_repeated = range.in_doubt == Some((range.delivery_count, state));
+                if state == DeliveryState::Archived && kind != AcknowledgeType::Gap && !is_repeated
+                {
+                    let cause = DiscardCause::of_last_delivery(kind == AcknowledgeType::Reject);
+                    self.discards.add_run(cause, range.end, len);
+                }
                 (range.state, range.is_rejected) = (state, Some(kind == AcknowledgeType::Reject));
                 (range.durability, must_wait) = (Durability::Dirty, true);
             });
@@ -207,6 +214,11 @@ impl SharePartition {
         self.ranges.update(first, |range| {
             (range.state, range.is_rejected) = (released(range, config), Some(false));
             (range.lock, range.durability) = (None, Durability::Dirty);
+            let is_repeated = range.in_doubt == Some((range.delivery_count, range.state));
+            if range.state == DeliveryState::Archived && !is_repeated {
+                let len = range.end.0.abs_diff(first.0);
+                self.discards.add_run(DiscardCause::Exhausted, range.end, len);
+            }
         });
     }
 
@@ -229,6 +241,16 @@ impl SharePartition {
             left -= end.0 - first.0;
         }
         dead
+    }
+
+    /// Archives the records that are due for a dead-letter topic which the group no longer has.
+    pub fn discard_dead(&mut self, config: &ShareGroupConfig) {
+        let ranges = self.dead(Offset(i64::MAX), u32::MAX, config);
+        for DeadRange { first, last, is_rejected, .. } in &ranges {
+            let cause = DiscardCause::of_last_delivery(*is_rejected);
+            self.discards.add_run(cause, last.plus(1), last.0.abs_diff(first.0) + 1);
+        }
+        self.archive(&ranges);
     }
 
     /// Archives records whose dead letters are written.

@@ -4,8 +4,8 @@ use std::ops;
 
 use crate::id::Offset;
 use crate::share::DeliveryState;
-use crate::share::partition::SharePartition;
 use crate::share::partition::ranges::{Durability, Lock, Range};
+use crate::share::partition::{DiscardCause, SharePartition};
 use crate::share::settings::ShareGroupConfig;
 
 /// Offsets by which the rest of a batch may exceed the group's limit of records in flight. A batch
@@ -204,12 +204,13 @@ impl SharePartition {
             return self.follow_log_start(log_start);
         }
         while let Some(next) = self.next_offset(config).filter(|next| *next < log_start) {
-            self.skip(next, log_start);
+            let end = self.skip(next, log_start);
+            self.discards.add_run(DiscardCause::Deleted, end, end.0.abs_diff(next.0));
         }
     }
 
-    /// Archives the available offsets from `next` on, at most up to `until`.
-    fn skip(&mut self, next: Offset, until: Offset) {
+    /// Archives the available offsets from `next` on, at most up to `until`. Returns their end.
+    fn skip(&mut self, next: Offset, until: Offset) -> Offset {
         if next == self.ranges.end() {
             self.ranges.push(Range::new(next, until, DeliveryState::Available));
         }
@@ -218,6 +219,7 @@ impl SharePartition {
             (range.state, range.durability) = (DeliveryState::Archived, Durability::Dirty);
         });
         self.advance();
+        until
     }
 
     /// Acquires one range at `next`, whose batch is the first extent. Returns whether it could.

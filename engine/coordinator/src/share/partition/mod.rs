@@ -14,9 +14,11 @@
 //! 3. No written delivery count is below an earlier one, which would win at the coordinator.
 //! 4. Nothing is delivered before a start offset is stored: the next leader would choose another.
 //! 5. The ranges in memory are bounded by the group's limit, whatever the size of a batch.
+//! 6. A record that ends with neither an acceptance nor a dead letter is reported as discarded.
 
 mod acknowledge;
 mod acquire;
+mod discards;
 mod ranges;
 mod store;
 #[cfg(test)]
@@ -30,6 +32,7 @@ use ranges::Ranges;
 
 pub use acknowledge::{AcknowledgeError, AcknowledgeType, AcknowledgementBatch, DeadRange};
 pub use acquire::{AcquiredRange, Acquisition, Demand, Extent};
+pub use discards::{DiscardCause, Discarded, Discards};
 pub use ranges::Lock;
 pub use store::{Changes, Stored};
 
@@ -43,6 +46,7 @@ pub struct SharePartition {
     /// The start offset of the write in flight, and whether that write counts finished records.
     writing: Option<(Offset, bool)>,
     redeliveries: u64,
+    discards: Discards,
 }
 
 /// A share-partition as its leader sees it now.
@@ -92,9 +96,23 @@ impl SharePartition {
         self.writing.is_none() && !self.has_changes() && self.next_expiry().is_none()
     }
 
+    /// The records that were discarded since the last call.
+    pub fn take_discards(&mut self) -> Vec<Discarded> {
+        self.discards.take()
+    }
+
     /// Passes the records that the log has deleted, also those that members hold.
     fn follow_log_start(&mut self, log_start: Offset) {
         if log_start > self.start() {
+            let all = self.ranges.between(self.start(), log_start);
+            for (first, range) in all.filter(|(_, range)| !range.is_finished()) {
+                let end = range.end.min(log_start);
+                self.discards.add_run(DiscardCause::Deleted, end, end.0.abs_diff(first.0));
+            }
+            if log_start > self.ranges.end() {
+                let undelivered = log_start.0.abs_diff(self.ranges.end().0);
+                self.discards.add_run(DiscardCause::Deleted, log_start, undelivered);
+            }
             self.ranges.start_at(log_start);
             self.advance();
         }

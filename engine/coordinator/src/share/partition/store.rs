@@ -3,8 +3,8 @@
 
 use crate::id::Offset;
 use crate::limits::HIGHEST_END;
-use crate::share::partition::SharePartition;
 use crate::share::partition::ranges::{Durability, Range, Ranges};
+use crate::share::partition::{Discards, SharePartition};
 use crate::share::state::NO_START;
 use crate::share::{DeliveryState, StateBatch};
 
@@ -57,6 +57,7 @@ impl SharePartition {
             stored: Stored::at(NO_START),
             writing: None,
             redeliveries: 0,
+            discards: Discards::default(),
         }
     }
 

@@ -357,3 +357,51 @@ fn a_summary_is_explained_only_by_the_leaders_own_writes() {
         assert_eq!(known.explains(Offset(start), count), is_explained, "{known:?} {start} {count}");
     }
 }
+
+#[test]
+fn every_record_without_an_acceptance_or_a_letter_is_reported_once() {
+    use DiscardCause::{Deleted, Exhausted, Rejected};
+    type Step = fn(&mut Queue);
+    type Sums<'a> = &'a [(DiscardCause, u64, i64, i64)];
+    let acknowledge: Step = |queue| {
+        queue.settle("a", &[(0, 3, &[Reject, Gap, Release, Reject])]);
+    };
+    let repeat: Step = |queue| {
+        assert_eq!(queue.ack("a", &[(0, 0, &[Reject])]), Ok(true));
+        queue.state.begin_write();
+        queue.state.roll_back_write();
+        queue.settle("a", &[(0, 0, &[Reject])]);
+    };
+    let expire: Step = |queue| _ = queue.state.expire(Instant(100), &queue.config);
+    let leave: Step = |queue| queue.state.release_all("a", &queue.config);
+    let delete: Step = |queue| {
+        queue.settle("a", &[(1, 2, &[Accept])]);
+        queue.state.pass_deleted(Offset(7), &queue.config);
+    };
+    let unset: Step = |queue| {
+        queue.settle("a", &[(0, 1, &[Reject, Release])]);
+        queue.state.discard_dead(&queue.config);
+    };
+    let cases: [(Step, bool, Sums<'_>); 9] = [
+        (acknowledge, false, &[(Rejected, 2, 0, 3), (Exhausted, 1, 2, 2)]),
+        (acknowledge, true, &[]),
+        (repeat, false, &[(Rejected, 1, 0, 0)]),
+        (expire, false, &[(Exhausted, 4, 0, 3)]),
+        (expire, true, &[]),
+        (leave, false, &[(Exhausted, 4, 0, 3)]),
+        (delete, false, &[(Deleted, 5, 0, 6)]),
+        (delete, true, &[(Deleted, 3, 4, 6)]),
+        (unset, true, &[(Rejected, 1, 0, 0), (Exhausted, 1, 1, 1)]),
+    ];
+    for (row, (step, has_letters, expected)) in cases.into_iter().enumerate() {
+        let mut queue = Queue::new(&[(0, 4), (4, 10)]);
+        queue.config.delivery_limit = 1;
+        queue.config.dead_letters = dead_letters().filter(|_| has_letters);
+        assert_eq!(queue.exactly("a", 4), [(0, 3, 1)]);
+        step(&mut queue);
+        let sums = queue.state.take_discards().into_iter();
+        let sums = Vec::from_iter(sums.map(|it| (it.cause, it.count, it.first.0, it.last.0)));
+        assert_eq!(sums, expected, "row {row}");
+        assert_eq!(queue.state.take_discards(), []);
+    }
+}

@@ -1,0 +1,58 @@
+"""A job waits for its dead letter, and one that is discarded is logged and counted."""
+
+import json
+
+from check_queues import await_letters, dead_letters, depth, fill, queue, work
+from check_redrive import DEAD_LETTER_TOPIC, single
+from report import eventually, expect
+
+
+def delayed(node):
+    """The exit code of `cluster status`, and what it says about dead letters."""
+    done = node.attempt("cluster", "status", "-o", "json")
+    found = json.loads(done.stdout)["findings"]
+    return done.returncode, " ".join(
+        json.dumps(one) for one in found if one["kind"] == "dead_letters_delayed")
+
+
+def check_a_job_waits_for_a_dead_letter_topic_that_takes_its_letter(site):
+    node = single(site)
+    node.cli("topic", "create", "dlq.closed")
+    for name, topic, cause in (
+        ("held-missing", "dlq.typo", "does not exist"),
+        ("held-prefix", "letters", "must begin with"),
+        ("held-closed", "dlq.closed", "does not allow"),
+    ):
+        queue(node, name, f"{DEAD_LETTER_TOPIC}={topic}")
+        fill(node, name, "a")
+        work(node, name, "-n", "1", "--exec", "exit 65")
+        node.await_log(name, topic, cause)
+        code, text = delayed(node)
+        assert code and all(part in text for part in (name, topic, cause)), (code, text)
+        expect(depth(node, name), 1, f"the depth of {name}")
+        node.cli("config", "set", "group", name, *dead_letters(node, name))
+        await_letters(node, name, 1)
+        eventually(lambda name=name: (depth(node, name), delayed(node)), (0, (0, "")), "the end")
+
+
+def discarded(node, cause):
+    return node.metric(f'corelog_share_discarded_records_total{{cause="{cause}')
+
+
+def check_every_discarded_job_is_logged_and_counted(site):
+    node = single(site)
+    for cause, flags, words in (
+        ("rejected", ["-n", "20", "--exec", "exit 65"], "rejected by a worker"),
+        ("exhausted", ["-n", "40", "--exec", "exit 1"], "share.delivery.count.limit"),
+        ("deleted", ["-n", "1"], "deleted from the topic"),
+    ):
+        name = queue(node, f"discards-{cause}", "share.delivery.count.limit=2")
+        before = discarded(node, cause)
+        fill(node, name, ["accepted", *range(20)])
+        work(node, name, "-n", "1")
+        if cause == "deleted":
+            node.cli("topic", "delete-records", name, "--before", "end")
+            fill(node, name, ["later"])
+        work(node, name, *flags)
+        eventually(lambda cause=cause: discarded(node, cause), before + 20, f"the {cause} jobs")
+        node.await_log("WARN", name, "has discarded", "to 20", words)
