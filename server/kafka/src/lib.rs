@@ -42,6 +42,7 @@ mod leadership;
 mod limits;
 mod live_config;
 mod logger_configs;
+mod lost_ends;
 mod mirror_query;
 mod mirror_rules;
 mod mirrored;

@@ -1,7 +1,8 @@
-"""A queue whose log has lost its end delivers the jobs that get the lost offsets."""
+"""Queues and consumer groups whose log has lost its end get the records at the lost offsets."""
 
 import contextlib
 import functools
+import json
 import re
 
 from check_queues import ask, queue
@@ -24,6 +25,19 @@ WARNING = 'share group "jobs" falls back from offset'
 
 def partition(node):
     return ask(node, "topic", "describe", "jobs")["partitions"][0]
+
+
+def commit_at_end(node, group):
+    """Without a leader epoch, like the clients that cannot notice a loss themselves."""
+    node.cli("group", "reset", group, "--topic", "jobs", "--to", "latest")
+
+
+def expect_committed(node, group, offset):
+    def committed():
+        done = node.attempt("group", "describe", group, "-o", "json")
+        return [row["committed"] for row in json.loads(done.stdout or "{}").get("partitions", [])]
+
+    eventually(committed, [offset], f"the offset of {group}")
 
 
 def crash_under_caching(node, is_in_order, restarts):
@@ -58,6 +72,7 @@ def crash_under_caching(node, is_in_order, restarts):
 
 def lost_disk(node):
     pass_jobs(node, queue(node, "jobs"), "lost")
+    commit_at_end(node, "readers")
     second = node.data.with_suffix(".second")
     node.broker.stop()
     node.configure(SETTINGS | {"log.dirs": f"{node.data},{second}"})
@@ -71,6 +86,13 @@ def lost_disk(node):
     node.start()
     pass_jobs(node, "jobs", "new", 6)
     node.await_log("WARN", f"{WARNING} 3 to 0")
+    expect_committed(node, "readers", 0)
+    commit_at_end(node, "later")
+    node.broker.restart()
+    add_jobs(node, "jobs", "last", 1)
+    expect_committed(node, "readers", 0)
+    expect_committed(node, "later", 6)
+    expect(node.logged().count('group "readers" falls back from offset 3 to 0'), 1, "the warnings")
 
 
 def skipped_damage(node):
@@ -110,7 +132,9 @@ def check_after_an_unclean_election(site):
         pass_jobs(third, "jobs", "kept")
         eventually(lambda: sorted(partition(third)["in_sync"]), [1, 2], "the ISR")
         second.broker.stop()
+        commit_at_end(third, "early")
         pass_jobs(third, "jobs", "lost")
+        commit_at_end(third, "readers")
         first.kill()
         second.start()
 
@@ -121,3 +145,5 @@ def check_after_an_unclean_election(site):
         eventually(lambda: elect()["Partitions"][0]["LeaderId"], 2, "the leader")
         pass_jobs(third, "jobs", "new", 6)
         assert f"{WARNING} 6 to 3" in second.logged() + third.logged()
+        expect_committed(third, "readers", 3)
+        expect_committed(third, "early", 3)

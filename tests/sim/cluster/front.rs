@@ -398,11 +398,13 @@ fn lookup(question: &OffsetQuestion, image: &Image) -> Lookup {
             LogBound::Start => Target::Earliest,
             LogBound::LocalStart => Target::EarliestLocal,
             LogBound::End | LogBound::HighWatermark => Target::Latest,
+            LogBound::At(timestamp) => Target::At(timestamp),
+            LogBound::EpochEnd(epoch) => Target::EpochEnd(epoch),
         },
         isolation: Isolation::ReadUncommitted,
         reader: match question.bound {
             LogBound::HighWatermark => LookupReader::Consumer,
-            LogBound::Start | LogBound::LocalStart | LogBound::End => LookupReader::Follower,
+            _ => LookupReader::Follower,
         },
     }
 }

@@ -1,6 +1,7 @@
 //! The groups of one partition of `__consumer_offsets`, and what is on its way to the log.
 
 mod ask;
+mod checked;
 mod commit;
 mod ends;
 mod entry;

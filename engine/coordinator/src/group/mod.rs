@@ -21,6 +21,7 @@
 //! - `pattern`: patterns of topic names, which are RE2/J's
 //! - `timers`: what happens when nothing happens
 //! - `offsets`: what groups have committed; `pending`: what they will have with a transaction
+//! - [`lost_end`]: offsets whose log has lost its end; [`redrive`]: offsets that must stay
 //! - `protocol`: the two kinds of groups, and one step of either
 //! - [`coordinator`]: all of these together
 
@@ -29,6 +30,7 @@ pub mod coordinator;
 pub mod embedded;
 pub mod history;
 pub mod lookup;
+pub mod lost_end;
 pub mod name;
 mod offsets;
 pub mod partitions;
@@ -36,6 +38,7 @@ pub mod pattern;
 mod pending;
 mod protocol;
 pub mod record;
+pub mod redrive;
 pub mod request;
 pub mod settings;
 pub mod tasks;

@@ -123,6 +123,7 @@ mod tests {
             time: Timestamp(0),
             expires: None,
             topic: None,
+            log_epoch: None,
         }
     }
 

@@ -20,7 +20,8 @@ pub use consumer::{
     ConsumerDescription, ConsumerHeartbeat, ConsumerMember, ConsumerStanding, Refused,
 };
 pub use offsets::{
-    CommitOffset, CommitRequest, DeleteOffsetsRequest, FetchRequest, TopicOffsets, Within,
+    CheckedOffset, CommitOffset, CommitRequest, DeleteOffsetsRequest, FetchRequest, TopicOffsets,
+    Within,
 };
 pub use share::{ShareHeartbeat, ShareReply, ShareRequest};
 
@@ -53,6 +54,9 @@ pub enum Request {
     Commit(CommitRequest),
     /// Where were we?
     Fetch(FetchRequest),
+    /// These offsets were compared with their logs. Answered like a commit, with `NotFound` for an
+    /// offset that has changed since.
+    Checked(GroupId, Vec<CheckedOffset>),
     /// Forget where we were in some partitions.
     DeleteOffsets(DeleteOffsetsRequest),
     /// Forget a group that has no members.
@@ -90,6 +94,7 @@ impl Request {
             Request::Share(..) => "a request to a share group",
             Request::Commit(_) => "an OffsetCommit",
             Request::Fetch(_) => "an OffsetFetch",
+            Request::Checked(..) => "a check of committed offsets",
             Request::DeleteOffsets(_) => "an OffsetDelete",
             Request::Delete(_) => "a DeleteGroups",
             Request::Describe(_) => "a DescribeGroups",

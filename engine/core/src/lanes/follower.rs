@@ -327,7 +327,9 @@ impl Follower {
                 self.truncate(DeletedRange::All(start), None, log)
             }
             (Some(Ok(start)), LogBound::LocalStart) if start > log.end => Step::Seed(start),
-            (Some(Ok(_)), LogBound::HighWatermark) => unreachable!("a follower does not ask"),
+            (Some(Ok(_)), LogBound::HighWatermark | LogBound::At(_) | LogBound::EpochEnd(_)) => {
+                unreachable!("a follower does not ask")
+            }
             (Some(Ok(_)), LogBound::Start | LogBound::LocalStart) => {
                 Step::BackOff(Some(FollowerFault::Rejected(log.end)))
             }

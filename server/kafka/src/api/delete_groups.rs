@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use corelog_core::acl::{Operation, ResourceType};
+use corelog_core::group::redrive;
 use corelog_core::group::request::{GroupError, Reply, Request};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -54,8 +55,13 @@ impl Handler for DeleteGroupsRequest {
 }
 
 fn outcome(group_id: Str, error_code: ErrorCode) -> DeletableGroupResult {
-    let error_message =
-        (error_code != ErrorCode::None).then(|| Str::from_static(error_code.message()));
+    let message = match error_code {
+        ErrorCode::NonEmptyGroup if group_id.ends_with(redrive::SUFFIX) => {
+            "The group has members, or stores which dead letters of a share group were sent back."
+        }
+        _ => error_code.message(),
+    };
+    let error_message = (error_code != ErrorCode::None).then(|| Str::from_static(message));
     DeletableGroupResult { group_id, error_code, error_message }
 }
 

@@ -24,7 +24,7 @@ use crate::authorization::Access;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::portions::{Indexes, Portion, Portions};
-use crate::{groups, translate};
+use crate::{groups, lost_ends, translate};
 
 /// Memory for a partition without its metadata.
 const PARTITION: usize = 192;
@@ -155,10 +155,11 @@ impl GroupQuery {
             true => self.look(broker).await.map_err(translate::group),
             false => Err(ErrorCode::GroupAuthorizationFailed),
         };
-        let (found, error) = match found {
+        let (mut found, error) = match found {
             Ok(found) => (found, None),
             Err(error) => (Vec::new(), Some(error)),
         };
+        lost_ends::check(broker, &self.group_id, &mut found).await;
         let error_code = error.unwrap_or(ErrorCode::None);
         let mut answered = Vec::with_capacity(found.len());
         for topic in found {

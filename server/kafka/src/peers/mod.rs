@@ -5,6 +5,7 @@ pub(crate) mod blocking;
 mod call;
 mod controller;
 mod dead_letters;
+mod epoch_ends;
 mod errors;
 mod identity;
 mod own_topics;

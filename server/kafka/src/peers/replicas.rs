@@ -180,6 +180,8 @@ impl PeerCall for ListOffsets {
                         LogBound::Start => EARLIEST,
                         LogBound::LocalStart => EARLIEST_LOCAL,
                         LogBound::End | LogBound::HighWatermark => LATEST,
+                        LogBound::At(timestamp) => timestamp.0.max(0),
+                        LogBound::EpochEnd(_) => unreachable!("another API asks for that"),
                     },
                 };
                 (&**name, part)

@@ -20,6 +20,7 @@ use crate::peers::SOFTWARE;
 use crate::peers::call::{PeerCall, ResponseOf, Sender};
 use crate::peers::controller::{AllocateProducerIds, AlterPartition, AssignDirectories, Tiering};
 use crate::peers::dead_letters::Produce;
+use crate::peers::epoch_ends::EpochEnds;
 use crate::peers::errors::malformed;
 use crate::peers::identity::Identity;
 use crate::peers::own_topics::OwnTopics;
@@ -184,6 +185,9 @@ impl Session {
             PeerRequest::Envelope(envelope) => self.call(envelope, link).await,
             PeerRequest::Fetch(fetch) => self.call(fetch, link).await,
             PeerRequest::FetchForRepair(fetch) => self.call(RepairFetch(fetch), link).await,
+            PeerRequest::ListOffsets(questions) if EpochEnds::are_asked(&questions) => {
+                self.call(EpochEnds(questions), link).await
+            }
             PeerRequest::ListOffsets(questions) => self.call(ListOffsets(questions), link).await,
             PeerRequest::WriteMarkers(markers) => self.call(WriteMarkers(markers), link).await,
             PeerRequest::Produce(appends) => self.call(Produce(appends), link).await,

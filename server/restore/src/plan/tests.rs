@@ -76,7 +76,7 @@ fn batch(offset: i64, producer: Option<i64>, key: &[u8], value: Option<&[u8]>) -
 
 fn commit(offset: i64) -> Committed {
     let (offset, metadata, time) = (Offset(offset), "".into(), Timestamp(1));
-    Committed { offset, epoch: None, metadata, time, expires: None, topic: None }
+    Committed { offset, epoch: None, metadata, time, expires: None, topic: None, log_epoch: None }
 }
 
 fn marker(offset: i64, end: TransactionEnd) -> Bytes {
@@ -247,6 +247,7 @@ fn offsets_follow_their_transactions_and_stop_at_the_end() {
                 time: Timestamp(1),
                 expires: None,
                 topic: (kind == "o").then_some(TopicId([8; 16])),
+                log_epoch: None,
             });
             let key = OffsetKey { group: "g".into(), topic: "t".into(), partition: 0 };
             let stored = group::Record::Offset(key, committed).encode();

@@ -31,6 +31,7 @@ impl GroupCoordinator {
             Request::ConsumerHeartbeat(request) => self.consumer_heartbeat(now, asker, &request),
             Request::Share(group, request) => self.share_request(now, asker, &group, request),
             Request::Commit(request) => self.commit(now, asker, request),
+            Request::Checked(group, offsets) => self.checked(now, asker, &group, offsets),
             Request::DeleteOffsets(request) => self.delete_offsets(now, asker, &request),
             Request::Delete(group) => self.delete(now, asker, &group),
             Request::Fetch(request) => self.fetch(now, asker, request),

@@ -4,6 +4,7 @@ use corelog_metadata::mirror;
 
 use crate::big_endian::MAX_STRING;
 use crate::group::coordinator::{Group, GroupCoordinator, Output};
+use crate::group::lost_end;
 use crate::group::name::Epoch;
 use crate::group::protocol::{Kind, Turn};
 use crate::group::record::{Committed, OffsetKey, Record};
@@ -33,7 +34,7 @@ impl GroupCoordinator {
                         Err(GroupError::SubscribedToTopic)
                     }
                     false => {
-                        let (key, value) = remembered(&request.group, offset, now.wall, expires);
+                        let (key, value) = remembered(&request.group, offset, turn, expires);
                         turn.records.push(Record::Offset(key, Some(value)));
                         Ok(())
                     }
@@ -100,10 +101,14 @@ fn may_commit(
 fn remembered(
     group: &crate::group::name::GroupId,
     offset: CommitOffset,
-    time: Timestamp,
+    turn: &Turn<'_>,
     expires: Option<Timestamp>,
 ) -> (OffsetKey, Committed) {
     let CommitOffset { topic, topic_id, partition, offset, epoch, metadata } = offset;
+    // A record with an expiry has no field for the epoch. A mirror's own offsets are checkpoints.
+    let is_checked = expires.is_none() && !mirror::is_reserved_group(group.as_str());
+    let current = lost_end::current_epoch(turn.image, &topic, partition).filter(|_| is_checked);
+    let (time, log_epoch) = (turn.now.wall, current.map(|(_, epoch)| epoch));
     let key = OffsetKey { group: group.clone(), topic, partition };
-    (key, Committed { offset, epoch, metadata, time, expires, topic: topic_id })
+    (key, Committed { offset, epoch, metadata, time, expires, topic: topic_id, log_epoch })
 }

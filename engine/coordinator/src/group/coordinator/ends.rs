@@ -9,6 +9,7 @@ use crate::group::offsets::Since;
 use crate::group::protocol::classic::{CONSUMER, State};
 use crate::group::protocol::{Kind, Then};
 use crate::group::record::{OffsetKey, Record};
+use crate::group::redrive::guarded_topic;
 use crate::group::request::{Asker, DeleteOffsetsRequest, GroupError, Reply};
 use crate::group::timers::Timer;
 use crate::id::Now;
@@ -35,7 +36,8 @@ impl GroupCoordinator {
             };
             let results = group.map(|group| {
                 let delete = |(topic, partitions): &(Arc<str>, Vec<i32>)| {
-                    if group.reads(topic) {
+                    let guarded = guarded_topic(turn.image, request.group.as_str());
+                    if group.reads(topic) || guarded == Some(&**topic) {
                         return Err(GroupError::SubscribedToTopic);
                     }
                     let keys = partitions.iter().map(|p| key(&request.group, topic, *p));
@@ -53,11 +55,16 @@ impl GroupCoordinator {
     }
 
     pub(super) fn delete(&mut self, now: Now, asker: Asker, id: &GroupId) -> Output {
+        let guarded = guarded_topic(&self.image, id.as_str());
+        let guarded = guarded.filter(|topic| self.image.topic(topic).is_some());
         let refusal = match self.groups.get(id) {
             None => Some(GroupError::NotFound),
             Some(group) if !group.is_empty() => Some(GroupError::NonEmpty),
             Some(Group { kind: Kind::Share(_), .. }) => {
                 return self.delete_share_group(now, asker, id);
+            }
+            Some(group) if group.offsets.topics().any(|(topic, _)| guarded == Some(&**topic)) => {
+                Some(GroupError::NonEmpty)
             }
             Some(_) => None,
         };
@@ -135,14 +142,14 @@ impl GroupCoordinator {
         // As in Kafka, a share group lasts until it is deleted.
         let group = self.groups.get(id).filter(|group| !matches!(group.kind, Kind::Share(_)));
         let Some(group) = group else { return Vec::new() };
-        let since = group.since();
+        let (since, guarded) = (group.since(), guarded_topic(&self.image, id.as_str()));
         let retention = self.settings.retention_ms;
         // What is committed again, and not durable yet, must not be removed behind that; nor twice.
         let is_coming = |key: &OffsetKey| coming.contains(key) || self.pending.has(key);
         let mut expired = group
             .offsets
             .all()
-            .filter(|(topic, ..)| !group.reads(topic))
+            .filter(|(topic, ..)| !group.reads(topic) && guarded != Some(&***topic))
             .filter(|(.., committed)| committed.is_expired(now.wall, since, retention))
             .map(|(topic, partition, _)| key(id, topic, partition))
             .filter(|key| !is_coming(key))

@@ -12,6 +12,8 @@ use crate::id::{LeaderEpoch, Offset, Timestamp, TopicId};
 const WITH_EXPIRY: i16 = 1;
 const NEWEST: i16 = 4;
 const TAG_TOPIC_ID: u32 = 0;
+/// Corelog's own tag of [`Committed::log_epoch`], which Kafka and earlier releases ignore.
+const TAG_LOG_EPOCH: u32 = 10_000;
 /// No time, no epoch.
 const NONE: i64 = -1;
 
@@ -30,6 +32,9 @@ pub struct Committed {
     pub expires: Option<Timestamp>,
     /// The topic's id, where it was known.
     pub topic: Option<TopicId>,
+    /// The leader epoch of the log that the offset refers to. Without one, the offset is never
+    /// [lowered](crate::group::lost_end).
+    pub log_epoch: Option<LeaderEpoch>,
 }
 
 impl Committed {
@@ -50,7 +55,12 @@ impl Committed {
                 put_string(&mut out, &self.metadata);
                 out.put_i64(self.time.0);
                 let id = self.topic.map(|id| (TAG_TOPIC_ID, BytesMut::from(&id.0[..])));
-                put_tagged(&mut out, id.as_slice());
+                let epoch = self.log_epoch.map(|epoch| epoch.0.to_be_bytes());
+                let epoch = epoch.map(|bytes| (TAG_LOG_EPOCH, BytesMut::from(&bytes[..])));
+                match (id, epoch) {
+                    (Some(id), Some(epoch)) => put_tagged(&mut out, &[id, epoch]),
+                    (id, epoch) => put_tagged(&mut out, id.or(epoch).as_slice()),
+                }
             }
         }
         out.freeze()
@@ -67,11 +77,13 @@ impl Committed {
         let metadata = if version == NEWEST { value.string()? } else { value.fixed_string()? };
         let time = Timestamp(value.i64()?);
         let expires = if version == WITH_EXPIRY { value.i64()? } else { NONE };
-        let mut topic = None;
+        let (mut topic, mut log_epoch) = (None, None);
         if version == NEWEST {
             value.tagged(|tag, field| {
                 if tag == TAG_TOPIC_ID {
                     topic = Some(TopicId(field.array()?));
+                } else if tag == TAG_LOG_EPOCH {
+                    log_epoch = Some(LeaderEpoch(field.i32()?));
                 } else {
                     field.rest();
                 }
@@ -85,6 +97,7 @@ impl Committed {
             time,
             expires: (expires != NONE).then_some(Timestamp(expires)),
             topic: topic.filter(|id| id.0 != [0; 16]),
+            log_epoch,
         })
     }
 }

@@ -23,6 +23,7 @@ fn committed() -> Committed {
         time: TIME,
         expires: None,
         topic: None,
+        log_epoch: None,
     }
 }
 

@@ -84,6 +84,34 @@ pub struct TopicOffsets {
     pub unstable: Vec<i32>,
 }
 
+/// See [`Request::Checked`](super::Request::Checked).
+#[derive(Clone, Debug)]
+pub struct CheckedOffset {
+    /// The topic's name.
+    pub topic: Arc<str>,
+    /// The partition's number.
+    pub partition: i32,
+    /// What was fetched.
+    pub before: Committed,
+    /// What replaces it.
+    pub after: Committed,
+}
+
+impl CheckedOffset {
+    /// The group resumes at `offset` in the log of the leader epoch `current`.
+    #[must_use]
+    pub fn new(
+        (topic, partition): (Arc<str>, i32),
+        before: Committed,
+        offset: Offset,
+        current: LeaderEpoch,
+    ) -> CheckedOffset {
+        let epoch = before.epoch.filter(|_| offset == before.offset);
+        let after = Committed { offset, epoch, log_epoch: Some(current), ..before.clone() };
+        CheckedOffset { topic, partition, before, after }
+    }
+}
+
 /// See [`Request::DeleteOffsets`](super::Request::DeleteOffsets).
 #[derive(Clone, Debug)]
 pub struct DeleteOffsetsRequest {

@@ -30,6 +30,7 @@ impl Request {
             Request::Fetch(fetch) => {
                 (&fetch.group, of_topics(fetch.topics.as_deref().unwrap_or_default()))
             }
+            Request::Checked(group, offsets) => (group, size_of_val(&offsets[..])),
             Request::DeleteOffsets(request) => (&request.group, of_topics(&request.topics)),
             Request::Delete(group)
             | Request::Describe(group)

@@ -6,6 +6,7 @@ mod consumer_chaos;
 mod consumer_rules;
 mod from_kafka;
 mod limits;
+mod lost_ends;
 mod migration;
 mod offsets;
 mod own_times;

@@ -409,3 +409,22 @@ fn what_is_committed_again_does_not_expire_on_its_way() {
     assert_eq!(world.told(asker), Some(Reply::Commit(Ok(vec![Ok(())]))));
     assert_eq!(world.committed("t", 0), Some(2));
 }
+
+#[test]
+fn the_progress_of_a_redrive_stays_while_its_topic_takes_the_dead_letters() {
+    use crate::group::redrive::TOPIC_CONFIG;
+    let (mut world, group) = (World::new(), "w.redrive");
+    world.topics.create("dlq.w", 1);
+    world.topics.configure("w", TOPIC_CONFIG, Some("dlq.w"));
+    let request = CommitRequest { group: group.into(), ..commit("dlq.w", 0, 3) };
+    assert_eq!(world.commit(request), Ok(vec![Ok(())]));
+    world.pass(8 * 24 * HOUR);
+    let topics = vec![("dlq.w".into(), vec![0])];
+    let offsets = Request::DeleteOffsets(DeleteOffsetsRequest { group: group.into(), topics });
+    let refused = Reply::DeleteOffsets(Ok(vec![Err(GroupError::SubscribedToTopic)]));
+    assert_eq!(world.answer(offsets), refused);
+    let delete = Request::Delete(group.into());
+    assert_eq!(world.answer(delete.clone()), Reply::Delete(Err(GroupError::NonEmpty)));
+    world.topics.configure("w", TOPIC_CONFIG, None);
+    assert_eq!(world.answer(delete), Reply::Delete(Ok(())));
+}

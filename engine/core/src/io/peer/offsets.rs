@@ -1,6 +1,6 @@
 //! Questions for the ends of other brokers' logs.
 
-use crate::id::LeaderEpoch;
+use crate::id::{LeaderEpoch, Timestamp};
 use crate::transaction::state::PartitionName;
 
 /// One partition of a ListOffsets request.
@@ -14,7 +14,7 @@ pub struct OffsetQuestion {
     pub bound: LogBound,
 }
 
-/// An end of a log.
+/// An offset of a log. One request asks for offsets of one kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogBound {
     /// The log start offset.
@@ -25,4 +25,8 @@ pub enum LogBound {
     End,
     /// The high watermark. A request that asks for one is sent as a consumer's.
     HighWatermark,
+    /// The first record whose timestamp is this or later. Without one the offset is not available.
+    At(Timestamp),
+    /// The end of a leader epoch. The request is sent as OffsetForLeaderEpoch.
+    EpochEnd(LeaderEpoch),
 }

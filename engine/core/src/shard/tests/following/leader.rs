@@ -184,6 +184,7 @@ impl Leader {
                 LogBound::End => log.end,
                 LogBound::LocalStart => log.local_start,
                 LogBound::Start | LogBound::HighWatermark => log.start,
+                LogBound::At(_) | LogBound::EpochEnd(_) => unreachable!("a follower does not ask"),
             })
         });
         PeerResponse::ListOffsets(offsets.collect())
