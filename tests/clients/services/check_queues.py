@@ -276,11 +276,13 @@ def check_a_copy_stands_in_for_a_deleted_original(site):
         work(node, name, "-n", "1", "--exec", "exit 65", group=group)
     origin = {"group": name, "topic": "queue-other", "partition": 0, "offset": 0}
     fill(node, f"dlq.{name}", ["x"], *(f"-H__dlq.errors.{k}={v}" for k, v in origin.items()))
-    await_letters(node, name, 3)
+    await_letters(node, name, 2)
+    await_letters(node, "queue-bare", 1)
     node.cli("topic", "delete-records", name, "--before", "end")
-    for group, expected in (("queue-bare", [{}, 1, 0]), (name, [{name: 1}, 0, 1])):
-        done = ask(node, "group", "redrive", group)
-        expect(fields(done, "sent", "lost", "foreign"), expected, group)
+    for group, expected in (("queue-bare", [{}, 1, 0, 1]), (name, [{name: 1}, 0, 1, 0])):
+        done = node.attempt("group", "redrive", group, "-o", "json")
+        counts = fields(json.loads(done.stdout), "sent", "lost", "foreign")
+        expect([*counts, done.returncode], expected, group)
     expect([node.cli("consume", it) for it in (name, "queue-other")], ["job\n", ""], "the topics")
 
 
@@ -295,6 +297,11 @@ def check_a_redrive_needs_the_callers_rights(site):
     topics = ("--topic", name, "--topic", f"dlq.{name}")
     node.allow("carol", "--operation", "read", "--operation", "write", *topics)
     node.allow("carol", "--operation", "describe", "--group", name, "--prefixed")
+    node.allow("erin", "--operation", "describe", *topics)
+    node.allow("erin", "--operation", "describe", "--operation", "describe-configs",
+               "--group", name, "--prefixed")
+    unread = json.loads(node.attempt("group", "describe", name, "-o", "json", user="erin").stdout)
+    expect(fields(unread["dead_letters"], "waiting", "unread"), [0, 1], "the count without READ")
     redrive = ("group", "redrive", name, "--from", f"dlq.{name}")
     assert "GROUP_AUTHORIZATION_FAILED" in node.attempt(*redrive, user="carol").stderr
     expect(depth(node, name), 0, "the depth after a redrive that could not commit")

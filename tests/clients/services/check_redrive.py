@@ -83,7 +83,7 @@ def values(node, name, first):
 def redrive(node, name, *flags, sent=0, **skipped):
     """Expects these counts, and returns the names of the skipped letters."""
     done = node.attempt("group", "redrive", name, *flags, "-o", "json")
-    failures = {"refused", "mismatched", "uncertain"} & skipped.keys()
+    failures = {"lost", "refused", "mismatched", "uncertain"} & skipped.keys()
     fails = bool(failures) and "--dry-run" not in flags
     assert done.stdout and done.returncode == int(fails), done
     report = json.loads(done.stdout)
@@ -196,7 +196,8 @@ def check_letters_at_lost_offsets_are_sent(site):
     stored = connect(node).send("OffsetFetch", 5, GroupId=group, Topics=asked)["Topics"][0]
     progress = {"CommittedOffset": 4, "CommittedMetadata": stored["Partitions"][0]["Metadata"]}
     topics = [{"Name": dead, "Partitions": [progress]}]
-    connect(node).send("OffsetCommit", 8, GroupId=group, Topics=topics)
+    # With a retention time, as a redrive commits. The broker lowers no such offset.
+    connect(node).send("OffsetCommit", 4, GroupId=group, RetentionTimeMs=1 << 40, Topics=topics)
     node.broker.restart()
     add_letters(5, 6, 3)
     assert "from offset 3 on" in node.attempt("group", "redrive", name, "--dry-run").stderr
@@ -330,7 +331,12 @@ def check_duplicate_letters_are_passed_also_by_later_runs(site):
     again += [kafka_letter(name, offset) for offset in range(4)]
     write(node, f"dlq.{name}", [letter | {"partition": 1} for letter in again])
     redrive(node, name, duplicate=8)
+    refusal = node.attempt("group", "delete", f"{name}.redrive")
+    assert refusal.returncode == 1 and "send them all again" in refusal.stderr, refusal
+    redrive(node, name)
+    node.cli("config", "set", "group", name, f"{DEAD_LETTER_TOPIC}=")
     node.cli("group", "delete", f"{name}.redrive")
+    node.cli("config", "set", "group", name, f"{DEAD_LETTER_TOPIC}=dlq.{name}")
     redrive(node, name, sent=4, duplicate=12)
     expect(values(node, name, 2), list("bcdabcd"), "the records")
 

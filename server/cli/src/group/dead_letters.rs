@@ -3,14 +3,18 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use corelog_core::group::redrive::{SUFFIX, TOPIC_CONFIG};
+use corelog_core::record::Record;
 use corelog_wire::error_code::ErrorCode;
 
 use super::{committed, some};
 use crate::client::{Cluster, EARLIEST, Found, LATEST, Resource, Topic};
+use crate::consume::{self, Print, schema_header as last_header};
 use crate::failure::Failure;
 
-/// The group config that names the dead-letter topic.
-pub(super) const TOPIC_CONFIG: &str = "errors.deadletterqueue.topic.name";
+/// The most records, and bytes of their keys and values, that are read to count a group's letters.
+const COUNTED_RECORDS: i64 = 50_000;
+const COUNTED_BYTES: usize = 16 << 20;
 
 /// The dead-letter topic of a share group, if it has one.
 pub(super) fn topic_of(cluster: &mut Cluster, group: &str) -> Result<Option<String>, Failure> {
@@ -38,11 +42,71 @@ pub(super) fn may_have_copies(
 
 /// The consumer group whose offsets say how far the dead letters of `group` are sent back.
 pub(super) fn bookmark(group: &str) -> String {
-    format!("{group}.redrive")
+    format!("{group}{SUFFIX}")
+}
+
+/// Whether a record says that it is a dead letter of `group`.
+pub(super) fn is_letter_of(group: &str, record: &Record<'_>) -> bool {
+    last_header(record, "__dlq.errors.group") == Some(group.as_bytes())
+}
+
+/// The letters of a group that no redrive has passed. Other groups may use the same topic.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Waiting {
+    pub(super) letters: i64,
+    /// Offsets that were not read, and may hold further letters.
+    pub(super) unread: i64,
+}
+
+struct Tally<'a> {
+    group: &'a str,
+    letters: i64,
+    records: i64,
+    bytes: usize,
+    /// The offset behind the last record that was read.
+    next: i64,
+}
+
+impl Print for Tally<'_> {
+    fn record(&mut self, partition: i32, record: &Record<'_>) -> Result<bool, Failure> {
+        if self.wants(partition) {
+            self.letters += i64::from(is_letter_of(self.group, record));
+            self.records += 1;
+            self.bytes +=
+                [record.key, record.value].iter().flatten().map(|it| it.len()).sum::<usize>();
+            self.next = record.offset.0 + 1;
+        }
+        Ok(true)
+    }
+
+    fn wants(&self, _: i32) -> bool {
+        self.records < COUNTED_RECORDS && self.bytes < COUNTED_BYTES
+    }
+}
+
+/// Counts the waiting letters, as far as the limits and the caller's right to read allow.
+pub(super) fn waiting(
+    cluster: &mut Cluster,
+    group: &str,
+    topic: &Topic,
+) -> Result<Waiting, Failure> {
+    let (mut tally, mut unread) = (Tally { group, letters: 0, records: 0, bytes: 0, next: 0 }, 0);
+    for (partition, offsets) in unpassed(cluster, group, topic)? {
+        tally.next = offsets.start;
+        if !offsets.is_empty() && tally.wants(partition) {
+            match consume::read_range(cluster, topic, partition, offsets.clone(), &mut tally) {
+                Ok(()) if tally.wants(partition) => continue,
+                Err(failure) if failure.has_code(ErrorCode::TopicAuthorizationFailed) => {}
+                result => result?,
+            }
+        }
+        unread += committed::records_behind(tally.next, offsets.end);
+    }
+    Ok(Waiting { letters: tally.letters, unread })
 }
 
 /// By partition of the dead-letter topic, the offsets that no redrive of `group` has passed.
-pub(super) fn waiting(
+fn unpassed(
     cluster: &mut Cluster,
     group: &str,
     topic: &Topic,

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use corelog_core::group::redrive::{SUFFIX, TOPIC_CONFIG};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
 use serde::Serialize;
@@ -54,6 +55,13 @@ fn outcome(name: &str, response: DeleteGroupsResponse) -> Result<(), Failure> {
     };
     match result.error_code {
         ErrorCode::GroupIdNotFound => Err(Failure::NoGroup(name.to_owned())),
+        ErrorCode::NonEmptyGroup if name.ends_with(SUFFIX) => Err(Failure::Declined(format!(
+            "{}: it has members, or stores which dead letters of share group `{}` were sent back, \
+             and without it a redrive would send them all again; if that queue is retired, delete \
+             its dead-letter topic or unset its {TOPIC_CONFIG} first",
+            what(),
+            &name[..name.len() - SUFFIX.len()]
+        ))),
         ErrorCode::NonEmptyGroup => Err(Failure::GroupInUse { what: what(), group: name.into() }),
         code => check(code, None, what),
     }

@@ -16,6 +16,7 @@ use super::range::LetterRange;
 use crate::client::{Cluster, Topic};
 use crate::consume::{self, Print, schema_header as last_header};
 use crate::failure::Failure;
+use crate::group::dead_letters::is_letter_of;
 
 /// What is held in memory before it is sent back.
 const CHUNK_LETTERS: u64 = 10_000;
@@ -73,7 +74,7 @@ fn header<T: FromStr>(record: &Record<'_>, name: &str) -> Option<T> {
 impl Letter {
     /// `None` unless the record is a dead letter of `group`.
     fn parse(group: &str, record: &Record<'_>) -> Option<Letter> {
-        last_header(record, "__dlq.errors.group").filter(|name| *name == group.as_bytes())?;
+        is_letter_of(group, record).then_some(())?;
         let topic: String = header(record, "__dlq.errors.topic")?;
         let origin = Origin {
             topic: if name::check(&topic).is_ok() { topic } else { String::new() },
@@ -99,8 +100,14 @@ pub(super) struct Chunk {
     pub(super) letters: Vec<Letter>,
     /// The offset behind the chunk.
     pub(super) end: i64,
-    /// No batch of the chunk has a higher leader epoch.
-    pub(super) epoch: Option<i32>,
+    pub(super) latest: Option<Latest>,
+}
+
+/// No batch that was read has a higher leader epoch or timestamp.
+#[derive(Clone, Copy)]
+pub(super) struct Latest {
+    pub(super) epoch: i32,
+    pub(super) time: i64,
 }
 
 /// The letters of one group in a dead-letter topic.
@@ -113,23 +120,23 @@ pub(super) struct Letters<'a> {
 }
 
 impl Letters<'_> {
-    /// Passes letters to `take` until that returns `false`. Returns the highest leader epoch read.
+    /// Passes letters to `take` until that returns `false`.
     pub(super) fn scan(
         self,
         cluster: &mut Cluster,
         partition: i32,
         offsets: Range<i64>,
         mut take: impl FnMut(Letter) -> bool,
-    ) -> Result<Option<i32>, Failure> {
+    ) -> Result<Option<Latest>, Failure> {
         let is_wanted = |at: i64| {
             let has =
                 |it: &LetterRange| it.partition == partition && (it.first..=it.last).contains(&at);
             self.only.is_empty() || self.only.iter().any(has)
         };
         let take = |letter: Letter| !is_wanted(letter.key.letter) || take(letter);
-        let mut scan = Scan { group: self.group, take, goes_on: true, epoch: None };
+        let mut scan = Scan { group: self.group, take, goes_on: true, latest: None };
         consume::read_range(cluster, self.topic, partition, offsets, &mut scan)?;
-        Ok(scan.epoch)
+        Ok(scan.latest)
     }
 
     /// The first letters in `offsets`.
@@ -141,7 +148,7 @@ impl Letters<'_> {
         most: u64,
     ) -> Result<Chunk, Failure> {
         let (mut letters, mut bytes, mut end) = (Vec::new(), 0, offsets.end);
-        let epoch = self.scan(cluster, partition, offsets, |letter| {
+        let latest = self.scan(cluster, partition, offsets, |letter| {
             bytes += letter.copy.as_ref().map_or(0, Content::bytes);
             let is_full =
                 letters.len() as u64 + 1 >= most.min(CHUNK_LETTERS) || bytes >= CHUNK_BYTES;
@@ -152,7 +159,7 @@ impl Letters<'_> {
             !is_full
         })?;
         letters.sort_by(|one, other| one.key.cmp(&other.key));
-        Ok(Chunk { letters, end, epoch })
+        Ok(Chunk { letters, end, latest })
     }
 }
 
@@ -160,12 +167,14 @@ struct Scan<'a, F> {
     group: &'a str,
     take: F,
     goes_on: bool,
-    epoch: Option<i32>,
+    latest: Option<Latest>,
 }
 
 impl<F: FnMut(Letter) -> bool> Print for Scan<'_, F> {
     fn batch(&mut self, header: &BatchHeader) {
-        self.epoch = self.epoch.max(Some(header.leader_epoch.0));
+        let (epoch, time) = (header.leader_epoch.0, header.max_timestamp.0);
+        let latest = self.latest.get_or_insert(Latest { epoch, time });
+        (latest.epoch, latest.time) = (latest.epoch.max(epoch), latest.time.max(time));
     }
 
     fn record(&mut self, _: i32, record: &Record<'_>) -> Result<bool, Failure> {

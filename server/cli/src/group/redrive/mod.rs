@@ -21,9 +21,9 @@ use std::ops::Range;
 
 use clap::Args;
 use corelog_client::shell;
+use corelog_core::group::redrive::TOPIC_CONFIG;
 
-use super::dead_letters::{self, TOPIC_CONFIG};
-use super::share;
+use super::{dead_letters, share};
 use crate::client::{ClientArguments, Cluster, Topic, connect};
 use crate::embedded;
 use crate::failure::Failure;
@@ -134,8 +134,9 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::Declined(format!(
-        "skipped {} as refused, mismatched or uncertain; if a job named above is missing, fix the \
-         cause or add --trust, and pass only its letter to --letters",
+        "skipped {} as lost, refused, mismatched or uncertain; a lost job must be produced again; \
+         if another job named above is missing, fix the cause or add --trust, and pass only its \
+         letter to --letters",
         counted(failures as usize, "dead letter")
     )))
 }
@@ -187,7 +188,8 @@ impl Redrive<'_> {
     ) -> Result<(), Failure> {
         let log = Source { topic: self.letters.topic, partition, log: offsets.clone() };
         if let Some(epoch) = position.epoch
-            && let Some(lost) = log.divergence(&mut self.cluster, epoch, position.read_end())?
+            && let Some(lost) =
+                log.divergence(&mut self.cluster, (epoch, position.time), position.read_end())?
         {
             position.truncate(lost);
             self.report.note_loss(partition, lost);

@@ -3,7 +3,7 @@
 use corelog_wire::error_code::ErrorCode;
 
 use super::Redrive;
-use super::letters::{Claim, Key, Letter, Origin};
+use super::letters::{Claim, Key, Latest, Letter, Origin};
 use super::position::{Intent, Position, Stamp};
 use super::report::Reason;
 use super::resend::{Job, Sent, batch_len};
@@ -64,7 +64,9 @@ impl<'a, 'b> Pass<'a, 'b> {
             let chunk =
                 letters.chunk(cluster, self.partition, self.position.offset..until, most)?;
             self.position.chunk_end = Some(chunk.end);
-            self.position.epoch = self.position.epoch.max(chunk.epoch);
+            if let Some(Latest { epoch, time }) = chunk.latest {
+                (self.position.epoch, self.position.time) = (Some(epoch), Some(time));
+            }
             if !self.take_chunk(&chunk.letters)? {
                 return self.commit();
             }
@@ -181,19 +183,23 @@ impl<'a, 'b> Pass<'a, 'b> {
 
     fn verifier(&mut self, source: &Source<'_>, letters: &[Letter]) -> Result<Verifier, Failure> {
         let Redrive { cluster, history, has_copies, trusts, .. } = &mut *self.redrive;
-        let lacks_id = |claim: &Claim| claim.topic_id.is_none();
-        let needs_time = |letter: &Letter| {
-            let origin = &letter.key.origin;
-            lacks_id(&letter.claim)
-                || history.of(origin).iter().chain(history.uncertain(origin)).any(lacks_id)
+        let is_anywhere = |is_wanted: &dyn Fn(&Claim) -> bool| {
+            letters.iter().any(|letter| {
+                let origin = &letter.key.origin;
+                is_wanted(&letter.claim)
+                    || history.of(origin).iter().chain(history.uncertain(origin)).any(is_wanted)
+            })
         };
-        let began = match letters.iter().any(needs_time) {
+        let began = match is_anywhere(&|claim| claim.topic_id.is_none()) {
             true => source.first_timestamp(cluster)?,
             false => None,
         };
         let topic_id = source.topic.id.to_string();
+        let is_foreign = |claim: &Claim| claim.topic_id.as_ref().is_some_and(|id| *id != topic_id);
+        let was_mirrored = is_anywhere(&is_foreign) && source.was_mirrored(cluster)?;
         Ok(Verifier {
             topic_id,
+            was_mirrored,
             began,
             now: clock::now(),
             has_copies: *has_copies,

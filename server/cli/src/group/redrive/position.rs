@@ -22,9 +22,13 @@ pub(super) struct Position {
     pub(super) passed: Option<Key>,
     /// The batch of the next letters, which may or may not be written.
     pub(super) batch: Option<Intent>,
-    /// The highest leader epoch that was read in the dead-letter topic. A log that loses its end
-    /// continues in a higher one.
+    /// The highest leader epoch in the last chunk. A log that loses its end continues in a higher
+    /// one.
     pub(super) epoch: Option<i32>,
+    /// The latest timestamp in the last chunk. A restore or a mirror gives the same letters new
+    /// epochs, but keeps their timestamps.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) time: Option<i64>,
     /// The first and last offsets of passed letters that were refused, or named an offset without
     /// a record. Such a letter must not make a later one look like a duplicate.
     unsent: Vec<(i64, i64)>,

@@ -181,7 +181,7 @@ impl Report {
 
     /// The skipped letters that an operator must look at.
     pub(super) fn failures(&self) -> u64 {
-        [Reason::Refused, Reason::Mismatched, Reason::Uncertain]
+        [Reason::Lost, Reason::Refused, Reason::Mismatched, Reason::Uncertain]
             .iter()
             .map(|it| self.counts[it])
             .sum()

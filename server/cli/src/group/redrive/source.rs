@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use corelog_client::isolation::Isolation;
-use corelog_core::id::Timestamp;
+use corelog_core::id::{ProducerId, Timestamp};
+use corelog_core::mirror;
 use corelog_core::record::{BatchHeader, Codec, Record};
+use corelog_wire::error_code::ErrorCode;
 
 use super::content::Content;
 use super::letters::{Letter, digest};
 use super::position::Stamp;
-use crate::client::{Cluster, LATEST, Topic};
+use crate::client::{Cluster, LATEST, Resource, Topic};
 use crate::consume::{self, Print};
 use crate::failure::Failure;
 use crate::group::dead_letters::extents;
@@ -20,6 +22,14 @@ const NEAR: i64 = 1000;
 
 /// Bytes of originals after which a page takes no further one.
 const PAGE_BYTES: usize = 4 << 20;
+
+/// A restore raises leader epochs by 100,000. Elections do not get halfway there.
+const RESTORED_EPOCHS: i32 = 50_000;
+
+/// Whether a restore lies between two leader epochs of a partition.
+pub(super) fn is_restored(before: i32, after: i32) -> bool {
+    after.saturating_sub(before) >= RESTORED_EPOCHS
+}
 
 /// What is at an offset.
 #[derive(Debug)]
@@ -140,22 +150,46 @@ impl<'a> Source<'a> {
         Ok(self.find_batch(cluster, 0, |_| true)?.map(|header| header.timestamp_of(0)))
     }
 
-    /// Whether the log has the batch with this stamp.
+    /// Whether a mirror has copied the topic from another cluster, where it had another id.
+    pub(super) fn was_mirrored(&self, cluster: &mut Cluster) -> Result<bool, Failure> {
+        let configs = match cluster.configs(&Resource::topic(&self.topic.name)) {
+            Err(failure) if failure.has_code(ErrorCode::TopicAuthorizationFailed) => {
+                return Err(Failure::Declined(format!(
+                    "a dead letter names another id of topic `{}`, and only the topic's configs \
+                     tell whether a mirror has copied it; grant DESCRIBE_CONFIGS on the topic",
+                    self.topic.name
+                )));
+            }
+            configs => configs?,
+        };
+        let source = configs.iter().find(|config| config.name == mirror::SOURCE);
+        Ok(source.and_then(|config| config.text()).is_some_and(|text| !text.is_empty()))
+    }
+
+    /// Whether the log has the batch with this stamp, also as a restore's or a mirror's copy.
     pub(super) fn has(&self, cluster: &mut Cluster, stamp: Stamp) -> Result<bool, Failure> {
         let is_wanted = |header: &BatchHeader| {
-            (header.producer_id.0, header.base_sequence.0) == (stamp.producer_id, stamp.sequence)
+            let producer = ProducerId(stamp.producer_id);
+            [producer, producer.mirrored()].contains(&header.producer_id)
+                && header.base_sequence.0 == stamp.sequence
         };
         Ok(self.find_batch(cluster, stamp.from, is_wanted)?.is_some())
     }
 
-    /// The first offset below `end` that was written in a later leader epoch than this one.
+    /// The first offset below `end` that was written after this leader epoch and this time.
     pub(super) fn divergence(
         &self,
         cluster: &mut Cluster,
-        epoch: i32,
+        (epoch, time): (i32, Option<i64>),
         end: i64,
     ) -> Result<Option<i64>, Failure> {
-        let is_later = |header: &BatchHeader| header.leader_epoch.0 > epoch;
+        let is_later = |header: &BatchHeader| {
+            header.leader_epoch.0 > epoch
+                && match time {
+                    Some(time) => header.max_timestamp.0 > time,
+                    None => !is_restored(epoch, header.leader_epoch.0),
+                }
+        };
         let last = self.find_batch(cluster, end.min(self.log.end) - 1, |_| true)?;
         if last.is_some_and(|header| !is_later(&header)) {
             return Ok(None);

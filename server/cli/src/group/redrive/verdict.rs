@@ -7,7 +7,10 @@ use super::content::Content;
 use super::history::History;
 use super::letters::{Claim, Letter};
 use super::report::Reason;
-use super::source::{Found, Outcome};
+use super::source::{Found, Original, Outcome, is_restored};
+
+/// Milliseconds by which a producer's clock may be ahead of the broker's that wrote a letter.
+const SKEW_MS: i64 = 1_000;
 
 pub(super) enum Verdict<'a> {
     Send(&'a Content),
@@ -19,6 +22,8 @@ pub(super) enum Verdict<'a> {
 /// Checks the letters that name one partition.
 pub(super) struct Verifier {
     pub(super) topic_id: String,
+    /// Whether a mirror has copied the topic, so that its older letters have the source's id.
+    pub(super) was_mirrored: bool,
     /// The log's first timestamp. Only letters without a topic id need it.
     pub(super) began: Option<Timestamp>,
     pub(super) now: Timestamp,
@@ -73,16 +78,28 @@ impl Verifier {
     /// Whether the log agrees with all that a letter says.
     fn fits(&self, claim: &Claim, found: &Found) -> bool {
         let is_same_topic = claim.topic_id.as_ref().is_none_or(|id| *id == self.topic_id);
-        is_same_topic
+        (is_same_topic || self.was_mirrored)
             && match found {
                 Found::Nothing => false,
                 Found::Deleted => self.has_copies || claim.copy.is_none(),
-                // A later leader has written the offset again if the log had lost its end.
                 Found::Record(original) => {
                     claim.copy.is_none_or(|copy| copy == original.digest)
-                        && claim.leader_epoch.is_none_or(|epoch| original.leader_epoch <= epoch)
+                        && self.precedes(original, claim, is_same_topic)
                 }
             }
+    }
+
+    /// Whether a record was there when the letter was written. If the log had lost its end, a later
+    /// leader has written the offset again. A restore or a mirror gives all records new epochs, and
+    /// then only an equal copy or the timestamps can tell.
+    fn precedes(&self, original: &Original, claim: &Claim, is_same_topic: bool) -> bool {
+        let Some(epoch) = claim.leader_epoch else { return true };
+        if is_same_topic && !is_restored(epoch, original.leader_epoch) {
+            return original.leader_epoch <= epoch;
+        }
+        let is_later = original.timestamp.0 > claim.written.0.saturating_add(SKEW_MS)
+            && original.timestamp <= self.now;
+        claim.copy.is_some() || !is_later
     }
 
     /// Whether a letter without a topic id is older than both the record and the whole log, and so

@@ -67,8 +67,10 @@ struct Oldest {
 #[derive(Debug, Serialize)]
 struct DeadLetters {
     topic: String,
-    /// The records there that no redrive of this group has passed, also those of other groups.
+    /// This group's letters that no redrive has passed. Null if the topic is missing or hidden.
     waiting: Option<i64>,
+    /// The offsets that were not read for that count, which is too low if they hold such letters.
+    unread: i64,
 }
 
 type Rows = BTreeMap<PartitionKey, Queue>;
@@ -144,12 +146,10 @@ fn add_ages(brokers: &mut Brokers<'_>, topics: &[Topic], rows: &mut Rows) {
 impl DeadLetters {
     fn find(cluster: &mut Cluster, group: &str, topics: &[Topic]) -> Result<Option<Self>, Failure> {
         let Some(topic) = dead_letters::topic_of(cluster, group)? else { return Ok(None) };
-        let mut waiting = None;
-        if let Some(at) = position(topics, &topic) {
-            let ranges = dead_letters::waiting(cluster, group, &topics[at])?.into_values();
-            waiting = Some(ranges.map(|range| records_behind(range.start, range.end)).sum());
-        }
-        Ok(Some(DeadLetters { topic, waiting }))
+        let count = |at: usize| dead_letters::waiting(cluster, group, &topics[at]);
+        let found = position(topics, &topic).map(count).transpose()?;
+        let (waiting, unread) = (found.map(|it| it.letters), found.map_or(0, |it| it.unread));
+        Ok(Some(DeadLetters { topic, waiting, unread }))
     }
 }
 
@@ -207,9 +207,15 @@ impl fmt::Display for ShareDescription {
             true => write!(f, "\n\nno partitions")?,
             false => write!(f, "\n\n{}", Table(rows))?,
         }
-        if let Some(DeadLetters { topic, waiting }) = &self.dead_letters {
+        if let Some(DeadLetters { topic, waiting, unread }) = &self.dead_letters {
             let topic = crate::escape::Escaped(topic);
             write!(f, "\n\ndead letters waiting in `{topic}`: {}", number(*waiting))?;
+            if let Some(most) = waiting.filter(|_| *unread > 0).map(|least| least + unread) {
+                write!(
+                    f,
+                    " to {most}; the rest is too large to count, or needs READ on the topic"
+                )?;
+            }
         }
         write!(f, "{}", self.gaps)
     }

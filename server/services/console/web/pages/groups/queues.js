@@ -79,6 +79,15 @@ function total(queues, key) {
   return integer(known.length > 0 ? sum(known) : null);
 }
 
+/**
+ * The group's own letters, as a range if a part of the topic was not read.
+ * @param {ShareGroup["dead_letters"]} dead
+ */
+function waiting(dead) {
+  if (!dead || dead.waiting === null || Number(dead.unread) === 0) return integer(dead?.waiting);
+  return `${integer(dead.waiting)} to ${integer(sum([dead.waiting, dead.unread]))}`;
+}
+
 /** @param {{group: ShareGroup}} props */
 function Figures({ group: { partitions, dead_letters: dead } }) {
   const ages = partitions.map((row) => Number(row.oldest?.age_seconds ?? -1));
@@ -90,7 +99,7 @@ function Figures({ group: { partitions, dead_letters: dead } }) {
     <${Stat} label="Redeliveries" value=${total(partitions, "redeliveries")} />
     <${Stat}
       label="Dead letters"
-      value=${integer(dead?.waiting)}
+      value=${waiting(dead)}
       hint=${dead
         ? html`<${Name} text=${dead.topic} href=${paths.records(dead.topic)} />`
         : "No dead-letter topic"}

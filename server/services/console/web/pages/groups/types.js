@@ -19,7 +19,7 @@
  *   depth: Int | null, acquired: Int | null, redeliveries: Int | null,
  *   oldest: Oldest | null}} Queue
  * @typedef {Omit<Group, "partitions"> & {partitions: Queue[],
- *   dead_letters: {topic: string, waiting: Int | null} | null}} ShareGroup
+ *   dead_letters: {topic: string, waiting: Int | null, unread: Int} | null}} ShareGroup
  */
 
 export {};
