@@ -10,8 +10,11 @@ use crate::id::Offset;
 /// Where a log may end at most: as many offsets are left as any disk has room for.
 pub const HIGHEST_END: Offset = Offset(i64::MAX / 2);
 
-/// Idempotent producers of a partition that recovery takes in, whatever the setting: as many as the
-/// setting allows at most.
+/// The default of `producers.per.partition.max`.
+pub const DEFAULT_PRODUCERS: usize = 10_000;
+
+/// Idempotent producers of a partition that recovery takes in besides the parked ones, whatever the
+/// setting: as many as the setting allows at most.
 pub const RECOVERED_PRODUCERS: usize = 1_000_000;
 
 /// Milliseconds between two looks of a log that is written to for producers that have expired, as

@@ -13,10 +13,10 @@
 //!
 //! A log that is cut remembers its producers as it did when it ended there: `rewind`.
 //!
-//! Nothing here has a clock or depends on a hash, and at most `limit` producers are remembered: the
-//! one that wrote longest ago is forgotten first. A forgotten producer may go on with any sequence,
-//! but not past a batch that it is to send again (`awaited`). None is forgotten while it has an
-//! open transaction, so that there may be more for a while.
+//! Nothing here depends on a hash. Beyond `limit` producers the one that wrote longest ago is
+//! parked, which changes no verdict; `eviction` says when it is forgotten. A forgotten producer may
+//! go on with any sequence, but not past a batch that it is to send again (`awaited`). None is
+//! parked while it has an open transaction, so that there may be more for a while.
 
 mod ages;
 mod awaited;
@@ -25,6 +25,7 @@ mod eviction;
 mod guard;
 mod invariants;
 mod mirrored;
+mod parked;
 mod rewind;
 mod snapshot;
 mod transactions;
@@ -36,12 +37,16 @@ use self::ages::Ages;
 use self::awaited::Awaited;
 pub use self::entry::{AppendedBatch, MalformedEntry};
 use self::entry::{Entry, Known, Latest};
+use self::eviction::{MOST_PARKED, has_expired};
+pub use self::eviction::{NEW_AT_ONCE, NEW_PER_SECOND, RETRY_MS};
 pub use self::guard::{Decision, Guard, Unverified, Verification};
+use self::parked::Parked;
 pub use self::rewind::Rewind;
 pub use self::transactions::{AbortedTransaction, OpenTransaction};
 use self::transactions::{Before, Transactions};
 use crate::file::Newer;
-use crate::id::{LeaderEpoch, Now, Offset, ProducerEpoch, ProducerId, Timestamp};
+use crate::id::{Instant, LeaderEpoch, Now, Offset, ProducerEpoch, ProducerId, Timestamp};
+use crate::limits::{DEFAULT_PRODUCERS, RECOVERED_PRODUCERS};
 use crate::position::{Boundary, Position};
 use crate::record::{BatchHeader, Marker, ProducerFields, Sequence, TransactionEnd};
 
@@ -54,17 +59,27 @@ const EXPIRED_AT_ONCE: usize = 1_000;
 /// The producers of one partition.
 ///
 /// Invariants: `ages` has exactly one element for each of `entries`; what a snapshot taken now
-/// would change is in `dirty`. There are more than `limit` only where open transactions have kept
-/// them; once those end, two go for each one that comes.
+/// would change is in `dirty`, or is parked and has written from `told` on. There are more than
+/// `limit` only where open transactions, a snapshot or a cut have needed them; then two go for each
+/// one that comes.
 #[derive(Clone, Debug)]
 pub struct Producers {
     limit: usize,
+    /// The bound of `entries` and `parked` together.
+    most: usize,
     entries: BTreeMap<ProducerId, Entry>,
     ages: Ages,
+    parked: Parked,
     /// Changed since the last snapshot, or forgotten and still in it.
     dirty: BTreeSet<ProducerId>,
+    /// The log end offset of the last snapshot.
+    told: Offset,
     transactions: Transactions,
     awaited: Awaited,
+    /// The time of the last append; the default during recovery.
+    now: Instant,
+    /// When the new producers that this leader has taken no longer count against its rate.
+    paid_at: Option<Instant>,
 }
 
 /// A transaction that a marker has ended.
@@ -122,29 +137,39 @@ pub struct ActiveProducer {
 }
 
 impl Producers {
-    /// Remembers nobody yet, and never more than `limit` producers, at least one.
+    /// Remembers nobody yet, and parks the producers beyond `limit`, which is at least one.
     #[must_use]
     pub fn new(limit: usize) -> Producers {
         Producers {
             limit: limit.max(1),
+            most: limit.max(1).saturating_add(MOST_PARKED),
             entries: BTreeMap::new(),
             ages: Ages::default(),
+            parked: Parked::default(),
             dirty: BTreeSet::new(),
+            told: Offset::ZERO,
             transactions: Transactions::default(),
             awaited: Awaited::default(),
+            now: Instant::default(),
+            paid_at: None,
         }
     }
 
-    /// Remembers no more than `limit` producers from now on, at least one.
+    /// The same for a log whose limit is not known yet: it has room for any, in little memory.
+    #[must_use]
+    pub fn recovering() -> Producers {
+        Producers { most: RECOVERED_PRODUCERS + MOST_PARKED, ..Producers::new(DEFAULT_PRODUCERS) }
+    }
+
+    /// Parks the producers beyond `limit` from now on, which is at least one.
     pub fn set_limit(&mut self, limit: usize) {
         self.limit = limit.max(1);
-        while self.entries.len() > self.limit {
-            let Some(oldest) = self.ages.oldest_free() else { return };
-            self.forget(oldest);
-        }
+        self.most = self.limit.saturating_add(MOST_PARKED);
+        while self.entries.len() > self.limit && self.park_oldest() {}
+        self.trim(0);
     }
 
-    /// How many producers are remembered.
+    /// How many producers are remembered, without the parked ones.
     #[must_use]
     pub fn len(&self) -> usize {
         self.entries.len()
@@ -156,7 +181,7 @@ impl Producers {
         self.entries.is_empty() && self.awaited.is_empty()
     }
 
-    /// The producers, by id.
+    /// The producers that are not parked, by id.
     pub fn iter(&self) -> impl Iterator<Item = ActiveProducer> {
         self.entries.iter().map(|(id, entry)| ActiveProducer {
             id: *id,
@@ -198,11 +223,18 @@ impl Producers {
         committed: Offset,
     ) -> impl Iterator<Item = (ProducerId, Offset)> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let some = self.entries.range((from, Bound::Unbounded));
-        some.map(move |(id, entry)| {
+        let mut active = self.entries.range((from, Bound::Unbounded)).peekable();
+        let mut parked = self.parked.ids(from).peekable();
+        let last = move |entry: &Entry| {
             let safe = entry.batches().iter().rfind(|batch| batch.last_offset < committed);
             let newest = safe.copied().or(entry.newest()).map(|batch| batch.last_offset);
-            (*id, newest.unwrap_or(entry.latest().offset))
+            newest.unwrap_or(entry.latest().offset)
+        };
+        std::iter::from_fn(move || {
+            match parked.next_if(|id| active.peek().is_none_or(|(next, _)| id < *next)) {
+                Some(id) => Some((id, last(&self.parked.get(id)?))),
+                None => active.next().map(|(id, entry)| (*id, last(entry))),
+            }
         })
     }
 
@@ -210,7 +242,8 @@ impl Producers {
     #[must_use]
     pub fn check(&self, header: &BatchHeader, decided: Decision) -> Verdict {
         let Some(batch) = header.producer() else { return Verdict::Accept };
-        let entry = self.entries.get(&batch.id);
+        let entry = self.entry(batch.id);
+        let entry = entry.as_deref();
         if header.is_control() {
             return entry.map_or(Verdict::Accept, |entry| entry.check_marker(&batch, decided));
         }
@@ -234,7 +267,7 @@ impl Producers {
 
     /// Whether the sequence that must come next is known for this batch.
     fn knows_sequence(&self, batch: &ProducerFields) -> bool {
-        self.entries.get(&batch.id).is_some_and(|entry| entry.knows_sequence(batch.epoch))
+        self.entry(batch.id).is_some_and(|entry| entry.knows_sequence(batch.epoch))
     }
 
     /// With an epoch per transaction, the first batch of a transaction has sequence 0.
@@ -277,7 +310,7 @@ impl Producers {
 
     /// A log takes over these producers. Batches may have been refused since the last log had them.
     pub fn take_over(&mut self) {
-        self.awaited = Awaited::default();
+        (self.awaited, self.paid_at) = (Awaited::default(), None);
     }
 
     /// A batch was refused for the moment. No later one of its producer overtakes it.
@@ -300,7 +333,7 @@ impl Producers {
         if !header.is_control() || !decided.is_foreign {
             return false;
         }
-        let known = self.entries.get(&header.producer_id).map_or(-1, Entry::coordinator_epoch);
+        let known = self.entry(header.producer_id).map_or(-1, |entry| entry.coordinator_epoch());
         Marker::of(header, batch).is_some_and(|marker| marker.coordinator_epoch < known)
     }
 
@@ -316,15 +349,19 @@ impl Producers {
     ) -> Option<EndedTransaction> {
         let producer = batch.producer()?;
         let (id, at, last) = (producer.id, batch.base_offset, batch.last_offset());
-        let known = self.entries.get(&id).map(|entry| entry.latest().offset);
+        let known = self.entry(id).map(|entry| entry.latest().offset);
         // A marker without a record has lost its transaction to compaction.
         if known.is_some_and(|known| last <= known) || (batch.is_control() && marker.is_none()) {
             return None;
         }
-        if known.is_none() {
+        if let Some(entry) = self.parked.remove(id) {
+            self.make_room();
+            self.unpark(id, entry);
+        } else if known.is_none() {
             self.adopt(&producer, at);
         }
         let entry = self.entries.get_mut(&id)?;
+        entry.written = self.now;
         let (wrote, epoch, open) = (entry.latest().offset, entry.epoch(), entry.open());
         if let Some(marker) = marker {
             entry.end(
@@ -364,18 +401,21 @@ impl Producers {
         self.entries.insert(producer.id, entry);
     }
 
-    /// Forgets the producers whose last batch or marker has a timestamp that is `max_age_ms`
-    /// (`producer.id.expiration.ms`) or more before `now`. One whose batch has no timestamp stays
-    /// until its place is needed; Kafka forgets it at once, and stores that batch twice.
+    /// Forgets the producers that have been silent for `max_age_ms` (`producer.id.expiration.ms`),
+    /// and whose last batch or marker has a timestamp that is as long before `now`. One whose batch
+    /// has no timestamp stays until its place is needed; Kafka forgets it at once, and stores that
+    /// batch twice.
     ///
     /// It forgets a thousand at most, and says whether those were all.
     pub fn expire(&mut self, now: Timestamp, max_age_ms: i64) -> bool {
         self.awaited.expire(now, max_age_ms);
+        let now = Now { instant: self.now, wall: now };
         let expired: Vec<ProducerId> = self
+            .entries
             .iter()
-            .filter(|producer| producer.open.is_none() && producer.timestamp > Timestamp::NONE)
-            .filter(|producer| now.ms_since(producer.timestamp) >= max_age_ms)
-            .map(|producer| producer.id)
+            .filter(|(_, entry)| entry.open().is_none())
+            .filter(|(_, one)| has_expired(one.latest().timestamp, one.written, now, max_age_ms))
+            .map(|(id, _)| *id)
             .take(EXPIRED_AT_ONCE)
             .collect();
         expired.iter().for_each(|id| self.forget(*id));
@@ -398,6 +438,7 @@ impl Producers {
         }
         while !entries.is_empty() {
             let (id, known) = Entry::decode(*version, &mut entries)?;
+            self.parked.remove(id);
             if let Some(before) = self.entries.remove(&id) {
                 self.ages.remove(before.latest().offset, id);
                 before.open().into_iter().for_each(|first| self.transactions.end(first));
@@ -411,18 +452,6 @@ impl Producers {
             self.dirty.remove(&id);
         }
         Ok(())
-    }
-
-    /// Forgets the producer that wrote longest ago if there is no room for another; one more if
-    /// open transactions have kept too many, so that no append has to forget very many.
-    fn make_room(&mut self) {
-        for _ in 0..2 {
-            if self.entries.len() < self.limit {
-                return;
-            }
-            let Some(oldest) = self.ages.oldest_free() else { return };
-            self.forget(oldest);
-        }
     }
 
     fn forget(&mut self, id: ProducerId) {

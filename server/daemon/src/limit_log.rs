@@ -87,11 +87,8 @@ pub(crate) fn words(limit: &Limit, partition: &str) -> Refusal {
             "spread the topic over more cores or disks, or produce less",
         ),
         Limit::Producers(count) => (
-            format!(
-                "{partition} has {count} producers and evicted an active one, whose retries may be \
-                 stored twice"
-            ),
-            "reuse producers, or raise producers.per.partition.max",
+            format!("new producers of {partition} must wait: it has {count} that may still retry"),
+            "reuse producers, or turn off their idempotence",
         ),
     };
     Refusal::new(format!("limit reached: {found}"), remedy)

@@ -47,6 +47,7 @@ impl PipelinedRefusals {
                     | DiskFull
                     | Undecided
                     | Unchecked
+                    | AppendError::TooManyProducers
                     | AppendError::Mirror(_)),
                 ),
                 _,

@@ -189,6 +189,12 @@ fn unchecked() -> ApiError {
     ApiError::new(ErrorCode::NotEnoughReplicas, why)
 }
 
+fn too_many_producers() -> ApiError {
+    let why = "The partition gets new idempotent producers faster than it can remember them; \
+               retry after a pause, and reuse producers.";
+    ApiError::new(ErrorCode::NotEnoughReplicas, why)
+}
+
 /// Why an append failed.
 pub(crate) fn append(error: &AppendError) -> ApiError {
     match error {
@@ -211,6 +217,7 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
             "The partition does not know this producer; retry, starting with the lowest \
              unacknowledged sequence.",
         ),
+        AppendError::TooManyProducers => too_many_producers(),
         // No client's: the offsets of its batches are not kept.
         AppendError::Misplaced { .. } => ApiError::from(ErrorCode::UnknownServerError),
         AppendError::Conflict { end } => conflict(end.0),

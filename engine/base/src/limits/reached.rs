@@ -23,7 +23,7 @@ pub enum Limit {
     Backlog,
     /// Writes of so many bytes wait for the coordinators of their transactions.
     Verification(usize),
-    /// A partition has so many producers, and has evicted one that may still retry a batch.
+    /// A partition has so many producers, and new ones come faster than it can remember them.
     Producers(usize),
     /// So many bytes of a partition await compaction, and its producers are throttled.
     CompactionBacklog(u64),

@@ -13,7 +13,8 @@ use std::collections::BTreeMap;
 use crate::id::{Instant, LeaderEpoch, Now, ProducerEpoch, ProducerId, Timestamp};
 use crate::record::{ProducerFields, Sequence};
 
-/// Producers of one partition that are waited for. Beyond it the earliest refusal is forgotten.
+/// Producers of one partition that are waited for. Beyond it the earliest refusal is forgotten,
+/// and the log goes on as after a takeover.
 pub(super) const MOST: usize = 1_000;
 
 /// How long after a takeover a client may still retry a batch that was refused before it: the
@@ -32,6 +33,8 @@ pub(super) struct Awaited {
     order: BTreeMap<u64, ProducerId>,
     /// This log's leader epoch, and when it got the first batch of a producer in that epoch.
     takeover: Option<(LeaderEpoch, Instant)>,
+    /// Whether a refusal has been forgotten since the last batch arrived.
+    has_forgotten: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -68,7 +71,9 @@ impl Awaited {
         if self.order.len() > MOST
             && let Some((_, oldest)) = self.order.pop_first()
         {
-            self.batches.remove(&oldest);
+            // An unconfirmed one is forgotten only when its retry is overdue.
+            self.has_forgotten |=
+                self.batches.remove(&oldest).is_some_and(|one| !one.is_unconfirmed);
         }
     }
 
@@ -77,6 +82,9 @@ impl Awaited {
     pub(super) fn arrived(&mut self, leader: LeaderEpoch, now: Instant) {
         if self.takeover.is_some_and(|(epoch, _)| epoch != leader) {
             *self = Awaited::default();
+        }
+        if std::mem::take(&mut self.has_forgotten) {
+            self.takeover = None;
         }
         self.takeover.get_or_insert((leader, now));
     }

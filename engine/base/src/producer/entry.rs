@@ -13,7 +13,7 @@ use std::fmt;
 
 use super::transactions::Before;
 use super::{Decision, Verdict};
-use crate::id::{Offset, ProducerEpoch, ProducerId, Timestamp};
+use crate::id::{Instant, Offset, ProducerEpoch, ProducerId, Timestamp};
 use crate::position::{Boundary, Position};
 use crate::record::varint::{self, Unterminated};
 use crate::record::{BatchHeader, Marker, ProducerFields, Sequence};
@@ -90,6 +90,8 @@ pub(super) struct Entry {
     /// nothing, any sequence can be next.
     is_partial: bool,
     in_snapshot: bool,
+    /// When this run of the broker stored its last batch; the default if it has not.
+    pub(super) written: Instant,
 }
 
 /// The last batch of a producer, or the last marker.
@@ -121,6 +123,7 @@ impl Entry {
             batches: [AppendedBatch::default(); BATCHES],
             is_partial: false,
             in_snapshot: false,
+            written: Instant::default(),
         }
     }
 
@@ -266,6 +269,15 @@ impl Entry {
             return;
         }
         self.in_snapshot = true;
+        self.spell(id, end, then, out);
+    }
+
+    /// Appends all of an entry that has no open transaction.
+    pub(super) fn encode_whole(&self, id: ProducerId, out: &mut Vec<u8>) {
+        self.spell(id, Offset(i64::MAX), Before { epoch: self.epoch, open: None }, out);
+    }
+
+    fn spell(&self, id: ProducerId, end: Offset, then: Before, out: &mut Vec<u8>) {
         let is_same = then.epoch == self.epoch;
         let known = self.batches().iter().filter(|batch| is_same && batch.last_offset < end);
         let (count, newest) = (known.clone().count(), known.clone().next_back());

@@ -78,7 +78,7 @@ impl Producers {
     /// written nothing, since it was taken.
     #[must_use]
     pub fn honours(&self, guard: Guard, id: ProducerId, leader: LeaderEpoch) -> bool {
-        let is_unchanged = self.entries.get(&id).is_none_or(|one| one.latest().offset < guard.end);
+        let is_unchanged = self.entry(id).is_none_or(|one| one.latest().offset < guard.end);
         is_unchanged && leader <= guard.epoch
     }
 }

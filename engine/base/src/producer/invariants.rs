@@ -21,11 +21,16 @@ impl Producers {
             let holds = latest < end
                 && entry.open().is_none_or(|first| first < end)
                 && entry.batches().is_sorted_by_key(|batch| batch.last_offset)
+                && !self.parked.contains(*id)
                 && self.ages.is_free(latest, *id) == Some(entry.open().is_none());
             invariant::check(partition, holds, || {
                 format!("log end offset {end}, {id:?}: {entry:?}")
             });
         }
+        let late = self.parked.since(end).next();
+        invariant::check(partition, late.is_none(), || {
+            format!("log end offset {end}, and parked: {late:?}")
+        });
         let open = self.entries.iter().filter_map(|(id, entry)| Some((entry.open()?, *id)));
         let (open, indexed): (BTreeSet<_>, BTreeSet<_>) =
             (open.collect(), self.transactions.all_open().collect());

@@ -196,6 +196,8 @@ impl Producers {
         let known = later.filter_map(|id| Some((id, self.entries.get(&id)?)));
         let known = known.filter(|(_, entry)| entry.since() < end);
         let sought = known.map(|(id, entry)| (id, self.sought(entry, end)));
+        let parked = self.parked.since(end).filter(|(_, entry)| entry.since() < end);
+        let sought = sought.chain(parked.map(|(id, entry)| (id, self.sought(&entry, end))));
         Rewind { end, searched: end, sought: sought.collect(), began_later: BTreeSet::new() }
     }
 
@@ -214,10 +216,11 @@ impl Producers {
         Sought { since, latest, batches, transaction, coordinator_epoch, ..Sought::forgotten() }
     }
 
-    /// What was remembered then, but for producers that have had to make room since, and those of
+    /// What was remembered then, but for producers that have been forgotten since, and those of
     /// which no batch was found.
     #[must_use]
     pub fn rewound(mut self, rewind: Rewind) -> Producers {
+        self.unpark_since(rewind.end);
         let later: Vec<ProducerId> = self.ages.since(rewind.end).collect();
         for id in later {
             let Some(entry) = self.entries.remove(&id) else { continue };
@@ -227,13 +230,14 @@ impl Producers {
         self.transactions.forget_before(Offset(i64::MAX));
         for (id, sought) in rewind.sought {
             // It is unchanged if only empty markers of it were truncated.
-            let is_changed = !self.entries.contains_key(&id);
+            let is_changed = !self.knows(id);
             let Some((epoch, latest)) = sought.latest.filter(|_| is_changed) else { continue };
             let has_gap = sought.has_gap(epoch);
             let batches = sought.batches.iter().rev().copied().filter(|_| !has_gap);
             let is_partial = has_gap || (!sought.is_whole && sought.since < rewind.searched);
             let mut entry = Entry::of(epoch, sought.since, latest, batches, is_partial);
             entry.set_coordinator_epoch(sought.coordinator_epoch);
+            entry.written = self.now;
             if let Some(first) = sought.open() {
                 entry.set_open(Some(first.offset));
                 self.transactions.begin(first, id);

@@ -12,23 +12,35 @@ impl Producers {
     /// Of a producer that has written more than is remembered since, or gone on in another epoch,
     /// the batches before are missing: they are known to be acknowledged.
     pub fn take_dirty(&mut self, end: Offset) -> Vec<u8> {
+        self.unpark_since(end);
         let dirty = std::mem::take(&mut self.dirty);
-        self.take(dirty, end)
+        self.take(self.told, dirty, end)
     }
 
     /// Like [`Producers::take_dirty`], for every producer: what a rewritten snapshot starts with.
     pub fn take_all(&mut self, end: Offset) -> Vec<u8> {
+        self.unpark_since(end);
         self.dirty.clear();
-        self.take(Vec::from_iter(self.entries.keys().copied()), end)
+        self.take(Offset(i64::MIN), Vec::from_iter(self.entries.keys().copied()), end)
     }
 
-    /// Encodes the producers with these ids, which ascend.
-    fn take(&mut self, ids: impl IntoIterator<Item = ProducerId>, end: Offset) -> Vec<u8> {
+    /// Encodes the parked producers that have written from `since` on, and the others with these
+    /// ids, which ascend.
+    fn take(
+        &mut self,
+        since: Offset,
+        ids: impl IntoIterator<Item = ProducerId>,
+        end: Offset,
+    ) -> Vec<u8> {
         let (mut out, before) = (Vec::new(), self.transactions.before(end));
         let mut ids = ids.into_iter().peekable();
-        if ids.peek().is_some() {
+        let parked = Vec::from_iter(self.parked.encoded_since(since));
+        if ids.peek().is_some() || !parked.is_empty() {
+            out.reserve(1 + parked.iter().map(|bytes| bytes.len()).sum::<usize>());
             out.push(VERSION);
         }
+        parked.into_iter().for_each(|bytes| out.extend_from_slice(bytes));
+        self.told = end;
         let first = ids.peek().copied().unwrap_or_default();
         let mut entries = self.entries.range_mut(first..).peekable();
         for id in ids {
@@ -96,7 +108,7 @@ mod tests {
         // Whether producer 1 expires, and who writes next: producer 2 evicts it.
         for (expires, next) in [(true, None), (true, Some(1)), (false, Some(2))] {
             for take in takes {
-                let (mut live, mut recovered) = (Producers::new(1), Producers::new(9));
+                let (mut live, mut recovered) = (Producers::without_parking(1), Producers::new(9));
                 append(&mut live, 1, 0, false);
                 append(&mut live, 1, 1, true);
                 live.expire(Timestamp(if expires { 100 } else { 1 }), 10);

@@ -2,6 +2,7 @@
 
 mod awaited;
 mod guard;
+mod parking;
 mod rewind;
 
 use std::fmt::Debug;
@@ -9,7 +10,6 @@ use std::fmt::Debug;
 use proptest::prelude::*;
 
 use super::*;
-use crate::id::Instant;
 use crate::record::batch::Attributes;
 
 const ID: ProducerId = ProducerId(7);
@@ -220,7 +220,7 @@ fn what_is_not_for_us_changes_nothing() {
 
 #[test]
 fn the_one_that_wrote_longest_ago_makes_room() {
-    let mut producers = Producers::new(2);
+    let mut producers = Producers::without_parking(2);
     let ids = |producers: &Producers| producers.iter().map(|p| p.id.0).collect::<Vec<_>>();
     for (offset, id) in [30, 10, 30, 20].into_iter().enumerate() {
         append(&mut producers, &batch(id, 0, offset as i32 / 2, 1, offset as i64), None);
@@ -229,7 +229,7 @@ fn the_one_that_wrote_longest_ago_makes_room() {
     append(&mut producers, &batch(10, 0, 9, 1, 4), None);
     assert_eq!((ids(&producers), producers.len()), (vec![10, 20], 2));
 
-    let mut one = Producers::new(0);
+    let mut one = Producers::without_parking(0);
     append(&mut one, &batch(1, 0, 0, 1, 0), None);
     append(&mut one, &batch(2, 0, 0, 1, 1), None);
     assert_eq!(ids(&one), [2]);
@@ -237,7 +237,7 @@ fn the_one_that_wrote_longest_ago_makes_room() {
 
 #[test]
 fn who_has_an_open_transaction_is_not_forgotten_and_makes_room_later() {
-    let mut producers = Producers::new(2);
+    let mut producers = Producers::without_parking(2);
     let ids = |producers: &Producers| producers.iter().map(|p| p.id.0).collect::<Vec<_>>();
     for id in 0..5 {
         append(&mut producers, &within(batch(id, 0, 0, 1, id)), None);
@@ -290,7 +290,7 @@ const END: Offset = Offset(i64::MAX);
 
 #[test]
 fn only_changes_are_encoded() {
-    let mut producers = Producers::new(2);
+    let mut producers = Producers::without_parking(2);
     assert_eq!(producers.take_dirty(END), []);
     append(&mut producers, &batch(1, 0, 0, 1, 0), None);
     append(&mut producers, &batch(2, 0, 0, 1, 1), None);
@@ -344,7 +344,7 @@ fn what_comes_from_a_snapshot_is_in_it() {
 
 #[test]
 fn a_producer_that_was_forgotten_and_came_back_is_told_anew() {
-    let mut producers = Producers::new(1);
+    let mut producers = Producers::without_parking(1);
     append(&mut producers, &batch(1, 0, 0, 1, 0), None);
     let first = producers.take_dirty(END);
     append(&mut producers, &batch(2, 0, 0, 1, 1), None);
@@ -356,6 +356,11 @@ fn a_producer_that_was_forgotten_and_came_back_is_told_anew() {
 }
 
 impl Producers {
+    /// As if the room for parked producers were used up.
+    pub(super) fn without_parking(limit: usize) -> Producers {
+        Producers { most: limit.max(1), ..Producers::new(limit) }
+    }
+
     /// The same state, as if a snapshot had been taken.
     fn encoded(mut self) -> Producers {
         self.take_all(END);
@@ -398,7 +403,7 @@ fn versions_of_snapshots() {
         ("the next", of(VERSION + 1), Err(MalformedEntry), later(4)),
         ("a much later one", of(255), Err(MalformedEntry), later(255)),
     ] {
-        let mut producers = Producers::new(1);
+        let mut producers = Producers::without_parking(1);
         assert_eq!((producers.apply(&snapshot), newer(&snapshot)), (read, newer_one), "{name}");
         let whole = read.is_ok() && !snapshot.is_empty();
         assert_eq!(producers.len(), usize::from(whole), "{name}");
@@ -510,7 +515,7 @@ proptest! {
         lag in 0i64..20,
         limit in prop_oneof![Just(2), Just(100)],
     ) {
-        let mut producers = Producers::new(limit);
+        let mut producers = Producers::without_parking(limit);
         let (mut log, mut snapshots) = (Vec::<BatchHeader>::new(), Vec::new());
         let (mut offset, mut end) = (0, 0);
         for (id, luck, count, snapshot) in writes {
@@ -533,7 +538,7 @@ proptest! {
         }
         let (before, after): (Vec<_>, Vec<_>) =
             log.iter().partition(|header| header.base_offset.0 < end);
-        let mut exact = Producers::new(limit);
+        let mut exact = Producers::without_parking(limit);
         before.into_iter().for_each(|header| append(&mut exact, header, None));
         let mut restarted = restored(&snapshots);
         for producer in restarted.iter() {
@@ -653,7 +658,7 @@ proptest! {
 
     #[test]
     fn any_bytes_are_taken_or_refused(bytes in proptest::collection::vec(any::<u8>(), 0..100)) {
-        let mut producers = Producers::new(3);
+        let mut producers = Producers::without_parking(3);
         if producers.apply(&first_version(&bytes)).is_ok() {
             let again = producers.take_all(Offset(i64::MAX));
             prop_assert!(again.len() <= 3 * 120);

@@ -166,6 +166,7 @@ fn why(error: &AppendError) -> GroupError {
         | AppendError::NotEnoughReplicasAfterAppend
         | AppendError::TimedOut
         | AppendError::Undecided
+        | AppendError::TooManyProducers
         | AppendError::Unconfirmed => GroupError::CoordinatorNotAvailable,
         AppendError::TooLarge { .. }
         | AppendError::CoordinatorFenced

@@ -150,6 +150,7 @@ fn why(error: &AppendError) -> TransactionError {
         | AppendError::NotEnoughReplicasAfterAppend
         | AppendError::TimedOut
         | AppendError::Undecided
+        | AppendError::TooManyProducers
         | AppendError::Unconfirmed => TransactionError::NotAvailable,
         AppendError::TooLarge { .. }
         | AppendError::CoordinatorFenced

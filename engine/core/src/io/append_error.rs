@@ -43,6 +43,9 @@ pub enum AppendError {
     /// Its producer is unknown, and an earlier batch may have been refused before the log was
     /// here; try again, in order of sequence.
     Unconfirmed,
+    /// Its producer is new, and the log could not remember it without forgetting one that may still
+    /// retry; try again.
+    TooManyProducers,
     /// A batch whose offsets are [kept](crate::log::Offsets::Kept) is damaged, or does not follow
     /// the log's end, or is of an earlier leader epoch than what it would follow.
     Misplaced {

@@ -112,6 +112,7 @@ impl Log {
         }
         self.active().note(base, position.at, max_timestamp, now.wall);
         self.epochs.append(epoch, base, end);
+        self.producers.set_time(now.instant);
         self.note_producer(&stored, batch.bytes, position);
         self.watermarks
             .set_end(Boundary { offset: last_offset.plus(1), position: position.plus(size) });
@@ -131,6 +132,20 @@ impl Log {
         self.producers.needs_retry(header, decided, self.epoch, now)
     }
 
+    /// Whether the producer of a client's batch is known, or can be remembered for long enough.
+    pub fn admits_producer(&mut self, header: &BatchHeader, now: Now, is_crowded: bool) -> bool {
+        self.producers.admits(header, now.instant, is_crowded)
+    }
+
+    /// Forgets parked producers that retry no more, as far as there are more than `kept` or they
+    /// have expired. Returns whether that is done.
+    pub fn expire_parked_producers(&mut self, now: Now, kept: usize) -> bool {
+        // Recovery parks by the default limit. Those within a higher one are no surplus.
+        let unused = self.config.producers.most.saturating_sub(self.producers.len());
+        let kept = kept.saturating_add(unused);
+        self.producers.expire_parked(now, self.config.producers.expiration_ms, kept)
+    }
+
     /// A batch was refused for the moment, and will come again.
     pub fn put_off(&mut self, header: &BatchHeader, now: Now) {
         self.producers.put_off(header, now.wall);
@@ -145,6 +160,7 @@ impl Log {
 
     /// Forgets those; of very many only some, and it is still time then.
     pub fn expire_producers(&mut self, now: Now) {
+        self.producers.set_time(now.instant);
         if self.producers.expire(now.wall, self.config.producers.expiration_ms) {
             self.looked_for_expired = now.instant;
         }
@@ -240,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn silent_producers_and_too_many_are_forgotten() {
+    fn silent_producers_are_forgotten_and_too_many_are_parked() {
         let partition = TopicPartition { topic: TopicId([7; 16]), index: PartitionIndex(0) };
         let producers = ProducerMemory { most: 3, expiration_ms: 3_600_000 };
         let config = Arc::new(LogConfig { producers, ..LogConfig::default() });
@@ -253,6 +269,24 @@ mod tests {
         append(&mut log, 6, 3_600_001 + EXPIRE_PRODUCERS_MS / 2);
         let left: Vec<i64> = log.producers().iter().map(|producer| producer.id.0).collect();
         assert_eq!(left, [5, 6]);
+    }
+
+    #[test]
+    fn producers_within_the_limit_stay_although_recovery_has_parked_them() {
+        let partition = TopicPartition { topic: TopicId([7; 16]), index: PartitionIndex(0) };
+        let config = |most| {
+            let producers = ProducerMemory { most, expiration_ms: 3_600_000 };
+            Arc::new(LogConfig { producers, ..LogConfig::default() })
+        };
+        for (most, parked) in [(3, 0), (5, 2)] {
+            let (image, entry) = (LogImage::empty(LogVersion::default()), ManifestEntry::Missing);
+            let mut log = Log::new(partition, image, config(3), LeaderEpoch(1), entry);
+            (0..5).for_each(|producer| append(&mut log, producer, 1));
+            log.set_config(config(most));
+            let now = Now { instant: Instant(1_800_000_000), wall: Timestamp(1_800_000) };
+            assert!(log.expire_parked_producers(now, 0));
+            assert_eq!(log.producers().parked(), parked, "a limit of {most}");
+        }
     }
 
     #[test]

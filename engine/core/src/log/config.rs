@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use crate::limits::DEFAULT_PRODUCERS;
 use crate::log::caching::Caching;
 use crate::log::points::POINT_SPACING;
 use crate::{mirror, tiered};
@@ -10,7 +11,8 @@ use crate::{mirror, tiered};
 /// What a log remembers of idempotent producers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProducerMemory {
-    /// How many; the one that wrote longest ago goes first (`producers.per.partition.max`).
+    /// How many are not parked; the one that wrote longest ago goes first
+    /// (`producers.per.partition.max`).
     pub most: usize,
     /// Milliseconds without a batch after which one is forgotten (`producer.id.expiration.ms`).
     pub expiration_ms: i64,
@@ -140,7 +142,7 @@ impl Default for LogConfig {
             min_isr: 1,
             is_mirrored: false,
             tiering: Tiering::OFF,
-            producers: ProducerMemory { most: 10_000, expiration_ms: 24 * 3600 * 1000 },
+            producers: ProducerMemory { most: DEFAULT_PRODUCERS, expiration_ms: 24 * 3600 * 1000 },
             index_spacing: POINT_SPACING,
         }
     }

@@ -65,7 +65,6 @@ use crate::file::SegmentId;
 use crate::id::{DirectoryIndex, Instant, LeaderEpoch, Offset, Timestamp, TopicPartition};
 use crate::invariant;
 use crate::journal::commit::Seq;
-use crate::limits;
 use crate::manifest::record::Committed;
 use crate::position::{Boundary, Layout, LogVersion, Position};
 use crate::producer::Producers;
@@ -163,7 +162,7 @@ impl LogImage {
             synced: Position::default(),
             epochs: Epochs::default(),
             aborted: Aborted::default(),
-            producers: Producers::new(limits::RECOVERED_PRODUCERS),
+            producers: Producers::recovering(),
             committed: Committed::default(),
         }
     }

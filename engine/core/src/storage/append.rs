@@ -9,7 +9,6 @@ use crate::io::job::{Job, RunJob};
 use crate::io::precondition::Precondition;
 use crate::io::request::{Append, AppendError, Appended, MirrorRefusal};
 use crate::journal::commit::largest_batch;
-use crate::limits::Limit;
 use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend, ReadError, Tiers};
 use crate::producer::{Verdict, Verification};
 use crate::record::batch::crc_matches;
@@ -46,13 +45,6 @@ pub(crate) struct Appending {
     pub(crate) end: Offset,
     /// What to answer then.
     pub(crate) answer: Appended,
-}
-
-/// Tells the operator if this batch evicts a producer that may still retry.
-fn report_eviction(log: &Log, append: &Append, cx: &mut Context<'_>) {
-    if log.producers().evicts_active(&append.header, cx.now.wall) {
-        cx.notice(Notice::LimitReached(log.partition(), Limit::Producers(log.producers().len())));
-    }
 }
 
 /// Whether a fetched batch has its CRC. The job that copies a large one has checked that.
@@ -151,6 +143,7 @@ impl Storage {
         | AppendError::Unchecked
         | AppendError::Mirror(MirrorRefusal::ReadOnly | MirrorRefusal::Sealing)
         | AppendError::Busy
+        | AppendError::TooManyProducers
         | AppendError::DiskFull
         | AppendError::Moved = error
             && let Some(stored) = self.logs.get_mut(&slot)
@@ -353,8 +346,9 @@ impl Storage {
             mirrored::check_copy(log, append, cx.placement.image())?;
         } else if let Some(known) = check_local(log, append, cx.now)? {
             return Ok(known);
+        } else {
+            self.turnover.admit(slot, log, &append.header, cx)?;
         }
-        report_eviction(log, append, cx);
         let place = Candidate::of(slot, log, stored.queued);
         stored.queued = self.coalescer.on_append(place, append.batch.len() as u64, cx.now.instant);
         log.set_growth(growth);
@@ -367,6 +361,7 @@ impl Storage {
         };
         let (grown, end) = (log.tail_memory() - before, log.watermarks().end().offset);
         self.memory.appended(stored.share, append.batch.len() as u64, grown);
+        self.turnover.note(slot, log);
         stored.traffic.count_append(append.batch.len() as u64);
         self.has_more(slot, cx.now);
         let throttle_ms = self.cleaner.appended(slot, append, cx);

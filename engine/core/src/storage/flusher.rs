@@ -198,6 +198,7 @@ impl Storage {
         self.seal_journal(cx);
         self.housekeep(cx.now);
         self.expire(cx);
+        self.expire_parked_producers(cx.now);
         self.with_cleaner(|cleaner, view| cleaner.clean(view, cx));
         self.cleaner.take_rolls().into_iter().for_each(|slot| self.close_segment(slot, cx.now));
         self.remove_deleted(cx);
@@ -211,6 +212,7 @@ impl Storage {
             self.delay_deadline(),
             self.flusher.housekeeping_at(),
             self.deleted_files.next_deadline(),
+            self.turnover.next_deadline(),
             self.expiry.next_deadline(),
             self.cleaner.next_deadline(),
             self.lender.as_ref().and_then(|lender| lender.next_deadline()),

@@ -25,6 +25,7 @@ pub(crate) fn add_findings(storage: &Storage, placement: &Placement, findings: &
         (placement.image().partition(log.partition())?.leader == placement.broker()).then_some(log)
     };
     storage.expiry.open.add_findings(led, findings);
+    storage.turnover.add_findings(led, findings);
     storage.cleaner.add_findings(findings);
 }
 

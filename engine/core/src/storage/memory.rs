@@ -49,6 +49,11 @@ const MUCH: usize = 64 << 20;
 /// The write throttle begins so many [steps](caching_step) before producers would pause.
 pub(crate) const CACHING_STEPS: u64 = 10;
 
+/// Bytes that parked producers take before their logs slow down new ones. They are in no class.
+pub(super) fn parked_producer_bytes(limits: &ShardLimits) -> u64 {
+    limits.dirty_bytes
+}
+
 /// The bytes that delayed commits gather at most, and by which a backlog halves the rate of
 /// acknowledgements from memory. All steps fit between a half and three quarters of `dirty_bytes`.
 pub(crate) fn caching_step(limits: &ShardLimits) -> u64 {

@@ -7,6 +7,7 @@
 //! - `flusher`: from memory into segments; `release`: then the journal is free again
 //! - `index`: what index files have, for readers
 //! - `deletion`: records that go from the start of a log; `cut`: from its end
+//! - `turnover`: logs with very many producers
 //! - `removal`: logs that leave, and may return
 //! - `retention`: records that are too old or too many; `steady_time`: how old they are
 //! - `retention_report`: the log lines for deleted records
@@ -69,6 +70,7 @@ mod steady_time;
 mod suspects;
 pub(crate) mod tombstones;
 mod transfers;
+mod turnover;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -103,6 +105,7 @@ use removal::Departed;
 use retention::Expiry;
 use suspects::Suspects;
 use transfers::Transfers;
+use turnover::Turnover;
 
 pub(crate) use append::{Admission, Appending, Source};
 pub(crate) use commit::headroom::headroom;
@@ -224,6 +227,7 @@ pub(crate) struct Storage {
     indexes: Indexes,
     suspects: Suspects,
     deleted_files: DeletedFiles,
+    turnover: Turnover,
     expiry: Expiry,
     cleaner: Cleaner,
     /// On shard 0.
@@ -266,6 +270,7 @@ impl Storage {
             indexes: Indexes::default(),
             suspects: Suspects::default(),
             deleted_files: DeletedFiles::default(),
+            turnover: Turnover::new(&setup.limits),
             expiry: Expiry::new(
                 setup.limits.retention_check_ms,
                 u64::from(setup.limits.transactions.max_timeout_ms.unsigned_abs()),
@@ -299,6 +304,7 @@ impl Storage {
             self.flusher.wants_sync(slot);
         }
         log.damage().for_each(|damage| self.suspects.add(slot, damage.from));
+        self.turnover.note(slot, &log);
         let stored = Stored {
             log,
             health,

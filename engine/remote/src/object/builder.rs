@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use corelog_base::id::{LeaderEpoch, Offset, Timestamp};
+use corelog_base::id::{LeaderEpoch, Now, Offset, Timestamp};
 use corelog_base::little_endian::length_of;
 use corelog_base::position::Position;
-use corelog_base::producer::{AbortedTransaction, Producers};
+use corelog_base::producer::{AbortedTransaction, Producers, RETRY_MS};
 use corelog_base::record::batch::crc_matches;
 use corelog_base::record::{BatchHeader, Marker, TransactionEnd, split};
 
@@ -23,7 +23,7 @@ pub const INTERVAL_BYTES: u32 = 256 << 10;
 pub struct Settings {
     /// An interval ends with the batch that reaches this length.
     pub interval_bytes: u32,
-    /// The number of producers that a partition remembers.
+    /// The number of producers beyond which a partition parks them.
     pub max_producers: usize,
     /// `producer.id.expiration.ms`.
     pub producer_expiration_ms: i64,
@@ -55,6 +55,14 @@ pub struct Built {
 }
 
 impl Builder {
+    /// Every object repeats the producers, so it has parked ones only while they may retry.
+    fn expire_producers(&mut self, wall: Timestamp) {
+        let max_age_ms = self.settings.producer_expiration_ms;
+        while !self.producers.expire(wall, max_age_ms) {}
+        let now = Now { wall, ..Now::default() };
+        while !self.producers.expire_parked(now, max_age_ms.min(RETRY_MS as i64), usize::MAX) {}
+    }
+
     /// Starts at `name.base`, where the producers were `previous`.
     pub fn new(name: Name, previous: &EndState, settings: Settings) -> Result<Builder, Malformed> {
         let producers = previous.producers(settings.max_producers)?;
@@ -149,7 +157,7 @@ impl Builder {
             .collect();
         aborted.sort_unstable_by_key(|one| one.last);
         aborted.dedup();
-        while !self.producers.expire(now, self.settings.producer_expiration_ms) {}
+        self.expire_producers(now);
         let state = EndState {
             open: self.outcomes(&aborted),
             snapshot: self.producers.take_all(end).into(),

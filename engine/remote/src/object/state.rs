@@ -68,12 +68,12 @@ impl EndState {
         })
     }
 
-    /// Decodes the snapshot, for a log that remembers `limit` producers.
+    /// Decodes the snapshot, for a log that parks the producers beyond `limit`.
     pub fn producers(&self, limit: usize) -> Result<Producers, Malformed> {
         if let Some(newer) = producer::newer(&self.snapshot) {
             return Err(Malformed::Newer(newer));
         }
-        let mut producers = Producers::new(usize::MAX);
+        let mut producers = Producers::recovering();
         producers.apply(&self.snapshot).map_err(|_| Malformed::Invalid)?;
         producers.set_limit(limit);
         Ok(producers)

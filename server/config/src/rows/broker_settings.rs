@@ -269,8 +269,9 @@ const CLIENTS: &[Setting] = &[
         .default("1d")
         .doc("How long a partition remembers an idempotent producer that is silent."),
     row("producers.per.partition.max", int(1, 1_000_000).of(Unit::Count)).default("10000").doc(
-        "How many idempotent producers a partition remembers; beyond it the one that has been \
-         silent longest is forgotten, unless its transaction is open.",
+        "How many idempotent producers a partition keeps ready. Beyond it, the one that has been \
+         silent longest is parked: its retries are still recognized, but DescribeProducers \
+         omits it.",
     ),
     row("transactional.id.expiration.ms", int(1, INT_MAX).of(Unit::Millis))
         .default("7d")

@@ -5,7 +5,7 @@ use crate::producer::awaited;
 
 #[test]
 fn an_unknown_producer_does_not_overtake_what_it_is_to_send_again() {
-    let mut producers = Producers::new(1);
+    let mut producers = Producers::without_parking(1);
     for (epoch, first) in [(0, 3), (1, 25), (1, 20), (1, 30), (0, 3)] {
         producers.put_off(&within(batch(ID.0, epoch, first, 5, 0)), NOW);
     }
@@ -83,6 +83,17 @@ fn abandoned_batches_of_other_producers_do_not_starve_a_retry() {
         producers.put_off(&batch(ID.0 + other, 1, 0, 5, 0), NOW);
     }
     assert_eq!([(); 2].map(|()| needs_retry(&mut producers, 5, 1, 0)), [true, false]);
+}
+
+#[test]
+fn a_refused_batch_is_not_overtaken_after_its_refusal_is_forgotten() {
+    let (mut producers, later) = (Producers::new(10), awaited::TAKEOVER_MS);
+    assert!(!needs_retry(&mut producers, 0, 1, 0));
+    assert!(!needs_retry(&mut producers, 5, 1, later), "the takeover is long ago");
+    for other in 0..=awaited::MOST as i64 {
+        producers.put_off(&batch(ID.0 + other, 1, 0, 5, 0), NOW);
+    }
+    assert!(needs_retry(&mut producers, 5, 1, later));
 }
 
 /// A topic was recreated under more producers than a partition waits for, and they retry in turn.

@@ -171,18 +171,49 @@ fn a_batch_refused_elsewhere_is_not_overtaken() {
 }
 
 #[test]
-fn the_eviction_of_an_active_producer_is_reported() {
-    for (silent_ms, is_reported) in [(0, true), (3_600_000, false)] {
-        let mut plan = setup(1, 1);
-        Arc::make_mut(&mut plan.partitions[0].config).producers.most = 1;
-        let mut world = World::new(plan);
-        assert_eq!(world.produce(idempotent(0)), Some(Ok(())));
-        world.now.wall = Timestamp(silent_ms);
-        let mut other = idempotent(0);
-        other.header.producer_id = ProducerId(6);
-        assert_eq!(world.produce(other), Some(Ok(())));
-        let notice = Notice::LimitReached(partition(0), Limit::Producers(1));
-        assert_eq!(world.notices.contains(&notice), is_reported, "after {silent_ms} ms");
+fn a_retry_is_stored_once_however_many_producers_follow() {
+    let mut plan = setup(1, 1);
+    Arc::make_mut(&mut plan.partitions[0].config).producers.most = 1;
+    let mut world = World::new(plan);
+    let others = (100..120).map(ProducerId);
+    for id in [PRODUCER].into_iter().chain(others).chain([PRODUCER]) {
+        let mut batch = idempotent(0);
+        batch.header.producer_id = id;
+        assert_eq!(world.produce(batch), Some(Ok(())));
+        world.pass(60_000);
+    }
+    let slot = world.shard.partitions.slot(partition(0)).expect("it is there");
+    let log = world.shard.partitions.storage_mut().log(slot).expect("online");
+    assert_eq!(log.watermarks().end().offset, Offset(21));
+}
+
+/// The shard has no memory for parked producers, so their log soon takes only 100 a second.
+#[test]
+fn too_many_new_producers_wait_and_are_forgotten_once_they_retry_no_more() {
+    let mut plan = setup(1, 1);
+    plan.limits.dirty_bytes = 64 << 10;
+    Arc::make_mut(&mut plan.partitions[0].config).producers.most = 1;
+    let mut world = World::new(plan);
+    let (slot, first) = (world.shard.partitions.slot(partition(0)).expect("there"), idempotent(0));
+    let of = |id| Append {
+        header: BatchHeader { producer_id: ProducerId(id), ..first.header },
+        ..first.clone()
+    };
+    let refused = (0..30_000).find(|id| {
+        if *id == 2_000 {
+            world.pass(2_000);
+        }
+        world.produce(of(*id)) == Some(Err(AppendError::TooManyProducers))
+    });
+    let refused = refused.expect("there is a bound");
+    let notice = Notice::LimitReached(partition(0), Limit::Producers(refused as usize));
+    assert!(refused > 20_000 && world.notices.contains(&notice), "{refused}");
+    world.pass(10);
+    assert_eq!(world.produce(of(refused)), Some(Ok(())));
+    for (ms, parked) in [(590_000, refused as usize..usize::MAX), (20_000, 0..1_024)] {
+        world.pass(ms);
+        let log = world.shard.partitions.storage_mut().log(slot).expect("online");
+        assert!(parked.contains(&log.producers().parked()), "{parked:?}");
     }
 }
 
