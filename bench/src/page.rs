@@ -21,7 +21,7 @@ use markup::Element;
 use plots::{Colours, Plot, plots};
 
 /// How many colours `style.css` has.
-const COLOURS: usize = 14;
+const COLOURS: usize = 15;
 const STYLE: &str = include_str!("page/style.css");
 
 /// Flags of `page`.

@@ -307,6 +307,7 @@ impl Geometry {
             manifest: manifest(rng),
             metadata: metadata(rng),
             retention_check_ms: rng.pick(&[700, 10_000]),
+            erase_interval_ms: Rng::stream(capacity, "erasure").pick(&[300, 2_000, 10_000]),
             cleaner: CleanerLimits {
                 is_enabled: true,
                 backoff_ms: rng.pick(&[300, 5_000]),

@@ -167,6 +167,8 @@ pub struct Topics {
     pub delete: bool,
     /// Milliseconds between two looks for segments to drop.
     pub retention_check_ms: u64,
+    /// Milliseconds between two rounds that erase old copies of records.
+    pub erase_interval_ms: u64,
     /// Milliseconds within which all stored batches are verified; 0 for never.
     pub scrub_period_ms: u64,
     /// How logs are compacted.
@@ -450,6 +452,7 @@ fn topics(settings: &Settings) -> Topics {
         auto_create: settings.bool("auto.create.topics.enable"),
         delete: settings.bool("delete.topic.enable"),
         retention_check_ms: settings.count("log.retention.check.interval.ms"),
+        erase_interval_ms: settings.count("log.erase.interval.ms"),
         scrub_period_ms: settings.count("log.scrub.period.ms"),
         cleaner: cleaner(settings),
     }

@@ -239,6 +239,7 @@ fn limits(config: &Config) -> ShardLimits {
         manifest: ManifestLimits::default(),
         metadata: config.metadata_log,
         retention_check_ms: config.topics.retention_check_ms,
+        erase_interval_ms: config.topics.erase_interval_ms,
         cleaner: cleaner(config.topics.cleaner, config.memory.total),
         move_bytes_per_second: rate_limit(config.move_bytes_per_second),
         disk_reserve: config.disk_reserve_bytes,

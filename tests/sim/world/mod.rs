@@ -9,6 +9,7 @@
 
 pub(crate) mod directories;
 pub(crate) mod env;
+mod erasure;
 mod leftovers;
 mod mirrors;
 pub(crate) mod node;

@@ -179,7 +179,7 @@ impl World {
             return broken("it does not start without faults");
         }
         self.verify()?;
-        self.work(self.plan.steps / 2)?;
+        self.await_erasure(|world| world.work(world.plan.steps / 2))?;
         if !self.drain()? {
             let why = if self.node.is_moving() { "a move does not end" } else { "no answer" };
             return check(self.workload.check_prompt(u64::MAX)).and(broken(why));
@@ -191,6 +191,7 @@ impl World {
         self.verify_transactions()?;
         self.verify_queues()?;
         self.await_idle_queues()?;
+        self.await_erasure(|_| Ok(()))?;
         if self.stop()? != End::Clean {
             return broken("it does not stop");
         }

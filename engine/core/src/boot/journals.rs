@@ -161,7 +161,10 @@ impl Journals {
         let Some(first) = file.first else {
             // Files are begun in the order of their names, those that were in use before later.
             let next = of_shard().find(|other| other.first.is_none());
-            return next.is_some_and(|next| next.name == file.name);
+            // Erased files have no first commit either, and keep their turns.
+            let newest = of_shard().filter(|one| one.first.is_some()).max_by_key(|one| one.first);
+            let follows = newest.is_some_and(|one| one.name.slot + 1 == file.name.slot);
+            return follows || next.is_some_and(|next| next.name == file.name);
         };
         let mut others = of_shard().filter_map(|one| one.first);
         let is_released = others.clone().any(|next| next > first && next <= shard.needed);
@@ -257,7 +260,7 @@ mod tests {
         let [second, third] = [8, 16].map(|more| full.map(|seq| seq + more));
         let lost = [0, 26, 27];
         type Row<'a> = (&'a str, u64, [&'a [u64]; 4], &'a [u16], Result<usize, u64>);
-        let rows: [Row<'_>; 13] = [
+        let rows: [Row<'_>; 15] = [
             ("nothing written", 1, [&[], &[], &[], &[]], &[0], Ok(0)),
             ("the first ever is lost", 1, [&[0, 2, 3], &[], &[], &[]], &ALL, Err(1)),
             ("one file", 1, [&[1, 2], &[], &[], &[]], &[0, 1], Ok(2)),
@@ -270,6 +273,8 @@ mod tests {
             ("the same round the ring", 17, [&lost, &second, &third, &[]], &ALL, Err(25)),
             ("all behind, and its first", 17, [&full, &second, &third[..3], &lost], &ALL, Err(20)),
             ("one in the middle is lost", 9, [&full, &[9, 0, 11], &[], &[]], &ALL, Err(10)),
+            ("erased files", 17, [&[], &[], &third, &[]], &[0, 2, 3], Ok(8)),
+            ("the first of an erased one is lost", 17, [&[], &[], &third, &lost], &ALL, Err(25)),
             ("all are gone", 9, [&[], &[], &[], &[]], &ALL, Err(8)),
         ];
         for (name, needed, files, expected, judged) in rows {

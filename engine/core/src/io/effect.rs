@@ -150,6 +150,9 @@ pub struct FileEffect {
 pub enum FileAction {
     /// Creates the journal file of a slot, filled with zeros and synced, and opens it.
     FormatJournal(u16),
+    /// Overwrites these whole blocks of a slot's journal file with zeros, durably. No commit is
+    /// written to the file meanwhile.
+    EraseJournal(u16, Range<u64>),
     /// Makes everything that was reported written durable: sizes, names, bytes (syncfs, and an
     /// fdatasync to learn of errors).
     Barrier,
@@ -187,6 +190,8 @@ pub enum FileAction {
     /// Makes a rescue file, with what a failed segment would not take: temporary file, sync,
     /// rename, directory sync.
     Rescue(RescueFile, Bytes),
+    /// Removes one that no manifest names. A missing file is no failure.
+    RemoveRescue(RescueFile),
     /// Makes a snapshot of the metadata, in the same way.
     WriteSnapshot(SnapshotId, Bytes),
     /// Removes one. A crash may bring it back.

@@ -45,6 +45,8 @@ pub enum Event {
     MemoryFree(i64),
     /// A zeroed file is ready for a log whose segment's file grows.
     Spare(SpareOffer),
+    /// A segment has got the file of a deleted one, whose records follow its own until it closes.
+    Recycled(SegmentId),
     /// Time has passed; sent when `Shard::next_deadline` is reached.
     Tick,
     /// To shard 0, before [`Event::Stop`]: hand over all leaderships, then reply to the ticket.

@@ -91,6 +91,8 @@ pub struct ShardLimits {
     pub metadata: MetadataLimits,
     /// Milliseconds between two looks for records that are too old or too many.
     pub retention_check_ms: u64,
+    /// Milliseconds between two rounds that erase old copies of records (`log.erase.interval.ms`).
+    pub erase_interval_ms: u64,
     /// How logs are compacted.
     pub cleaner: CleanerLimits,
     /// Bytes a second that all shards together copy to other directories at most; 0 is no bound
@@ -193,6 +195,7 @@ impl ShardLimits {
                 retention: Retention { deletes: true, ms: None, bytes: Some(0) },
             },
             retention_check_ms: 300_000,
+            erase_interval_ms: 600_000,
             cleaner: CleanerLimits {
                 is_enabled: true,
                 backoff_ms: 15_000,

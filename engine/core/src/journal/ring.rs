@@ -42,6 +42,8 @@ pub struct Ring {
     next: Seq,
     /// Every commit before this one may be lost, says the durable manifest.
     promised: Seq,
+    /// The free file that is being erased.
+    held: Option<FileSlot>,
 }
 
 impl Ring {
@@ -50,7 +52,7 @@ impl Ring {
     pub fn new(file_bytes: u64, free: impl IntoIterator<Item = FileSlot>) -> Ring {
         let free = free.into_iter().collect();
         let (next, promised) = (Seq(1), Seq(1));
-        Ring { file_bytes, free, used: VecDeque::new(), filled: 0, next, promised }
+        Ring { file_bytes, free, used: VecDeque::new(), filled: 0, next, promised, held: None }
     }
 
     /// One more formatted file.
@@ -78,7 +80,29 @@ impl Ring {
     /// Whether a commit of `size` bytes can be placed now.
     #[must_use]
     pub fn fits(&self, size: u64) -> bool {
-        size <= self.room() || (size <= self.file_bytes && !self.free.is_empty())
+        let has_file = || self.free.front().is_some_and(|slot| Some(*slot) != self.held);
+        size <= self.room() || (size <= self.file_bytes && has_file())
+    }
+
+    /// The free files, in the order in which they were filled.
+    pub fn free(&self) -> impl Iterator<Item = FileSlot> {
+        self.free.iter().copied()
+    }
+
+    /// The other files, each with its first commit. The last one is being filled.
+    pub fn used(&self) -> impl Iterator<Item = (FileSlot, Seq)> {
+        self.used.iter().map(|file| (file.slot, file.first))
+    }
+
+    /// Keeps commits out of a free file, or out of none. They wait for it: a recovery without a
+    /// manifest expects the oldest file to be overwritten first.
+    pub fn hold(&mut self, slot: Option<FileSlot>) {
+        self.held = slot;
+    }
+
+    /// The next commit begins a file.
+    pub fn close(&mut self) {
+        self.filled = self.file_bytes;
     }
 
     /// Bytes of the file that a commit of `size` bytes would go to, from there on; `None` when it
@@ -98,8 +122,11 @@ impl Ring {
     /// Places a commit of `size` bytes (whole blocks) with so many entries; `None` when it does not
     /// fit.
     pub fn reserve(&mut self, size: u64, entries: u32) -> Option<Spot> {
+        if !self.fits(size) {
+            return None;
+        }
         if size > self.room() {
-            let slot = self.free.pop_front().filter(|_| size <= self.file_bytes)?;
+            let slot = self.free.pop_front()?;
             self.used.push_back(Used { slot, first: self.next, unreleased: 0 });
             self.filled = 0;
         }
@@ -222,6 +249,18 @@ mod tests {
         assert!(!ring.would_free(Seq(1)) && ring.would_free(ring.needed()));
         ring.reclaim(ring.needed());
         assert_eq!(ring.free_files(), 2);
+    }
+
+    #[test]
+    fn commits_wait_for_a_file_that_is_being_erased() {
+        let mut ring = ring();
+        ring.reserve(40, 1);
+        ring.hold(Some(FileSlot(1)));
+        assert!(ring.fits(60) && ring.reserve(61, 1).is_none());
+        ring.close();
+        assert_eq!((ring.fits(1), ring.free_files()), (false, 2));
+        ring.hold(None);
+        assert_eq!(ring.reserve(1, 1).map(|spot| spot.slot), Some(FileSlot(1)));
     }
 
     #[test]

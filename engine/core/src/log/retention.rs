@@ -27,8 +27,8 @@ impl Log {
     pub fn expire(&mut self, now: impl Into<AgingTime>) -> Option<Offset> {
         let (log_start, end) = (Tiers(self).log_start(), self.watermarks.end().offset);
         self.producers.forget_deleted_mirrored(log_start);
-        // A mirrored log has no retention, but frees its last segment once the source has done so.
-        let is_emptied = self.config.is_mirrored && log_start == end;
+        // Whatever the retention, the last segment goes once all its records are deleted.
+        let is_emptied = log_start == end && self.partition != TopicPartition::METADATA;
         if Tiers(self).is_tiered() && !is_emptied {
             return None;
         }
@@ -104,7 +104,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::id::{LeaderEpoch, ProducerEpoch, ProducerId, Timestamp, TopicPartition};
+    use crate::id::{LeaderEpoch, ProducerEpoch, ProducerId, Timestamp, TopicId};
     use crate::log::{LogConfig, LogImage, ManifestEntry, Retention, Segment};
     use crate::position::{Boundary, LogVersion, Position, SegmentEnd};
     use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence};
@@ -128,7 +128,8 @@ mod tests {
             ..LogImage::empty(LogVersion::default())
         };
         let config = Arc::new(LogConfig { retention, ..LogConfig::default() });
-        let (of, entry) = (TopicPartition::METADATA, ManifestEntry::Present);
+        let of = TopicPartition { topic: TopicId([7; 16]), ..TopicPartition::default() };
+        let entry = ManifestEntry::Present;
         Log::new(of, image, config, LeaderEpoch(0), entry)
     }
 
@@ -160,9 +161,9 @@ mod tests {
     }
 
     #[test]
-    fn a_mirrored_log_closes_its_last_segment_once_all_records_are_deleted() {
+    fn a_log_closes_its_last_segment_once_all_records_are_deleted() {
         let retention = Retention { deletes: false, ms: None, bytes: None };
-        let rows = [(true, 30, true), (true, 29, false), (false, 30, false)];
+        let rows = [(true, 30, true), (true, 29, false), (false, 30, true), (false, 29, false)];
         for (is_mirrored, log_start, closes) in rows {
             let mut log = log(retention, [(NOW, NOW); 3], log_start);
             log.set_config(Arc::new(LogConfig { is_mirrored, retention, ..LogConfig::default() }));

@@ -42,6 +42,8 @@ pub struct SpareLimits {
     pub step: u64,
     /// Milliseconds after which retention has brought new spares.
     pub retention_check_ms: u64,
+    /// Milliseconds after which a recycled file is freed in any case: it has deleted records.
+    pub erase_ms: u64,
     /// Bytes of the disk that must be free; `u64::MAX` for no spares.
     pub scarce: u64,
     /// The shards that share the disk.
@@ -352,12 +354,13 @@ impl<F> SparePool<F> {
     pub fn expire(&mut self, now: Instant, free: u64) -> Vec<F> {
         self.allowance = free.saturating_sub(self.limits.scarce) / self.limits.shards;
         let age_ms = self.limits.retention_check_ms.saturating_add(PAUSE_MS);
-        let mut freed = Vec::new();
+        let (erase_ms, mut freed) = (self.limits.erase_ms, Vec::new());
         self.logs.retain(|_, log| {
             let (is_known, all) = (log.until > now, log.spares.len());
-            let old = log.spares.partition_point(|(since, _)| now.ms_since(*since) > age_ms);
+            let older = |ms| log.spares.partition_point(|(since, _)| now.ms_since(*since) > ms);
             // A segment may take longer to fill than a spare to grow old.
-            let count = if is_known { old.min(all.saturating_sub(1)) } else { all };
+            let count = if is_known { older(age_ms).min(all.saturating_sub(1)) } else { all };
+            let count = count.max(older(erase_ms));
             freed.extend(log.spares.drain(..count).map(|(_, spare)| spare.file));
             // The spare of a quiet log still takes space.
             is_known || log.taken > 0

@@ -55,7 +55,7 @@ impl Shard {
             Event::Cancel(_) => Label::of("a cancelled request"),
             Event::Expire(_) => Label::of("a produce that has timed out"),
             Event::DiskFree(_) => Label::of("the disk's free space"),
-            Event::Spare(_) => Label::of("a spare file"),
+            Event::Spare(_) | Event::Recycled(_) => Label::of("a spare file"),
             Event::MemoryFree(_) => Label::of("the machine's free memory"),
             Event::Tick => Label::of(self.due()),
             Event::Leave(_) | Event::Stop(_) => Label::of("a stop"),

@@ -225,6 +225,11 @@ impl Shard {
                     room::offer_spare(shard.partitions.storage_mut(), slot, offer);
                 }
             }
+            Event::Recycled(segment) => {
+                if let Some(slot) = shard.partitions.slot(segment.partition) {
+                    shard.partitions.storage_mut().note_recycled(slot, segment, cx.now.instant);
+                }
+            }
             Event::Tick => shard.on_tick(cx),
             Event::Leave(ticket) => shard.on_leave(ticket, cx),
             Event::Stop(ticket) => shard.on_stop(ticket, cx),

@@ -187,9 +187,10 @@ impl Commits {
         !self.formatted.is_empty() && self.ring.free_files() == 0 && !coming
     }
 
-    /// The last commit of the oldest file, when it should come free.
-    pub(crate) fn to_release(&self) -> Option<Seq> {
-        self.presses().then(|| self.ring.oldest()).flatten()
+    /// The last commit of the oldest file, when it should come free: for its room, or because it
+    /// `is_old`.
+    pub(crate) fn to_release(&self, is_old: bool) -> Option<Seq> {
+        (is_old || self.presses()).then(|| self.ring.oldest()).flatten()
     }
 
     /// This life of the journal.
@@ -333,6 +334,7 @@ impl Storage {
             self.go_offline(cx);
             return None;
         };
+        self.erasure.note_commit(spot, buffer.len() as u64, !logs.is_empty());
         let effect = cx.next_effect();
         self.commits.sealed = self.commits.durable;
         self.commits.seal_at = Some(cx.now.instant.plus_ms(SEAL_AFTER_MS));

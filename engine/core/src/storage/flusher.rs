@@ -185,6 +185,7 @@ impl Storage {
     pub(crate) fn end_of_turn(&mut self, cx: &mut Context<'_>) {
         self.wants_turn = false;
         self.end_due_delays(cx.now);
+        self.erase(cx);
         self.build_commits(cx);
         self.flush(cx);
         self.with_departures(|departures, view| departures.move_on(view, cx));
@@ -212,6 +213,7 @@ impl Storage {
             self.delay_deadline(),
             self.flusher.housekeeping_at(),
             self.deleted_files.next_deadline(),
+            self.erasure.next_deadline().filter(|_| self.is_working()),
             self.turnover.next_deadline(),
             self.expiry.next_deadline(),
             self.cleaner.next_deadline(),
@@ -255,7 +257,7 @@ impl Storage {
     /// Flushes the logs that hold back the oldest journal file, or are old for other reasons;
     /// whether all that is due has been started.
     fn flush_oldest(&mut self, cx: &mut Context<'_>) -> bool {
-        let until = self.commits.to_release();
+        let until = self.commits.to_release(self.erasure.awaits_release());
         let all = self.flusher.writes_all() || self.presses() || self.disk.is_tried_again();
         let overdue = self.flusher.overdue == Overdue::Flush;
         if (until.is_none() && !all && !overdue) || self.disk.is_full() {

@@ -130,6 +130,7 @@ impl Storage {
         let stored = self.logs.get_mut(&slot).expect("it was inserted");
         stored.log.resume(unrecorded);
         stored.is_received = true;
+        self.erasure.note_received(slot, &stored.log);
         self.transfers.receive(partition, sender);
         self.flusher.starts.insert(slot);
         self.wants_turn = true;

@@ -7,6 +7,7 @@
 //! - `flusher`: from memory into segments; `release`: then the journal is free again
 //! - `index`: what index files have, for readers
 //! - `deletion`: records that go from the start of a log; `cut`: from its end
+//! - `erasure`: old copies of records in the journal and in recycled files; `spent_rescues`
 //! - `turnover`: logs with very many producers
 //! - `removal`: logs that leave, and may return
 //! - `retention`: records that are too old or too many; `steady_time`: how old they are
@@ -34,6 +35,7 @@ mod deletion;
 mod describe;
 mod direct;
 pub(crate) mod disk;
+mod erasure;
 mod flusher;
 mod handover;
 mod holdings;
@@ -66,6 +68,7 @@ mod retention;
 mod retention_report;
 pub(crate) mod room;
 mod route;
+mod spent_rescues;
 mod steady_time;
 mod suspects;
 pub(crate) mod tombstones;
@@ -93,6 +96,7 @@ use commit::Commits;
 use cut::Cutting;
 use deletion::DeletedFiles;
 use disk::DiskRoom;
+use erasure::Erasure;
 use flusher::Flusher;
 use index::Indexes;
 use lender::Lender;
@@ -227,6 +231,7 @@ pub(crate) struct Storage {
     indexes: Indexes,
     suspects: Suspects,
     deleted_files: DeletedFiles,
+    erasure: Erasure,
     turnover: Turnover,
     expiry: Expiry,
     cleaner: Cleaner,
@@ -270,6 +275,7 @@ impl Storage {
             indexes: Indexes::default(),
             suspects: Suspects::default(),
             deleted_files: DeletedFiles::default(),
+            erasure: Erasure::new(setup),
             turnover: Turnover::new(&setup.limits),
             expiry: Expiry::new(
                 setup.limits.retention_check_ms,
@@ -380,6 +386,7 @@ impl Storage {
             Operation::Room(slot, allocation) => self.on_room(slot, allocation, &outcome, cx),
             Operation::Seal(slot, ..) => self.on_seal(slot, &outcome, cx),
             Operation::Format(file) => self.on_format(file, &outcome, cx),
+            Operation::Erase(file, bytes) => self.on_erased(file, bytes, &outcome, cx),
             Operation::Pages(slot) => self.on_pages(slot, &outcome),
             Operation::Barrier => self.on_barrier(&outcome, cx),
             Operation::Manifest => self.on_manifest(&outcome, cx),
@@ -413,7 +420,7 @@ impl Storage {
             Operation::Direct(slot, _) => ("a large run's end", Some(*slot)),
             Operation::Room(slot, ..) => ("room for large runs", Some(*slot)),
             Operation::Seal(slot, ..) => ("a segment's close", Some(*slot)),
-            Operation::Format(_) => ("a journal file", None),
+            Operation::Format(_) | Operation::Erase(..) => ("a journal file", None),
             Operation::Pages(slot) => ("pages of an index", Some(*slot)),
             Operation::Barrier => ("a barrier's end", None),
             Operation::Manifest => ("a manifest's end", None),

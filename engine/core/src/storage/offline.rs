@@ -119,6 +119,7 @@ impl Storage {
         let Rescue::Writing(bytes) = &partition.rescue else { return };
         let (partition, bytes) = (partition.log.partition(), bytes.clone());
         let file = RescueFile { partition, start: self.version.start };
+        self.flusher.releasing.spent.keep(file);
         let id = self.begin(Operation::Rescue(slot), cx);
         cx.file(id, FileAction::Rescue(file, bytes));
     }

@@ -1,5 +1,7 @@
 //! The storage's effects in flight.
 
+use std::ops::Range;
+
 use crate::file::SegmentId;
 use crate::id::{EffectId, TopicPartition};
 use crate::io::context::Context;
@@ -22,6 +24,8 @@ pub(super) enum Operation {
     /// The truncation of a closed segment to this length.
     Seal(LogSlot, SegmentId, u64),
     Format(FileSlot),
+    /// Zeros over these bytes of a journal file.
+    Erase(FileSlot, Range<u64>),
     /// Pages of an index file, before a barrier.
     Pages(LogSlot),
     Barrier,

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use crate::file::RescueFile;
+use crate::id::TopicPartition;
 use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Failure, FileName, Outcome};
@@ -19,6 +20,7 @@ use crate::limits::{BARRIER_INDEX_BYTES, BARRIER_LOGS, ManifestLimits};
 use crate::log::{Log, ManifestUpdate, SyncPoint};
 use crate::manifest::parts::Part;
 use crate::manifest::record::{Header, Record};
+use crate::storage::spent_rescues::SpentRescues;
 use crate::storage::{LogSlot, Operation, Storage};
 
 /// Half journal files of bytes that commits refer to, before they are recorded.
@@ -66,6 +68,7 @@ pub(crate) struct Releasing {
     /// Rescue files that the manifest names, with their lengths, and those it is still to name.
     rescues: BTreeMap<RescueFile, u64>,
     unnamed: BTreeMap<RescueFile, u64>,
+    pub(super) spent: SpentRescues,
     /// Bytes of the manifest.
     manifest_bytes: u64,
     /// Bytes that it had when it was last made anew.
@@ -82,6 +85,7 @@ impl Releasing {
             stage: Stage::Idle,
             rescues,
             unnamed: BTreeMap::new(),
+            spent: SpentRescues::default(),
             manifest_bytes,
             manifest_live: manifest_bytes,
         }
@@ -90,6 +94,15 @@ impl Releasing {
     /// A rescue file is durable: the next manifest write names it.
     pub(crate) fn name_rescue(&mut self, file: RescueFile, bytes: u64) {
         self.unnamed.insert(file, bytes);
+    }
+
+    /// A partition's log is gone. Its rescue files are to go too, also one that is being written.
+    pub(super) fn give_up_rescues(&mut self, of: TopicPartition, pending: Option<RescueFile>) {
+        for files in [&mut self.rescues, &mut self.unnamed] {
+            let own = files.extract_if(.., |file, _| file.partition == of);
+            self.spent.add(own.map(|(file, _)| file));
+        }
+        self.spent.add(pending);
     }
 
     /// The names of rescue files that no manifest write has had yet.
@@ -122,7 +135,11 @@ impl Releasing {
     fn way(&self, limits: ManifestLimits) -> Way {
         let limit = (self.manifest_live * 2).max(limits.least_bytes);
         let long = self.manifest_bytes >= limit;
-        if long { Way::ANEW } else { Way::Append { told: 0, update: 0 } }
+        if long || self.spent.wants_manifest() {
+            Way::ANEW
+        } else {
+            Way::Append { told: 0, update: 0 }
+        }
     }
 }
 
@@ -205,7 +222,8 @@ impl Storage {
         let has_high_watermarks = !self.flusher.high_watermarks.is_empty() && !self.lacks_disk();
         let has_tombstones = self.transfers.has_tombstones() && !self.flusher.is_stopping();
         let has_departures = self.departed.has_unrecorded() || has_tombstones;
-        if unnamed || has_high_watermarks || has_departures || self.has_starts() {
+        let has_spent = self.flusher.releasing.spent.wants_manifest();
+        if unnamed || has_spent || has_high_watermarks || has_departures || self.has_starts() {
             self.tell_manifest(Vec::new(), cx);
         }
     }
@@ -348,6 +366,7 @@ impl Storage {
                 fresh.into_iter().chain(rescues).for_each(|name| part.record(name));
             }
             Way::Replace { .. } => {
+                self.flusher.releasing.spent.omitted();
                 self.commits.names().for_each(|name| part.record(name));
                 let rescues = self.flusher.releasing.rescues.iter();
                 rescues.for_each(|(file, bytes)| part.record(named(*file, *bytes)));
@@ -397,6 +416,7 @@ impl Storage {
                     releasing.manifest_bytes = *written;
                     releasing.manifest_live = *written;
                     self.recorded(&writing.logs, cx);
+                    self.remove_spent_rescues(cx);
                 }
             }
         }

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
+use crate::file::RescueFile;
 use crate::id::TopicPartition;
 use crate::io::context::Context;
 use crate::io::effect::FileAction;
@@ -106,7 +107,13 @@ impl Storage {
 
     /// A log is gone: so are its bytes and its claims on the journal.
     pub(crate) fn remove(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+        let has_rescue =
+            self.logs.get(&slot).is_some_and(|one| !matches!(one.rescue, Rescue::None));
         let Some(log) = self.take_log(slot) else { return };
+        // It may still be in the works.
+        let own = RescueFile { partition: log.partition(), start: self.version.start };
+        self.flusher.releasing.give_up_rescues(log.partition(), has_rescue.then_some(own));
+        self.erasure.hasten(cx.now.instant);
         self.note_departure(&log, cx);
         if log.is_read() || self.deleted_files.has_log(log.partition()) {
             return self.deleted_files.add_log(cx.now.instant, log);
@@ -181,6 +188,7 @@ impl Storage {
     pub(super) fn take_log(&mut self, slot: LogSlot) -> Option<Log> {
         let mut partition = self.logs.remove(&slot)?;
         self.expiry.open.forget(slot);
+        self.erasure.forget(slot);
         if let Some(seq) = partition.aged {
             self.flusher.by_age.remove(&(seq, slot));
         }

@@ -568,6 +568,14 @@ impl Broker {
                 self.change(|d| d.write(name, 0, &zeros[..zeros.len() / 2]))
                     && self.change(|d| drop(d.files.insert(name, zeros)))
             }
+            FileAction::EraseJournal(slot, bytes) => {
+                let zeros = vec![0; (bytes.end - bytes.start) as usize];
+                let name = Name::Journal(JournalFile { shard, slot });
+                self.change(|d| d.write(name, bytes.start, &zeros))
+            }
+            FileAction::RemoveRescue(file) => {
+                self.change(|d| drop(d.files.remove(&Name::Rescue(file))))
+            }
             FileAction::Barrier => true,
             FileAction::AppendManifest(bytes) => self.change(|directory| {
                 let name = Name::Manifest(manifest);

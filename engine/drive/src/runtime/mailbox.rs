@@ -9,6 +9,7 @@ use std::task::Waker;
 
 use crossbeam_queue::SegQueue;
 
+use corelog_core::file::SegmentId;
 use corelog_core::id::{EffectId, ShardId};
 use corelog_core::io::event::Outcome;
 use corelog_core::io::job::Finished;
@@ -43,6 +44,8 @@ pub(crate) enum MailboxMessage {
     MemoryFree(i64),
     /// A log may roll early.
     Spare(SpareOffer),
+    /// A segment has got the file of a deleted one.
+    Recycled(SegmentId),
     /// Another shard hands over a connection, whose type depends on the service; or another thread
     /// a local one.
     Connection(Box<dyn Any + Send>),

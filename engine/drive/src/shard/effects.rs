@@ -117,6 +117,8 @@ fn removed_by(action: &FileAction) -> Option<Removed> {
         }
         FileAction::RemovePartition(partition) => Some(Removed::Partition(*partition)),
         FileAction::FormatJournal(_)
+        | FileAction::EraseJournal(..)
+        | FileAction::RemoveRescue(_)
         | FileAction::Barrier
         | FileAction::AppendManifest(_)
         | FileAction::DraftManifest(..)

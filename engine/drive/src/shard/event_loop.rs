@@ -201,6 +201,7 @@ impl<S: Service> ShardLoop<S> {
                 MailboxMessage::DiskFree(bytes) => Event::DiskFree(bytes),
                 MailboxMessage::MemoryFree(bytes) => Event::MemoryFree(bytes),
                 MailboxMessage::Spare(offer) => Event::Spare(offer),
+                MailboxMessage::Recycled(segment) => Event::Recycled(segment),
                 MailboxMessage::Removed(all) => {
                     ring.forget(&all);
                     self.effect_handler.helpers.files.spares.note_removed(&all);

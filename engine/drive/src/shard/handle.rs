@@ -153,6 +153,7 @@ impl ShardHandle {
             poll_time: Duration::from_micros(self.0.polled_us.get()),
             segments: self.0.spares.begun(),
             spare_bytes: self.0.spares.reclaimable(),
+            erased_bytes: self.0.spares.erased_bytes.load(std::sync::atomic::Ordering::Relaxed),
             stalls: self.0.tasks.stalls(),
             holds_back_appends: self.0.pressure.get() == Pressure::Full,
             memory: [

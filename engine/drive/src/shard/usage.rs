@@ -16,6 +16,8 @@ pub struct Usage {
     pub segments: SegmentsBegun,
     /// Bytes of its unused spare files.
     pub spare_bytes: u64,
+    /// Bytes of its journal that were overwritten with zeros.
+    pub erased_bytes: u64,
     /// Steps that took too long.
     pub stalls: u64,
     /// Whether producers have to wait for the disk.

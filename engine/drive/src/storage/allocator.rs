@@ -56,7 +56,8 @@ impl Allocator {
     fn allocate(&self, allocation: Allocation) -> io::Result<()> {
         let Allocation { segment, until, reach, is_named, has_directory, full_len } = allocation;
         let layout = &self.layout;
-        if reach == 0 && !is_named && self.spares.reuse(segment, full_len) {
+        let on_recycled = || self.mailbox.send(MailboxMessage::Recycled(segment));
+        if reach == 0 && !is_named && self.spares.reuse(segment, full_len, on_recycled) {
             // A start frees whatever has a name there.
             sync_directory(&layout.removed())?;
         }

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use corelog_core::file::SegmentId;
@@ -54,6 +54,7 @@ pub(crate) fn spare_limits(
     SpareLimits {
         step: STEP_BYTES,
         retention_check_ms: shard.limits.retention_check_ms,
+        erase_ms: shard.limits.erase_interval_ms,
         scarce: if has_spares { scarce } else { u64::MAX },
         shards: shard.placement().shards_of(shard.directory()).len() as u64,
         prewritten: if layout.recycles_pages() { 0 } else { prewritten },
@@ -70,6 +71,8 @@ pub(crate) struct Spares {
     draft: Mutex<Option<Draft>>,
     wants_measures: AtomicBool,
     is_stopping: AtomicBool,
+    /// Bytes of the shard's free journal files that were overwritten with zeros.
+    pub(crate) erased_bytes: AtomicU64,
 }
 
 struct State {
@@ -86,9 +89,9 @@ impl Spares {
         limits: SpareLimits,
         clock: Clock,
     ) -> Spares {
-        let (deleted, draft, wants_measures, is_stopping) = Default::default();
+        let (deleted, draft, wants_measures, is_stopping, erased_bytes) = Default::default();
         let state = Mutex::new(State { pool: SparePool::new(limits), deleted, has_draft: false });
-        Spares { layout, sweeper, clock, state, draft, wants_measures, is_stopping }
+        Spares { layout, sweeper, clock, state, draft, wants_measures, is_stopping, erased_bytes }
     }
 
     /// Abandons the work on new spares, which a stop would wait for and no later run could use.
@@ -261,8 +264,14 @@ impl Spares {
         }
     }
 
-    /// Gives a segment a spare, unless it has a file. Returns whether it has got one.
-    pub(crate) fn reuse(&self, segment: SegmentId, full_len: u64) -> bool {
+    /// Gives a segment a spare, unless it has a file. Returns whether it has got one, and calls
+    /// `on_recycled` if that has deleted records.
+    pub(crate) fn reuse(
+        &self,
+        segment: SegmentId,
+        full_len: u64,
+        on_recycled: impl FnOnce(),
+    ) -> bool {
         let to = self.layout.segment(segment);
         if to.exists() {
             return false;
@@ -273,6 +282,9 @@ impl Spares {
         // A flush may just have made the file, and a backup may have linked the spare.
         let is_used = is_fit(&spare.file, spare.len)
             && renameat_with(CWD, &spare.file, CWD, &to, RenameFlags::NOREPLACE).is_ok();
+        if is_used && spare.was.is_some() {
+            on_recycled();
+        }
         match is_used {
             true => self.state().pool.note_used(segment, &spare),
             false => self.sweeper.free(spare.file),

@@ -7,6 +7,7 @@
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::mem;
+use std::ops::Range;
 use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,6 +20,7 @@ use corelog_core::io::effect::{FileAction, FileEffect};
 use corelog_core::log::{FileLease, Pages};
 use corelog_mem::{Reserve, give_back_freed_slabs};
 use corelog_os::SharedFd;
+use corelog_os::aligned::AlignedBuf;
 use corelog_os::file::{self, Access, Existence};
 use corelog_os::lock::{LockError, Patience, lock_exclusive};
 use corelog_os::memory::Memory;
@@ -223,6 +225,7 @@ impl FilesWorker {
                 Ok(file) => return MailboxMessage::JournalReady(id, slot, file),
                 Err(error) => Err(error),
             },
+            FileAction::EraseJournal(slot, bytes) => self.erase_journal(slot, bytes),
             FileAction::Barrier => self.setup.unsynced.sync(&self.root),
             FileAction::AppendManifest(bytes) => self.manifest.append(&bytes),
             FileAction::DraftManifest(at, bytes) => self.draft_manifest(at, &bytes).map(drop),
@@ -253,6 +256,9 @@ impl FilesWorker {
             FileAction::Rescue(file, bytes) => {
                 replace_file(&self.setup.layout.rescued(file), &bytes)
             }
+            FileAction::RemoveRescue(file) => {
+                self.setup.sweeper.discard(&self.setup.layout.rescued(file))
+            }
         };
         MailboxMessage::EffectDone(id, outcome(done))
     }
@@ -272,6 +278,16 @@ impl FilesWorker {
             // Half a journal file is of no use and takes space.
             let _ = fs::remove_file(&path);
         })
+    }
+
+    fn erase_journal(&self, slot: u16, bytes: Range<u64>) -> io::Result<()> {
+        let (layout, len) = (&self.setup.layout, bytes.end - bytes.start);
+        let path = layout.journal(JournalFile { shard: self.setup.manifest.shard, slot });
+        let file = file::open(&path, layout.access(Access::WriteDirect), Existence::Present)?;
+        file::write_all_at(&file, &AlignedBuf::zeroed(len as usize)[..], bytes.start)?;
+        file::sync_data(&file)?;
+        self.setup.spares.erased_bytes.fetch_add(len, Ordering::Relaxed);
+        Ok(())
     }
 
     fn draft_manifest(&self, at: u64, bytes: &[u8]) -> io::Result<OwnedFd> {

@@ -118,6 +118,9 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_segments_begun_total", &["shard", "file"])
         .help("Segments begun in a `recycled`, `prewritten` or `new` file (from 1 MiB on).")
         .of(segments_begun),
+    counter("corelog_journal_erased_bytes_total", &["shard"])
+        .help("Bytes of the journal that were overwritten with zeros to erase old records.")
+        .of(|s, out| out.shards(s, |shard| shard.usage.erased_bytes)),
     gauge("corelog_disk_reclaimable_bytes", &["shard"])
         .help("Bytes of spare files, which are freed when the space is needed.")
         .of(|s, out| out.shards(s, |shard| shard.usage.spare_bytes)),

@@ -1,5 +1,7 @@
 //! The files thread of a shard: one act after the other.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use corelog_core::boot::manifest::ManifestState;
 use corelog_core::file::{JournalFile, ManifestName, SegmentId};
@@ -80,7 +82,7 @@ impl Node {
             FileAction::AppendManifest(_)
             | FileAction::DraftManifest(..)
             | FileAction::ReplaceManifest(..) => errors.manifest,
-            FileAction::FormatJournal(_) => errors.journal,
+            FileAction::FormatJournal(_) | FileAction::EraseJournal(..) => errors.journal,
             FileAction::Rescue(..) => errors.files,
             _ => errors.files,
         };
@@ -106,6 +108,8 @@ impl Node {
                 let name = Name::Journal(JournalFile { shard, slot });
                 Act::Format { op: self.disk(shard).write(name, 0, zeros), name, grows: bytes }
             }
+            FileAction::EraseJournal(slot, bytes) => self.erase(JournalFile { shard, slot }, bytes),
+            FileAction::RemoveRescue(file) => self.remove_file(shard, Name::Rescue(file)),
             FileAction::Barrier => Act::Barrier(cover),
             FileAction::AppendManifest(bytes) => {
                 let (at, grows) = (self.host(shard).manifest_end, bytes.len() as u64);
@@ -150,10 +154,19 @@ impl Node {
             FileAction::Rescue(file, bytes) => self.replace(shard, Name::Rescue(file), &bytes),
             FileAction::WriteSnapshot(id, bytes) => self.replace(shard, Name::Snapshot(id), &bytes),
             FileAction::WriteRegistration(bytes) => self.replace(shard, Name::Registration, &bytes),
-            FileAction::RemoveSnapshot(id) => {
-                self.change(shard, |disk| disk.remove(|name| name == Name::Snapshot(id)))
-            }
+            FileAction::RemoveSnapshot(id) => self.remove_file(shard, Name::Snapshot(id)),
         }
+    }
+
+    fn erase(&mut self, file: JournalFile, bytes: Range<u64>) -> Act {
+        let len = bytes.end - bytes.start;
+        let zeros = Bytes::from(vec![0; len as usize]);
+        let op = self.disk(file.shard).write(Name::Journal(file), bytes.start, zeros);
+        Act::Change { op, landing: Landing::Bytes, grows: self.overwrite_needs(len) }
+    }
+
+    fn remove_file(&mut self, shard: ShardId, gone: Name) -> Act {
+        self.change(shard, |disk| disk.remove(|name| name == gone))
     }
 
     fn begin_allocation(&mut self, env: &mut Env, shard: ShardId, allocation: Allocation) -> Act {

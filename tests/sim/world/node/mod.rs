@@ -390,6 +390,7 @@ impl Node {
             Event::DiskFree(bytes) => ("free", [shard, *bytes]),
             Event::MemoryFree(bytes) => ("memory", [shard, bytes.unsigned_abs()]),
             Event::Spare(offer) => ("offer", [shard, offer.len]),
+            Event::Recycled(segment) => ("recycled", [shard, segment.base.0.unsigned_abs()]),
             Event::Tick => ("tick", [shard, 0]),
             Event::Leave(ticket) => ("leave", [shard, ticket.0]),
             Event::Stop(ticket) => ("stop", [shard, ticket.0]),

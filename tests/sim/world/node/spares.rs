@@ -14,8 +14,14 @@ use super::Node;
 use crate::sim::disk::Name;
 use crate::sim::world::env::Env;
 
-pub(super) const LIMITS: SpareLimits =
-    SpareLimits { step: 4096, retention_check_ms: 0, scarce: 0, shards: 4, prewritten: 64 << 10 };
+pub(super) const LIMITS: SpareLimits = SpareLimits {
+    step: 4096,
+    retention_check_ms: 0,
+    erase_ms: 60_000,
+    scarce: 0,
+    shards: 4,
+    prewritten: 64 << 10,
+};
 
 fn filled(mut file: Vec<u8>) -> Vec<u8> {
     file.resize(filled_len(file.len() as u64) as usize, FILLER);
@@ -74,6 +80,9 @@ impl Node {
         if let Some(spare) = pool.take(segment, full_len, now) {
             pool.note_used(segment, &spare);
             env.trace.note(env.now, "spare", &[shard.0.into(), spare.len], &(segment, spare.was));
+            if spare.was.is_some() {
+                self.arrive(env, shard, Event::Recycled(segment), Vec::new());
+            }
             return self.disk(shard).recycle(segment, spare.file);
         }
         let disk = self.disk(shard);
@@ -82,6 +91,7 @@ impl Node {
         let earlier = earlier.filter(|_| env.rng.disk.one_in(2));
         if let Some(file) = earlier.and_then(|(old, _)| disk.contents(old)).filter(is_below) {
             disk.recycle(segment, filled(file));
+            self.arrive(env, shard, Event::Recycled(segment), Vec::new());
         }
     }
 }

@@ -11,8 +11,14 @@ const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 const PLENTY: u64 = 1 << 40;
 /// The defaults.
-const LIMITS: SpareLimits =
-    SpareLimits { step: MIB, retention_check_ms: 300_000, scarce: GIB, shards: 2, prewritten: GIB };
+const LIMITS: SpareLimits = SpareLimits {
+    step: MIB,
+    retention_check_ms: 300_000,
+    erase_ms: u64::MAX,
+    scarce: GIB,
+    shards: 2,
+    prewritten: GIB,
+};
 
 type Pool = SparePool<()>;
 
@@ -64,15 +70,20 @@ fn a_steady_log_recycles_at_the_default_settings() {
     // KiB a second, seconds, and the percentage of recycled segments in the second half.
     for (rate, seconds, expected) in [
         (200, 80_000, 0..=0),
-        (300, 80_000, 100..=100),
+        // Most deleted files would wait for its next segment longer than they may be kept.
+        (300, 80_000, 0..=25),
+        (2_000, 20_000, 95..=100),
         (5_000, 20_000, 95..=100),
         (300_000, 3_000, 99..=100),
     ] {
-        let (mut pool, mut active, mut filled) = (Pool::new(LIMITS), segment(0, 0, 0), 0);
+        let mut pool = Pool::new(SpareLimits { erase_ms: 600_000, ..LIMITS });
+        let (mut active, mut filled) = (segment(0, 0, 0), 0);
         let (mut closed, mut deleted) = (VecDeque::new(), Vec::new());
         for second in 0..seconds {
             let now = at(second);
             pool.expire(now, PLENTY);
+            let mut spares = pool.logs.values().flat_map(|log| &log.spares);
+            assert!(spares.all(|(since, _)| now.ms_since(*since) <= 600_000), "{rate}");
             pool.note_write(active, filled..filled + (rate << 10), now);
             filled += rate << 10;
             if filled >= GIB {

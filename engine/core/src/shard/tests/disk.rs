@@ -216,8 +216,14 @@ fn spares_give_way_to_work_that_lacks_room() {
         let mut world = World::new(setup(1, 1));
         let (now, was) = (world.now.instant, SegmentId::new(partition(0), Offset(0)));
         let scarce = 2 * KEPT_BACK;
-        let limits =
-            SpareLimits { step: 1, retention_check_ms: 0, scarce, shards: 1, prewritten: 0 };
+        let limits = SpareLimits {
+            step: 1,
+            retention_check_ms: 0,
+            erase_ms: u64::MAX,
+            scarce,
+            shards: 1,
+            prewritten: 0,
+        };
         let mut pool = SparePool::new(limits);
         pool.note_write(was, 0..SPARE, now);
         pool.add(Spare { file: (), len: SPARE, was: Some(was), end: None }, now);

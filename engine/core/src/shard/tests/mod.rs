@@ -8,6 +8,7 @@ mod commits;
 mod coordinators;
 mod deletion;
 mod disk;
+mod erasure;
 mod following;
 mod groups;
 mod leading;
@@ -114,6 +115,9 @@ struct World {
     segment_writes: u64,
     /// The appends to the manifest.
     manifest: Vec<Bytes>,
+    /// The zeros that were written over the journal.
+    erased: Vec<(u16, std::ops::Range<u64>)>,
+    removed_rescues: Vec<crate::file::RescueFile>,
     kept: Vec<KeptRecords>,
     quarantine: Vec<Quarantine>,
     replies: Vec<(Ticket, Reply)>,
@@ -142,6 +146,8 @@ impl World {
             stored: std::collections::BTreeMap::new(),
             segment_writes: 0,
             manifest: Vec::new(),
+            erased: Vec::new(),
+            removed_rescues: Vec::new(),
             kept: Vec::new(),
             quarantine: Vec::new(),
             replies: Vec::new(),
@@ -205,6 +211,14 @@ impl World {
             FileAction::FormatJournal(_) => (id, Act::Format),
             FileAction::RemoveSegment(segment) | FileAction::DetachSegment(segment, _) => {
                 (id, Act::Remove(segment))
+            }
+            FileAction::EraseJournal(slot, bytes) => {
+                self.erased.push((slot, bytes));
+                (id, Act::File)
+            }
+            FileAction::RemoveRescue(file) => {
+                self.removed_rescues.push(file);
+                (id, Act::File)
             }
             FileAction::KeepRecords(piece) => {
                 self.kept.push(piece);

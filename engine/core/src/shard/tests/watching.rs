@@ -133,7 +133,9 @@ fn what_is_quiet_is_flushed_however_late_its_commit_comes() {
         assert_eq!(shard.answer(ticket), Some(Ok(())), "{ready_ms}");
         shard.pass(20_000);
         assert_eq!(shard.segment_writes, 1, "ready after {ready_ms} ms");
-        let expiry = Some(Instant::default().plus_ms(300_000));
+        // The first round of erasure, and the retention check.
+        let checks = [60_000, 300_000].map(|ms| Instant::default().plus_ms(ms));
+        let expiry = checks.into_iter().find(|at| *at > shard.now.instant);
         assert_eq!(
             shard.shard.next_deadline(),
             expiry,

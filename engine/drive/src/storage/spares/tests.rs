@@ -21,13 +21,19 @@ fn spares(dir: &TestDir, generation: SegmentGeneration) -> Spares {
         .try_for_each(fs::create_dir_all)
         .expect("made");
     let sweeper = Arc::new(Sweeper::start(&layout, 1, 0).expect("started"));
-    let limits =
-        SpareLimits { step: 1, retention_check_ms: 0, scarce: 0, shards: 1, prewritten: FULL };
+    let limits = SpareLimits {
+        step: 1,
+        retention_check_ms: 0,
+        erase_ms: u64::MAX,
+        scarce: 0,
+        shards: 1,
+        prewritten: FULL,
+    };
     let spares = Spares::new(layout, sweeper, limits, Clock::start());
     let active = SegmentId { base: Offset(15), generation, ..OLD };
     spares.expire(u64::MAX);
     spares.change(|state, now| state.pool.note_write(active, 0..FULL, now));
-    assert!(!spares.reuse(active, FULL));
+    assert!(!spares.reuse(active, FULL, || {}));
     spares
 }
 
@@ -72,7 +78,9 @@ fn a_deleted_file_is_filled_up_and_renamed() {
         spares.keep(OLD).expect("kept, or left");
         spares.prepare();
         after(&spares);
-        assert_eq!(spares.reuse(new, FULL), expected, "{name}");
+        let mut is_told = false;
+        assert_eq!(spares.reuse(new, FULL, || is_told = true), expected, "{name}");
+        assert_eq!(is_told, expected, "{name}");
         let bytes = fs::read(spares.layout.segment(new)).unwrap_or_default();
         assert_eq!(bytes.get(FULL as usize - 1) == Some(&FILLER), expected, "{name}");
         assert_eq!(spares.synced_len(new), if expected { FULL } else { 0 }, "{name}");
@@ -99,7 +107,7 @@ fn a_file_with_spliced_pages_is_not_recycled() {
         spares.prepare();
         drop(unread.take_if(|_| is_read));
         spares.prepare();
-        assert_eq!(spares.reuse(NEW, FULL), is_read);
+        assert_eq!(spares.reuse(NEW, FULL, || {}), is_read);
     }
 }
 
@@ -126,7 +134,7 @@ fn zeros_are_written_only_while_the_disk_is_idle() {
         spares.prewrite(&disk);
         std::thread::sleep(std::time::Duration::from_millis(50));
     }
-    assert!(spares.reuse(NEW, FULL));
+    assert!(spares.reuse(NEW, FULL, || {}));
     assert_eq!(spares.begun(), SegmentsBegun { recycled: 0, prewritten: 1, new: 1 });
 }
 
@@ -145,5 +153,5 @@ fn a_stop_abandons_a_zeroed_file_and_no_segment_gets_that_file() {
     assert_eq!((fs::metadata(&draft.path).expect("allocated").len(), draft.written), (FULL, 0));
     spares.prewrite(&Mutex::new(disk));
     assert!(!spares.state().has_draft, "a queued task begins no file");
-    assert!(!spares.reuse(NEW, FULL));
+    assert!(!spares.reuse(NEW, FULL, || {}));
 }

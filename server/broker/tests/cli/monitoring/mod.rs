@@ -4,6 +4,7 @@ mod cluster_status;
 mod commands;
 mod core_settings;
 mod cores;
+mod erasure;
 mod handoff;
 mod health;
 mod io_backend;
