@@ -66,6 +66,8 @@ paths! {
     WipeWhileForming,
     /// A disk has forgotten entries.
     LogRolledBack,
+    /// A voter was restored to when it was the only one.
+    FounderRestored,
     /// A disk has forgotten a vote.
     VoteRolledBack,
     /// A voter has taken the place of its former identity.

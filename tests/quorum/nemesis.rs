@@ -7,7 +7,8 @@ use crate::counters::Path;
 use crate::disk::Health;
 use crate::machine::{Crash, Point};
 use crate::network::Cut;
-use crate::plan::{Style, Weather};
+use crate::plan::{Start, Style, Weather};
+use crate::rollback::restore_founder;
 use crate::runtime::{HARNESS, ProcessId, now, sleep, spawn};
 use crate::world::{Host, World, check, world};
 
@@ -116,6 +117,9 @@ impl World {
                     self.machine(host).trigger = Some((crash, Point::Disk, self.rng.below(24)));
                 }
                 Fault::Wipe => _ = spawn(HARNESS, wipe_while_forming(host)),
+                Fault::RollBack(crash) if self.plan.start == Start::Alone => {
+                    spawn(HARNESS, restore_founder(crash));
+                }
                 _ => self.inject(fault, host),
             }
         }
@@ -171,7 +175,7 @@ impl World {
         }
     }
 
-    fn inject(&mut self, fault: Fault, host: Host) {
+    pub(crate) fn inject(&mut self, fault: Fault, host: Host) {
         let us = self.some_units(5);
         self.note("fault", &[host.into(), us], &fault);
         let until = self.disturb_for(us);

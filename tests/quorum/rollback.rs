@@ -6,6 +6,7 @@ use corelog_quorum::store::Summary;
 use crate::counters::Path;
 use crate::disk::Directory;
 use crate::machine::Crash;
+use crate::nemesis::Fault;
 use crate::runtime::{HARNESS, sleep, spawn};
 use crate::world::{Host, World, world};
 
@@ -17,15 +18,29 @@ fn last_entry(stored: &Summary) -> (u64, u64) {
     stored.entries.last().map(|(id, _)| *id).max(of_snapshot).unwrap_or_default()
 }
 
+/// Copies the founder's disk while it is the only voter, and restores it once the others have been
+/// added. Its links may be cut as it starts.
+pub(crate) async fn restore_founder(crash: Crash) {
+    while world(|w| !w.is_healed && w.audit.history().is_none()) {
+        sleep(1_000).await;
+    }
+    let Some((index, _)) = world(|w| w.machine(1).directory) else { return };
+    let copy = world(|w| w.directories[index].clone());
+    while world(|w| !w.is_healed) {
+        sleep(world(|w| w.plan.unit)).await;
+        if world(|w| w.roll_back(1, crash, index, copy.clone())) {
+            return world(|w| {
+                w.count(Path::FounderRestored);
+                w.inject(Fault::CutNode, 1);
+            });
+        }
+    }
+}
+
 impl World {
     /// Copies a directory now, and restores it in a crash after so many microseconds.
     pub(crate) fn plan_rollback(&mut self, host: Host, crash: Crash, us: u64) {
         let Some((index, _)) = self.machine(host).directory else { return };
-        // A voter that returns to a time without other voters has no witness to ask.
-        let members = self.stored(host).and_then(|stored| stored.memberships.last().cloned());
-        if members.is_some_and(|members| members.voters.iter().all(|set| set.len() == 1)) {
-            return;
-        }
         let copy = self.directories[index].clone();
         spawn(HARNESS, async move {
             sleep(us).await;
@@ -33,10 +48,11 @@ impl World {
         });
     }
 
-    fn roll_back(&mut self, host: Host, crash: Crash, index: usize, copy: Directory) {
+    /// Returns whether the quorum can survive it, so that it has happened.
+    fn roll_back(&mut self, host: Host, crash: Crash, index: usize, copy: Directory) -> bool {
         let is_same = self.machine(host).directory.is_some_and(|(it, _)| it == index);
         if self.is_healed || !is_same || !self.may_lose(host) {
-            return;
+            return false;
         }
         self.crash(host, crash);
         let before = self.stored(host).expect("a directory that may be lost is intact");
@@ -49,6 +65,7 @@ impl World {
             Ok(_) => {}
             Err(_) => self.machine(host).is_damaged = true,
         }
+        true
     }
 
     /// A grown node that is restored to the time before its quorum refuses to join, since joining

@@ -182,7 +182,8 @@ impl Survey {
              they start again. With it they could form a second quorum.\n\
              2. Start this node. Other nodes must list {} among their controllers.\n\
              3. Start the other controllers. Each logs the `corelog cluster add-voter` command \
-             that makes it a voter.\n\
+             that makes it a voter. Remove those that are gone from this node's settings, or its \
+             next start waits for them.\n\
              4. Run `corelog cluster status` for partitions that need an election.",
             self.node_id,
             Escaped(&self.controller)

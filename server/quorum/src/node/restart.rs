@@ -126,6 +126,19 @@ fn step<P: Platform>(shared: &Shared<P>) -> Option<Floor> {
             }
             None
         }
+        Checked::Alone(silent) => {
+            let is_due = !silent.is_empty() && now.0 / 1_000 >= QUIET_MS;
+            if is_due && !std::mem::replace(&mut restart.has_logged_wait, true) {
+                let silent = Vec::from_iter(silent.iter().map(Address::to_string)).join(", ");
+                tracing::warn!(
+                    "this node is the only voter by its own disk, and waits for the controllers \
+                     at {silent} to confirm that the disk is no old copy. Start them; if they are \
+                     gone for good, remove them from controller.quorum.voters and \
+                     controller.quorum.bootstrap.servers, and restart this node"
+                );
+            }
+            None
+        }
         Checked::TimedOut(floor, voters) => {
             if !std::mem::replace(&mut restart.has_logged_timeout, true) {
                 tracing::warn!(

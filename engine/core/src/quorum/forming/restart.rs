@@ -4,6 +4,9 @@
 //! vote and each acknowledged entry has a witness: the candidate, or the leader. So a node first
 //! asks all other voters. It then takes no part in an epoch before their highest, casts no new vote
 //! in that one, and elects nobody whose log is shorter than their longest.
+//!
+//! A sole voter may be a copy from before the others were added, and its log names no witness. So
+//! it waits to be called, and treats the controllers of its settings as if they were voters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,6 +51,9 @@ struct Witness {
 pub enum Checked {
     /// The node must not respond to leaders and candidates before these voters have responded.
     Waiting(Vec<BrokerId>),
+    /// The same for a sole voter, which waits to be called, and for the controllers at these
+    /// addresses.
+    Alone(Vec<Address>),
     /// The node takes part, within this bound.
     Passed(Floor),
     /// The same, but the wait for these voters is over, and the bound leaves them out.
@@ -65,6 +71,12 @@ pub struct RestartCheck {
     listed: Vec<BrokerId>,
     /// The addresses of the settings that have neither responded nor failed.
     untried: Vec<Address>,
+    /// The addresses of the settings, but this node's, and whether each has responded.
+    configured: BTreeMap<Address, bool>,
+    /// The other nodes that have responded, and whether at an address of the settings.
+    responders: BTreeMap<BrokerId, bool>,
+    /// Whether the node has started with a quorum.
+    was_member: bool,
     witnesses: BTreeMap<VoterId, Witness>,
     /// Since when a majority could have gone on without this check.
     blocks_since: Option<Instant>,
@@ -82,6 +94,9 @@ impl RestartCheck {
             Stage::Unformed { voters, .. } => voters.iter().map(|(id, _)| *id).collect(),
             Stage::Joining | Stage::Lost | Stage::Member(_) => Vec::new(),
         };
+        let is_own = |address: &Address| own.voter.endpoints.iter().any(|(_, at)| at == address);
+        let others = configured.iter().filter(|address| !is_own(address));
+        let others = others.map(|address| (address.clone(), false)).collect();
         let (untried, (witnesses, blocks_since, needed, progressed)) =
             (configured, Default::default());
         let node = own.voter.id.node;
@@ -91,6 +106,9 @@ impl RestartCheck {
             wait_ms,
             listed,
             untried,
+            configured: others,
+            responders: BTreeMap::new(),
+            was_member: own.member().is_some(),
             witnesses,
             blocks_since,
             needed,
@@ -101,7 +119,12 @@ impl RestartCheck {
     /// Takes the status at an address, or its absence.
     pub fn responded(&mut self, now: Instant, at: &Address, status: Option<&NodeStatus>) {
         self.untried.retain(|address| address != at);
+        if status.is_some_and(|it| it.voter.id.node == self.node) {
+            self.configured.remove(at);
+        }
         if let Some(status) = status.filter(|it| it.voter.id.node != self.node) {
+            let listed = self.configured.get_mut(at).map(|has_responded| *has_responded = true);
+            *self.responders.entry(status.voter.id.node).or_default() |= listed.is_some();
             let was_up = self.of_node(status.voter.id.node).any(|it| it.address.is_some());
             if !was_up || status.member().is_some_and(|it| it.leader.is_some()) {
                 self.progressed = now;
@@ -140,6 +163,9 @@ impl RestartCheck {
         let mut others = self.voters(member);
         let is_known = !others.is_empty();
         others.remove(&own.voter.id.node);
+        if is_known && others.is_empty() {
+            return self.step_alone(now, member);
+        }
         let is_up = |node: &BrokerId| self.of_node(*node).any(|it| it.address.is_some());
         let mut down = Vec::from_iter(others.iter().copied().filter(|node| !is_up(node)));
         let has_majority = is_known && down.len() * 2 <= others.len();
@@ -162,14 +188,33 @@ impl RestartCheck {
         }
         let unheard = others.iter().copied().filter(|node| self.of_node(*node).next().is_none());
         let unheard = Vec::from_iter(unheard);
-        // A sole voter may be a copy from before the others were added.
-        let is_complete =
-            if others.is_empty() { self.untried.is_empty() } else { unheard.is_empty() };
-        let has_passed = leader.is_some() || (is_known && is_complete);
+        let has_passed = leader.is_some() || (is_known && unheard.is_empty());
         match (has_passed, is_overdue) {
             (false, false) => Checked::Waiting(unheard),
             (_, true) if !down.is_empty() => Checked::TimedOut(floor, down),
             _ => Checked::Passed(floor),
+        }
+    }
+
+    /// Decides while no known log has another voter.
+    fn step_alone(&mut self, now: Instant, own: &Member) -> Checked {
+        let silent = self.configured.iter().filter(|(_, has_responded)| !**has_responded);
+        let silent = Vec::from_iter(silent.map(|(address, _)| address.clone()));
+        // A controller that has moved calls from its new address.
+        let moved = self.responders.values().filter(|is_listed| !**is_listed).count();
+        // A quorum without an entry was just founded or recovered, in the absence of the others.
+        let missing = if own.last_entry.1 == 0 { 0 } else { silent.len().saturating_sub(moved) };
+        let has_majority = missing * 2 <= self.configured.len();
+        self.blocks_since = has_majority.then(|| self.blocks_since.unwrap_or(now));
+        let is_overdue = self.blocks_since.is_some_and(|at| now.ms_since(at) >= self.wait_ms);
+        // Only a voter sends the requests that the check holds up, and this node cannot reach it.
+        let has_unknown_caller = self.witnesses.is_empty()
+            && self.needed.is_some_and(|at| now.ms_since(at) <= self.wait_ms);
+        let has_listened = !self.was_member || now >= self.expiry && !has_unknown_caller;
+        match self.untried.is_empty() && has_listened && (missing == 0 || is_overdue) {
+            true => Checked::Passed(Floor::default()),
+            false if missing == 0 => Checked::Alone(Vec::new()),
+            false => Checked::Alone(silent),
         }
     }
 
