@@ -70,3 +70,4 @@ mod salvage;
 mod scrub;
 mod severity;
 mod share_loss_notice;
+mod truncated;

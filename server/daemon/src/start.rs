@@ -171,6 +171,7 @@ impl Node {
         });
         salvage::enable(&mut settings, &self.security.to_controllers, stop, monitor);
         super::scrub::start(config.topics.scrub_period_ms, monitor.clone())?;
+        super::truncated::start(&settings, monitor.clone())?;
         super::recorder::start(config, monitor, &self.security)?;
         let store = super::store::start(config, monitor, &mut settings)?;
         if let Some(parts) = store.zip(services.local()) {

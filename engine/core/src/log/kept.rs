@@ -1,5 +1,5 @@
-//! The bytes that a truncation below the high watermark keeps aside: they may be the last copy of
-//! committed records.
+//! The bytes that a truncation keeps aside, since they may be the last copy of acknowledged
+//! records: committed ones, or those that a leader has taken with `acks=1`.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -25,18 +25,28 @@ pub struct KeptRecords {
     pub offset: Offset,
     /// The piece.
     pub bytes: Range<u64>,
+    /// Whether the truncation is known to remove no committed record.
+    pub is_uncommitted: bool,
 }
 
 impl KeptRecords {
     /// All bytes that a settled log loses when a truncation from offset `from` makes it `after`;
-    /// none if no record of them is known to be committed.
+    /// none if no record of them is known to be acknowledged. `acknowledged` is the end of the last
+    /// batch that this replica has acknowledged by itself.
     #[must_use]
-    pub fn of(log: &Log, from: Offset, after: &LogImage) -> VecDeque<KeptRecords> {
-        let from = from.max(log.watermarks.log_start());
-        if !log.is_replicated() || from >= log.high_watermark_offset() {
+    pub fn of(
+        log: &Log,
+        from: Offset,
+        acknowledged: Offset,
+        after: &LogImage,
+    ) -> VecDeque<KeptRecords> {
+        let (from, high) = (from.max(log.watermarks.log_start()), log.high_watermark_offset());
+        if !log.is_replicated() || from >= high.max(acknowledged) {
             return VecDeque::new();
         }
-        KeptRecords::all(Tiers(log), after)
+        let mut pieces = KeptRecords::all(Tiers(log), after);
+        pieces.iter_mut().for_each(|piece| piece.is_uncommitted = from >= high);
+        pieces
     }
 
     /// The same whether or not the records are committed.
@@ -52,7 +62,14 @@ impl KeptRecords {
             let (segment, version) = (old.id(log.partition), log.version);
             for start in (first..end).step_by(step as usize) {
                 let bytes = start..end.min(start + step);
-                pieces.push_back(KeptRecords { segment, version, first, offset, bytes });
+                pieces.push_back(KeptRecords {
+                    segment,
+                    version,
+                    first,
+                    offset,
+                    bytes,
+                    is_uncommitted: false,
+                });
             }
         }
         pieces

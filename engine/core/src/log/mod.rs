@@ -37,6 +37,7 @@ mod index_file;
 mod inspect;
 mod journaling;
 mod kept;
+mod kept_expiry;
 mod manifest;
 mod moving;
 mod offset_check;
@@ -98,6 +99,7 @@ pub use index_file::{
 };
 pub use journaling::Journaling;
 pub use kept::KeptRecords;
+pub use kept_expiry::{Expiry, KeptSet};
 pub use manifest::{ManifestUpdate, snapshot};
 pub use moving::{Copies, Difference};
 pub(crate) use offset_check::OffsetCheck;

@@ -186,6 +186,9 @@ impl Partitions {
         let (ack, level) = (Ack { end, waiter, answer, ends }, Level::of(append, waiter, log));
         let (is_cached, level) = (log.config().caching.is_on(), level.bounded(end, log));
         let (is_replicated, durable) = (log.is_replicated(), log.watermarks().durable().offset);
+        if level != Level::Replicated && append.offsets == Offsets::Assigned && marker.is_none() {
+            partition.unreplicated_end = partition.unreplicated_end.max(end);
+        }
         match level {
             Level::Memory => {
                 let cached = CachedAck { slot, end, waiter, bytes: append.batch.len() as u64 };

@@ -29,7 +29,7 @@ pub(super) struct Cut {
     seed: Option<Box<Seed>>,
     /// Once the log is settled.
     search: Option<CutSearch>,
-    /// The committed records that are yet to be kept aside; `None` until they are known.
+    /// The acknowledged records that are yet to be kept aside; `None` until they are known.
     to_keep: Option<VecDeque<KeptRecords>>,
 }
 
@@ -108,9 +108,9 @@ impl Partitions {
 
     /// Takes the next step to find out what a log was.
     pub(super) fn go_on_cutting(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
-        let Some(cut) = self.all.get_mut(&slot).and_then(|one| one.cuts.front_mut()) else {
-            return;
-        };
+        let Some(partition) = self.all.get_mut(&slot) else { return };
+        let acknowledged = partition.unreplicated_end;
+        let Some(cut) = partition.cuts.front_mut() else { return };
         if matches!(cut.range, DeletedRange::All(_) | DeletedRange::Diverged(_))
             && cut.to_keep.is_some()
         {
@@ -134,13 +134,19 @@ impl Partitions {
             CutStep::Look(window) => self.look(slot, window, Purpose::Cut, cx),
             CutStep::Found(image, producers) => {
                 if cut.to_keep.is_some() {
-                    let committed =
-                        from.max(log.watermarks().log_start())..log.high_watermark_offset();
-                    report(LaneNotice::Kept(log.partition(), committed), cx);
-                } else if !cut.to_keep.insert(KeptRecords::of(log, from, &image)).is_empty() {
-                    // The search is repeated afterwards, since the log start may move meanwhile.
-                    *search = CutSearch::new(from);
-                    return self.go_on_cutting(slot, cx);
+                    let from = from.max(log.watermarks().log_start());
+                    let notice = match log.high_watermark_offset() {
+                        high if from < high => LaneNotice::Kept(log.partition(), from..high),
+                        _ => LaneNotice::KeptUnreplicated(log.partition(), from..acknowledged),
+                    };
+                    report(notice, cx);
+                } else {
+                    let pieces = KeptRecords::of(log, from, acknowledged, &image);
+                    if !cut.to_keep.insert(pieces).is_empty() {
+                        // The search is repeated afterwards: the log start may move meanwhile.
+                        *search = CutSearch::new(from);
+                        return self.go_on_cutting(slot, cx);
+                    }
                 }
                 self.begin_anew(slot, *image, producers, cx);
             }
@@ -158,6 +164,7 @@ impl Partitions {
         let (start, end) = (image.tiered_start.unwrap_or(image.log_start), image.end.offset);
         self.storage.cut(slot, image, producers);
         let Some(partition) = self.all.get_mut(&slot) else { return };
+        partition.unreplicated_end = partition.unreplicated_end.min(end);
         if let Some(leader) = partition.replica.leader_mut() {
             leader.on_cut(end);
         }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use corelog_core::boot::effect::Kept;
 use corelog_core::finding::{Finding, Findings};
 use corelog_core::id::TopicPartition;
-use corelog_core::log::KeptRecords;
+use corelog_core::log::{KeptRecords, KeptSet};
 use corelog_core::position::LogVersion;
 use corelog_os::file::{self, Access, Existence};
 
@@ -18,6 +18,8 @@ use crate::storage::replace::{replace_file, sync_parent};
 
 pub(super) const DAMAGED: &str = "damaged";
 pub(super) const TRUNCATED: &str = "truncated";
+/// Ends the name of a directory in [`TRUNCATED`] that has no committed record.
+const UNREPLICATED: &str = ".unreplicated";
 /// Begins the name of a salvage's directory in [`DAMAGED`].
 const START: &str = "start-";
 /// In that directory: one line for each damage.
@@ -90,9 +92,11 @@ impl Damaged<'_> {
 
 /// Keeps a piece of the records that a follower is about to truncate. Can be repeated.
 pub(crate) fn keep_records(layout: &Layout, piece: &KeptRecords) -> io::Result<()> {
-    let KeptRecords { segment, version: LogVersion { start, change }, first, offset, bytes } =
-        piece;
-    let name = format!("{}.{start}-{change}", name_of(segment.partition));
+    let KeptRecords {
+        segment, version: LogVersion { start, change }, first, offset, bytes, ..
+    } = piece;
+    let suffix = if piece.is_uncommitted { UNREPLICATED } else { "" };
+    let name = format!("{}.{start}-{change}{suffix}", name_of(segment.partition));
     let directory = layout.root().join(TRUNCATED).join(name);
     create(&directory)?;
     let (from, to) = (layout.segment(*segment), directory.join(format!("{:020}.log", offset.0)));
@@ -145,11 +149,22 @@ fn copy(from: &Path, bytes: Range<u64>, to: &Path, at: u64) -> io::Result<()> {
 pub fn find_kept(directory: &Path, findings: &mut Findings) {
     for (name, path) in filled(&directory.join(TRUNCATED)) {
         let path = path.display();
-        let finding = Finding::fault(
-            "committed_records_truncated",
-            format!("the leader lacked committed records, which this follower has kept in {path}"),
-            "read the files with `corelog log dump`, produce again what you need, then remove them",
-        );
+        let remedy =
+            "read the files with `corelog log dump`, produce again what you need, then remove them";
+        let finding = match name.ends_with(UNREPLICATED) {
+            true => Finding::note(
+                "unreplicated_records_truncated",
+                format!("a new leader lacked records with acks=1, which are kept in {path}"),
+                remedy,
+            ),
+            false => Finding::fault(
+                "committed_records_truncated",
+                format!(
+                    "the leader lacked committed records, which this follower has kept in {path}"
+                ),
+                remedy,
+            ),
+        };
         let partition = name.split('.').next().and_then(parse_orphan);
         findings.add(Finding { partition, ..finding });
     }
@@ -173,6 +188,24 @@ pub fn find_kept(directory: &Path, findings: &mut Findings) {
             findings.add(Finding { partition: parse_orphan(name), ..finding });
         }
     }
+}
+
+/// The directories in `truncated/` of a data directory, at so many milliseconds since 1970.
+#[must_use]
+pub fn kept_sets(directory: &Path, now_ms: u64) -> Vec<(PathBuf, KeptSet)> {
+    let sets = filled(&directory.join(TRUNCATED)).filter_map(|(name, path)| {
+        let partition = parse_orphan(name.split('.').next()?)?;
+        // Unlike the time of modification, this also changes when an old log is moved here.
+        let changed_ms = u64::try_from(fs::metadata(&path).ok()?.ctime()).ok()? * 1_000;
+        let files = fs::read_dir(&path).ok()?.filter_map(|file| file.ok()?.metadata().ok());
+        let (is_uncommitted, bytes) =
+            (name.ends_with(UNREPLICATED), files.map(|it| it.len()).sum());
+        Some((
+            path,
+            KeptSet { partition, is_uncommitted, age_ms: now_ms.saturating_sub(changed_ms), bytes },
+        ))
+    });
+    sets.collect()
 }
 
 /// Adds a note for each old log of a rebuilt replica, whether or not the broker still hosts it.

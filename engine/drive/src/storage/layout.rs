@@ -14,7 +14,7 @@
 //! orphans/<topic id>-<partition>-<segment>.log    a segment of which no manifest tells
 //! rescue/<topic id>-<partition>-<start>.rescue    what a failing segment would not take
 //! damaged/start-<start>/                what a salvage has replaced
-//! truncated/<topic id>-<partition>.<start>-<change>/    committed records that a follower has lost
+//! truncated/<topic id>-<partition>.<start>-<change>/    records that a follower has lost
 //! removed/                              what is no more, until its space is free
 //! ```
 

@@ -23,6 +23,9 @@ pub(super) fn words(image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
             (severity, format!("{name}, led by broker {leader}, {what}"), remedy)
         }
         LaneNotice::Kept(partition, offsets) => kept(&name(image, *partition), offsets),
+        LaneNotice::KeptUnreplicated(partition, offsets) => {
+            kept_unreplicated(&name(image, *partition), offsets)
+        }
         LaneNotice::NotKept(partition, failure) => not_kept(&name(image, *partition), *failure),
         LaneNotice::Unreachable(leader, address, failure) => (
             Severity::Warn,
@@ -78,10 +81,24 @@ fn kept(name: &str, offsets: &Range<Offset>) -> (Severity, String, &'static str)
     )
 }
 
+fn kept_unreplicated(name: &str, offsets: &Range<Offset>) -> (Severity, String, &'static str) {
+    let (first, last) = (offsets.start, offsets.end.plus(-1));
+    (
+        Severity::Warn,
+        format!(
+            "the new leader of {name} lacks offsets {first} to {last}, written with acks=1 or 0"
+        ),
+        "this former leader keeps them in truncated/ of its data directory for up to 7 days; read \
+         them with `corelog log dump`, and use acks=all for records that must survive a failover",
+    )
+}
+
 fn not_kept(name: &str, failure: Failure) -> (Severity, String, &'static str) {
     (
         Severity::Error,
-        format!("the leader of {name} lacks committed records, which cannot be kept ({failure:?})"),
+        format!(
+            "the leader of {name} lacks acknowledged records that cannot be kept ({failure:?})"
+        ),
         "free space or fix the disk; until then this follower keeps its log and does not replicate",
     )
 }

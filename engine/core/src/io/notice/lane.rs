@@ -27,6 +27,8 @@ pub enum LaneNotice {
     Follower(TopicPartition, BrokerId, FollowerEvent),
     /// A follower must truncate these offsets, which were committed, and has kept their bytes.
     Kept(TopicPartition, Range<Offset>),
+    /// The same for offsets that it has acknowledged as a leader, and that were never committed.
+    KeptUnreplicated(TopicPartition, Range<Offset>),
     /// It cannot keep them, and does not truncate yet.
     NotKept(TopicPartition, Failure),
     /// Requests to a leader fail.

@@ -11,8 +11,11 @@ use corelog_wire::messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
 use corelog_wire::text::Str;
+use rustix::process::Signal;
 
+use super::links::{pause, until};
 use super::nodes::{Cluster, eventually};
+use super::operating::{signal, status_when};
 use crate::broker::{BrokerProcess, corelog, run};
 use crate::wire::RawConnection;
 use crate::{printed, refused, text};
@@ -312,4 +315,32 @@ fn committed_records_that_a_follower_truncates_are_kept_and_fail_the_status() {
     remove(&kept);
     await_status(&first, true, "");
     assert_eq!(records(&first, "t"), ["shared", "other"]);
+}
+
+#[test]
+fn a_replaced_leader_keeps_its_unreplicated_records_until_the_topic_is_deleted() {
+    let cluster = Cluster::new();
+    let [first, second] = two_brokers(&cluster, "");
+    cluster.configure(3, "broker", &cluster.servers(1));
+    let [third] = cluster.start([3]);
+    create(&first, "t", &[&[2, 3]]);
+    printed(first.ask(&["topic", "alter", "t", "--config", "min.insync.replicas=2"]));
+    produce(&first, "t", "shared");
+    third.terminate();
+    eventually(|| second.feed(&["produce", "t", "--acks", "1"], b"only here"));
+    pause(&second);
+    let [_third] = cluster.start([3]);
+    let is_led_by_third = |status: &serde_json::Value| status["nodes"][2]["leaders"] == 1;
+    status_when(&first, is_led_by_third);
+    signal(&second, Signal::CONT);
+
+    await_status(&first, true, "t-0: a new leader lacked records with acks=1");
+    let kept = cluster.data(2).join("truncated");
+    let mut dump = corelog();
+    dump.args(["log", "dump", "--records"]).args(files(&kept));
+    let dumped = printed(run(dump, b""));
+    assert!(dumped.contains("only here") && !dumped.contains("shared"), "{dumped}");
+    assert_eq!(records(&first, "t"), ["shared"]);
+    printed(first.ask(&["topic", "delete", "t"]));
+    until("the kept records are deleted", || fs::read_dir(&kept).is_ok_and(|it| it.count() == 0));
 }

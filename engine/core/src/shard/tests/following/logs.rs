@@ -120,6 +120,37 @@ fn a_former_leader_drops_its_own_records_and_epochs() {
 }
 
 #[test]
+fn a_replaced_leader_keeps_the_records_that_it_has_acknowledged_alone() {
+    let mut pair = Pair::new(1);
+    pair.produce(0, 3, 10);
+    pair.run(10);
+    let first = pair.ours(0).watermarks().end().position.at;
+    pair.theirs(0).epoch = LeaderEpoch(1);
+    pair.assign(0, 1, &[2, 1, 3], &[1]);
+    let partition = pair.own[0];
+    // Below its minimum it commits nothing.
+    pair.configure(ConfigResource::Topic, "min.insync.replicas", Some("2"));
+    for _ in 0..2 {
+        pair.world.ask(Request::Produce(vec![Append {
+            partition,
+            acks: Acks::Leader,
+            ..append(0, 30)
+        }]));
+    }
+    pair.world.settle();
+    let end = pair.ours(0).watermarks().end().position.at;
+    pair.elect(0, 3);
+    pair.produce(0, 1, 10);
+    pair.run(200);
+    let aside = Vec::from_iter(pair.world.kept.iter().flat_map(|piece| piece.bytes.clone()));
+    assert_eq!(aside, Vec::from_iter(first..end));
+    assert!(pair.world.kept.iter().all(|piece| piece.is_uncommitted));
+    let notice = LaneNotice::KeptUnreplicated(partition, Offset(3)..Offset(5));
+    assert!(pair.notices().contains(&notice));
+    pair.assert_equal("a replaced leader");
+}
+
+#[test]
 fn a_log_below_the_leaders_start_restarts_there() {
     let mut three = BatchBuilder::new(Codec::None);
     (0..3).for_each(|_| _ = three.append(NewRecord::default()));
