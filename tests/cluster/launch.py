@@ -57,6 +57,8 @@ COMMON: Settings = {
     "controller.listener.names": "CONTROLLER",
     "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
     "default.replication.factor": 3,
+    # Kafka's default, so that all arrangements agree. Topics set their own minimum.
+    "min.insync.replicas": 1,
 }
 # A cluster of combined nodes keeps the defaults.
 TIMEOUTS: Settings = {

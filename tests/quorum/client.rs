@@ -129,7 +129,7 @@ pub(crate) fn create_topic(id: TopicId, partitions: i32, config_bytes: usize) ->
     Command::CreateTopics(CreateTopics {
         topics: vec![topic],
         mode: Mode::Apply,
-        defaults: Defaults { partitions: 1, replication_factor: 1 },
+        defaults: Defaults { partitions: 1, replication_factor: Some(1) },
         clamp: Clamp::Off,
         limits: Limits::of(1_000),
     })

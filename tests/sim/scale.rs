@@ -129,7 +129,7 @@ impl Driver {
             session_ms: 10 * SNAPSHOT_MS,
             idle_interval_ms: None,
             snapshot_ms: Some(SNAPSHOT_MS),
-            min_insync_replicas: 2,
+            min_insync_replicas: Some(2),
             ..ControllerSettings::default()
         };
         let id = VoterId { node: BrokerId(1_000), directory: DirectoryId([0xff; 16]) };
@@ -260,7 +260,7 @@ impl Driver {
             self.request(Request::Admin(Command::CreateTopics(CreateTopics {
                 topics: vec![topic],
                 mode: Mode::Apply,
-                defaults: Defaults { partitions: 1, replication_factor: 1 },
+                defaults: Defaults { partitions: 1, replication_factor: Some(1) },
                 clamp: Clamp::Off,
                 limits: Limits::of(u64::MAX),
             })));

@@ -163,7 +163,7 @@ fn create(tag: u32, topics: u32, partitions: i32) -> Request {
     Request::Metadata(Command::CreateTopics(CreateTopics {
         topics: topics.collect(),
         mode: Mode::Apply,
-        defaults: Defaults { partitions: 1, replication_factor: 1 },
+        defaults: Defaults { partitions: 1, replication_factor: Some(1) },
         clamp: Clamp::Off,
         limits: Limits::of(10_000_000),
     }))

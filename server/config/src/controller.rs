@@ -119,6 +119,7 @@ fn advertise_as_listed(
 }
 
 fn decisions(s: &Settings) -> ControllerSettings {
+    const MIN_ISR: &str = "min.insync.replicas";
     let defaults = ControllerSettings::default();
     let positive = |name| Some(s.count(name)).filter(|ms| *ms > 0);
     let balance_ms = s.count("leader.imbalance.check.interval.seconds").saturating_mul(1000);
@@ -134,7 +135,7 @@ fn decisions(s: &Settings) -> ControllerSettings {
         idle_interval_ms: positive("metadata.max.idle.interval.ms"),
         snapshot_bytes: s.count("metadata.log.max.record.bytes.between.snapshots"),
         snapshot_ms: positive("metadata.log.max.snapshot.interval.ms"),
-        min_insync_replicas: s.count32("min.insync.replicas"),
+        min_insync_replicas: (s.origin(MIN_ISR) != Origin::Default).then(|| s.count32(MIN_ISR)),
         allows_unclean_election: s.bool("unclean.leader.election.enable"),
         token_check_ms: s.count("delegation.token.expiry.check.interval.ms"),
         ..defaults

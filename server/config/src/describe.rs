@@ -198,6 +198,18 @@ pub fn describe_topic_keys(
     table::topic().filter(|row| is_wanted(row.name)).filter(is_shown).map(describe).collect()
 }
 
+/// Gives an unset `min.insync.replicas` among a topic's settings the value that its replicas imply.
+pub fn show_default_min_isr(entries: &mut [ConfigEntry], min_isr: u32) {
+    for entry in entries.iter_mut().filter(|entry| entry.name == "min.insync.replicas") {
+        if entry.source == Source::Default {
+            entry.value = Some(min_isr.to_string());
+        }
+        for synonym in entry.synonyms.iter_mut().filter(|one| one.source == Source::Default) {
+            synonym.value = Some(min_isr.to_string());
+        }
+    }
+}
+
 /// The settings of a group that sets `overrides`, by name.
 #[must_use]
 pub fn describe_group(config: &Config, overrides: &BTreeMap<String, String>) -> Vec<ConfigEntry> {

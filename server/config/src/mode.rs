@@ -7,6 +7,7 @@ use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::{Path, PathBuf};
 
 use corelog_core::metadata::image::Address;
+use corelog_core::metadata::replica_defaults;
 
 use super::bitnami;
 use super::cluster;
@@ -146,6 +147,9 @@ pub(super) fn choose(
         added.push(Notice::warning(settings.origin(ROLES), ROLES, why));
     }
     let mut unused = Vec::from(CLUSTER_WIDE);
+    if choice == Choice::Cluster {
+        settings.assign_default("default.replication.factor", replica_defaults::REPLICAS.into());
+    }
     match choice {
         // That image keeps the single replicas of Kafka's sample file.
         Choice::Cluster if bitnami::has_defaults(settings) => {}

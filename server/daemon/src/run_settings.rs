@@ -8,6 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket}
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use corelog_config::origin::Origin;
 use corelog_core::id::TopicId;
 use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, rate_limit};
@@ -294,7 +295,8 @@ fn log_defaults(config: &Config) -> LogConfig {
             delete_retention_ms: topic.compaction.delete_retention_ms,
         },
         file_delete_delay_ms: topic.file_delete_delay_ms,
-        min_isr: topic.min_insync_replicas,
+        min_isr: (config.settings().origin("min.insync.replicas") != Origin::Default)
+            .then_some(topic.min_insync_replicas),
         producers: ProducerMemory {
             most: config.producers.per_partition_max as usize,
             expiration_ms: i64::try_from(config.producers.expiration_ms).unwrap_or(i64::MAX),

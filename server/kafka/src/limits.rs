@@ -164,7 +164,9 @@ impl Limit {
                 _ => None,
             }),
             Outcome::Altered(results) => first(results, |refusal| match refusal {
-                AlterRefusal::UnknownTopic(_) | AlterRefusal::ClusterRule(..) => None,
+                AlterRefusal::UnknownTopic(_)
+                | AlterRefusal::ClusterRule(..)
+                | AlterRefusal::Offline(..) => None,
                 AlterRefusal::TooLong { .. } => Some(Limit::Configs),
                 AlterRefusal::TooManyGroups(_)
                 | AlterRefusal::TooManySubscriptions(_)

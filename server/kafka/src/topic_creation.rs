@@ -9,6 +9,7 @@ use corelog_core::metadata::record::DirectoryId;
 
 use crate::broker::Broker;
 use corelog_config::broker::{Config, TooManyReplicas};
+use corelog_config::origin::Origin;
 
 /// Partitions that all topics may have: an idle one costs kilobytes, and each a manifest record.
 pub(crate) const PARTITIONS: u64 = 1_000_000;
@@ -38,12 +39,14 @@ pub(crate) fn command_within(
     mode: Mode,
 ) -> Command {
     let settings = &config.topics;
+    let is_set = config.settings().origin("default.replication.factor") != Origin::Default;
     Command::CreateTopics(CreateTopics {
         topics,
         mode,
         defaults: Defaults {
             partitions: settings.num_partitions,
-            replication_factor: u16::try_from(settings.replication_factor).unwrap_or(u16::MAX),
+            replication_factor: is_set
+                .then(|| u16::try_from(settings.replication_factor).unwrap_or(u16::MAX)),
         },
         clamp: match settings.too_many_replicas {
             TooManyReplicas::Refuse => Clamp::Off,

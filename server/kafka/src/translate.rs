@@ -394,7 +394,9 @@ pub(crate) fn grow(refusal: &GrowRefusal) -> ApiError {
 pub(crate) fn alter(refusal: &AlterRefusal) -> ApiError {
     let code = match refusal {
         AlterRefusal::UnknownTopic(_) => ErrorCode::UnknownTopicOrPartition,
-        AlterRefusal::TooLong { .. } | AlterRefusal::ClusterRule(..) => ErrorCode::InvalidConfig,
+        AlterRefusal::TooLong { .. }
+        | AlterRefusal::ClusterRule(..)
+        | AlterRefusal::Offline(..) => ErrorCode::InvalidConfig,
         AlterRefusal::TooManyGroups(_)
         | AlterRefusal::TooManySubscriptions(_)
         | AlterRefusal::TooManyEntities(_) => ErrorCode::PolicyViolation,

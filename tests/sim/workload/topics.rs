@@ -108,7 +108,7 @@ impl Workload {
         let command = Command::CreateTopics(CreateTopics {
             topics: vec![new],
             mode: Mode::Apply,
-            defaults: Defaults { partitions: 1, replication_factor: 1 },
+            defaults: Defaults { partitions: 1, replication_factor: Some(1) },
             clamp: Clamp::Off,
             limits: Limits::of(1000),
         });

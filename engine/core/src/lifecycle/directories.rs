@@ -41,7 +41,7 @@ enum Work {
 pub(super) struct Directories {
     setup: Arc<MembershipSetup>,
     lost: Vec<DirectoryId>,
-    min_isr: u32,
+    min_isr: Option<u32>,
     failed: Vec<DirectoryId>,
     full: Vec<DirectoryId>,
     cordoned: Vec<DirectoryId>,
@@ -67,7 +67,7 @@ impl Directories {
     pub(super) fn new(
         setup: &Arc<MembershipSetup>,
         lost: Vec<DirectoryId>,
-        min_isr: u32,
+        min_isr: Option<u32>,
         recovered: Option<Placement>,
     ) -> Directories {
         Directories {

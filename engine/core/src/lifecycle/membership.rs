@@ -26,6 +26,7 @@ use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::registration::{
     NO_AUTHORIZER, RunState, StoredRegistration, cluster_features,
 };
+use crate::metadata::replica_defaults::DEFAULT_MIN_ISR;
 use session::Session;
 
 /// Milliseconds before a failed request is sent again.
@@ -93,6 +94,8 @@ pub(super) struct Membership {
     pace: Pace,
     setup: Arc<MembershipSetup>,
     directories: Arc<[DirectoryId]>,
+    /// Whether the broker's file has a `min.insync.replicas`.
+    is_min_isr_set: bool,
     /// The contents that the file should have.
     stored: StoredRegistration,
     file: File,
@@ -116,6 +119,7 @@ impl Membership {
         settings: &Arc<ClusterSettings>,
         setup: &Arc<MembershipSetup>,
         directories: Arc<[DirectoryId]>,
+        is_min_isr_set: bool,
     ) -> Membership {
         Membership {
             broker,
@@ -123,6 +127,7 @@ impl Membership {
             pace: settings.pace(&Image::default()),
             setup: setup.clone(),
             directories,
+            is_min_isr_set,
             stored: setup.stored.clone(),
             file: File::default(),
             phase: Phase::CatchingUp,
@@ -340,10 +345,11 @@ impl Membership {
             has_corelog_controllers(view.image).then_some((CORELOG_VERSION, 0..=TIERING_LEVEL));
         let open =
             (short.is_some() && !self.settings.has_authorizer).then_some((NO_AUTHORIZER, 0..=1));
+        let min_isr = (short.is_some() && !self.is_min_isr_set).then_some((DEFAULT_MIN_ISR, 0..=1));
         let register = Register {
             registration: self.setup.registration.clone(),
             incarnation: self.stored.incarnation,
-            features: cluster_features().chain(short).chain(open).collect(),
+            features: cluster_features().chain(short).chain(open).chain(min_isr).collect(),
             directories: self.directories.to_vec(),
             previous_epoch: self.stored.epoch.filter(|_| self.stored.state != RunState::Damaged),
             has_previous_ended: self.has_previous_ended,

@@ -136,7 +136,13 @@ impl Lifecycle {
         let (directories, lost) = (setup.directories.clone(), setup.lost.clone());
         let (min_isr, recovered) = (setup.defaults.min_isr, Some(setup.placement()));
         Some(Lifecycle {
-            membership: Membership::new(setup.broker, settings, membership, directories),
+            membership: Membership::new(
+                setup.broker,
+                settings,
+                membership,
+                directories,
+                min_isr.is_some(),
+            ),
             health: ShardHealth::new(settings, setup.shards),
             links: Links::new(settings),
             declined: BTreeSet::new(),

@@ -8,6 +8,7 @@ use crate::lifecycle::walk::{Visit, Walk};
 use crate::metadata::Image;
 use crate::metadata::image::{Configs, PartitionState, Topic};
 use crate::metadata::record::{BrokerId, DirectoryId};
+use crate::metadata::replica_defaults;
 use crate::placement::{Location, Placement, offline_id};
 
 /// Partitions and topics that one step looks at.
@@ -42,7 +43,7 @@ impl Local<'_> {
 pub(super) struct Surveyor {
     walk: Walk,
     /// The default `min.insync.replicas` by which `needed` was counted.
-    min_isr: usize,
+    min_isr: Option<u32>,
     /// The replicas in each directory.
     counts: Vec<u64>,
     /// The replicas whose partitions have too few in-sync replicas on other brokers.
@@ -67,8 +68,8 @@ pub(super) struct Survey {
 
 impl Surveyor {
     /// Begins a pass. `min_isr` is the static `min.insync.replicas`.
-    pub(super) fn begin(&mut self, image: &Image, directories: usize, min_isr: u32) {
-        let min_isr = min_isr_of(&image.broker_configs(None)).unwrap_or(min_isr as usize);
+    pub(super) fn begin(&mut self, image: &Image, directories: usize, min_isr: Option<u32>) {
+        let min_isr = min_isr_of(&image.broker_configs(None)).or(min_isr);
         if !self.walk.is_complete() || (self.min_isr, self.counts.len()) != (min_isr, directories) {
             *self = Surveyor { min_isr, counts: vec![0; directories], ..Surveyor::default() };
         }
@@ -101,9 +102,10 @@ impl Surveyor {
             }
             let count =
                 |sum: &mut u64| *sum = sum.checked_add_signed(sign).expect("it was counted");
-            let min_isr = min_isr_of(&topic.configs).unwrap_or(self.min_isr).max(1);
+            let configured = min_isr_of(&topic.configs).or(self.min_isr);
+            let min_isr = configured.unwrap_or(replica_defaults::min_isr_of(&state)).max(1);
             let others = state.isr.iter().filter(|one| **one != broker).count();
-            if state.leader == BrokerId::NONE || others < min_isr {
+            if state.leader == BrokerId::NONE || others < min_isr as usize {
                 count(&mut self.needed);
             }
             let location = local.placement.location_in(topic, index);
@@ -119,7 +121,7 @@ impl Surveyor {
     }
 }
 
-fn min_isr_of(configs: &Configs) -> Option<usize> {
+fn min_isr_of(configs: &Configs) -> Option<u32> {
     configs.get(MIN_ISR).and_then(|text| text.trim().parse().ok())
 }
 

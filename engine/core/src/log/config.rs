@@ -110,8 +110,8 @@ pub struct LogConfig {
     pub file_delete_delay_ms: u64,
     /// When a produce is acknowledged (`write.caching`).
     pub caching: Caching,
-    /// `min.insync.replicas`
-    pub min_isr: u32,
+    /// `min.insync.replicas`. Unset, it depends on the partition's replicas.
+    pub min_isr: Option<u32>,
     /// Whether only a mirror writes to the log (`mirror.name`).
     pub is_mirrored: bool,
     /// Its use of the object store.
@@ -139,7 +139,7 @@ impl Default for LogConfig {
             },
             file_delete_delay_ms: 60_000,
             caching: Caching::OFF,
-            min_isr: 1,
+            min_isr: Some(1),
             is_mirrored: false,
             tiering: Tiering::OFF,
             producers: ProducerMemory { most: DEFAULT_PRODUCERS, expiration_ms: 24 * 3600 * 1000 },
@@ -260,7 +260,10 @@ impl LogConfig {
             compaction: self.compaction.with(topic),
             file_delete_delay_ms: number(topic, "file.delete.delay.ms", self.file_delete_delay_ms),
             caching: self.caching.with(topic),
-            min_isr: number(topic, "min.insync.replicas", self.min_isr),
+            min_isr: topic
+                .get("min.insync.replicas")
+                .and_then(|it| it.trim().parse().ok())
+                .or(self.min_isr),
             is_mirrored: self.is_mirrored,
             tiering: self.tiering.with(topic),
             producers: self.producers,

@@ -93,7 +93,10 @@ impl QuorumController {
             }
             event => notify(leadership.as_mut(), event, cx),
         }
-        leadership.iter_mut().for_each(|leadership| leadership.release_held(cx));
+        if let Some(leadership) = leadership.as_mut() {
+            leadership.release_held(cx);
+            leadership.release_topics(cx);
+        }
         let is_leaderless = leadership.is_none() && cx.node.leader.voter.is_none();
         let since = cx.node.leaderless_since.unwrap_or(now.instant);
         cx.node.leaderless_since = is_leaderless.then_some(since);

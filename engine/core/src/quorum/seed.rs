@@ -108,9 +108,8 @@ impl Seed {
                 None => levels.push((name.as_str(), *level)),
             }
         }
-        let min_isr = levels
-            .contains(&(ELR_VERSION, 1))
-            .then(|| admin::min_isr_record(settings.min_insync_replicas.to_string()));
+        let min_isr = settings.min_insync_replicas.filter(|_| levels.contains(&(ELR_VERSION, 1)));
+        let min_isr = min_isr.map(|value| admin::min_isr_record(value.to_string()));
         let levels = levels.iter().map(|(name, level)| records::feature_level(name, *level));
         let mut image = Image::default();
         for record in levels.chain(min_isr).chain(settings.bootstrap.iter().cloned()) {

@@ -9,7 +9,7 @@ pub const KRAFT_LEVEL: i16 = 1;
 /// The dynamic config of all brokers that lists the ids of drained nodes.
 pub const DRAINED_NODES: &str = "drained.nodes";
 
-/// The config that eligible leader replicas need as a default of the whole cluster.
+/// The config on which the controller and all leaders must agree.
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
 
 /// The config that allows unclean elections, of a topic or as a default.
@@ -34,8 +34,8 @@ pub struct ControllerSettings {
     pub snapshot_bytes: u64,
     /// `metadata.log.max.snapshot.interval.ms`
     pub snapshot_ms: Option<u64>,
-    /// `min.insync.replicas` of this controller's file.
-    pub min_insync_replicas: u32,
+    /// `min.insync.replicas` of this controller's file, if that has one.
+    pub min_insync_replicas: Option<u32>,
     /// `unclean.leader.election.enable` of this controller's file.
     pub allows_unclean_election: bool,
     /// `delegation.token.expiry.check.interval.ms`
@@ -61,7 +61,7 @@ impl Default for ControllerSettings {
             idle_interval_ms: Some(500),
             snapshot_bytes: 20 << 20,
             snapshot_ms: Some(3_600_000),
-            min_insync_replicas: 1,
+            min_insync_replicas: None,
             allows_unclean_election: false,
             token_check_ms: 3_600_000,
             bootstrap: Vec::new(),

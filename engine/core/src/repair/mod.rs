@@ -24,6 +24,7 @@ use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::lanes::{Outlook, is_redundant};
 use crate::log::{Damage, Log, ReadError, Tiers};
 use crate::metadata::record::BrokerId;
+use crate::metadata::replica_defaults;
 use crate::partition::{Partitions, RemoteState, RemoteView, lost_replicas};
 use crate::rewrite::PIECE_BYTES;
 use crate::storage::{LogSlot, RepairView};
@@ -346,7 +347,7 @@ fn needs_rebuild(log: &Log, obstacle: &Obstacle, cx: &Context<'_>) -> bool {
         **id != own && !lost.contains(id) && image.broker(**id).is_some_and(|one| !one.is_fenced)
     };
     let has_candidate = state.isr.iter().chain(state.eligible_leaders).any(|id| is_up(&id));
-    let mut needed = log.config().min_isr as usize;
+    let mut needed = log.config().min_isr.unwrap_or(replica_defaults::min_isr_of(&state)) as usize;
     if has_corelog_controllers(image) {
         // They drop an offline replica from the ELR. Apache's wait for a sufficient ISR.
         needed = needed.min(state.replicas.len() - 1);

@@ -13,6 +13,7 @@ use crate::io::role::ReplicaCounts;
 use crate::log::ReadError;
 use crate::metadata::image::PartitionState;
 use crate::metadata::record::{BrokerId, LeaderRecovery};
+use crate::metadata::replica_defaults;
 use crate::replica::presence::Presence;
 use crate::replica::progress::{FollowerFetch, Progress};
 use crate::replica::view::View;
@@ -166,7 +167,9 @@ impl Leader {
     }
 
     fn min_isr(&self, view: &View<'_>) -> u16 {
-        view.min_isr.min(1 + self.followers.len() as u32) as u16
+        let replicas = 1 + self.followers.len();
+        let default = || replica_defaults::min_isr(replicas.saturating_sub(self.adding.into()));
+        view.min_isr.unwrap_or_else(default).min(replicas as u32) as u16
     }
 
     pub(crate) fn is_under_min_isr(&self, view: &View<'_>) -> bool {

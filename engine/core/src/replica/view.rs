@@ -21,8 +21,8 @@ pub(crate) struct View<'a> {
     pub(crate) now: Instant,
     /// `replica.lag.time.max.ms`
     pub(crate) lag_ms: u64,
-    /// `min.insync.replicas`
-    pub(crate) min_isr: u32,
+    /// `min.insync.replicas`, if it is set.
+    pub(crate) min_isr: Option<u32>,
     /// The log start offset.
     pub(crate) start: Offset,
     /// The high watermark.

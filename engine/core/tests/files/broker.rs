@@ -282,7 +282,7 @@ impl Broker {
         self.ask(Request::Metadata(Command::CreateTopics(CreateTopics {
             topics: vec![topic],
             mode: Mode::Apply,
-            defaults: Defaults { partitions: 1, replication_factor: 1 },
+            defaults: Defaults { partitions: 1, replication_factor: Some(1) },
             clamp: Clamp::Off,
             limits: Limits::of(100),
         })));

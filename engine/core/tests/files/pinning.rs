@@ -310,7 +310,7 @@ fn thousands_of_displaced_partitions_leave_the_pinned_core() {
     broker.ask(Request::Metadata(Command::CreateTopics(CreateTopics {
         topics: vec![topic],
         mode: Mode::Apply,
-        defaults: Defaults { partitions: 1, replication_factor: 1 },
+        defaults: Defaults { partitions: 1, replication_factor: Some(1) },
         clamp: Clamp::Off,
         limits: Limits::of(10_000),
     })));

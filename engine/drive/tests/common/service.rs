@@ -171,7 +171,7 @@ fn create(name: &str, id: TopicId, partitions: u32) -> Command {
             configs: BTreeMap::new(),
         }],
         mode: Mode::Apply,
-        defaults: Defaults { partitions: 1, replication_factor: 1 },
+        defaults: Defaults { partitions: 1, replication_factor: Some(1) },
         clamp: Clamp::Off,
         limits: Limits::of(1_000_000),
     })

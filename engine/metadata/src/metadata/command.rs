@@ -162,8 +162,8 @@ pub enum Mode {
 pub struct Defaults {
     /// `num.partitions`; at least 1.
     pub partitions: u32,
-    /// `default.replication.factor`; at least 1.
-    pub replication_factor: u16,
+    /// `default.replication.factor`; at least 1. Unset, a topic gets up to three replicas.
+    pub replication_factor: Option<u16>,
 }
 
 /// What becomes of a replication factor that there are not enough brokers for

@@ -14,6 +14,7 @@ use crate::metadata::name::{self, CLUSTER_METADATA};
 use crate::metadata::placer::{BrokerState, Placer, Replicas};
 use crate::metadata::record::{ConfigRecord, ConfigResource, MAX_STRING, Record};
 use crate::metadata::refusal::{AssignmentFault, CreateRefusal, Refusal};
+use crate::metadata::replica_defaults::REPLICAS;
 
 /// The most partitions of one request. Kafka's `MAX_PARTITIONS_PER_BATCH`.
 pub(super) const MAX_PARTITIONS: u64 = if cfg!(test) { 20 } else { 10_000 };
@@ -150,8 +151,9 @@ impl<'a> Creation<'a> {
         if !topic.assignments.is_empty() {
             return self.assigned_layout(topic);
         }
+        let brokers = self.placer.brokers();
         let asked = match topic.replication_factor {
-            -1 => self.command.defaults.replication_factor,
+            -1 => self.command.defaults.replication_factor.unwrap_or(brokers.clamp(1, REPLICAS)),
             factor @ 1.. => factor.unsigned_abs(),
             factor => return Err(CreateRefusal::ReplicationFactor(factor)),
         };
@@ -160,7 +162,6 @@ impl<'a> Creation<'a> {
             partitions @ 1.. => partitions.unsigned_abs(),
             partitions => return Err(CreateRefusal::Partitions(partitions)),
         };
-        let brokers = self.placer.brokers();
         if asked <= brokers {
             return Ok(Layout { partitions, replication_factor: asked, clamped_from: None });
         }

@@ -18,6 +18,7 @@
 //! - [`security`]: changes of ACLs, SCRAM credentials and delegation tokens
 //! - [`holds`]: held leaders of tiered partitions; [`tiering`]: the brokers' own commands
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
+//! - [`replica_defaults`]: the replicas and the minimum ISR where no setting says
 //! - `placer`: the brokers of new partitions; `clear_elr`: the record that clears ELRs
 //! - `create`, `delete`, `grow`: what becomes of a request to create topics, to delete them, or to
 //!   give them more partitions; `alter`, `quotas`, `features`: of one to change configs, quotas of
@@ -50,6 +51,7 @@ pub mod record;
 pub mod refusal;
 pub mod registration;
 pub mod replay;
+pub mod replica_defaults;
 pub mod security;
 pub mod snapshot;
 pub mod tiering;

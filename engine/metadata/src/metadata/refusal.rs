@@ -206,6 +206,9 @@ pub enum AlterRefusal {
     TooManyEntities(usize),
     /// `INVALID_CONFIG`: a cluster refuses the change of this config, for this reason.
     ClusterRule(&'static str, &'static str),
+    /// `INVALID_CONFIG`: a lower `min.insync.replicas` would take the eligible leaders of this
+    /// offline partition, given by topic and number.
+    Offline(Arc<str>, u32),
 }
 
 /// `INVALID_UPDATE_VERSION`: why no feature was updated.
@@ -453,6 +456,12 @@ impl fmt::Display for AlterRefusal {
                 write!(f, "a config of {length} bytes; names and values have at most {MAX_STRING}")
             }
             AlterRefusal::ClusterRule(config, why) => write!(f, "{config} {why}"),
+            AlterRefusal::Offline(topic, index) => write!(
+                f,
+                "min.insync.replicas cannot fall while {topic}-{index} has no leader, since that \
+                 partition would then need an unclean election; start its brokers first, or lower \
+                 it only for topics that have all their leaders"
+            ),
             AlterRefusal::TooManyEntities(limit) => write!(
                 f,
                 "{limit} entities have quotas, the most that may; replace some by a default"

@@ -148,8 +148,9 @@ const TOPICS: &[Setting] = &[
          automatic creation; otherwise the controllers' value counts.",
     ),
     row("default.replication.factor", int(1, i16::MAX as i64).of(Unit::Count)).default("1").doc(
-        "How many replicas a topic gets whose creator does not say. In a cluster, only for \
-         automatic creation; otherwise the controllers' value counts.",
+        "How many replicas a topic gets whose creator does not say. Unset, it gets one on each \
+         broker, up to three. In a cluster, only for automatic creation; otherwise the \
+         controllers' value counts.",
     ),
     row("clamp.replication.factor", Kind::Bool).default("false").doc(
         "Create a topic with as many replicas as there are brokers when more are asked for, \

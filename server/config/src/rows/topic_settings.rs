@@ -205,7 +205,7 @@ pub(crate) const TOPIC: &[Setting] = &[
     .default("1")
     .doc(
         "With `acks=all` a batch is refused while fewer replicas are in sync, or fewer than there \
-         are.",
+         are. Unset, it is 2 for a partition with three replicas or more.",
     ),
     topic_row("mirror.failovers", int(1, INT_MAX).of(Unit::Count), &[])
         .doc("The failovers of this topic and its sources. Schema ids leap once for each."),

@@ -173,7 +173,7 @@ fn the_controllers_settings_arrive_from_a_file_and_from_the_environment() {
         idle_interval_ms: None,
         snapshot_bytes: 4,
         snapshot_ms: Some(5),
-        min_insync_replicas: 6,
+        min_insync_replicas: Some(6),
         allows_unclean_election: true,
         ..ControllerSettings::default()
     };

@@ -32,8 +32,9 @@ use crate::tiering_rules;
 use crate::topic_creation;
 use crate::translate::{self, ApiError};
 use corelog_config::broker::Config;
-use corelog_config::describe::describe_topic;
+use corelog_config::describe::{describe_topic, show_default_min_isr};
 use corelog_config::topic::{TopicConfig, without_nulls};
+use corelog_core::metadata::replica_defaults;
 
 /// Memory for the settings of a created topic.
 const SETTINGS: u64 = 6_400;
@@ -215,7 +216,11 @@ pub(crate) fn answer(config: &Arc<Config>, decision: Decision) -> CreatableTopic
 }
 
 fn created_topic(config: &Arc<Config>, name: Str, created: &Created) -> CreatableTopicResult {
-    let configs = describe_topic(config, &created.configs);
+    let mut configs = describe_topic(config, &created.configs);
+    show_default_min_isr(
+        &mut configs,
+        replica_defaults::min_isr(created.replication_factor.into()),
+    );
     let configs = configs.into_iter().map(|entry| CreatableTopicConfigs {
         name: shared_name(entry.name),
         value: entry.value.map(Str::from),

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use corelog_core::acl::Operation;
+use corelog_core::id::PartitionIndex;
+use corelog_core::metadata::replica_defaults;
 use corelog_core::metadata::{Image, name};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -26,7 +28,7 @@ use crate::translate::ApiError;
 use corelog_config::broker::Config;
 use corelog_config::describe::{
     ConfigEntry, SynonymValue, describe_broker, describe_client_metrics, describe_cluster,
-    describe_group, describe_mirrors, describe_topic_keys,
+    describe_group, describe_mirrors, describe_topic_keys, show_default_min_isr,
 };
 use corelog_config::origin::Origin;
 
@@ -171,6 +173,8 @@ fn topic(
     let topic =
         image.topic(topic).ok_or_else(|| ApiError::from(ErrorCode::UnknownTopicOrPartition))?;
     let mut entries = describe_topic_keys(config, &topic.configs, is_wanted);
+    let first = topic.partition(PartitionIndex(0));
+    show_default_min_isr(&mut entries, first.as_ref().map_or(1, replica_defaults::min_isr_of));
     // Internal topics never cache.
     for entry in entries.iter_mut().filter(|it| it.name == "write.caching" && topic.is_internal()) {
         entry.value = Some("false".into());

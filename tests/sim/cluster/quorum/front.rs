@@ -296,7 +296,7 @@ fn create(id: TopicId, topic: &TopicPlan, replicas: &[Vec<BrokerId>]) -> Command
     Command::CreateTopics(CreateTopics {
         topics: vec![topic],
         mode: Mode::Apply,
-        defaults: Defaults { partitions: 1, replication_factor: 1 },
+        defaults: Defaults { partitions: 1, replication_factor: Some(1) },
         clamp: Clamp::Off,
         limits: Limits::of(u64::MAX),
     })

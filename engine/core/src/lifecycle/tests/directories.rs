@@ -26,7 +26,7 @@ impl Run {
         let mut controller = Controller::new();
         controller.admit(ME, INCARNATION, &[DIRECTORY, SECOND]);
         Run {
-            machine: Directories::new(&Arc::new(setup), lost.to_vec(), 2, None),
+            machine: Directories::new(&Arc::new(setup), lost.to_vec(), Some(2), None),
             controller,
             now: Instant(0),
         }
@@ -135,7 +135,7 @@ fn a_replica_that_another_run_has_had_returns_to_its_recovered_log() {
     run.controller.add_partition(SECOND, &[1], &[1]);
     run.controller.add_partition(SECOND, &[1, 2], &[]);
     let placement = Placement::new(ME, 2, [DIRECTORY, SECOND].into(), run.controller.image.clone());
-    run.machine = Directories::new(&first_start().into(), Vec::new(), 2, Some(placement));
+    run.machine = Directories::new(&first_start().into(), Vec::new(), Some(2), Some(placement));
     run.controller.assign(&[(partition(0), GONE), (partition(1), GONE)]);
     let first = run.assignments(&Ok(()));
     assert_eq!(first, [(partition(0), SECOND)]);

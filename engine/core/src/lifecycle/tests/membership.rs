@@ -38,7 +38,7 @@ struct Run {
 impl Run {
     fn new(controller: Controller, setup: MembershipSetup, settings: ClusterSettings) -> Run {
         Run {
-            machine: Membership::new(ME, &settings.into(), &setup.into(), [DIRECTORY].into()),
+            machine: Membership::new(ME, &settings.into(), &setup.into(), [DIRECTORY].into(), true),
             controller,
             now: Instant(0),
             frozen: None,

@@ -54,7 +54,7 @@ impl Run {
         };
         [&mut self.surveyor, &mut Surveyor::default()].map(|surveyor| {
             let mut survey = Survey::default();
-            surveyor.begin(image, 2, 1);
+            surveyor.begin(image, 2, Some(1));
             while !surveyor.next_piece(&mut survey, local) {}
             survey.misplaced.sort();
             survey

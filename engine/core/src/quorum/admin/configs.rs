@@ -2,35 +2,45 @@
 //! those that it reads itself.
 //!
 //! An eligible leader replica has every committed record only if all leaders and the controller
-//! agree on `min.insync.replicas` (KIP-966). So while the feature is enabled, that config has a
-//! cluster-wide value and no value per broker, and lowering it clears the ELRs. Kafka also clears
-//! them when it rises, which can leave an offline partition without a clean leader.
+//! agree on `min.insync.replicas` (KIP-966). So while the feature is enabled, that config has no
+//! value per broker, and lowering it clears the ELRs. That is refused while it would leave an
+//! offline partition without a clean leader. Kafka accepts it, and also clears them when it rises.
 
-use crate::metadata::command::{AlterConfigs, Alteration, Altered, Configured};
-use crate::metadata::record::{ConfigRecord, ConfigResource};
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::id::PartitionIndex;
+use crate::metadata::command::{AlterConfigs, Alteration, Altered, Configured, Mode};
+use crate::metadata::image::Configs;
+use crate::metadata::record::{BrokerId, ConfigRecord, ConfigResource};
 use crate::metadata::refusal::AlterRefusal;
+use crate::metadata::replica_defaults::{self, REPLICAS};
 use crate::metadata::{Image, Record, alter, clear_elr};
+use crate::quorum::draft::Draft;
 use crate::quorum::partitions::{ELR_VERSION, has_elr};
 use crate::quorum::settings::{DRAINED_NODES, MIN_ISR};
 
 /// The records, and the result of each alteration.
 pub(super) fn decide(
-    image: &Image,
+    draft: &Draft<'_>,
     command: &AlterConfigs,
 ) -> (Vec<Record>, Vec<Result<Altered, AlterRefusal>>) {
-    let has_elr = has_elr(image);
-    let (mut records, results) = alter::decide(image, command, |one| check(one, has_elr));
-    // ELRs outlast their feature.
-    let mut clearing =
-        clear_elrs(image, if image.knows_feature(ELR_VERSION) { &records } else { &[] });
-    records.append(&mut clearing);
-    for (alteration, result) in command.alterations.iter().zip(&results) {
-        records.extend(reload(alteration).filter(|_| *result == Ok(Altered::Done)));
+    let image = draft.image();
+    let (mut records, results) = alter::decide(image, command, |one| {
+        check(draft, one)?;
+        cleared(image, command, one).map(drop)
+    });
+    for (one, result) in command.alterations.iter().zip(&results) {
+        if *result == Ok(Altered::Done) {
+            let scopes = cleared(image, command, one).unwrap_or_default();
+            records.extend(scopes.into_iter().map(clear_elr::record));
+            records.extend(reload(one));
+        }
     }
     (records, results)
 }
 
-fn check(Alteration { of, from, to }: &Alteration, has_elr: bool) -> Result<(), AlterRefusal> {
+fn check(draft: &Draft<'_>, Alteration { of, from, to }: &Alteration) -> Result<(), AlterRefusal> {
+    let (has_elr, in_file) = (has_elr(draft.image()), draft.settings().min_insync_replicas);
     let Configured::Broker(broker) = of else { return Ok(()) };
     let new_value = |name: &str| to.get(name).filter(|value| from.get(name) != Some(*value));
     let refuse = |config, why| Err(AlterRefusal::ClusterRule(config, why));
@@ -53,10 +63,10 @@ fn check(Alteration { of, from, to }: &Alteration, has_elr: bool) -> Result<(), 
         Some(value) if !is_at_least(value, 1) => {
             refuse(MIN_ISR, "is not a positive integer; give 1 or more")
         }
-        None if has_elr && broker.is_none() && is_removed => refuse(
+        None if has_elr && broker.is_none() && is_removed && in_file.is_some() => refuse(
             MIN_ISR,
-            "must keep a cluster-wide value while eligible leader replicas are enabled; set \
-             another value instead",
+            "must keep a cluster-wide value while the active controller's file has one; set \
+             another value instead, or remove it from the nodes' files first",
         ),
         _ => Ok(()),
     }
@@ -70,31 +80,110 @@ fn is_at_least(text: &str, min: i32) -> bool {
     text.trim().parse::<i32>().is_ok_and(|number| number >= min)
 }
 
-/// The records that clear the ELRs of the topics whose `min.insync.replicas` these records may
-/// lower.
-pub(super) fn clear_elrs(image: &Image, records: &[Record]) -> Vec<Record> {
-    let number = |text: Option<&String>| text.and_then(|text| text.trim().parse::<i32>().ok());
-    let default = number(image.broker_configs(None).get(MIN_ISR));
-    let may_fall = |old: Option<i32>, new: Option<i32>| old.is_none() || new < old;
-    let mut clearing = Vec::new();
-    for record in records {
-        if let Record::Config(ConfigRecord { resource, resource_name, name, value }) = record
-            && name == MIN_ISR
-        {
-            let new = number(value.as_ref());
-            let own = image.topic(resource_name).and_then(|it| number(it.configs.get(MIN_ISR)));
-            match resource {
-                ConfigResource::Topic if may_fall(own.or(default), new.or(default)) => {
-                    clearing.push(clear_elr::record(Some(resource_name)));
-                }
-                ConfigResource::Broker if !resource_name.is_empty() || may_fall(default, new) => {
-                    return vec![clear_elr::record(None)];
-                }
-                _ => {}
-            }
+/// Whether an alteration may lower the minimum that the controller applies to some partition.
+fn may_lower(image: &Image, Alteration { of, from, to }: &Alteration) -> bool {
+    // ELRs outlast their feature.
+    if from.get(MIN_ISR) == to.get(MIN_ISR) || !image.knows_feature(ELR_VERSION) {
+        return false;
+    }
+    let number = |configs: &Configs| configs.get(MIN_ISR)?.trim().parse::<u32>().ok();
+    let inherited = match of {
+        Configured::Topic(_) => number(&image.broker_configs(None)),
+        Configured::Broker(None) => None,
+        Configured::Broker(Some(_)) => return true,
+        Configured::Group(_) | Configured::ClientMetrics(_) => return false,
+    };
+    let most = if has_elr(image) { replica_defaults::min_isr(REPLICAS.into()) } else { u32::MAX };
+    number(to).or(inherited).unwrap_or(1) < number(from).or(inherited).unwrap_or(most)
+}
+
+/// The topics whose ELRs one alteration of a command clears; `None` stands for all. If a partition
+/// depends on its ELR, a cluster-wide change clears only the topics whose minimum it may lower.
+fn cleared<'a>(
+    image: &'a Image,
+    command: &AlterConfigs,
+    one: &'a Alteration,
+) -> Result<Vec<Option<&'a str>>, AlterRefusal> {
+    if !may_lower(image, one) {
+        return Ok(Vec::new());
+    }
+    let checked = check_offline(image, scope(one));
+    if checked.is_ok() || one.of != Configured::Broker(None) || !has_elr(image) {
+        return checked.map(|()| vec![scope(one)]);
+    }
+    let altered = BTreeSet::from_iter(command.alterations.iter().filter_map(scope));
+    let mut scopes = Vec::new();
+    for topic in image.topics() {
+        let name: &str = &topic.name;
+        let mut states = (0..topic.partitions).filter_map(|at| topic.partition(PartitionIndex(at)));
+        let may_fall = states.any(|state| {
+            let has_eligible = state.eligible_leaders.len() + state.last_eligible_leaders.len() > 0;
+            has_eligible
+                && (one.from.contains_key(MIN_ISR) || replica_defaults::min_isr_of(&state) > 1)
+        });
+        if may_fall && (!topic.configs.contains_key(MIN_ISR) || altered.contains(name)) {
+            check_offline(image, Some(name))?;
+            scopes.push(Some(name));
         }
     }
-    clearing
+    Ok(scopes)
+}
+
+/// The records that clear the ELRs whose minimum these records of a restore may lower.
+pub(super) fn clear_elrs(image: &Image, records: &[Record]) -> Vec<Record> {
+    let clear = |record: &Record| {
+        let Record::Config(config) = record else { return None };
+        let (of, from) = match config.resource {
+            _ if config.name != MIN_ISR => return None,
+            ConfigResource::Broker => (Configured::Broker(None), image.broker_configs(None)),
+            _ => {
+                let topic = image.topic(&config.resource_name)?;
+                (Configured::Topic(topic.name.clone()), topic.configs.clone())
+            }
+        };
+        let to = BTreeMap::from_iter(config.value.clone().map(|it| (MIN_ISR.to_owned(), it)));
+        let alteration = Alteration { of, from, to: to.into() };
+        may_lower(image, &alteration).then(|| clear_elr::record(scope(&alteration)))
+    };
+    records.iter().filter_map(clear).collect()
+}
+
+/// The topic whose ELRs a lower minimum clears; `None` for all topics.
+fn scope(alteration: &Alteration) -> Option<&str> {
+    if let Configured::Topic(name) = &alteration.of { Some(name) } else { None }
+}
+
+/// Refuses to clear the ELRs of one topic, or of all, while a partition depends on them. A sole
+/// replica is elected without them.
+fn check_offline(image: &Image, scope: Option<&str>) -> Result<(), AlterRefusal> {
+    let all = scope.is_none().then(|| image.topics()).into_iter().flatten();
+    for topic in all.chain(scope.and_then(|name| image.topic(name))) {
+        let depends = |index: &u32| {
+            topic.partition(PartitionIndex(*index)).is_some_and(|state| {
+                let eligible = state.eligible_leaders.len() + state.last_eligible_leaders.len();
+                state.leader == BrokerId::NONE && state.replicas.len() > 1 && eligible > 0
+            })
+        };
+        if let Some(index) = (0..topic.partitions).find(depends) {
+            return Err(AlterRefusal::Offline(topic.name.clone(), index));
+        }
+    }
+    Ok(())
+}
+
+/// Makes the value of this controller's file that of a cluster without one, as in a new cluster.
+/// If that must be refused, the next leader of the quorum tries again.
+pub(crate) fn adopt_min_isr(draft: &mut Draft<'_>) {
+    let from = draft.image().broker_configs(None);
+    let Some(value) = draft.settings().min_insync_replicas else { return };
+    if has_elr(draft.image()) && !from.contains_key(MIN_ISR) {
+        let mut to = BTreeMap::clone(&from);
+        to.insert(MIN_ISR.to_owned(), value.to_string());
+        let alterations = vec![Alteration { of: Configured::Broker(None), from, to: to.into() }];
+        let command = AlterConfigs { alterations, mode: Mode::Apply, max_groups: 0 };
+        let (records, _) = decide(draft, &command);
+        draft.write_together(records);
+    }
 }
 
 /// A Java broker reloads its key stores at any record about its own configs. Operators rely on

@@ -97,12 +97,15 @@ pub(crate) fn min_isr_record(value: String) -> Record {
     })
 }
 
-/// The records that give `min.insync.replicas` one value for all brokers. They also clear the ELRs
-/// that remain from before the feature was disabled, whose members may have missed records since.
+/// The records that give `min.insync.replicas` at most one value for all brokers. They also clear
+/// the ELRs that remain from before the feature was disabled, whose members may have missed records
+/// since.
 fn elr_preconditions(draft: &Draft<'_>) -> Vec<Record> {
     let (image, mut records) = (draft.image(), Vec::new());
-    if !image.broker_configs(None).contains_key(MIN_ISR) {
-        records.push(min_isr_record(draft.settings().min_insync_replicas.to_string()));
+    if let Some(value) = draft.settings().min_insync_replicas
+        && !image.broker_configs(None).contains_key(MIN_ISR)
+    {
+        records.push(min_isr_record(value.to_string()));
     }
     // An unregistered broker keeps its configs. Those of brokers precede the first topic.
     for record in image.records().take_while(|record| !matches!(record, Record::Topic { .. })) {

@@ -20,6 +20,7 @@ use crate::metadata::security::SecurityCommand;
 use crate::metadata::{Command, Outcome, Record, Refusal, create, delete, grow, quotas, security};
 use crate::quorum::draft::Draft;
 
+pub(crate) use configs::adopt_min_isr;
 use features::VoterFeatures;
 pub(crate) use features::min_isr_record;
 pub use features::{controller_features, enable_elr};
@@ -90,7 +91,7 @@ fn records(
             (records, Outcome::Grown(results))
         }
         Command::AlterConfigs(command) => {
-            let (records, results) = configs::decide(image, command);
+            let (records, results) = configs::decide(draft, command);
             (records, Outcome::Altered(results))
         }
         Command::AlterQuotas(command) => {

@@ -19,6 +19,7 @@ pub(super) fn decide(draft: &mut Draft<'_>, own: &Voter, incarnation: [u8; 16]) 
         draft.write(records::register_controller(own, &protocols, incarnation));
     }
     adopt_single_node(draft);
+    admin::adopt_min_isr(draft);
     let stopping = draft.image().brokers().filter(|one| one.is_shutting_down && !one.is_fenced);
     for id in Vec::from_iter(stopping.map(|broker| broker.id)) {
         partitions::remove_broker(draft, id, Departure::Clean);

@@ -3,6 +3,7 @@
 //! without the controller's registration.
 
 mod brokers;
+mod newcomers;
 mod requests;
 mod returns;
 mod voters;
@@ -29,6 +30,7 @@ use crate::quorum::notice::ControllerNotice;
 use crate::quorum::request::{ControllerError, Refused, ReplicaProgress, Request};
 use crate::quorum::settings::ControllerSettings;
 use crate::quorum::{admin, control, partitions, records};
+use newcomers::Newcomers;
 use voters::Change;
 
 /// Milliseconds between two notices of a condition that lasts.
@@ -66,6 +68,7 @@ pub(super) struct Leadership {
     queue: VecDeque<Queued>,
     /// Departures that wait for the silent brokers.
     held: BTreeMap<BrokerId, Queued>,
+    newcomers: Newcomers,
     sessions: Sessions,
     tasks: Tasks,
     comparisons: Comparisons,
@@ -90,6 +93,7 @@ impl Leadership {
             pipeline: Pipeline::new(epoch, cx),
             queue: VecDeque::new(),
             held: BTreeMap::new(),
+            newcomers: Newcomers::default(),
             sessions: Sessions::new(now),
             tasks: Tasks::default(),
             comparisons: Comparisons::default(),
@@ -127,7 +131,7 @@ impl Leadership {
         cx.node.probes.clear_all();
         self.pipeline.abandon(cx);
         self.observers.redirect(cx);
-        let waiting = self.queue.iter().chain(self.held.values());
+        let waiting = self.queue.iter().chain(self.held.values()).chain(&self.newcomers.waiting);
         waiting.for_each(|queued| cx.redirect(queued.call, &queued.request));
         if let Some(change) = self.voter_change {
             cx.respond(change.call, Err(PeerError::NotController.into()));
@@ -246,6 +250,7 @@ impl Leadership {
         let deadlines = [
             self.sessions.next_deadline(settings).filter(|_| self.is_active),
             self.observers.next_deadline(),
+            self.newcomers.next_deadline(),
             self.tasks.next_deadline().filter(|_| self.has_room()),
             self.next_no_op(settings),
             self.voter_change.as_ref().and_then(|change| change.deadline),

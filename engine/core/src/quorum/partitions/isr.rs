@@ -70,10 +70,21 @@ pub fn relies_on_minimum(draft: &Draft<'_>, change: &IsrChange) -> bool {
 /// Whether a record may change `min.insync.replicas` of a partition of the image.
 #[must_use]
 pub fn changes_minimum(image: &Image, record: &Record) -> bool {
-    let Record::Config(config) = record else { return false };
-    config.name == MIN_ISR
-        && (config.resource != ConfigResource::Topic
-            || image.topic(&config.resource_name).is_some())
+    match record {
+        Record::Config(config) if config.name == MIN_ISR => {
+            config.resource != ConfigResource::Topic || image.topic(&config.resource_name).is_some()
+        }
+        // An unset minimum can rise when a reassignment has added its replicas.
+        Record::PartitionChange(change) => {
+            let lists = change.replicas.as_ref().map(|change| &change.lists);
+            matches!(lists, Some([_, _, _, Some(_adding), ..]))
+                && !image.broker_configs(None).contains_key(MIN_ISR)
+                && image
+                    .topic_by_id(change.topic)
+                    .is_some_and(|it| !it.configs.contains_key(MIN_ISR))
+        }
+        _ => false,
+    }
 }
 
 fn check_epochs(

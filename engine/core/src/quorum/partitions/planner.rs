@@ -16,6 +16,7 @@ use crate::io::cluster::reports_log_ends;
 use crate::io::peer::PeerError;
 use crate::metadata::image::{Configs, PartitionState, RegisteredBroker};
 use crate::metadata::record::BrokerId;
+use crate::metadata::replica_defaults;
 use crate::metadata::{Image, Topic};
 use crate::placement::{MIGRATING, offline_id};
 use crate::quorum::draft::Draft;
@@ -278,8 +279,19 @@ impl<'a> Planner<'a> {
     /// of partition 0 instead.
     pub(super) fn min_isr(&self, partition: &Partition<'_>) -> usize {
         let value = self.config(partition.topic, MIN_ISR).and_then(|value| value.parse().ok());
-        let min_isr = value.unwrap_or(self.settings.min_insync_replicas) as usize;
+        // No leader knows this controller's file, so no ELR may rest on it.
+        let value = value.or(self.settings.min_insync_replicas.filter(|_| !self.has_elr));
+        let min_isr = value.unwrap_or_else(|| self.default_min_isr(&partition.state)) as usize;
         min_isr.min(partition.state.replicas.len()).max(1)
+    }
+
+    /// A Java broker, an earlier release, or a broker with a value in its file may apply only 1.
+    fn default_min_isr(&self, state: &PartitionState<'_>) -> u32 {
+        let mut brokers = state.replicas.iter().filter_map(|id| self.image.broker(*id));
+        match brokers.all(replica_defaults::is_applied_by) {
+            true => replica_defaults::min_isr_of(state),
+            false => 1,
+        }
     }
 
     fn config<'t>(&'t self, topic: &'t Topic, name: &str) -> Option<&'t str> {

@@ -69,7 +69,7 @@ impl Facts {
         View {
             now: self.now,
             lag_ms: LAG_MS,
-            min_isr: self.min_isr,
+            min_isr: Some(self.min_isr),
             start: Offset(self.start),
             high: Offset(self.high),
             durable: Offset(self.durable),

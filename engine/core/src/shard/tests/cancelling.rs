@@ -216,7 +216,7 @@ fn create(name: &str, id: u8) -> Request {
             configs: Default::default(),
         }],
         mode: Mode::Apply,
-        defaults: Defaults { partitions: 1, replication_factor: 1 },
+        defaults: Defaults { partitions: 1, replication_factor: Some(1) },
         clamp: Clamp::Off,
         limits: Limits::of(100),
     }))

@@ -35,7 +35,7 @@ fn create_topic(cordoned: &[DirectoryId]) -> Request {
             configs: BTreeMap::new(),
         }],
         mode: Mode::Apply,
-        defaults: Defaults { partitions: PARTITIONS, replication_factor: 1 },
+        defaults: Defaults { partitions: PARTITIONS, replication_factor: Some(1) },
         clamp: Clamp::Off,
         limits: Limits { partitions: 100, cordoned: Cordoned::Only(cordoned.to_vec()) },
     }))

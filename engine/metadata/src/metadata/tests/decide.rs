@@ -77,7 +77,7 @@ fn creation(topics: Vec<NewTopic>) -> CreateTopics {
     CreateTopics {
         topics,
         mode: Mode::Apply,
-        defaults: Defaults { partitions: 3, replication_factor: 1 },
+        defaults: Defaults { partitions: 3, replication_factor: Some(1) },
         clamp: Clamp::Off,
         limits: Limits::of(10),
     }
@@ -197,7 +197,7 @@ fn the_metadata_log_named_twice_is_named_twice() {
 #[test]
 fn a_created_topic_has_what_was_asked_for_or_the_defaults() {
     let configs = || topic("t", 3).config("b", Some("2")).config("a", Some(""));
-    let defaults = Defaults { partitions: 3, replication_factor: 4 };
+    let defaults = Defaults { partitions: 3, replication_factor: Some(4) };
     let table = [
         (configs().partitions(2), Clamp::Off, (2, None)),
         (configs().partitions(-1), Clamp::Off, (3, None)),

@@ -321,7 +321,7 @@ fn commands_decided_together_see_each_other() {
         Command::CreateTopics(CreateTopics {
             topics: vec![new_topic("t".into(), byte, 1, false)],
             mode: Mode::Apply,
-            defaults: Defaults { partitions: 1, replication_factor: 1 },
+            defaults: Defaults { partitions: 1, replication_factor: Some(1) },
             clamp: Clamp::Off,
             limits: Limits::of(10),
         })
@@ -389,7 +389,7 @@ fn command(step: Step, next_id: &mut u8) -> Command {
             Command::CreateTopics(CreateTopics {
                 topics: topics.into_iter().map(&mut fill).collect(),
                 mode,
-                defaults: Defaults { partitions: 2, replication_factor: 1 },
+                defaults: Defaults { partitions: 2, replication_factor: Some(1) },
                 clamp: Clamp::Off,
                 limits: Limits::of(12),
             })

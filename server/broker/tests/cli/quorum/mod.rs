@@ -16,6 +16,7 @@ mod readiness;
 mod recover;
 mod releases;
 mod repairs;
+mod replica_defaults;
 mod replica_memory;
 mod reserves;
 mod salvage;

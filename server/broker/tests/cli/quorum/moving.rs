@@ -136,10 +136,13 @@ fn a_replication_factor_goes_up_and_down() {
 
     eventually(|| ask(&one, "group reset g --topic t --to latest"));
     printed(ask(&one, "topic alter __consumer_offsets --replication-factor 1"));
-    let remedy = &finding(&one, "internal_topic_factor")["findings"][0]["remedy"];
-    let command = remedy.as_str().and_then(|text| text.split('`').nth(1)?.strip_prefix("corelog "));
-    printed(ask(&one, command.expect("a command")));
-    settles_with(&one, &[4, 4, 4]);
+    for kind in ["internal_topic_factor", "unreplicated"] {
+        let status = status_when(&one, |status| status["findings"][0]["kind"] == kind);
+        let remedy = status["findings"][0]["remedy"].as_str();
+        let command = remedy.and_then(|text| text.split('`').nth(1)?.strip_prefix("corelog "));
+        printed(ask(&one, command.expect("a command")));
+    }
+    settles_with(&one, &[6, 6, 6]);
     assert!(eventually(|| ask(&one, "group describe g")).contains("100"));
 }
 

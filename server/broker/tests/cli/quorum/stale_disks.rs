@@ -136,8 +136,8 @@ fn a_torn_block_whose_commit_is_lost_is_fetched_again() {
 #[test]
 fn a_combined_node_is_restored_with_its_voter() {
     let (cluster, mut ledger) = (Cluster::new(), Ledger::default());
-    // With the default `min.insync.replicas`, the restored replica may be the only eligible one.
-    cluster.configure_three(&cluster.voters(3));
+    // With this minimum, the restored replica may be the only eligible one.
+    cluster.configure_three(&format!("{}\nmin.insync.replicas=1", cluster.voters(3)));
     let nodes = cluster.start([1, 2, 3]);
     create(&nodes[0], TOPIC, 3);
     eventually(|| nodes[0].ask(&["cluster", "status"]));

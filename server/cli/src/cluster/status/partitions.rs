@@ -14,6 +14,9 @@ use crate::output::counted;
 /// The replication factor that internal topics should have.
 const INTERNAL_FACTOR: usize = 3;
 
+/// The most topics that a finding names.
+const NAMED_TOPICS: usize = 10;
+
 /// An imbalance is marked if `balance` would change a broker's share by this percentage, and by
 /// more than a few partitions or megabytes.
 const MARKED_PERCENT: u64 = 25;
@@ -24,6 +27,7 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let mut findings = replication(survey);
     findings.extend(hidden_configs(survey));
     findings.extend(internal_topics(survey));
+    findings.extend(unreplicated(survey));
     findings.extend(reassignments(survey));
     // A broker that is away makes any placement look wrong.
     let is_settled = survey.reassignments.as_ref().is_some_and(|open| open.0.is_empty())
@@ -124,6 +128,27 @@ fn internal_topics(survey: &Survey) -> impl Iterator<Item = Finding> {
             )
         })
     })
+}
+
+/// Names the users' topics that one broker's failure would take offline, although others exist.
+fn unreplicated(survey: &Survey) -> Option<Finding> {
+    let possible = Some(survey.brokers.len().min(INTERNAL_FACTOR)).filter(|count| *count > 1)?;
+    let topics = survey.topics.iter().filter(|topic| {
+        !topic.internal && topic.partitions.iter().any(|one| one.replicas.len() == 1)
+    });
+    let names = Vec::from_iter(topics.map(|topic| topic.name.as_str()));
+    let (first, shown) = (names.first()?, names[..names.len().min(NAMED_TOPICS)].join(", "));
+    let more = match names.len().saturating_sub(NAMED_TOPICS) {
+        0 => String::new(),
+        rest => format!(" and {rest} more, which `corelog topic list` shows"),
+    };
+    Some(Finding::note(
+        "unreplicated",
+        format!("{} with only one replica: {shown}{more}", counted(names.len(), "topic")),
+        format!(
+            "replicate each, as with `corelog topic alter {first} --replication-factor {possible}`"
+        ),
+    ))
 }
 
 fn reassignments(survey: &Survey) -> Vec<Finding> {

@@ -156,7 +156,8 @@ fn notes_leave_a_cluster_healthy() {
     fn observer(survey: &mut Survey) {
         survey.quorum_mut().observers.push(Replica { id: 7, ..Replica::default() });
     }
-    let cases: [Case; 11] = [
+    let cases: [Case; 12] = [
+        (|s| s.add_topic("u", &[&[1]]), "unreplicated", "1 topic with only one replica: u"),
         (|s| s.set_defaults(&[("drained.nodes", "2")]), "drained", "up, drained"),
         (|s| s.add_broker(4, "broker,controller"), "not_a_voter", "add-voter 4 --address c4:1"),
         (observer, "not_a_voter", "add-voter 7 --address HOST:PORT"),
@@ -167,7 +168,11 @@ fn notes_leave_a_cluster_healthy() {
         (|s| s.set_defaults(&[(THROTTLED_RATES[0], "1")]), "throttle", "on all brokers"),
         (|s| s.broker_mut(1).rack = Some("a".into()), "rack_missing", "broker 2,3 has no rack"),
         (racks, "rack_violation", "1 partition (u-0) in fewer racks"),
-        (|s| s.add_topic("u", &[&[1][..]; 9]), "imbalance", "12 replicas, where its share is 6"),
+        (
+            |s| s.add_topic("u", &[&[1, 2][..]; 12]),
+            "imbalance",
+            "3 replicas, where its share is 11",
+        ),
     ];
     check(&cases, false);
 }

@@ -79,6 +79,54 @@ fn lowering_the_minimum_isr_clears_the_elrs_that_it_affects() {
 }
 
 #[test]
+fn the_minimum_isr_does_not_fall_while_an_offline_partition_depends_on_its_elr() {
+    let topic = |name: &str| Configured::Topic(name.into());
+    // The offline partition's replicas, ELR and last leader; the change; and whether it is refused.
+    type Row<'a> = ([&'a [i32]; 3], Configured, Pairs<'a>, bool);
+    let table: [Row<'_>; 9] = [
+        ([&[0, 1], &[0, 1], &[0]], topic("off"), &[(MIN_ISR, "1")], true),
+        ([&[0, 1], &[0, 1], &[0]], ALL, &[(MIN_ISR, "1")], true),
+        ([&[0, 1], &[0, 1], &[0]], ALL, &[], true),
+        ([&[0, 1], &[], &[0]], ALL, &[(MIN_ISR, "1")], true),
+        ([&[0, 1], &[0, 1], &[0]], ALL, &[(MIN_ISR, "3")], false),
+        ([&[0, 1], &[0, 1], &[0]], topic("a"), &[(MIN_ISR, "1")], false),
+        ([&[0, 1], &[], &[]], ALL, &[(MIN_ISR, "1")], false),
+        ([&[0], &[0], &[0]], ALL, &[(MIN_ISR, "1")], false),
+        ([&[0], &[0], &[0]], ALL, &[], false),
+    ];
+    for ([replicas, elr, last], of, to, is_refused) in table {
+        let mut cluster = cluster(true);
+        cluster.settings.min_insync_replicas = None;
+        cluster.add_topic("off", |state| {
+            (state.replicas, state.isr, state.leader) = (ids(replicas), Vec::new(), BrokerId::NONE);
+            (state.eligible_leaders, state.last_eligible_leaders) =
+                (Some(ids(elr)), Some(ids(last)));
+        });
+        let command = replace(&cluster.image, of, to);
+        let (outcome, records) = cluster.run(&command);
+        let refusal = AlterRefusal::Offline("off".into(), 0);
+        let expected = if is_refused { Err(refusal) } else { Ok(Altered::Done) };
+        assert_eq!(outcome, Ok(Outcome::Altered(vec![expected])), "{replicas:?} {command:?}");
+        assert_eq!(records.is_empty(), is_refused, "{replicas:?} {command:?}");
+    }
+}
+
+#[test]
+fn an_offline_topic_with_its_own_minimum_keeps_its_elr_when_the_clusters_falls() {
+    let mut cluster = cluster(true);
+    cluster.add_topic("off", |state| {
+        (state.isr, state.leader) = (Vec::new(), BrokerId::NONE);
+        state.eligible_leaders = Some(ids(&[0, 1]));
+    });
+    for (of, minimum) in [(Configured::Topic("off".into()), "2"), (ALL, "1")] {
+        let command = replace(&cluster.image, of, &[(MIN_ISR, minimum)]);
+        assert_eq!(cluster.run(&command).0, Ok(Outcome::Altered(vec![Ok(Altered::Done)])));
+    }
+    let has = ["a", "b", "off"].map(|name| !cluster.partition(name, 0).eligible_leaders.is_empty());
+    assert_eq!(has, [false, false, true]);
+}
+
+#[test]
 fn only_the_broker_configs_that_the_controller_reads_are_checked() {
     let with = |name, value| vec![(MIN_ISR, "2"), (name, value)];
     // The change, and the config that is refused.

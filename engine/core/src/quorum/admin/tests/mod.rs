@@ -46,8 +46,11 @@ impl Cluster {
     /// Brokers 0, 1, ... with these racks and states.
     fn of(brokers: &[(Option<&str>, State)]) -> Cluster {
         // Every record would get a batch of its own, were a command not atomic.
-        let settings =
-            ControllerSettings { batch_records: 1, min_insync_replicas: 2, ..Default::default() };
+        let settings = ControllerSettings {
+            batch_records: 1,
+            min_insync_replicas: Some(2),
+            ..Default::default()
+        };
         let mut cluster = Cluster { settings, image: Image::default() };
         cluster.replay(Controller::bootstrap(&[("group.version", 1)]));
         let mut drained = Vec::new();

@@ -35,7 +35,7 @@ fn assigned(partitions: &[&[i32]]) -> NewTopic {
 }
 
 fn creation(topics: Vec<NewTopic>, clamp: Clamp, mode: Mode) -> Command {
-    let defaults = Defaults { partitions: 2, replication_factor: 3 };
+    let defaults = Defaults { partitions: 2, replication_factor: Some(3) };
     Command::CreateTopics(CreateTopics { topics, mode, defaults, clamp, limits: Limits::of(100) })
 }
 
@@ -64,6 +64,23 @@ fn the_replication_factor_is_bounded_by_the_uncordoned_brokers() {
         assert_eq!(found, expected.clone().map_err(CreateRefusal::Placement), "{brokers:?}");
         let stored = cluster.image.topic("t").map(|one| (one.partitions, one.replication_factor));
         assert_eq!(stored, expected.ok().map(|(factor, _)| (2, factor)), "{brokers:?}");
+    }
+}
+
+#[test]
+fn without_a_default_a_topic_gets_up_to_three_replicas() {
+    for (brokers, replicas) in [
+        (vec![Active], 1),
+        (vec![Active, Active], 2),
+        (vec![Active, Fenced, Active], 3),
+        (vec![Active; 5], 3),
+    ] {
+        let mut cluster = Cluster::without_racks(&brokers);
+        let command = creation(vec![topic(-1, -1)], Clamp::Off, Mode::Apply);
+        let Command::CreateTopics(mut command) = command else { unreachable!() };
+        command.defaults.replication_factor = None;
+        cluster.run(&Command::CreateTopics(command)).0.unwrap();
+        assert_eq!(cluster.image.topic("t").unwrap().replication_factor, replicas, "{brokers:?}");
     }
 }
 

@@ -39,6 +39,7 @@ impl Leadership {
         cx: &mut Context<'_>,
     ) -> Result<BrokerEpoch, Refused> {
         let (id, before) = (request.id, self.pipeline.image().broker_epoch(request.id));
+        let is_new = self.pipeline.image().broker(id).is_none();
         let result =
             self.decide(cx, |draft, all| registration::register(draft, request, all.is_live(id)));
         match &result {
@@ -50,6 +51,10 @@ impl Leadership {
                 let (session, end) = (self.sessions.of(broker), self.pipeline.end());
                 (session.registered_at, session.decided_until) = (end.plus(-1), end);
                 cx.node.probes.clear(id);
+                if is_new {
+                    let brokers = self.pipeline.image().brokers().count();
+                    self.newcomers.on_joined(brokers, cx.node.voters.len(), cx.now.instant);
+                }
             }
             Err(Refused { message, .. }) => {
                 if let Some(old) = self.pipeline.image().broker(id) {

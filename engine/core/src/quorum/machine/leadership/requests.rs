@@ -37,7 +37,8 @@ impl Leadership {
             let is_heartbeat = matches!(request, Request::Heartbeat(..));
             self.sessions.note_contact(is_heartbeat, cx.now.instant, cx.settings);
         }
-        if self.queue.len() + self.pipeline.deferred() + self.observers.polls() >= MAX_WAITING {
+        let queued = self.queue.len() + self.newcomers.waiting.len();
+        if queued + self.pipeline.deferred() + self.observers.polls() >= MAX_WAITING {
             let notice = ControllerNotice::Overloaded(MAX_WAITING);
             let error = ControllerError::Peer(PeerError::RequestTimedOut);
             cx.respond(call, Err(Refused::new(error, notice.to_string())));
@@ -63,7 +64,8 @@ impl Leadership {
     }
 
     pub(super) fn execute(&mut self, queued: Queued, cx: &mut Context<'_>) {
-        let Some(Queued { call, connection, request }) = self.hold(queued, cx) else { return };
+        let queued = self.newcomers.hold(queued, cx.now.instant).and_then(|it| self.hold(it, cx));
+        let Some(Queued { call, connection, request }) = queued else { return };
         let response = match request {
             Request::Fetch(observer, fetch) => {
                 return self.observers.fetch((call, connection), observer, fetch, cx);

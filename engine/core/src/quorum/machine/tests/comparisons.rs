@@ -15,7 +15,7 @@ fn reporting(id: i32, incarnation: u8) -> BrokerRegistration {
 fn cluster(min_insync_replicas: u32, partitions: &[&[i32]]) -> Rig {
     let comparison_timeout_ms = TIMEOUT_MS;
     let mut rig = Rig::active(ControllerSettings {
-        min_insync_replicas,
+        min_insync_replicas: Some(min_insync_replicas),
         comparison_timeout_ms,
         ..settings()
     });

@@ -58,7 +58,10 @@ fn broken_links_change_a_partition_at_most_once() {
         ("no link", 1, ALL, 1, &[1]),
     ];
     for (name, min_insync_replicas, cuts, leader, isr) in rows {
-        let mut rig = Rig::cluster(ControllerSettings { min_insync_replicas, ..settings() });
+        let mut rig = Rig::cluster(ControllerSettings {
+            min_insync_replicas: Some(min_insync_replicas),
+            ..settings()
+        });
         rig.run(2_000, &[1, 2, 3]);
         let before = rig.end();
         for ms in [1_500, 25_000] {
@@ -114,7 +117,8 @@ fn ask_for_isr(rig: &mut Rig, isr: &[i32]) {
 #[test]
 fn a_leader_that_has_not_seen_a_raised_minimum_cannot_shrink_below_it() {
     for fails_over in [false, true] {
-        let mut rig = Rig::cluster(ControllerSettings { min_insync_replicas: 1, ..settings() });
+        let mut rig =
+            Rig::cluster(ControllerSettings { min_insync_replicas: Some(1), ..settings() });
         let seen = rig.end().plus(-1);
         rig.configure("min.insync.replicas", "2");
         if fails_over {

@@ -7,6 +7,7 @@ mod leading;
 mod observers;
 mod power_loss;
 mod probes;
+mod replica_defaults;
 mod seeds;
 mod tiering;
 mod voters;
@@ -79,7 +80,11 @@ fn voter_set(nodes: &[i32]) -> VoterSet {
 
 /// No NoOps, so that offsets stand still.
 fn settings() -> ControllerSettings {
-    ControllerSettings { idle_interval_ms: None, min_insync_replicas: 2, ..Default::default() }
+    ControllerSettings {
+        idle_interval_ms: None,
+        min_insync_replicas: Some(2),
+        ..Default::default()
+    }
 }
 
 /// That of a Corelog broker.
@@ -115,7 +120,7 @@ fn create_topic(number: u8, replicas: &[&[i32]]) -> Command {
     Command::CreateTopics(CreateTopics {
         topics: vec![topic],
         mode: Mode::Apply,
-        defaults: Defaults { partitions: 1, replication_factor: 1 },
+        defaults: Defaults { partitions: 1, replication_factor: Some(1) },
         clamp: Clamp::Off,
         limits: Limits::of(100),
     })

@@ -4,7 +4,7 @@ use super::*;
 
 /// A new leader of the quorum, for brokers of which the last in the ISR is the only eligible one.
 fn after_power_loss() -> Rig {
-    let mut rig = Rig::cluster(ControllerSettings { min_insync_replicas: 1, ..settings() });
+    let mut rig = Rig::cluster(ControllerSettings { min_insync_replicas: Some(1), ..settings() });
     rig.fail_over();
     rig
 }
@@ -40,7 +40,7 @@ fn intact_brokers_lead_without_one_that_stays_away_or_has_doubts() {
 
 #[test]
 fn rebooted_brokers_stay_eligible_beside_a_java_broker_with_a_longer_session() {
-    let mut rig = Rig::active(ControllerSettings { min_insync_replicas: 1, ..settings() });
+    let mut rig = Rig::active(ControllerSettings { min_insync_replicas: Some(1), ..settings() });
     let mut java = registration(3, 1);
     java.features.retain(|(name, _)| name != CORELOG_VERSION);
     for request in [registration(1, 1), registration(2, 1), java] {

@@ -63,7 +63,7 @@ fn a_config_comes_from_the_topic_or_the_cluster_or_the_settings() {
     ];
     for row @ (topic, default, setting, is_on) in rows {
         let mut cluster = Cluster::new("", &["123 isr=12 leader=2", "123 isr=1 leader=1"]);
-        cluster.settings.min_insync_replicas = 1 + u32::from(setting);
+        cluster.settings.min_insync_replicas = Some(1 + u32::from(setting));
         cluster.settings.allows_unclean_election = setting;
         for (resource, value) in [("t", topic), ("", default)] {
             let Some(value) = value else { continue };
@@ -72,7 +72,9 @@ fn a_config_comes_from_the_topic_or_the_cluster_or_the_settings() {
             cluster.configure(resource, "unclean.leader.election.enable", unclean);
         }
         cluster.decide(|draft| remove_broker(draft, ONE, Clean));
-        assert_eq!(has(&cluster.show(0), "elr=1"), is_on, "{row:?}");
+        // Leaders do not know the controller's file, so no ELR rests on its minimum.
+        let is_stored = topic.or(default).is_some();
+        assert_eq!(has(&cluster.show(0), "elr=1"), is_on && is_stored, "{row:?}");
         assert_eq!(has(&cluster.show(1), "recovering"), is_on, "{row:?}");
     }
 }

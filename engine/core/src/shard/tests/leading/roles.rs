@@ -90,6 +90,51 @@ fn a_sole_replica_gains_a_follower_and_loses_it() {
 }
 
 #[test]
+fn an_unset_minimum_is_two_for_three_replicas_that_are_not_being_added() {
+    // The replicas, those being added, the cluster's minimum, and whether one in sync suffices.
+    type Row<'a> = (&'a [i32], &'a [i32], Option<&'a str>, bool);
+    let rows: [Row<'_>; 5] = [
+        (&[1, 2], &[], None, true),
+        (&[1, 2, 3], &[], None, false),
+        (&[1, 2, 3], &[3], None, true),
+        (&[1, 2, 3], &[], Some("1"), true),
+        (&[1, 2], &[], Some("2"), false),
+    ];
+    for row @ (replicas, adding, minimum, suffices) in rows {
+        let mut plan = plan();
+        Arc::make_mut(&mut plan.defaults).min_isr = None;
+        let mut cluster = Cluster::with(plan, replicas, &[1]);
+        let state = state(own(), 1, replicas, &[1]);
+        let state = PartitionRecord { adding: ids(adding), partition_epoch: 1, ..state };
+        cluster.publish(&[Record::Partition(state)]);
+        if let Some(value) = minimum {
+            cluster.configure(ConfigResource::Broker, "min.insync.replicas", value);
+        }
+        let is_stored = cluster.world.produce(batch(Acks::All, 10)).map(|result| result.is_ok());
+        assert_eq!(is_stored, Some(suffices), "{row:?}");
+    }
+}
+
+#[test]
+fn a_former_leader_keeps_only_the_truncated_batches_that_it_has_acknowledged() {
+    for (acks, is_kept) in [(Acks::Leader, true), (Acks::All, false)] {
+        let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+        cluster.reach(2, 0);
+        cluster.produce(batch(acks, 10));
+        cluster.world.settle();
+        cluster.assign((2, 1), &[1, 2], &[2]);
+        let parts = vec![Deletion { partition: own(), range: DeletedRange::From(Offset(0)) }];
+        let deadline = cluster.world.now.instant.plus_ms(60_000);
+        let ticket = cluster.world.ask(Request::Delete(Delete { parts, deadline }));
+        cluster.world.pass(5_000);
+        assert!(
+            matches!(cluster.reply(ticket), Some(Reply::Delete(it)) if it == [Some(Ok(Offset(0)))])
+        );
+        assert_eq!(cluster.world.kept.len(), usize::from(is_kept), "{acks:?}");
+    }
+}
+
+#[test]
 fn an_epoch_starts_after_the_truncation_of_the_previous_role() {
     let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
     let truncate = |cluster: &mut Cluster| {

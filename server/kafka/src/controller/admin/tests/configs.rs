@@ -64,7 +64,7 @@ fn the_configs_of_brokers_are_stored_unchecked_and_others_are_checked() {
         ((BROKER, "-1"), (SET, "log.retention.ms", "1"), Err(Code::InvalidRequest)),
         ((BROKER, "02"), (SET, "log.retention.ms", "1"), Err(Code::InvalidRequest)),
         ((BROKER, ""), (SET, "drained.nodes", "one"), Err(Code::InvalidConfig)),
-        ((BROKER, ""), (DELETE, MIN_ISR, ""), Err(Code::InvalidConfig)),
+        ((BROKER, ""), (SET, MIN_ISR, "0"), Err(Code::InvalidConfig)),
         ((BROKER, "2"), (SET, MIN_ISR, "2"), Err(Code::InvalidConfig)),
         ((BROKER_LOGGER, "2"), (SET, "root", "INFO"), Err(Code::InvalidRequest)),
         ((3, "t"), (SET, "retention.ms", "1"), Err(Code::InvalidRequest)),

@@ -36,7 +36,8 @@ fn a_topic_is_created_with_the_controllers_defaults() {
     let validation = CreateTopicsRequest { validate_only: true, ..create("u", 1, 3) };
     // The controller's file, the request, and the partitions and replicas or the error.
     for (settings, request, expected) in [
-        ("", create("u", -1, -1), Ok((1, 1))),
+        ("", create("u", -1, -1), Ok((1, 3))),
+        ("default.replication.factor=1", create("u", -1, -1), Ok((1, 1))),
         (defaults, create("u", -1, -1), Ok((4, 2))),
         ("", validation, Ok((1, 3))),
         ("", create("u", 1, 4), Err(Code::InvalidReplicationFactor)),
@@ -63,12 +64,16 @@ fn a_topic_is_created_with_the_controllers_defaults() {
 
 #[test]
 fn a_new_topic_shows_static_and_dynamic_defaults() {
-    let cluster = Cluster::with("log.retention.ms=5000\nmin.insync.replicas=3");
-    let configs = cluster.send(create("u", 1, 1)).topics.remove(0).configs.unwrap();
-    // The cluster-wide minimum is 1.
-    for (name, value) in [("retention.ms", "5000"), ("min.insync.replicas", "1")] {
-        let config = configs.iter().find(|config| config.name == name).unwrap();
-        assert_eq!(config.value.as_deref(), Some(value));
+    for (settings, replicas, name, value) in [
+        ("log.retention.ms=5000", 1, "retention.ms", "5000"),
+        ("min.insync.replicas=3", 1, "min.insync.replicas", "3"),
+        ("min.insync.replicas=1", 3, "min.insync.replicas", "1"),
+        ("", 2, "min.insync.replicas", "1"),
+        ("", 3, "min.insync.replicas", "2"),
+    ] {
+        let created = Cluster::with(settings).send(create("u", 1, replicas)).topics.remove(0);
+        let config = created.configs.unwrap().into_iter().find(|config| config.name == name);
+        assert_eq!(config.unwrap().value.as_deref(), Some(value), "{settings} {replicas}");
     }
 }
 

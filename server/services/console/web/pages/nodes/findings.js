@@ -15,7 +15,13 @@ const TABS = new Map([
   ["disk_low", "disks"],
   ["directory_failed", "disks"],
 ]);
-const OF_TOPICS = ["offline", "under_min_isr", "under_replicated", "internal_topic_factor"];
+const OF_TOPICS = [
+  "offline",
+  "under_min_isr",
+  "under_replicated",
+  "internal_topic_factor",
+  "unreplicated"
+];
 const OF_NODES = /^(no_|voter_|even_voters|not_a_voter|reassigning|imbalance|rack_|.*throttle)/;
 
 /**

@@ -1,0 +1,40 @@
+//! A cluster without settings for replicas.
+
+use super::links::{is_replicated, until};
+use super::nodes::{Cluster, eventually};
+use super::operating::{ask, finding};
+use crate::{printed, text};
+
+#[test]
+fn three_brokers_give_a_topic_three_replicas_and_a_minimum_of_two() {
+    let cluster = Cluster::new();
+    cluster.configure(1, "broker,controller", &cluster.servers(1));
+    (2..=3).for_each(|node| cluster.configure(node, "broker", &cluster.servers(1)));
+    printed(cluster.format(1, &["--standalone"]));
+    let [one, two, three] = cluster.start([1, 2, 3]);
+    assert!(printed(ask(&one, "topic create t")).contains("replication factor 3"));
+    printed(ask(&one, "topic create pair --replication-factor 2"));
+    let has_minimum = |topic: &str, minimum: &str| {
+        let line = format!("config get topic {topic} min.insync.replicas -o json");
+        until(&line, || {
+            text(&ask(&one, &line).stdout)
+                .replace(' ', "")
+                .contains(&format!("\"value\":\"{minimum}\""))
+        });
+    };
+    has_minimum("t", "2");
+    has_minimum("pair", "1");
+
+    three.terminate();
+    assert!(printed(ask(&one, "topic create later")).contains("replication factor 3"));
+    eventually(|| one.feed(&["produce", "t"], b"two in sync"));
+    two.terminate();
+    finding(&one, "under_min_isr");
+    assert!(!is_replicated(&one, "t"));
+
+    printed(ask(&one, "config set broker all min.insync.replicas=1"));
+    has_minimum("t", "1");
+    until("one replica suffices", || is_replicated(&one, "t"));
+    printed(ask(&one, "config set broker all --unset min.insync.replicas"));
+    has_minimum("t", "2");
+}
