@@ -15,6 +15,9 @@ ROOT = LIB.parents[1]
 IS_CHECKOUT = (ROOT / "Cargo.toml").exists()
 PINS = tomllib.loads((LIB / "packages.toml").read_text())
 MAVEN = ("mvn", "--quiet", "--batch-mode")
+# Debian's JRE has the compiler as a module, though not as a command.
+JAVAC = ("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "--module",
+         "jdk.compiler/com.sun.tools.javac.Main", "-proc:none", "-source", "17", "-target", "17")
 # Debezium names a further repository. Everything must come from Maven Central.
 POM = """<project><modelVersion>4.0.0</modelVersion><groupId>corelog</groupId>
 <artifactId>stack</artifactId><version>1</version><dependencies>{}</dependencies>

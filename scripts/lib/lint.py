@@ -139,7 +139,7 @@ def vet(files: list[str]) -> str:
 
 def javac(files: list[str]) -> str:
     flags = ["-Xlint:all,-options,-classfile,-path", "-Werror", "-d", "target/lint/classes"]
-    return failure(run(*sql.JAVAC, *flags, "-cp", sql.format_class_path(), *files))
+    return failure(run(*installer.JAVAC, *flags, "-cp", sql.format_class_path(), *files))
 
 
 def shellcheck(files: list[str]) -> str:

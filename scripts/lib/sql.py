@@ -16,22 +16,23 @@ import zipfile
 from pathlib import Path
 from typing import Any
 
-from installer import LIB, MAVEN, PINS, Installer, InstallError, cache, find_corelog, program
+from installer import JAVAC, LIB, MAVEN, PINS, Installer, InstallError, cache, find_corelog, program
 
 HOME = cache("sql")
 INSTALLER = Installer(HOME)
 CONNECTOR, GATEWAY = PINS["maven"]["flink-kafka"]
 AVRO = f"org.apache.flink:flink-sql-avro-confluent-registry:{GATEWAY.split(':')[2]}"
 SOURCES = sorted((LIB / "flink").glob("*.java"))
-# Debian's JRE has the compiler as a module, though not as a command.
-JAVAC = ("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "--module",
-         "jdk.compiler/com.sun.tools.javac.Main", "-proc:none", "-source", "17", "-target", "17")
 HOST = "127.0.0.1"
 # Each job runs in the shell's process.
 LOCAL = {
     "execution.target": "local", "execution.attached": True, "parallelism.default": 1,
     "rest.address": HOST, "jobmanager.rpc.address": HOST, "jobmanager.bind-host": HOST,
-    "taskmanager.host": HOST, "taskmanager.bind-host": HOST}
+    "taskmanager.host": HOST, "taskmanager.bind-host": HOST,
+    "metrics.reporter.late.factory.class": "corelog.flink.LateRecords",
+    "metrics.reporter.late.interval": "2s",
+    # In two phases, Flink counts all late records of one window and key as one.
+    "table.optimizer.agg-phase-strategy": "ONE_PHASE"}
 OPENED = ("java.lang", "java.net", "java.io", "java.nio", "java.text", "java.time", "java.util",
           "java.util.concurrent", "java.util.concurrent.atomic", "sun.nio.ch")
 # After a failed local job, Flink may say only that its cluster is gone. So the format speaks too.
@@ -42,7 +43,7 @@ appender.file.type = File
 appender.file.append = false
 appender.file.fileName = {}
 appender.file.layout.type = PatternLayout
-appender.file.layout.pattern = %d %p %c - %m%n
+appender.file.layout.pattern = %d %p %c - %m%n%ex
 logger.format.name = corelog.flink
 logger.format.appenderRef.console.ref = console
 appender.console.name = console
@@ -117,27 +118,39 @@ def format_class_path() -> str:
     return ":".join(str(it) for jar in jars for it in sorted(jar.parent.glob(jar.name)))
 
 
-def install_format() -> Path:
-    """The jar of the format `corelog-registry`."""
+def own_jar(name: str, pattern: str, service: str, providers: list[str]) -> Path:
+    """A jar with those classes of flink/ whose files match the pattern."""
     class_path = format_class_path()
     pin = class_path + "".join(source.read_text() for source in SOURCES)
     classes = INSTALLER.install("flink-format", pin, lambda directory: [
         *JAVAC, "-cp", class_path, "-d", directory, *SOURCES])
-    jar, partial = classes / "corelog-registry.jar", classes / f"{os.getpid()}.partial"
+    jar, partial = classes / name, classes / f"{os.getpid()}.partial"
     if not jar.exists():
         with zipfile.ZipFile(partial, "w") as archive:
-            archive.writestr("META-INF/services/org.apache.flink.table.factories.Factory",
-                             "corelog.flink.RegistryFormat\n")
-            for path in classes.rglob("*.class"):
+            archive.writestr(f"META-INF/services/org.apache.flink.{service}",
+                             "".join(f"corelog.flink.{provider}\n" for provider in providers))
+            for path in classes.rglob(pattern):
                 archive.write(path, path.relative_to(classes))
         partial.rename(jar)
     return jar
 
 
+def install_format() -> Path:
+    """The jar of the formats `corelog-registry` and `corelog-json`."""
+    return own_jar("corelog-registry.jar", "*.class", "table.factories.Factory",
+                   ["RegistryFormat", "JsonFormat"])
+
+
+def install_reporter() -> Path:
+    """Flink looks for reporters on its own class path, and not in the jars of a job."""
+    return own_jar("corelog-late-records.jar", "LateRecords*.class",
+                   "metrics.reporter.MetricReporterFactory", ["LateRecords"])
+
+
 def jars_for(text: str, given: list[Path]) -> list[Path]:
     """The connector, and the formats that these statements name."""
     jars = [maven(CONNECTOR), *given]
-    if "corelog-registry" in text or "corelog.flink." in text:
+    if "corelog-registry" in text or "corelog-json" in text:
         jars += [install_format(), *format_libraries()]
     if "avro-confluent" in text and not any("avro-confluent" in jar.name for jar in given):
         try:
@@ -221,7 +234,7 @@ def main() -> int:
     tables = describe(corelog, others)
     definitions = "".join(f"{table['ddl']}\n" for table in tables)
     try:
-        class_path = install_flink()
+        class_path = [*install_flink(), install_reporter()]
         jars = jars_for(definitions + ("corelog-registry" if job is None else job), chosen.jar)
     except InstallError as error:
         sys.exit(f"sql: {error}")

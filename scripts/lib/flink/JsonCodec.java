@@ -65,6 +65,14 @@ final class JsonCodec implements Codec {
     this.quotesMixed = quotesMixed;
   }
 
+  /** For records without a schema. */
+  JsonCodec() {
+    registry = null;
+    root = MAPPER.createObjectNode();
+    own = new JsonShape(root, this::document);
+    quotesMixed = false;
+  }
+
   /** As in the registry, an unknown `$schema` means draft 7. */
   private static JsonNode parse(Registry.Version version) throws IOException {
     JsonNode schema = MAPPER.readTree(version.text());
@@ -88,6 +96,11 @@ final class JsonCodec implements Codec {
     return (payload, type) -> read(
         MAPPER.readValue(payload.array(), payload.position(), payload.remaining(), JsonNode.class),
         written, own, type);
+  }
+
+  /** Reads a record that names no schema of its own. */
+  Object read(byte[] record, LogicalType type) throws IOException {
+    return read(MAPPER.readValue(record, JsonNode.class), own, own, type);
   }
 
   private Object read(JsonNode node, JsonShape written, JsonShape shape, LogicalType type) {
@@ -139,11 +152,14 @@ final class JsonCodec implements Codec {
     };
   }
 
-  /** A fraction means the nearest binary number, but an integer must keep its digits. */
+  /** The nearest binary number, which must have all the digits that the record has. */
   private static double nearest(BigDecimal number, double near) {
-    var digits = new MathContext(number.stripTrailingZeros().precision());
-    boolean keepsDigits = new BigDecimal(near, digits).compareTo(number) == 0;
-    Exact.require(keepsDigits || number.scale() != 0 && near != 0);
+    BigDecimal written = number.stripTrailingZeros();
+    boolean keepsDigits =
+        new BigDecimal(near, new MathContext(written.precision())).compareTo(number) == 0;
+    // The shortest text of a binary number may round its last digit the other way.
+    Exact.require(keepsDigits || number.scale() != 0 && near != 0
+        && new BigDecimal(near).subtract(written).abs().compareTo(written.ulp()) < 0);
     return near;
   }
 

@@ -2,6 +2,7 @@ package corelog.flink;
 
 import java.time.DateTimeException;
 import java.util.function.Supplier;
+import org.slf4j.LoggerFactory;
 
 /** A value that cannot be converted exactly, with the path to its field. */
 final class Refusal extends RuntimeException {
@@ -38,6 +39,26 @@ final class Refusal extends RuntimeException {
       refusal.path = refusal.path.isEmpty() ? field : field + "." + refusal.path;
       throw refusal;
     }
+  }
+
+  /** Logs why a job fails. The result has no cause: Flink's shell shows only the innermost. */
+  static Refusal ofJob(String verb, String source, Throwable error, String remedy) {
+    var failure = new Refusal(
+        "cannot " + verb + " a record of `" + source + "`: " + reason(error) + remedy);
+    failure.addSuppressed(error);
+    LoggerFactory.getLogger(Refusal.class).error(failure.getMessage());
+    return failure;
+  }
+
+  /** For a record that cannot be read. `prefix` is that of the format's options. */
+  static String remedy(String prefix) {
+    return "; change a column's type with ALTER TABLE and MODIFY, or skip such records with '"
+        + prefix + ".skip-errors' = 'true'";
+  }
+
+  static String reason(Throwable error) {
+    String text = error.getMessage() == null ? error.toString() : error.getMessage();
+    return text.replaceAll("\\p{Cc}", " ");
   }
 
   @Override

@@ -106,10 +106,11 @@ final class Serde implements DeserializationSchema<RowData>, SerializationSchema
       boolean isBad = error instanceof Refusal || error instanceof FileNotFoundException;
       if (isBad && options.get(RegistryFormat.SKIP_ERRORS)) {
         LOG.warn("skipped a record of `{}`: {}", options.get(RegistryFormat.SUBJECT),
-            reason(error));
+            Refusal.reason(error));
         return null;
       }
-      throw failure("read", error);
+      String remedy = isBad ? Refusal.remedy((isKey ? "key" : "value") + ".corelog-registry") : "";
+      throw Refusal.ofJob("read", options.get(RegistryFormat.SUBJECT), error, remedy);
     }
   }
 
@@ -139,7 +140,7 @@ final class Serde implements DeserializationSchema<RowData>, SerializationSchema
     try {
       return reader.read(bytes, isSingle ? columns.getTypeAt(0) : columns);
     } catch (IOException | RuntimeException | StackOverflowError error) {
-      throw new Refusal(reason(error) + " (schema " + id + ")");
+      throw new Refusal(Refusal.reason(error) + " (schema " + id + ")");
     }
   }
 
@@ -160,19 +161,8 @@ final class Serde implements DeserializationSchema<RowData>, SerializationSchema
     }
   }
 
-  /** The result has no cause, since Flink's shell shows only the innermost. */
   private RuntimeException failure(String verb, Exception error) {
-    String subject = options.get(RegistryFormat.SUBJECT);
-    var failure = new Refusal(
-        "cannot " + verb + " a record of `" + subject + "`: " + reason(error));
-    failure.addSuppressed(error);
-    LOG.error(failure.getMessage());
-    return failure;
-  }
-
-  private static String reason(Throwable error) {
-    String text = error.getMessage() == null ? error.toString() : error.getMessage();
-    return text.replaceAll("\\p{Cc}", " ");
+    return Refusal.ofJob(verb, options.get(RegistryFormat.SUBJECT), error, "");
   }
 
   @Override

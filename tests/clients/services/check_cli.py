@@ -332,23 +332,27 @@ def check_tls(site):
 
 def check_ddl(site):
     node = site.secured
-    kinds = ("json", "avro", "schema", "proto", "empty")
+    kinds = ("json", "avro", "money", "schema", "proto", "empty")
     topics = {kind: f"cli-ddl-{kind}" for kind in kinds}
     for topic in topics.values():
         node.cli("topic", "create", topic)
     node.cli("produce", topics["json"], "-k", "k", input='{"order":1}\n{"order":1.5,"b":[true]}')
     state = {"name": "state", "type": {"type": "enum", "name": "State", "symbols": ["NEW"]}}
     time = {"name": "at", "type": {"type": "int", "logicalType": "time-millis"}}
+    cents = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
     for kind, name, text in (("avro", "AVRO", record(ID, NOTE, state, time)),
+                             ("money", "AVRO", record({"name": "amount", "type": cents})),
                              ("schema", "JSON", OBJECT), ("proto", "PROTOBUF", PROTO)):
         body = {"schemaType": name, "schema": text}
         node.registry.post(f"/subjects/{topics[kind]}-value/versions", body).ok()
     for kind, code, parts in (
-            ("json", 0, ("`order` DOUBLE", "`b` ARRAY<BOOLEAN>", "`record_key` STRING", "'json'")),
+            ("json", 0, ("`order` DOUBLE", "`b` ARRAY<BOOLEAN>", "`record_key` STRING",
+                         "'corelog-json'")),
             ("avro", 0, ("`id` BIGINT NOT NULL", "`note` STRING,", "`at` INT NOT NULL",
                          '{"name":"at","type":{"type":"int"}}')),
-            ("schema", 0, (f"CREATE VIEW `{topics['schema']}`", "AS BIGINT) AS `id`")),
-            ("proto", 1, ("no format for Protobuf", "--decode value")),
+            ("money", 0, ("`amount` DECIMAL(9, 2)", "'corelog-registry'")),
+            ("schema", 0, (f"CREATE TABLE `{topics['schema']}`", "`id` BIGINT", "corelog-sql")),
+            ("proto", 0, ("'corelog-registry'",)),
             ("empty", 1, ("it has no record",))):
         done = client(node, "schema", "ddl", topics[kind], code=code)
         has(done.stderr if code else done.stdout, *parts)

@@ -2,6 +2,8 @@
 
 import json
 import os
+import re
+import time
 
 from nodes import PASSWORDS
 from report import expect
@@ -28,8 +30,8 @@ CASES = [
     ("ddl-avro", 0, "`at` BIGINT", "`u` is left out", "basic-auth.user-info.\n"),
     ("ddl-avro --full-types", 0, "`at` TIMESTAMP_LTZ(6)", "`u` ROW<`int` INT, `string` STRING>",
      "`record_key` BIGINT"),
-    ("ddl-json", 0, "`tags` STRING", "VIEW `ddl-json` ", "TABLE `ddl-json$raw`",
-     "TABLE `ddl-json$write`", "`b` STRING"),
+    ("ddl-json", 0, "`tags` STRING", "TABLE `ddl-json` ", "`b` BYTES", "- INTERVAL '5' SECOND"),
+    ("ddl-json --bounded", 0, "WATERMARK FOR `event_time` AS CAST(NULL"),
     ("ddl-json --full-types", 0, "`tags` ARRAY<BIGINT>"),
     ("ddl-json --upsert ddl-json", 0, "'upsert-kafka'", "PRIMARY KEY (`record_key`)"),
     ("ddl-json --upsert typo", 2, "none of the topics"),
@@ -61,3 +63,38 @@ def check_registry_format(site):
     ddl = checked(node.command("schema", "ddl", "ddl-avro", "--registry-format"),
                   env=os.environ | {"CORELOG_SCHEMA_REGISTRY_URL": ",".join([urls, *others])})
     assert f"url' = '{urls}'" in ddl, ddl
+
+
+def check_the_advised_copies_keep_every_record(site):
+    node = site.plain
+    environment = os.environ | {"CORELOG_BOOTSTRAP": node.bootstrap,
+                                "CORELOG_SCHEMA_REGISTRY_URL": node.registry.url}
+
+    def run(command, **streams):
+        program = f'corelog() {{ "{site.corelog}" "$@"; }}; {command}'
+        return checked(["bash", "-o", "pipefail", "-ec", program], env=environment, **streams)
+
+    def records(topic, flags):
+        lines = run(f"corelog consume {topic} {flags} -o json").splitlines()
+        return [[one["key"], one["value"], one["timestamp"], one["headers"][:1]]
+                for one in map(json.loads, lines)]
+
+    now = int(time.time()) * 1000
+    lines = "".join(json.dumps({"key": "k", "value": value, "timestamp": now - 7,
+                                "headers": [{"name": "h", "value": "x"}]}) + "\n"
+                    for value in ('{"a":{}}', None))
+    recursive = {"type": "record", "name": "R", "fields": [
+        {"name": "a", "type": {"type": "map", "values": "R"}}]}
+    usable = recursive | {"fields": [{"name": "a", "type": {"type": "map", "values": "int"}}]}
+    for topic, schema, flag, decode in (("ddl-in-header", usable, "--schema-header", True),
+                                        ("ddl-recursive", recursive, "", False)):
+        node.registry.post(f"/subjects/{topic}-value/versions", {"schema": json.dumps(schema)}).ok()
+        run(f"corelog topic create {topic}; corelog topic create {topic}-copy")
+        run(f"corelog produce {topic} --json --encode value {flag}", input=lines)
+        error = node.attempt("schema", "ddl", topic, "--registry-format",
+                             "--registry", node.registry.url).stderr
+        advice = re.search(r"`(corelog consume .*)`", error)[1].replace("TOPIC", topic)
+        run(advice.replace("COPY", f"{topic}-copy").replace("SUBJECT", f"{topic}-value"))
+        expect(records(f"{topic}-copy", "--decode value" if decode else ""),
+               records(topic, "--decode value"), "the copy")
+        assert "CREATE TABLE" in run(f"corelog schema ddl {topic}-copy")

@@ -2,7 +2,6 @@ package corelog.flink;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import java.io.BufferedReader;
-import java.io.IOException;
 import java.io.InputStreamReader;
 import java.math.BigDecimal;
 import java.util.HexFormat;
@@ -13,9 +12,12 @@ import org.apache.flink.table.data.RowData;
 import org.apache.flink.table.types.logical.RowType;
 import org.apache.flink.table.types.logical.utils.LogicalTypeParser;
 
-/** Runs the format without a job: reads `record` with `source`, and writes it with `sink`. */
+/**
+ * Runs the formats without a job: reads `record` with `source`, or else as plain JSON, and writes
+ * it with `sink`.
+ */
 public final class Convert {
-  public static void main(String[] arguments) throws IOException {
+  public static void main(String[] arguments) throws Exception {
     var lines = new BufferedReader(new InputStreamReader(System.in));
     for (String line; (line = lines.readLine()) != null; ) {
       JsonNode request = JsonCodec.MAPPER.readTree(line);
@@ -24,8 +26,9 @@ public final class Convert {
       var type = (RowType) LogicalTypeParser.parse(
           request.get("type").asText(), Convert.class.getClassLoader());
       try {
-        Serde source = serde(request.get("source"), type);
-        source.open((DeserializationSchema.InitializationContext) null);
+        DeserializationSchema<RowData> source = request.hasNonNull("source")
+            ? serde(request.get("source"), type) : new JsonFormat.Decoder("t", false, type, null);
+        source.open(null);
         RowData row = source.deserialize(HexFormat.of().parseHex(request.get("record").asText()));
         result.put("shown", row == null ? "no row" : shown(Rows.fields(row, type).get("v")));
         if (request.hasNonNull("sink")) {

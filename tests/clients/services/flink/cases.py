@@ -180,3 +180,23 @@ WRITES = [
     (Json, "INT", 5, {"maximum": 4}, Refused("does not match the schema")),
     (Json, "ROW<a INT>", {}, json_object(a="integer") | {"required": ["a"]}, Refused("required")),
 ]
+# The text of a field in JSON without a schema, the column, and what the column has.
+PLAIN_READS = [
+    ("19.99", "BIGINT", Refused("`v`: 19.99 does not fit BIGINT")),
+    ("19.99", "DECIMAL(9, 2)", "19.99"),
+    ("19.99", "DOUBLE", "19.99"),
+    ("19.999", "DECIMAL(9, 2)", MISFIT),
+    ("20.0", "BIGINT", "20"),
+    ("[1, 2.5]", "ARRAY<BIGINT>", MISFIT),
+    ('{"a": 1e30}', "ROW<a BIGINT>", MISFIT),
+    ('"yes"', "BOOLEAN", MISFIT),
+    ("9007199254740993", "DOUBLE", MISFIT),
+    ("9007199254740993.0", "DOUBLE", MISFIT),
+    ("12345678901234567.89", "DOUBLE", MISFIT),
+    ("1e-999999999", "DOUBLE", MISFIT),
+    ("0.10000000000000001", "DOUBLE", "0.1"),
+    ("5.684341886080802e-14", "DOUBLE", "5.6843418860808015E-14"),
+    ('"2030-01-31T12:00:00.250999Z"', "TIMESTAMP_LTZ(3)", MISFIT),
+    ('{"a": 12345678901234567.89}', "STRING", '{"a":12345678901234567.89}'),
+    ("1} {", "BIGINT", Refused("skip-errors")),
+]

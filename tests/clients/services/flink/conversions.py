@@ -19,7 +19,7 @@ from peer import Peer
 from report import expect
 from tools import checked
 
-from .cases import JSON_PRICE, PRICE, READS, ROUND_TRIPS, STRING, WRITES, Refused
+from .cases import JSON_PRICE, PLAIN_READS, PRICE, READS, ROUND_TRIPS, STRING, WRITES, Refused
 from .confluent import IMPORTS, Avro, Json, Protobuf, decimal_message, json_object, record
 
 
@@ -45,6 +45,8 @@ class Conversions(contextlib.ExitStack):
                            (self.write, WRITES)):
             for number, row in enumerate(rows, 1):
                 yield f"{body.__name__}/{number}-{row[0].TYPE}", functools.partial(body, *row)
+        for number, row in enumerate(PLAIN_READS, 1):
+            yield f"plain/{number}", functools.partial(self.plain, *row)
         for body in (self.framing, self.single_columns, self.message_indexes, self.syntaxes,
                      self.registered_by_the_serializer, self.references, self.rules, self.tls,
                      self.namesakes, self.other_values_among_strings, self.a_proxy_without_a_route,
@@ -114,6 +116,9 @@ class Conversions(contextlib.ExitStack):
                               self.options(sink))
         assert "shown" in result, result
         judge(result, expected, lambda it: sink.read(bytes.fromhex(it["record"]))["v"])
+
+    def plain(self, text, column, shown):
+        judge(self.convert(column, f'{{"v": {text}}}'.encode(), None), shown)
 
     def framing(self):
         subject, other = self.field(Avro, "int"), self.subject(Avro, record("Other", v="int"))

@@ -12,10 +12,7 @@ pub(super) fn reader_schema(
     schema: &dyn Schema,
     columns: &[Column],
 ) -> Result<Option<String>, String> {
-    let text = schema.formatted("resolved").unwrap_or_else(|| schema.canonical());
-    let mut json = Json::parse(&text).map_err(|error| error.to_string())?;
-    let mut seen = Seen::default();
-    seen.adapt(&mut json);
+    let (json, seen) = adapted(schema)?;
     if !seen.has_named {
         return Ok(None);
     }
@@ -26,6 +23,20 @@ pub(super) fn reader_schema(
         Some((name, why)) => Err(format!("the schema has an enum or a fixed, and {why} in {name}")),
         None => Ok(Some(json.to_string())),
     }
+}
+
+/// Whether a field has a scale, or a unit of time that an earlier version may not have had. Flink's
+/// format takes both from the table, whatever the record's own schema says.
+pub(super) fn has_unit(schema: &dyn Schema) -> bool {
+    adapted(schema).is_ok_and(|(_, seen)| seen.has_unit)
+}
+
+fn adapted(schema: &dyn Schema) -> Result<(Json, Seen), String> {
+    let text = schema.formatted("resolved").unwrap_or_else(|| schema.canonical());
+    let mut json = Json::parse(&text).map_err(|error| error.to_string())?;
+    let mut seen = Seen::default();
+    seen.adapt(&mut json);
+    Ok((json, seen))
 }
 
 /// What SQL has no type for, anywhere in the column.
@@ -43,6 +54,7 @@ pub(super) fn unsupported(column: &Column) -> Option<&str> {
 struct Seen {
     has_named: bool,
     has_plain_fixed: bool,
+    has_unit: bool,
 }
 
 impl Seen {
@@ -52,16 +64,13 @@ impl Seen {
         let (kind, logical) = (text("type"), text("logicalType"));
         self.has_named |= matches!(kind, Some("enum" | "fixed"));
         self.has_plain_fixed |= kind == Some("fixed") && logical != Some("decimal");
+        self.has_unit |= logical
+            .is_some_and(|it| matches!(it, "decimal" | "time-micros") || it.contains("timestamp"));
         match json {
             Json::Array(all) => all.iter_mut().for_each(|one| self.adapt(one)),
             Json::Object(fields) => fields.retain_mut(|(name, value)| {
                 match (name.as_str(), value.as_str()) {
-                    ("logicalType", Some("time-millis" | "time-micros" | "timestamp-micros")) => {
-                        return false;
-                    }
-                    ("logicalType", Some("local-timestamp-millis")) => {
-                        *value = Json::String("timestamp-millis".to_owned());
-                    }
+                    ("logicalType", Some("time-millis")) => return false,
                     ("type" | "fields" | "items" | "values", None) => self.adapt(value),
                     _ => {}
                 }
@@ -81,14 +90,14 @@ mod tests {
     #[test]
     fn only_enums_and_fixed_types_need_a_reader_schema() {
         let an_enum = r#"{"type":"enum","name":"E","symbols":["A"]}"#;
-        let micros = r#"{"type":"long","logicalType":"timestamp-micros"}"#;
+        let time = r#"{"type":"int","logicalType":"time-millis"}"#;
         let record = |a: &str, b: &str| {
             let fields = format!(r#"[{{"name":"a","type":{a}}},{{"name":"b","type":{b}}}]"#);
             format!(r#"{{"type":"record","name":"R","fields":{fields}}}"#)
         };
         for (a, b, expected) in [
-            (micros, r#"["int","string"]"#, Ok(None)),
-            (an_enum, micros, Ok(Some(record(an_enum, r#"{"type":"long"}"#)))),
+            (time, r#"["int","string"]"#, Ok(None)),
+            (an_enum, time, Ok(Some(record(an_enum, r#"{"type":"int"}"#)))),
             (an_enum, r#"["int","string"]"#, Err(())),
             (r#"{"type":"fixed","name":"F","size":2}"#, r#""int""#, Err(())),
         ] {

@@ -3,7 +3,7 @@
 //! - `sample`: how the newest records are encoded
 //! - `connector`: the options with which Flink reaches the brokers and the registry
 //! - `avro`: what Flink's Avro format needs
-//! - `registered`: what Corelog's format needs
+//! - `registered`: what Corelog's format for schemas needs
 //! - `table`: the statements
 
 mod avro;
@@ -31,8 +31,8 @@ use connector::Options;
 use sample::Sample;
 use table::{Key, Table, Values};
 
-const COPY: &str = "copy the topic as JSON: `corelog consume TOPIC --decode value | corelog \
-                    produce COPY`";
+/// Keeps keys, headers, timestamps and tombstones.
+const COPY: &str = "corelog consume TOPIC --decode value -o json | corelog produce COPY --json";
 
 #[derive(Debug, Args)]
 pub(crate) struct DdlArguments {
@@ -43,7 +43,7 @@ pub(crate) struct DdlArguments {
     /// JSON]
     #[arg(long, value_name = "SUBJECT[@VERSION]", requires = "topics")]
     value_schema: Option<Name>,
-    /// Read and write Avro, Protobuf and JSON Schema with the Flink format of scripts/sql
+    /// Use the format of scripts/sql also for Avro that Flink's own format reads exactly
     #[arg(long)]
     registry_format: bool,
     /// Also decode keys, JSON's arrays and maps, and Avro's unions and finer timestamps
@@ -96,7 +96,7 @@ struct Layout {
 }
 
 fn refused(why: &dyn fmt::Display) -> Failure {
-    Failure::BadSchema(format!("{why}; {COPY}"))
+    Failure::BadSchema(format!("{why}; copy the topic as JSON: `{COPY}`"))
 }
 
 pub(super) fn run(arguments: &DdlArguments) -> Result<(), Failure> {
@@ -144,8 +144,10 @@ impl Describer<'_> {
         let name = topic.name.clone();
         let sample = Sample::read(&mut self.cluster, topic, self.arguments.sample)?;
         let layouts = match self.schema(&name, &sample)? {
-            Some(it) if self.arguments.registry_format => self.layouts(&name, &it, &sample)?,
-            Some(version) => vec![self.with_flinks_format(&version, &sample)?],
+            Some(version) => match self.with_flinks_format(&version, &sample)? {
+                Some(layout) => vec![layout],
+                None => self.layouts(&name, &version, &sample)?,
+            },
             None => vec![sample.inferred()],
         };
         let is_upsert = self.arguments.upsert.contains(&name);
@@ -154,9 +156,9 @@ impl Describer<'_> {
         let text = is_upsert.then_some(Key { kind: ColumnType::String, registry: None });
         let key = decoded.or_else(|| sample.key()).or(text);
         let (topic, key, options) = (name.as_str(), key.as_ref(), &self.options);
-        let logs_misfits = self.arguments.registry_format;
+        let is_bounded = self.arguments.bounded;
         let table =
-            |layout| Table { topic, key, is_upsert, logs_misfits, layout, options }.statements();
+            |layout| Table { topic, key, is_upsert, is_bounded, layout, options }.statement();
         let ddl = Some(Vec::from_iter(layouts.iter().map(table)).join("\n"));
         let format = layouts.first().map(|layout| layout.values.format());
         Ok(Described { topic: name, format, ddl, problem: None })
@@ -182,42 +184,32 @@ impl Describer<'_> {
         }
     }
 
+    /// `None` unless `avro-confluent` reads every value of the topic exactly.
     fn with_flinks_format(
         &mut self,
         version: &Version,
         sample: &Sample,
-    ) -> Result<Layout, Failure> {
+    ) -> Result<Option<Layout>, Failure> {
+        let has_plain_ids = !sample.has_header
+            && sample.unframed == 0
+            && !matches!(sample.id, Some(SchemaId::Guid(_)));
+        let is_avro = version.schema_type == Format::Avro.name();
+        if self.arguments.registry_format || !is_avro || !has_plain_ids {
+            return Ok(None);
+        }
         let schema = self.registry.parse(version)?;
         let columns = schema.columns().map_err(|error| refused(&error))?;
         let is_record = columns.iter().any(|column| !column.name.is_empty());
-        let values = match schema.format() {
-            Format::Protobuf => {
-                return Err(Failure::BadSchema(format!(
-                    "Flink has no format for Protobuf with a schema id; use --registry-format, or \
-                     {COPY}"
-                )));
-            }
-            Format::Json if is_record && sample.id.is_none() && sample.unframed > 0 => {
-                Values::Json { skips_errors: sample.has_other_than_objects() }
-            }
-            Format::Json => Values::PrefixedJson,
-            Format::Avro if !is_record => return Err(refused(&"Flink reads only Avro records")),
-            Format::Avro if sample.has_header || matches!(sample.id, Some(SchemaId::Guid(_))) => {
-                return Err(refused(&"Flink reads no schema id from a header, and no GUID"));
-            }
-            Format::Avro if sample.unframed > 0 => {
-                return Err(refused(&"some records have no schema id"));
-            }
-            Format::Avro => {
-                let reader =
-                    avro::reader_schema(&*schema, &columns).map_err(|why| refused(&why))?;
-                let login = self.arguments.with_secrets.then(|| self.registry.login()).flatten();
-                let properties = ClientSettings::current().properties();
-                let options = connector::registry(&self.registry.url(), login, properties);
-                Values::Avro { options, reader }
-            }
+        let is_exact = !avro::has_unit(&*schema);
+        let (true, Ok(reader)) = (is_record && is_exact, avro::reader_schema(&*schema, &columns))
+        else {
+            return Ok(None);
         };
-        Ok(Layout { source: format!("From {version}."), values, columns, suffix: None })
+        let login = self.arguments.with_secrets.then(|| self.registry.login()).flatten();
+        let properties = ClientSettings::current().properties();
+        let options = connector::registry(&self.registry.url(), login, properties);
+        let values = Values::Avro { options, reader };
+        Ok(Some(Layout { source: format!("From {version}."), values, columns, suffix: None }))
     }
 }
 

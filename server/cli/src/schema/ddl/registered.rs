@@ -1,4 +1,4 @@
-//! The tables of `--registry-format`, whose format is in `scripts/lib/flink`.
+//! The tables of topics with a schema, whose format is in `scripts/lib/flink`.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,12 @@ use corelog_schema::column::{Column, ColumnType};
 use super::connector::{self, Options};
 use super::sample::Sample;
 use super::table::{Key, Values, left_out};
-use super::{Describer, Layout, avro, refused};
+use super::{COPY, Describer, Layout, avro, refused};
 use crate::failure::Failure;
-use crate::progress;
 use crate::registry::{Version, found};
 
 impl Describer<'_> {
-    /// A table for each type of record that the sample has, or a view and a table to write to.
+    /// A table for each type of record that the sample has.
     pub(super) fn layouts(
         &mut self,
         topic: &str,
@@ -24,10 +23,15 @@ impl Describer<'_> {
     ) -> Result<Vec<Layout>, Failure> {
         let is_json = version.schema_type == Format::Json.name();
         if !is_json && sample.has_header {
-            return Err(refused(&"a format of Flink cannot see a schema id in a header"));
+            return Err(Failure::BadSchema(format!(
+                "a format of Flink cannot see a schema id in a header; copy the topic with the ids \
+                 in its values: `{COPY} --encode value --value-schema SUBJECT`"
+            )));
         }
-        if !is_json && sample.unframed > 0 {
-            return Err(refused(&"some records have no schema id"));
+        let is_plain = sample.id.is_none() && sample.unframed > 0;
+        if !is_json && is_plain {
+            let why = "its records have no schema id; leave out --value-schema";
+            return Err(Failure::BadSchema(why.to_owned()));
         }
         let (subject, arguments) = (format!("{topic}-value"), self.arguments);
         if let Some(message) = &arguments.value_message {
@@ -36,17 +40,13 @@ impl Describer<'_> {
             }
             return Ok(vec![self.layout(&subject, version, Some(message), true)?]);
         }
-        if is_json && sample.id.is_none() && sample.unframed > 0 {
-            return Ok(vec![self.with_flinks_format(version, sample)?]);
-        }
-        if is_json && !arguments.full_types {
-            // Jobs rely on the view's casts, and on reading without the registry.
-            let mut layouts = vec![self.with_flinks_format(version, sample)?];
-            match self.layout(&subject, version, None, false) {
-                Ok(layout) => layouts.push(Layout { suffix: Some("write".to_owned()), ..layout }),
-                Err(why) => progress::warn(format_args!("`{topic}` is read-only: {why}")),
+        if is_plain {
+            let columns = self.registry.parse(version)?.full_columns(None);
+            let columns = columns.map_err(|error| refused(&error))?;
+            if columns.iter().any(|column| left_out(column).is_none()) {
+                let source = format!("From {version}.");
+                return Ok(vec![Layout { source, values: Values::Json, columns, suffix: None }]);
             }
-            return Ok(layouts);
         }
         let types = self.types(&subject, version, sample)?;
         if types.is_empty() {
@@ -184,13 +184,11 @@ impl Describer<'_> {
     }
 }
 
-/// Gives a column the type that it has with Flink's own formats, so that a query runs on both.
+/// Gives a column its type without `--full-types`. Flink's own Avro format has the same types.
 fn simplify(column: &mut Column, format: Format, has_reader: bool) {
     let is_json = format == Format::Json;
     match &mut column.kind {
         ColumnType::Array(_) | ColumnType::Map(..) if is_json => column.kind = ColumnType::String,
-        // The view decodes no base64, so a copy of its column must not be encoded again.
-        ColumnType::Bytes if is_json => column.kind = ColumnType::String,
         ColumnType::Time { .. } if has_reader => column.kind = ColumnType::Int,
         ColumnType::Timestamp { precision, is_utc } => {
             // JSON may have nine digits, and the format cuts none.

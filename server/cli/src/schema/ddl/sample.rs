@@ -64,10 +64,6 @@ impl Sample {
         self.has_key.then(|| Key { kind: raw(self.has_binary_key), registry: None })
     }
 
-    pub(super) fn has_other_than_objects(&self) -> bool {
-        self.object_count < self.unframed
-    }
-
     /// For values without a schema.
     pub(super) fn inferred(&self) -> Layout {
         let columns = corelog_schema::sample::columns(&self.objects);
@@ -77,9 +73,12 @@ impl Sample {
             let source = "The values are no JSON objects.".to_owned();
             return Layout { source, values: Values::Raw, columns: vec![column], suffix: None };
         }
-        let source = format!("From a sample of {}.", counted(self.objects.len(), "record"));
-        let values = Values::Json { skips_errors: self.has_other_than_objects() };
-        Layout { source, values, columns, suffix: None }
+        let mut source = format!("From a sample of {}.", counted(self.objects.len(), "record"));
+        if self.object_count < self.unframed {
+            source += " Some values are no JSON objects, and fail a query unless \
+                       'value.corelog-json.skip-errors' is 'true'.";
+        }
+        Layout { source, values: Values::Json, columns, suffix: None }
     }
 
     fn add(&mut self, value: &[u8]) {

@@ -1,4 +1,4 @@
-//! Writes the statements that make a topic a table of Flink SQL.
+//! Writes the statement that makes a topic a table of Flink SQL.
 
 use corelog_client::escape::needs_escape;
 use corelog_schema::column::{Column, ColumnType};
@@ -8,27 +8,23 @@ use super::avro::unsupported;
 use super::connector::Options;
 use crate::escape::Escaped;
 
-/// How long a window waits for records with earlier timestamps.
+/// How long a window of an unbounded query waits for records with earlier timestamps.
 const LATENESS: &str = "INTERVAL '5' SECOND";
 
 const REGISTRY_FORMAT: &str = "corelog-registry";
 
-/// A function in the jar of that format.
-const LOG_MISFIT: &str = "corelog_log_misfit";
+const JSON_FORMAT: &str = "corelog-json";
 
 /// How Flink reads the values.
 #[derive(Debug)]
 pub(super) enum Values {
-    Json {
-        skips_errors: bool,
-    },
-    /// JSON behind a schema id, which no format of Flink reads. A view takes the values apart.
-    PrefixedJson,
+    /// JSON without a schema id. Flink's `json` format would read 19.99 into a BIGINT as 19.
+    Json,
     Avro {
         options: Options,
         reader: Option<String>,
     },
-    /// Corelog's format.
+    /// Corelog's format for schemas.
     Registry {
         options: Options,
     },
@@ -44,28 +40,22 @@ pub(super) struct Key {
 impl Values {
     pub(super) fn format(&self) -> &'static str {
         match self {
-            Values::Json { .. } => "json",
+            Values::Json => JSON_FORMAT,
             Values::Avro { .. } => "avro-confluent",
             Values::Registry { .. } => REGISTRY_FORMAT,
-            Values::PrefixedJson | Values::Raw => "raw",
+            Values::Raw => "raw",
         }
     }
 
     fn options(&self) -> Vec<(&str, &str)> {
         let mut pairs = vec![("value.format", self.format())];
         match self {
-            Values::Json { skips_errors } => {
-                pairs.push(("value.json.timestamp-format.standard", "ISO-8601"));
-                pairs.extend(skips_errors.then_some(("value.json.ignore-parse-errors", "true")));
-            }
-            // One character for each byte, so that the prefix has five.
-            Values::PrefixedJson => pairs.push(("value.raw.charset", "ISO-8859-1")),
             Values::Avro { options, reader } => {
                 pairs.extend(options.iter());
                 pairs.extend(reader.as_deref().map(|it| ("value.avro-confluent.schema", it)));
             }
             Values::Registry { options } => pairs.extend(options.iter()),
-            Values::Raw => {}
+            Values::Json | Values::Raw => {}
         }
         pairs
     }
@@ -75,8 +65,7 @@ pub(super) struct Table<'a> {
     pub(super) topic: &'a str,
     pub(super) key: Option<&'a Key>,
     pub(super) is_upsert: bool,
-    /// Whether a view may call `LOG_MISFIT`.
-    pub(super) logs_misfits: bool,
+    pub(super) is_bounded: bool,
     pub(super) layout: &'a Layout,
     pub(super) options: &'a Options,
 }
@@ -97,17 +86,6 @@ fn literal(text: &str) -> String {
     format!("U&'{}'", String::from_iter(escaped))
 }
 
-/// The expression for an RFC 3339 `text` as a timestamp in UTC. Flink parses no offset.
-fn in_utc(text: &str, timestamp: &str) -> String {
-    let local = format!("REGEXP_REPLACE(REPLACE(UPPER({text}), 'T', ' '), 'Z|[+-]..:..$', '')");
-    let hhmm =
-        format!("TRY_CAST(REPLACE(REGEXP_EXTRACT({text}, '[+-]..:..$', 0), ':', '') AS INT)");
-    format!(
-        "TIMESTAMPADD(MINUTE, COALESCE(\n    {hhmm} / 100 * 40 -\n    {hhmm}, 0),\n    \
-         TRY_CAST({local} AS {timestamp}))"
-    )
-}
-
 /// Why a table cannot have this column.
 pub(super) fn left_out(column: &Column) -> Option<&str> {
     has_bad_name(column).then_some("a name that SQL cannot quote").or(unsupported(column))
@@ -126,7 +104,7 @@ fn has_bad_field(column: &Column) -> bool {
 }
 
 impl Table<'_> {
-    pub(super) fn statements(&self) -> String {
+    pub(super) fn statement(&self) -> String {
         let mut notes = vec![self.layout.source.clone()];
         let mut columns = Vec::new();
         for column in &self.layout.columns {
@@ -136,8 +114,8 @@ impl Table<'_> {
                 None => columns.push(column),
             }
         }
-        if matches!(self.layout.values, Values::Json { skips_errors: true }) {
-            notes.push("Some values are no JSON objects, so parse errors are skipped.".to_owned());
+        if let format @ (JSON_FORMAT | REGISTRY_FORMAT) = self.layout.values.format() {
+            notes.push(format!("The format {format} comes with corelog-sql (scripts/sql)."));
         }
         let mut omitted = self.options.omitted.clone();
         omitted
@@ -149,20 +127,7 @@ impl Table<'_> {
             notes.push(format!("--with-secrets adds {}.", omitted.join(", ")));
         }
         let notes = String::from_iter(notes.iter().map(|note| format!("-- {}\n", Escaped(note))));
-        if matches!(self.layout.values, Values::PrefixedJson) {
-            // No topic has a `$` in its name.
-            let (raw_name, raw) = (format!("{}$raw", self.topic), identifier(&self.free("raw")));
-            let raw_table = self.table(&raw_name, vec![format!("{raw} STRING")]);
-            let mut all = vec![raw_table];
-            if self.logs_misfits {
-                all.push(format!(
-                    "CREATE TEMPORARY SYSTEM FUNCTION IF NOT EXISTS {LOG_MISFIT} AS \
-                     'corelog.flink.LogMisfit';"
-                ));
-            }
-            all.push(self.view(&raw_name, &raw, &columns));
-            return notes + &all.join("\n");
-        }
+        // No topic has a `$` in its name.
         let name = match &self.layout.suffix {
             Some(name) => format!("{}${}", self.topic, Escaped(name)),
             None => self.topic.to_owned(),
@@ -195,7 +160,12 @@ impl Table<'_> {
         }
         options.extend(self.layout.values.options());
         lines.push(format!("{time} TIMESTAMP_LTZ(3) METADATA FROM 'timestamp' VIRTUAL"));
-        lines.push(format!("WATERMARK FOR {time} AS {time} - {LATENESS}"));
+        // Without a watermark, windows close at the end of the input, and no record is late.
+        let watermark = match self.is_bounded {
+            true => "CAST(NULL AS TIMESTAMP_LTZ(3))".to_owned(),
+            false => format!("{time} - {LATENESS}"),
+        };
+        lines.push(format!("WATERMARK FOR {time} AS {watermark}"));
         if self.is_upsert {
             lines.push(format!("PRIMARY KEY ({}) NOT ENFORCED", identifier(&key)));
             options.retain(|(name, _)| !matches!(*name, "key.fields" | "scan.startup.mode"));
@@ -210,64 +180,9 @@ impl Table<'_> {
         )
     }
 
-    fn view(&self, table: &str, raw: &str, columns: &[&Column]) -> String {
-        let field = |it: &&Column| format!("{} AS {}", self.field(it, &[]), identifier(&it.name));
-        let mut fields = Vec::from_iter(columns.iter().map(field));
-        if fields.is_empty() {
-            fields.push(format!("{} AS `value`", identifier(&self.free("json"))));
-        }
-        fields.extend(self.key.map(|_| identifier(&self.free("record_key"))));
-        fields.push(identifier(&self.free("event_time")));
-        // A value whose schema is named in a header has no prefix.
-        let payload = format!(r"REGEXP_REPLACE({raw}, '(?s)^(\x00.{{4}}|\x01.{{16}})', '')");
-        format!(
-            "CREATE VIEW {} AS SELECT\n  {}\nFROM (\n  SELECT *,\n    \
-             DECODE(ENCODE({payload}, 'ISO-8859-1'), 'UTF-8') AS {}\n  \
-             FROM {} WHERE {raw} IS NOT NULL\n);",
-            identifier(self.topic),
-            fields.join(",\n  "),
-            identifier(&self.free("json")),
-            identifier(table),
-        )
-    }
-
-    /// The expression for a field of the object at `parents`. Arrays and maps stay JSON text.
-    fn field(&self, column: &Column, parents: &[&str]) -> String {
-        let mut names = parents.to_vec();
-        names.push(column.name.as_str());
-        let step = |name: &&str| format!("['{}']", name.replace('\\', "\\\\").replace('\'', "\\'"));
-        let path = literal(&format!("lax ${}", String::from_iter(names.iter().map(step))));
-        let json = identifier(&self.free("json"));
-        let call = |function| format!("{function}({json}, {path})");
-        let (scalar, nested) = (call("JSON_VALUE"), call("JSON_QUERY"));
-        let value = match &column.kind {
-            ColumnType::Row(fields) => {
-                let fields = Vec::from_iter(fields.iter().map(|it| self.field(it, &names)));
-                return format!("CAST(ROW({}) AS {})", fields.join(", "), self.type_of(column));
-            }
-            ColumnType::Array(_) | ColumnType::Map(..) => nested,
-            // A field of any type is a string too.
-            ColumnType::String => format!("COALESCE({scalar}, {nested})"),
-            ColumnType::Timestamp { .. } => in_utc(&scalar, &self.type_of(column)),
-            // Flink's cast to DECIMAL ignores a last character that is no digit: `x` would be 0.
-            ColumnType::Decimal { .. } if self.logs_misfits => format!(
-                "CASE WHEN REGEXP({scalar}, '[0-9][.]? *$') THEN TRY_CAST({scalar} AS {}) END",
-                self.type_of(column)
-            ),
-            _ => format!("TRY_CAST({scalar} AS {})", self.type_of(column)),
-        };
-        if !self.logs_misfits {
-            return value;
-        }
-        let names = Vec::from_iter(names.into_iter().map(literal)).join(", ");
-        format!("{LOG_MISFIT}({value}, {json}, {}, {names})", literal(self.topic))
-    }
-
     /// Only a table with a reader schema has NOT NULL: a record may be older than a field.
     fn type_of(&self, column: &Column) -> String {
-        let is_avro = matches!(self.layout.values, Values::Avro { .. });
         let has_reader = matches!(self.layout.values, Values::Avro { reader: Some(_), .. });
-        let is_view = matches!(self.layout.values, Values::PrefixedJson);
         let name = match &column.kind {
             ColumnType::Boolean => "BOOLEAN".to_owned(),
             ColumnType::Int => "INT".to_owned(),
@@ -281,13 +196,10 @@ impl Table<'_> {
             // Flink's parser turns TIME(3) into TIME(0), which no reader schema converts to.
             ColumnType::Time { .. } if has_reader => "INT".to_owned(),
             ColumnType::Time { precision } => format!("TIME({precision})"),
-            // Flink's registry format has no mapping for TIMESTAMP_LTZ, and a cast to that type
-            // would depend on the session's zone.
-            ColumnType::Timestamp { precision, is_utc: true } if !is_avro && !is_view => {
+            ColumnType::Timestamp { precision, is_utc: true } => {
                 format!("TIMESTAMP_LTZ({precision})")
             }
             ColumnType::Timestamp { precision, .. } => format!("TIMESTAMP({precision})"),
-            ColumnType::Array(_) | ColumnType::Map(..) if is_view => "STRING".to_owned(),
             ColumnType::Array(element) => format!("ARRAY<{}>", self.type_of(element)),
             ColumnType::Map(key, value) => {
                 format!("MAP<{}, {}>", self.type_of(key), self.type_of(value))
@@ -307,20 +219,13 @@ mod tests {
 
     use super::*;
 
-    fn statements(record: &str, values: Values) -> String {
+    fn statement(record: &str, is_bounded: bool) -> String {
         let columns = corelog_schema::sample::columns(&[Json::parse(record).expect(record)]);
         let (source, options) = ("S.".to_owned(), &Options::default());
-        let layout = &Layout { source, values, columns, suffix: None };
+        let layout = &Layout { source, values: Values::Json, columns, suffix: None };
         let key = Key { kind: ColumnType::String, registry: None };
-        Table {
-            topic: "t.1",
-            key: Some(&key),
-            is_upsert: false,
-            logs_misfits: false,
-            layout,
-            options,
-        }
-        .statements()
+        Table { topic: "t.1", key: Some(&key), is_upsert: false, is_bounded, layout, options }
+            .statement()
     }
 
     #[test]
@@ -328,6 +233,7 @@ mod tests {
         let record = r#"{"a`b":[1],"event_time":{"select":true},"x\n;DROP":1}"#;
         let expected = "-- S.
 -- `x\\n;DROP` is left out: a name that SQL cannot quote.
+-- The format corelog-json comes with corelog-sql (scripts/sql).
 CREATE TABLE `t.1` (
   `a``b` ARRAY<BIGINT>,
   `event_time` ROW<`select` BOOLEAN>,
@@ -340,23 +246,16 @@ CREATE TABLE `t.1` (
   'key.format' = 'raw',
   'key.fields' = 'record_key',
   'value.fields-include' = 'EXCEPT_KEY',
-  'value.format' = 'json',
-  'value.json.timestamp-format.standard' = 'ISO-8601'
+  'value.format' = 'corelog-json'
 );";
-        assert_eq!(statements(record, Values::Json { skips_errors: false }), expected);
+        assert_eq!(statement(record, false), expected);
     }
 
     #[test]
-    fn types_follow_the_format() {
-        let record = r#"{"it's":"2026-01-31T12:00:00.123Z"}"#;
-        let avro = Values::Avro { options: Options::default(), reader: None };
-        for (values, expected) in [
-            (Values::Json { skips_errors: true }, "`it's` TIMESTAMP_LTZ(3),"),
-            (avro, "`it's` TIMESTAMP(3),"),
-            (Values::PrefixedJson, r"JSON_VALUE(`json`, 'lax $[''it\''s'']')"),
-        ] {
-            let statements = statements(record, values);
-            assert!(statements.contains(expected), "{statements}");
+    fn the_watermark_of_a_bounded_table_never_advances() {
+        let statement = statement(r#"{"it's":"2026-01-31T12:00:00.123Z"}"#, true);
+        for part in ["`it's` TIMESTAMP_LTZ(3),", "FOR `event_time` AS CAST(NULL AS "] {
+            assert!(statement.contains(part), "{statement}");
         }
     }
 

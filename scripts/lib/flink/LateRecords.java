@@ -1,0 +1,65 @@
+package corelog.flink;
+
+import java.util.IdentityHashMap;
+import java.util.Map;
+import java.util.Properties;
+import org.apache.flink.metrics.Counter;
+import org.apache.flink.metrics.Metric;
+import org.apache.flink.metrics.MetricConfig;
+import org.apache.flink.metrics.MetricGroup;
+import org.apache.flink.metrics.reporter.MetricReporter;
+import org.apache.flink.metrics.reporter.MetricReporterFactory;
+import org.apache.flink.metrics.reporter.Scheduled;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Logs how many late records each operator has dropped. Flink itself only counts them. */
+public final class LateRecords implements MetricReporterFactory, MetricReporter, Scheduled {
+  private static final Logger LOG = LoggerFactory.getLogger(LateRecords.class);
+
+  private record Logged(String operator, long count) {}
+
+  private final Map<Counter, Logged> counters = new IdentityHashMap<>();
+
+  @Override
+  public MetricReporter createMetricReporter(Properties settings) {
+    return new LateRecords();
+  }
+
+  @Override
+  public void open(MetricConfig settings) {}
+
+  @Override
+  public void close() {
+    report();
+  }
+
+  /** A window join has a counter for each side, with `left` or `right` before the name. */
+  @Override
+  public synchronized void notifyOfAddedMetric(Metric metric, String name, MetricGroup group) {
+    if (metric instanceof Counter counter && name.endsWith("umLateRecordsDropped")) {
+      counters.put(counter, new Logged(group.getAllVariables().get("<operator_name>"), 0));
+    }
+  }
+
+  @Override
+  public synchronized void notifyOfRemovedMetric(Metric metric, String name, MetricGroup group) {
+    if (metric instanceof Counter counter && counters.containsKey(counter)) {
+      log(counter, counters.remove(counter));
+    }
+  }
+
+  @Override
+  public synchronized void report() {
+    counters.replaceAll(LateRecords::log);
+  }
+
+  private static Logged log(Counter counter, Logged last) {
+    long count = counter.getCount();
+    if (count > last.count) {
+      LOG.warn("{} has dropped {} late record(s) so far. To wait longer, use ALTER TABLE with "
+          + "MODIFY WATERMARK; with --bounded no record is late", last.operator, count);
+    }
+    return new Logged(last.operator, count);
+  }
+}
