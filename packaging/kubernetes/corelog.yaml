@@ -70,7 +70,7 @@ spec:
         runAsNonRoot: true
         seccompProfile:
           type: RuntimeDefault
-      terminationGracePeriodSeconds: 120
+      terminationGracePeriodSeconds: 720
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -113,6 +113,38 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - bash
+                  - -euc
+                  - |
+                    exec 2>>/proc/1/fd/2 || true
+                    TURN_SECONDS=5
+                    status() { corelog cluster status --output json || true; }
+                    failures=0
+                    is_needed() {
+                      local code=0 absent='"kind": "(voter_|broker_unreachable|under_)'
+                      getent hosts "$DOMAIN" >/dev/null || return
+                      corelog cluster drain "$CORELOG_NODE_ID" --dry-run >/dev/null || code=$?
+                      failures=$((code == 1 ? failures + 1 : 0))
+                      ((failures == 0 || failures > 2)) || return 0
+                      ((code == 10)) && [[ $(status) =~ $absent ]]
+                    }
+                    pods=$(status | grep -o -- "-[0-9]*\.$DOMAIN:" | sort -u | wc -l)
+                    ((pods > 1)) || exit 0
+                    round=$((TURN_SECONDS * (pods > CORELOG_NODE_ID ? pods : CORELOG_NODE_ID + 1)))
+                    end=$(($(date +%s) + PEER_WAIT_SECONDS))
+                    while true; do
+                      now=$(date +%s)
+                      pause=$((round - (now - CORELOG_NODE_ID * TURN_SECONDS) % round))
+                      ((now + pause <= end)) || break
+                      sleep "$pause"
+                      is_needed || exit 0
+                      echo "this node stops once the others are back and in sync" >&2
+                    done
+                    echo "this node waits no longer than peerWaitSeconds, and stops" >&2
           env:
             - name: POD
               valueFrom:
@@ -126,6 +158,7 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
             - {name: DNS_CACHE_SECONDS, value: "30"}
+            - {name: PEER_WAIT_SECONDS, value: "600"}
             - name: CORELOG_ADVERTISED_LISTENERS
               value: PLAINTEXT://$(POD).$(DOMAIN):9092,CONTROLLER://$(POD).$(DOMAIN):9093
             - name: CORELOG_CONTROLLER_LISTENER_NAMES
@@ -154,10 +187,12 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 6
             failureThreshold: 60
+            terminationGracePeriodSeconds: 120
           livenessProbe:
             httpGet: {path: /healthz, port: http}
             timeoutSeconds: 6
             failureThreshold: 6
+            terminationGracePeriodSeconds: 120
           # An update or an eviction stops the next pod only when this pod's replicas are in sync.
           # With full disks, clients must still be able to read and to delete topics.
           readinessProbe:

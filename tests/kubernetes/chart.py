@@ -1,4 +1,4 @@
-"""What the chart renders and refuses. Needs only Helm."""
+"""What the chart renders and refuses, and what its scripts do. Needs only Helm."""
 
 import json
 import re
@@ -6,6 +6,7 @@ import subprocess
 import sys
 import tomllib
 
+import mocked
 import tools
 from common import run, run_tests
 
@@ -124,6 +125,7 @@ sys.exit(run_tests([
     scaling_restarts_no_pod,
     installs_run_both_hooks,
     a_pod_has_time_to_catch_up,
+    *mocked.TESTS,
     the_chart_has_the_version_of_the_workspace,
     the_manifest_is_current,
 ]))

@@ -13,6 +13,9 @@ scaling:
   # It must exceed the rate at which their partitions are written. Empty is no limit.
   throttle: ""
 
+# The Job of a hook fails after so long, also if its pod never starts. Replicas keep moving.
+hookDeadlineSeconds: 7200
+
 # Kubernetes refuses a later change of these.
 storage:
   size: 20Gi
@@ -29,20 +32,26 @@ dnsCacheSeconds: 30
 # How long a new pod is ready before an update stops the next. It guards an image whose readiness
 # does not wait for replicas in sync. Kubernetes before 1.34 ignores it for these pods.
 minReadySeconds: 60
-# The time for a node to hand over its leaderships and stop.
+# How long a pod that is to stop keeps serving, while the cluster needs it in place of another.
+peerWaitSeconds: 600
+# The time after that for a node to hand over its leaderships and stop.
 terminationGracePeriodSeconds: 120
 
 racks:
-  # Spreads the pods evenly over racks, and each partition's replicas too. Consumers with
-  # client.rack read from their own rack. Creates a ClusterRole that may get Kubernetes nodes.
+  # Spreads the pods and each partition's replicas over racks. Consumers with client.rack read
+  # from their own rack. Creates a ClusterRole that may get Kubernetes nodes.
   enabled: false
   # The label of a Kubernetes node that names its rack.
   label: topology.kubernetes.io/zone
+  # The most controllers in one rack. 0 is a minority, so that the quorum survives the loss of a
+  # rack. That needs three racks.
+  maxControllers: 0
 
 security:
   # Turns on TLS and ACLs. Nodes know each other by this Secret's certificate.
   tlsSecret: ""
-  # The Secret's entry with the private key and the certificate chain, as PEM.
+  # The Secret's entry with the private key and the certificate chain, as PEM. Without that entry
+  # they come from tls.key and tls.crt, as cert-manager writes them.
   keystoreKey: tls-combined.pem
   # The Secret's entry with the authorities of nodes and clients, as PEM.
   truststoreKey: ca.crt
@@ -123,6 +132,7 @@ nodeSelector: {}
 tolerations: []
 podSecurityContext:
   runAsNonRoot: true
+  # On OpenShift, which assigns a group, the chart leaves this one out.
   fsGroup: 9092
   fsGroupChangePolicy: OnRootMismatch
   # Where this profile denies io_uring, the broker uses epoll. For io_uring, install

@@ -9,9 +9,9 @@
 
 {{- define "corelog.keystore" -}}
 ssl.keystore.type: PEM
-ssl.keystore.location: /etc/corelog/tls/keystore.pem
+ssl.keystore.location: /run/keystore/keystore.pem
 ssl.truststore.type: PEM
-ssl.truststore.location: /etc/corelog/tls/truststore.pem
+ssl.truststore.location: /run/keystore/truststore.pem
 {{- end -}}
 
 {{/* The settings of a node with the controller role. scripts/start adapts them to each pod. */}}

@@ -47,6 +47,7 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
+  activeDeadlineSeconds: {{ $v.hookDeadlineSeconds | default 7200 | int }}
   template:
     metadata:
       # Not the nodes' name, by which Services select pods.
@@ -63,12 +64,18 @@ spec:
       containers:
         - name: {{ $hook }}
           {{- $scripts := $isBefore | ternary (list $ "api" "cluster") (list $ "cluster") }}
+          {{- if $tls }}
+          {{- $scripts = append $scripts "keystore" }}
+          {{- if not $isBefore }}{{ $scripts = append $scripts "follow-keystore" }}{{ end }}
+          {{- end }}
           {{- include "corelog.container" (append $scripts $hook) | nindent 10 }}
           env:
             {{- include "corelog.domain" $ | nindent 12 }}
             - {name: RELEASE, value: {{ quote $.Release.Name }}}
             - {name: NODES, value: {{ quote $v.nodes }}}
             - {name: CONTROLLERS, value: {{ quote $v.controllers }}}
+            - name: CONTROLLERS_PER_RACK
+              value: {{ include "corelog.controllersPerRack" $ | quote }}
             - {name: TLS, value: {{ empty $tls | not | quote }}}
             - {name: THROTTLE, value: {{ $v.scaling.throttle | default "" | quote }}}
             {{- $brokers := list }}
@@ -85,9 +92,7 @@ spec:
             {{- if $isBefore }}
             - {name: api, mountPath: /run/api}
             {{- end }}
-            {{- if $tls }}
-            - {name: tls, mountPath: /etc/corelog/tls}
-            {{- end }}
+            {{- if $tls }}{{ include "corelog.tlsMounts" $ | nindent 12 }}{{ end }}
             {{- if $users }}
             - {name: users, mountPath: /etc/corelog/users}
             {{- end }}

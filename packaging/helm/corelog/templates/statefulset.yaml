@@ -3,6 +3,7 @@
 {{- $tls := $v.security.tlsSecret -}}
 {{- $http := get $v.settings "http.security.protocol" | toString -}}
 {{- $scheme := hasSuffix "SSL" $http | ternary ", scheme: HTTPS" "" -}}
+{{- $peerWait := $v.peerWaitSeconds | default 600 | int -}}
 {{- /* One StatefulSet has all nodes, because two would each stop a pod at the same time. */ -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -32,14 +33,14 @@ spec:
       {{- end }}
     spec:
       {{- include "corelog.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: {{ $v.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ add $peerWait $v.terminationGracePeriodSeconds }}
       {{- if or $v.serviceAccountName $v.racks.enabled }}
       serviceAccountName: {{ $v.serviceAccountName | default .Release.Name | quote }}
       {{- end }}
       {{- with $v.priorityClassName }}
       priorityClassName: {{ quote . }}
       {{- end }}
-      {{- with $v.affinity }}
+      {{- with include "corelog.affinity" . | fromYaml }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
       topologySpreadConstraints:
@@ -49,11 +50,18 @@ spec:
           labelSelector:
             matchLabels: {{ include "corelog.selector" . }}
       {{- if $v.racks.enabled }}
+        # With fewer racks than minDomains, maxSkew is a limit for each rack, whatever the others
+        # have. So a controller that has fitted once can always return to its volume.
         - topologyKey: {{ $v.racks.label }}
-          maxSkew: 1
+          maxSkew: {{ include "corelog.controllersPerRack" . }}
+          minDomains: 10000
           whenUnsatisfiable: DoNotSchedule
           labelSelector:
             matchLabels: {{ include "corelog.selector" . }}
+            matchExpressions:
+              - key: apps.kubernetes.io/pod-index
+                operator: In
+                values: {{ until (int $v.controllers) | toStrings | toJson }}
       initContainers:
         - name: rack
           {{- include "corelog.container" (list . "api" "rack") | nindent 10 }}
@@ -69,7 +77,17 @@ spec:
       {{- end }}
       containers:
         - name: corelog
-          {{- include "corelog.container" (list . "start") | nindent 10 }}
+          {{- $scripts := empty $tls | ternary (list .) (list . "keystore" "follow-keystore") }}
+          {{- include "corelog.container" (append $scripts "start") | nindent 10 }}
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - bash
+                  - -euc
+                  - |
+                    exec 2>>/proc/1/fd/2 || true
+                    {{- include "corelog.scripts" (list . "stop") | trim | nindent 20 }}
           {{- with $v.tiering.credentialsSecret }}
           envFrom:
             - secretRef: {name: {{ quote . }}}
@@ -83,6 +101,7 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
             - {name: DNS_CACHE_SECONDS, value: {{ quote $v.dnsCacheSeconds }}}
+            - {name: PEER_WAIT_SECONDS, value: {{ quote $peerWait }}}
             {{- include "corelog.variables" . | trim | nindent 12 }}
             {{- if $tls }}
             {{- include "corelog.clientVariable" . | nindent 12 }}
@@ -125,10 +144,12 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 6
             failureThreshold: 60
+            terminationGracePeriodSeconds: {{ $v.terminationGracePeriodSeconds }}
           livenessProbe:
             httpGet: {path: /healthz, port: http{{ $scheme }}}
             timeoutSeconds: 6
             failureThreshold: 6
+            terminationGracePeriodSeconds: {{ $v.terminationGracePeriodSeconds }}
           # An update or an eviction stops the next pod only when this pod's replicas are in sync.
           # With full disks, clients must still be able to read and to delete topics.
           readinessProbe:
@@ -142,9 +163,7 @@ spec:
             timeoutSeconds: 6
           volumeMounts:
             - {name: data, mountPath: /var/lib/corelog}
-            {{- if $tls }}
-            - {name: tls, mountPath: /etc/corelog/tls}
-            {{- end }}
+            {{- if $tls }}{{ include "corelog.tlsMounts" . | nindent 12 }}{{ end }}
             {{- if $v.racks.enabled }}
             - {name: rack, mountPath: /run/rack, readOnly: true}
             {{- end }}
