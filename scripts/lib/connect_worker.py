@@ -15,7 +15,7 @@ import zipfile
 from pathlib import Path
 
 from connect_settings import Settings, UsageError, defaults, encoded, escaped, of_client, read
-from installer import LIB, PINS, Installer, InstallError, cache, program
+from installer import JAVAC, LIB, PINS, Installer, InstallError, cache, program
 
 HOME = cache("connect")
 PLUGINS: dict[str, str] = PINS["connect-plugins"]
@@ -26,6 +26,7 @@ SHARED = {"jdbc-sink": ("jackson-annotations", "jackson-core", "jackson-databind
 MANIFESTS = {f"META-INF/services/org.apache.kafka.connect.{kind}Connector"
              for kind in ("sink.Sink", "source.Source")}
 MAIN = "org.apache.kafka.connect.cli.ConnectDistributed"
+EXTENSIONS, OWNER_ONLY = "rest.extension.classes", "corelog.connect.OwnerOnly"
 TIMEOUT_S, POLL_S = 15, 0.5
 
 
@@ -91,12 +92,14 @@ def addresses(settings: Settings, name: str) -> list[tuple[str, int]]:
     return all_found
 
 
-def check_listeners(settings: Settings) -> None:
+def check_listeners(settings: Settings) -> bool:
+    """Returns whether only this machine reaches the worker, and without a login."""
     needs_certificate = settings.get("listeners.https.ssl.client.auth", "").strip() == "required"
     if needs_certificate and schemes(settings) == {"http"}:
         raise UsageError("listeners.https.ssl.client.auth needs listeners=https://HOST:PORT")
-    has_login = (settings.get("rest.extension.classes")
+    has_login = (settings.get(EXTENSIONS)
                  or (needs_certificate and "http" not in schemes(settings)))
+    are_local = []
     for host, port in addresses(settings, "listeners"):
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
         try:
@@ -106,6 +109,8 @@ def check_listeners(settings: Settings) -> None:
             sys.exit(f"connect: cannot listen on {host}:{port}: {error}; use --listen")
         if not is_local and not has_login:
             say(f"warning: whoever reaches {host}:{port} can run connectors and read their secrets")
+        are_local.append(is_local)
+    return bool(are_local) and all(are_local) and not has_login
 
 
 def check_brokers(settings: Settings) -> None:
@@ -131,6 +136,19 @@ def install_plugin(package: str) -> Path:
     with contextlib.suppress(FileExistsError):
         (entry / package).symlink_to(Path("../..", package))
     return entry
+
+
+def install_extension(jars: Path) -> Path:
+    """An entry of the class path with OWNER_ONLY."""
+    source = LIB / "connect-rest/OwnerOnly.java"
+    class_path = ":".join(map(str, sorted(jars.glob("*.jar"))))
+    classes = Installer(HOME).install("rest-extension", source.read_text(), lambda directory: [
+        *JAVAC, "-cp", class_path, "-d", directory, source])
+    manifest = classes / "META-INF/services/org.apache.kafka.connect.rest.ConnectRestExtension"
+    if not manifest.exists():
+        manifest.parent.mkdir(parents=True, exist_ok=True)
+        manifest.write_text(f"{OWNER_ONLY}\n")
+    return classes
 
 
 def has_manifest(entry: Path) -> bool:
@@ -178,7 +196,7 @@ def announce_when_ready(host: str, port: int) -> None:
     os._exit(0)
 
 
-def become_worker(jars: Path, settings: Settings) -> None:
+def become_worker(class_path: str, settings: Settings) -> None:
     host, port = next(iter(addresses(settings, "listeners")), ("", 0))
     log = HOME / f"worker-{port}.log"
     say(f"starting the worker, with its log in {log}")
@@ -190,7 +208,7 @@ def become_worker(jars: Path, settings: Settings) -> None:
     os.execvp("java", [
         "java", *shlex.split(os.getenv("KAFKA_HEAP_OPTS", "-Xmx2g")), f"-Dconnect.log={log}",
         f"-Dlog4j.configurationFile={(LIB / 'connect-log4j2.properties').as_uri()}",
-        *shlex.split(os.getenv("KAFKA_OPTS", "")), "-cp", f"{jars}/*", MAIN,
+        *shlex.split(os.getenv("KAFKA_OPTS", "")), "-cp", class_path, MAIN,
         f"/proc/self/fd/{file}"])
 
 
@@ -199,12 +217,14 @@ def main() -> None:
     chosen = options()
     settings = configuration(chosen)
     if not chosen.install:
-        check_listeners(settings)
+        if check_listeners(settings):
+            settings.setdefault(EXTENSIONS, OWNER_ONLY)
         check_brokers(settings)
     jars = Installer(HOME).maven("connect-worker")
+    extension = install_extension(jars)
     add_plugins(settings, [install_plugin(package) for package in sorted(set(chosen.plugins))])
     if not chosen.install:
-        become_worker(jars, settings)
+        become_worker(f"{jars}/*:{extension}", settings)
 
 
 if __name__ == "__main__":

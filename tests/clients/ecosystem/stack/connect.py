@@ -1,11 +1,13 @@
 """Kafka Connect with two workers: sources from PostgreSQL, and sinks into three stores."""
 
 import json
+import os
 
 from broker import free_port
 from cluster.admin import TRANSACTION
 from installer import ROOT
 from programs import http
+from protocol import Unsupported
 from report import expect
 from tools import checked
 
@@ -22,27 +24,28 @@ def install(*plugins):
     checked([SCRIPT, "--install", *plugins], INSTALL_S)
 
 
+def start_worker(deployment, name, *plugins):
+    url = f"http://{HOST}:{free_port()}"
+    settings = deployment.file(f"{name}.properties", deployment.block("connect", url=url))
+    login = deployment.file(f"{name}-login.properties", deployment.block("login"))
+    deployment.run(name, [SCRIPT, *plugins, "--command-config", login, "--config", settings],
+                   KAFKA_HEAP_OPTS="-Xmx768m", CORELOG_BOOTSTRAP="")
+    return url
+
+
 class Connector:
     """The manual's connector `name`, on workers of `scripts/connect PLUGIN`."""
 
     def __init__(self, deployment, name, plugin, **values):
         self.deployment, self.name = deployment, name
         install(plugin)
-        urls = [self.start_worker(f"worker-{number}", plugin) for number in (1, 2)]
+        urls = [start_worker(deployment, f"worker-{number}", plugin) for number in (1, 2)]
         deployment.until(lambda: all(http(f"{url}/health") for url in urls), "the workers")
         self.url = f"{urls[0]}/connectors/{name}"
         config = manual.settings(deployment.block(name, **values))
         self.tasks = int(config.get("tasks.max", 1))
         deployment.until(lambda: http(f"{self.url}/config", "PUT", config), "the connector")
         self.await_running()
-
-    def start_worker(self, name, plugin):
-        deployment, url = self.deployment, f"http://{HOST}:{free_port()}"
-        settings = deployment.file(f"{name}.properties", deployment.block("connect", url=url))
-        login = deployment.file(f"{name}-login.properties", deployment.block("login"))
-        deployment.run(name, [SCRIPT, plugin, "--command-config", login, "--config", settings],
-                       KAFKA_HEAP_OPTS="-Xmx768m", CORELOG_BOOTSTRAP="")
-        return url
 
     def is_running(self):
         status = json.loads(http(f"{self.url}/status"))
@@ -67,6 +70,23 @@ class Connector:
         topics.await_committed(self.deployment, group, orders)
         flow.check(orders, may_repeat)
         self.await_running()
+
+
+def other_users(deployment):
+    """They must not read the connectors' passwords. Two workers must still reach each other."""
+    if os.getuid():
+        raise Unsupported("needs root, to act as another user")
+    install()
+    urls = [start_worker(deployment, f"worker-{number}") for number in (1, 2)]
+    deployment.until(lambda: all(http(f"{url}/health") for url in urls), "the workers")
+    for url in urls:
+        for user, method, path, code in (("root", "GET", "connectors", "200"),
+                                         ("root", "DELETE", "connectors/none", "404"),
+                                         ("nobody", "GET", "connectors?expand=info", "403")):
+            said = checked(["setpriv", f"--reuid={user}", "curl", "--disable", "--silent",
+                            "--noproxy", "*", "--request", method, "--write-out", "%{http_code}",
+                            f"{url}/{path}"])
+            expect(said[-3:], code, f"the response to {user}, {said}")
 
 
 def debezium(deployment):

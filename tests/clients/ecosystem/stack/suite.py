@@ -16,6 +16,7 @@ TESTS = {
     "connect/mongodb-sink": connect.mongodb_sink,
     "connect/s3-sink": connect.s3_sink,
     "connect/opensearch-sink": connect.opensearch_sink,
+    "connect/other-users": connect.other_users,
     "registry": registry.run,
     "gateway": gateway.run,
     "flink": flink.run,
