@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use crate::column::{Column, ColumnType};
 use crate::json::Json;
 
-/// The columns that hold all the records, for Flink's `json` format with ISO 8601 timestamps.
+/// The columns that hold all the records, whose timestamps are in ISO 8601.
 ///
 /// Fields come in the order of their first sight, and all are nullable. Integers are `BigInt`,
 /// since a sample cannot show that they stay small. A field with conflicting types, or with only

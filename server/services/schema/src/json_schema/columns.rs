@@ -1,4 +1,4 @@
-//! A schema as the columns that Flink's `json` format can read from its records.
+//! A schema as the columns of a table that reads its records.
 
 use std::collections::{HashMap, HashSet};
 
