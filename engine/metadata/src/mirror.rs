@@ -17,6 +17,10 @@ pub const SEALED: &str = "mirror.sealed";
 /// The partitions' end offsets at a promotion, separated by commas.
 pub const SEALED_ENDS: &str = "mirror.sealed.ends";
 
+/// When a mirror has last adopted the topic. A new value voids what earlier mirrors have noted
+/// about the topic. If the topic was mirrored already, it also starts new leader epochs.
+pub const ADOPTED: &str = "mirror.adopted";
+
 /// The client id under which a node's copier changes mirrored topics.
 pub const CLIENT_ID: &str = "corelog-mirror";
 

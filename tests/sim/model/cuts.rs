@@ -88,7 +88,7 @@ impl Model {
         let lost = log.lose(range);
         let last = log.batches.last_key_value().map_or(0, |(base, stored)| base + stored.count);
         let right = match range {
-            DeletedRange::From(to) => last <= end && end <= to.0,
+            DeletedRange::From(to) | DeletedRange::Unmirrored(to) => last <= end && end <= to.0,
             DeletedRange::All(next) | DeletedRange::Diverged(next) => end == next.0,
             DeletedRange::Before(_) | DeletedRange::Damaged => false,
         };
@@ -120,7 +120,10 @@ impl Model {
             let Some(range) = log.cuts.under_way.take() else { continue };
             log.cuts.count += 1;
             let least = match range {
-                DeletedRange::From(to) | DeletedRange::All(to) | DeletedRange::Diverged(to) => to.0,
+                DeletedRange::From(to)
+                | DeletedRange::Unmirrored(to)
+                | DeletedRange::All(to)
+                | DeletedRange::Diverged(to) => to.0,
                 DeletedRange::Before(_) | DeletedRange::Damaged => 0,
             };
             let deleted = log.delete(log.may_start);

@@ -106,6 +106,7 @@ fn wanted(deletion: &Deletion) -> Option<i64> {
         DeletedRange::From(_)
         | DeletedRange::All(..)
         | DeletedRange::Diverged(_)
+        | DeletedRange::Unmirrored(_)
         | DeletedRange::Damaged => None,
     }
 }

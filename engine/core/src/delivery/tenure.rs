@@ -197,6 +197,13 @@ impl Delivery {
         }
     }
 
+    /// A leader's log is truncated. Its share-partitions are read again, with the log's new end.
+    pub(crate) fn forget_records(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
+        for id in self.all_of(partition) {
+            self.remove(id, ShareError::Log(ReadError::NotLeader), cx);
+        }
+    }
+
     /// Drops a share-partition. Its fetches and unconfirmed acknowledgements get `error`.
     pub(super) fn remove(&mut self, id: QueueId, error: ShareError, cx: &mut Context<'_>) {
         self.take(id, error, cx);

@@ -405,6 +405,9 @@ pub enum DeletedRange {
     All(Offset),
     /// The same for a replica that differs from its leader from this offset on.
     Diverged(Offset),
+    /// As `From`, for the leader of a mirrored log whose source lacks those records. They are kept
+    /// aside. The log refuses with `Immovable` if no truncation can undo their effects.
+    Unmirrored(Offset),
     /// The damaged ones that no replica has. Alone in its request; the result is their number.
     Damaged,
 }

@@ -98,6 +98,14 @@ impl Log {
         (dirt.share > 0 && is_due && is_sound()).then_some(dirt)
     }
 
+    /// Whether compaction may have removed records in favour of those from `from` on. It never
+    /// reads the active segment.
+    #[must_use]
+    pub fn may_have_superseded(&self, from: Offset) -> bool {
+        (self.config.compaction.compacts || self.cleaning.last > 0)
+            && self.segments.last().is_some_and(|active| from < active.base)
+    }
+
     /// Of a million bytes that could be cleaned, so many have not been.
     #[must_use]
     pub fn dirty_share(&self, now: AgingTime) -> u32 {

@@ -14,9 +14,9 @@ use crate::io::notice::ClusterNotice;
 use crate::io::notice::lane::LaneNotice;
 use crate::io::request::DeletedRange;
 use crate::log::{
-    CutSearch, CutStep, KeptRecords, LogImage, Outline, ReadError, Seed, Tiers, Window,
+    CutSearch, CutStep, KeptRecords, Log, LogImage, Outline, ReadError, Seed, Tiers, Window,
 };
-use crate::partition::{Interrupted, Partitions, Purpose};
+use crate::partition::{Interrupted, PartitionNews, Partitions, Purpose};
 use crate::producer::Rewind;
 use crate::storage::LogSlot;
 
@@ -102,6 +102,16 @@ impl Partitions {
                 cut.search = Some(CutSearch::new(offset));
                 self.go_on_cutting(slot, cx);
             }
+            DeletedRange::Unmirrored(offset) => {
+                cut.search = Some(CutSearch::new(offset));
+                let Ok(log) = self.storage.log(slot) else { return };
+                // An election, a compaction or a seal may have come while the log settled.
+                match (self.leads(slot, log.partition()), check_unmirrored(log, offset)) {
+                    (true, Ok(())) => self.go_on_cutting(slot, cx),
+                    (true, Err(error)) => self.fail_cut(slot, error, cx),
+                    (false, _) => self.fail_cut(slot, ReadError::NotLeader, cx),
+                }
+            }
             DeletedRange::Before(_) | DeletedRange::Damaged => {}
         }
     }
@@ -133,15 +143,20 @@ impl Partitions {
             }
             CutStep::Look(window) => self.look(slot, window, Purpose::Cut, cx),
             CutStep::Found(image, producers) => {
+                let is_unmirrored = matches!(cut.range, DeletedRange::Unmirrored(_));
                 if cut.to_keep.is_some() {
                     let from = from.max(log.watermarks().log_start());
                     let notice = match log.high_watermark_offset() {
+                        high if is_unmirrored => LaneNotice::SetAside(log.partition(), from..high),
                         high if from < high => LaneNotice::Kept(log.partition(), from..high),
                         _ => LaneNotice::KeptUnreplicated(log.partition(), from..acknowledged),
                     };
                     report(notice, cx);
                 } else {
-                    let pieces = KeptRecords::of(log, from, acknowledged, &image);
+                    let pieces = match is_unmirrored {
+                        true => KeptRecords::all(Tiers(log), &image),
+                        false => KeptRecords::of(log, from, acknowledged, &image),
+                    };
                     if !cut.to_keep.insert(pieces).is_empty() {
                         // The search is repeated afterwards: the log start may move meanwhile.
                         *search = CutSearch::new(from);
@@ -166,7 +181,7 @@ impl Partitions {
         let Some(partition) = self.all.get_mut(&slot) else { return };
         partition.unreplicated_end = partition.unreplicated_end.min(end);
         if let Some(leader) = partition.replica.leader_mut() {
-            leader.on_cut(end);
+            leader.on_cut(end, cx.now.instant);
         }
         for one in std::mem::take(&mut partition.deleting) {
             // It was the log before that was to start elsewhere.
@@ -202,6 +217,10 @@ impl Partitions {
     pub(super) fn on_cut(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         let Ok(log) = self.storage.log(slot) else { return };
         let end = log.watermarks().end().offset;
+        let first = self.all.get(&slot).and_then(|one| one.cuts.front());
+        if first.is_some_and(|cut| matches!(cut.range, DeletedRange::Unmirrored(_))) {
+            self.decided.push_back(PartitionNews::SetAside(log.partition()));
+        }
         self.wake_watchers(slot);
         self.end_cut(slot, Ok(end), cx);
     }
@@ -211,6 +230,19 @@ impl Partitions {
         let Some(done) = partition.cuts.pop_front() else { return };
         self.start_cut(slot);
         self.deleted(done.part, result, cx);
+    }
+}
+
+/// Whether a leader may truncate its log from `from` on, so that a mirror can continue it.
+pub(super) fn check_unmirrored(log: &Log, from: Offset) -> Result<(), ReadError> {
+    // A follower notices the truncation only if the new records have a later epoch than the old.
+    let is_in_old_epoch = log.is_replicated() && log.epoch_start() < log.watermarks().end().offset;
+    if Tiers(log).is_tiered() || log.may_have_superseded(from) {
+        Err(ReadError::Immovable)
+    } else if !log.config().is_mirrored || is_in_old_epoch {
+        Err(ReadError::OffsetNotAvailable)
+    } else {
+        Ok(())
     }
 }
 

@@ -9,6 +9,7 @@ use crate::io::request::{DeletedRange, Deletion};
 use crate::limits::HIGHEST_END;
 use crate::log::{ReadError, Tiers, TiersMut};
 use crate::partition::Partitions;
+use crate::partition::cut::check_unmirrored;
 use crate::replica::Replica;
 use crate::storage::LogSlot;
 
@@ -63,7 +64,9 @@ impl Partitions {
             return Err(ReadError::Moved);
         }
         let is_allowed = match deletion.range {
-            DeletedRange::Before(_) => self.leads(slot, deletion.partition),
+            DeletedRange::Before(_) | DeletedRange::Unmirrored(_) => {
+                self.leads(slot, deletion.partition)
+            }
             _ => self.follows(slot, deletion.partition),
         };
         if !is_allowed {
@@ -73,6 +76,12 @@ impl Partitions {
         let before = match deletion.range {
             DeletedRange::Before(before) => before.unwrap_or(high),
             DeletedRange::Damaged => unreachable!("a skip goes to the repairs"),
+            DeletedRange::Unmirrored(offset) => {
+                let from = offset.max(start);
+                check_unmirrored(log, from)?;
+                self.cut(slot, part, DeletedRange::Unmirrored(from), None);
+                return Ok(());
+            }
             DeletedRange::From(offset)
             | DeletedRange::All(offset)
             | DeletedRange::Diverged(offset) => {

@@ -118,6 +118,8 @@ pub(crate) enum PartitionNews {
     Ended(LogSlot, ProducerId, TransactionEnd),
     /// What is known of a partition's records counts no more: it is offline, cut or moved.
     Reset(LogSlot),
+    /// A leader's last records are set aside, and others will get their offsets.
+    SetAside(TopicPartition),
     /// A partition has another role, leader epoch or ISR, or is gone or offline.
     Role(TopicPartition),
     /// Everything is written, as was asked for.

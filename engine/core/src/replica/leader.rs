@@ -230,8 +230,9 @@ impl Leader {
     }
 
     /// The log now ends at `end`, where this leader's epoch starts.
-    pub(crate) fn on_cut(&mut self, end: Offset) {
+    pub(crate) fn on_cut(&mut self, end: Offset, now: Instant) {
         self.epoch_start = end;
+        self.followers.iter_mut().for_each(|follower| follower.on_cut(end, now));
     }
 
     /// Must follow every append, before any decision about lag.

@@ -84,6 +84,14 @@ impl Progress {
         self.is_at_end = fetch.offset >= view.end;
     }
 
+    /// The leader's log now ends at `end`. A fetch beyond that says nothing about the next records.
+    pub(super) fn on_cut(&mut self, end: Offset, now: Instant) {
+        if self.last.take_if(|last| last.fetch.offset.max(last.leader_end) > end).is_some() {
+            (self.is_at_end, self.sent_high) = (false, self.sent_high.min(end));
+            self.caught_up_at = self.is_in_isr.then_some(now);
+        }
+    }
+
     /// If the log has just grown past this follower, it was caught up at its broker's last fetch.
     pub(super) fn note_growth(&mut self, presence: &Presence, view: &View<'_>) {
         if self.is_at_end && self.offset() < Some(view.end) {

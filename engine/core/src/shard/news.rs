@@ -54,6 +54,7 @@ impl Shard {
             }
             PartitionNews::Decided(Waiter::Call { .. }, _) => {}
             PartitionNews::Reset(slot) => self.unload(slot, cx),
+            PartitionNews::SetAside(partition) => self.delivery.forget_records(partition, cx),
             PartitionNews::Role(partition) => {
                 self.lanes.on_role(partition, &mut self.partitions, cx);
                 self.sealer.consider(partition, &self.partitions, cx.now.instant);

@@ -160,7 +160,7 @@ pub fn find_kept(directory: &Path, findings: &mut Findings) {
             false => Finding::fault(
                 "committed_records_truncated",
                 format!(
-                    "the leader lacked committed records, which this follower has kept in {path}"
+                    "the leader lacked committed records, or a mirror's source did; see {path}"
                 ),
                 remedy,
             ),

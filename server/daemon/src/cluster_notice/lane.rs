@@ -26,6 +26,7 @@ pub(super) fn words(image: &Image, notice: &LaneNotice) -> (Severity, Refusal) {
         LaneNotice::KeptUnreplicated(partition, offsets) => {
             kept_unreplicated(&name(image, *partition), offsets)
         }
+        LaneNotice::SetAside(partition, offsets) => set_aside(&name(image, *partition), offsets),
         LaneNotice::NotKept(partition, failure) => not_kept(&name(image, *partition), *failure),
         LaneNotice::Unreachable(leader, address, failure) => (
             Severity::Warn,
@@ -90,6 +91,16 @@ fn kept_unreplicated(name: &str, offsets: &Range<Offset>) -> (Severity, String, 
         ),
         "this former leader keeps them in truncated/ of its data directory for up to 7 days; read \
          them with `corelog log dump`, and use acks=all for records that must survive a failover",
+    )
+}
+
+fn set_aside(name: &str, offsets: &Range<Offset>) -> (Severity, String, &'static str) {
+    let (first, last) = (offsets.start, offsets.end.plus(-1));
+    (
+        Severity::Warn,
+        format!("offsets {first} to {last} of {name} are set aside for a mirror's records"),
+        "they are in truncated/ of the data directory; `corelog cluster status` fails until you \
+         remove those files",
     )
 }
 

@@ -5,18 +5,17 @@ use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::id::Offset;
 use corelog_core::io::request::{DeletedRange, Deletion};
 use corelog_core::log::ReadError;
-use corelog_core::mirror::mirror_of;
+use corelog_core::mirror::{RESTORE, mirror_of};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
     DAMAGED_OFFSETS, DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest,
-    DeleteRecordsResponse, DeleteRecordsTopicResult,
+    DeleteRecordsResponse, DeleteRecordsTopicResult, UNMIRRORED_FROM,
 };
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
-use crate::broker::Broker;
 use crate::call::Call;
 use crate::limits::Limit;
 use crate::mirrored::is_copier;
@@ -40,8 +39,7 @@ const CLUSTER_WAIT_MS: i32 = 1_000;
 /// A response that waits for the engine's results.
 struct DeleteRecordsDraft {
     response: DeleteRecordsResponse,
-    places: Vec<(usize, usize)>,
-    skips_damage: bool,
+    places: Vec<(usize, usize, DeletedRange)>,
 }
 
 impl Handler for DeleteRecordsRequest {
@@ -72,7 +70,7 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
     // Allocated at once: growing a very long list is a long step.
     let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
     let (response, places) = (DeleteRecordsResponse::default(), Vec::with_capacity(count));
-    let mut draft = DeleteRecordsDraft { response, places, skips_damage: false };
+    let mut draft = DeleteRecordsDraft { response, places };
     let mut deletions = Vec::with_capacity(count);
     for topic in &request.topics {
         broker.shard.yield_if_needed().await;
@@ -85,7 +83,7 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
                     Err(ErrorCode::InvalidRequest)
                 }
                 true if call.is_shut_out() => Err(ErrorCode::NotLeaderOrFollower),
-                true => deletion(broker, &topic.name, partition, is_copier),
+                true => deletion(call, &topic.name, partition, is_copier),
                 false => Err(ErrorCode::TopicAuthorizationFailed),
             };
             partitions.push(DeleteRecordsPartitionResult {
@@ -94,8 +92,8 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
                 error_code: deletion.err().unwrap_or(ErrorCode::None),
             });
             if let Ok(deletion) = deletion {
-                draft.places.push((draft.response.topics.len(), partitions.len() - 1));
-                draft.skips_damage = deletion.range == DeletedRange::Damaged;
+                let topic = draft.response.topics.len();
+                draft.places.push((topic, partitions.len() - 1, deletion.range));
                 deletions.push(deletion);
             }
         }
@@ -108,11 +106,12 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
 /// What is to be deleted, if clients may: the broker's own topics, and those that are compacted and
 /// nothing else, lose records by themselves alone. Only the copier moves a mirrored log's start.
 fn deletion(
-    broker: &Broker,
+    call: &Call,
     topic: &Str,
     wanted: &DeleteRecordsPartition,
     is_copier: bool,
 ) -> Result<Deletion, ErrorCode> {
+    let broker = &call.broker;
     let topic = topics::find(&broker.image(), Uuid::ZERO, topic)?.clone();
     let partition = topics::partition(&topic, wanted.partition_index)?;
     if wanted.offset == DAMAGED_OFFSETS {
@@ -120,6 +119,11 @@ fn deletion(
     }
     if topic.is_internal() {
         return Err(ErrorCode::InvalidTopicException);
+    }
+    if wanted.offset < UNMIRRORED_FROM / 2 && mirror_of(&topic).is_some_and(|it| it != RESTORE) {
+        call.access().check_mirror_rights().map_err(|error| error.code)?;
+        let range = DeletedRange::Unmirrored(Offset(wanted.offset - UNMIRRORED_FROM));
+        return Ok(Deletion { partition, range });
     }
     let is_allowed = match mirror_of(&topic) {
         Some(_) => is_copier,
@@ -135,13 +139,17 @@ fn deletion(
 impl DeleteRecordsDraft {
     async fn fill(&mut self, call: &Call, results: Vec<Option<Result<Offset, ReadError>>>) {
         let (broker, access) = (&call.broker, call.access());
-        for ((topic, partition), result) in self.places.iter().zip(results) {
+        for ((topic, partition, range), result) in self.places.iter().zip(results) {
             broker.shard.yield_if_needed().await;
             let DeleteRecordsTopicResult { name, partitions } = &mut self.response.topics[*topic];
             let answer = &mut partitions[*partition];
             let index = answer.partition_index;
             match result {
-                Some(Ok(Offset(count))) if self.skips_damage => {
+                Some(Ok(Offset(end))) if matches!(range, DeletedRange::Unmirrored(_)) => {
+                    answer.low_watermark = end;
+                    access.audit_change(format_args!("set aside {name}-{index} from {end} on"));
+                }
+                Some(Ok(Offset(count))) if *range == DeletedRange::Damaged => {
                     answer.low_watermark = count;
                     access.audit_change(format_args!(
                         "dropped {count} damaged offsets of {name}-{index}"
@@ -167,7 +175,8 @@ mod tests {
 
     #[test]
     fn partitions_are_charged_for() {
-        let response = size_of::<DeleteRecordsPartitionResult>() + size_of::<(usize, usize)>();
+        let response =
+            size_of::<DeleteRecordsPartitionResult>() + size_of::<(usize, usize, DeletedRange)>();
         // Split by owner, and joined again; an allocation takes at least 32 bytes.
         let engine = 2 * (size_of::<Deletion>() + 32);
         for made in [response, engine] {

@@ -7,6 +7,10 @@ use crate::text::Str;
 /// The response has their number as its low watermark. Other brokers refuse the negative offset.
 pub const DAMAGED_OFFSETS: i64 = -32_040;
 
+/// Ours: this plus an offset stands for a mirrored log's records from that offset on, which are to
+/// be set aside. The response has the new log end as its low watermark.
+pub const UNMIRRORED_FROM: i64 = i64::MIN;
+
 messages! {
     /// Deletes records of these topics.
     struct DeleteRecordsRequest {

@@ -29,6 +29,8 @@ pub enum LaneNotice {
     Kept(TopicPartition, Range<Offset>),
     /// The same for offsets that it has acknowledged as a leader, and that were never committed.
     KeptUnreplicated(TopicPartition, Range<Offset>),
+    /// A leader has kept these offsets aside, which the source of its mirror lacks.
+    SetAside(TopicPartition, Range<Offset>),
     /// It cannot keep them, and does not truncate yet.
     NotKept(TopicPartition, Failure),
     /// Requests to a leader fail.

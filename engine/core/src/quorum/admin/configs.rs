@@ -15,6 +15,7 @@ use crate::metadata::record::{BrokerId, ConfigRecord, ConfigResource};
 use crate::metadata::refusal::AlterRefusal;
 use crate::metadata::replica_defaults::{self, REPLICAS};
 use crate::metadata::{Image, Record, alter, clear_elr};
+use crate::quorum::admin::adoption::new_epochs;
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::{ELR_VERSION, has_elr};
 use crate::quorum::settings::{DRAINED_NODES, MIN_ISR};
@@ -34,6 +35,7 @@ pub(super) fn decide(
             let scopes = cleared(image, command, one).unwrap_or_default();
             records.extend(scopes.into_iter().map(clear_elr::record));
             records.extend(reload(one));
+            records.extend(new_epochs(image, one));
         }
     }
     (records, results)

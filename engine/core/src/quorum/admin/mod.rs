@@ -6,6 +6,7 @@
 //! - `features`: the levels that all nodes support
 //! - `tiering`: the brokers' commands for tiered storage
 
+mod adoption;
 mod configs;
 mod features;
 mod placement;
