@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
 use corelog_core::metadata::name::is_internal;
-use corelog_core::mirror::{NAME, SEALED, SEALED_ENDS, SOURCE};
+use corelog_core::mirror::{ADOPTED, NAME, SEALED, SEALED_ENDS, SOURCE};
 use corelog_security::secret::Secret;
 use serde::{Deserialize, Serialize};
 
@@ -28,19 +28,26 @@ const PREFIX: &str = "mirror.";
 const BOOTSTRAP: &str = "bootstrap.servers";
 const CLUSTER_ID: &str = "cluster.id";
 const TOPICS: &str = "topics";
+const EXCLUDE: &str = "exclude";
+const GROUPS: &str = "groups";
 const ACLS: &str = "acls";
 const RATE: &str = "max.bytes.per.second";
 const STATE: &str = "state";
 const CREDENTIALS: &str = "credentials";
 
 /// Each setting with its documentation.
-pub(super) const SETTINGS: [(&str, &str); 7] = [
+pub(super) const SETTINGS: [(&str, &str); 9] = [
     (BOOTSTRAP, "Brokers of the source, as `HOST:PORT,...`. The mirror exists while this is set."),
     (CLUSTER_ID, "The source's cluster id. A cluster with another id is not copied."),
     (
         TOPICS,
-        "A regular expression for whole topic names; unset: all but `__.*`. The topics of Kafka's \
-         coordinators never match.",
+        "A regular expression for whole topic names; unset: all but `__.*` and the internal \
+         topics of Confluent and Redpanda. The topics of Kafka's coordinators never match.",
+    ),
+    (EXCLUDE, "A regular expression for whole topic names that are left out; unset: none."),
+    (
+        GROUPS,
+        "Groups whose offsets follow even if the source does not list them, separated by commas.",
     ),
     (ACLS, "`true` if ACLs follow the source; unset: `false`."),
     (RATE, "The most bytes a second that all nodes together copy; unset: no limit."),
@@ -88,6 +95,10 @@ pub struct Mirror {
     pub cluster_id: Option<String>,
     /// `topics`: a regular expression for whole names.
     pub topics: Option<String>,
+    /// `exclude`: a regular expression for whole names that are left out.
+    pub exclude: Option<String>,
+    /// `groups`: ids that the source is asked for, also if it does not list them.
+    pub groups: Vec<String>,
     /// `acls`: whether ACLs follow.
     pub has_acls: bool,
     /// `max.bytes.per.second`, for all nodes together.
@@ -100,17 +111,31 @@ pub struct Mirror {
 
 /// The topics that a mirror follows.
 #[derive(Clone, Debug)]
-pub struct Selection(Option<regex::Regex>);
+pub struct Selection {
+    included: Option<regex::Regex>,
+    excluded: Option<regex::Regex>,
+}
+
+/// Whether the brokers of Confluent or Redpanda write this topic for themselves. They never stop,
+/// so a copy could not be promoted. The topics of ksqlDB hold an application's state.
+#[must_use]
+pub fn is_of_vendor(topic: &str) -> bool {
+    let prefixes = ["_confluent-", "_confluent_", "_redpanda.", "_redpanda_"];
+    prefixes.iter().any(|prefix| topic.starts_with(prefix))
+        && !topic.starts_with("_confluent-ksql-")
+}
 
 impl Selection {
-    /// The topics whose whole names match, or else all but `__.*`.
+    /// The topics whose whole names match, or else all but `__.*` and [those of
+    /// vendors](is_of_vendor).
     pub fn new(pattern: Option<&str>) -> Result<Selection, String> {
         let compile = |pattern: &str| {
             // `a)|(b` is valid only within the parentheses, and would lose the anchors.
             regex::Regex::new(pattern)?;
             regex::Regex::new(&format!("^(?:{pattern})$"))
         };
-        pattern.map(compile).transpose().map(Selection).map_err(|error| {
+        let selection = |included| Selection { included, excluded: None };
+        pattern.map(compile).transpose().map(selection).map_err(|error| {
             let text = error.to_string();
             text.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned()
         })
@@ -119,8 +144,10 @@ impl Selection {
     /// Whether the topic is selected. A coordinator's topic never is.
     #[must_use]
     pub fn has(&self, topic: &str) -> bool {
+        let is_usual = !topic.starts_with("__") && !is_of_vendor(topic);
         !is_internal(topic)
-            && self.0.as_ref().map_or(!topic.starts_with("__"), |regex| regex.is_match(topic))
+            && self.included.as_ref().map_or(is_usual, |regex| regex.is_match(topic))
+            && !self.excluded.as_ref().is_some_and(|regex| regex.is_match(topic))
     }
 }
 
@@ -163,7 +190,7 @@ pub fn is_continuation(key: &str) -> bool {
 /// Whether a topic config ties its topic to a mirror. No tool may copy such a config.
 #[must_use]
 pub fn is_topic_config(name: &str) -> bool {
-    [NAME, SOURCE, SEALED, SEALED_ENDS, FAILOVERS].contains(&name)
+    [NAME, SOURCE, SEALED, SEALED_ENDS, FAILOVERS, ADOPTED].contains(&name)
 }
 
 /// The names of the mirrors among cluster configs. A mirror exists while it has an address.
@@ -202,6 +229,12 @@ impl Mirror {
         names(configs).map(|name| (name.to_owned(), Mirror::parse(name, configs))).collect()
     }
 
+    /// The topics that the mirror follows.
+    pub fn selection(&self) -> Result<Selection, String> {
+        let excluded = Selection::new(self.exclude.as_deref())?.included;
+        Ok(Selection { excluded, ..Selection::new(self.topics.as_deref())? })
+    }
+
     fn parse(name: &str, configs: &BTreeMap<String, String>) -> Result<Mirror, String> {
         let text = |setting: &str| configs.get(&key(name, setting)).map(|value| value.trim());
         let wrong =
@@ -211,11 +244,15 @@ impl Mirror {
         };
         let bootstrap = text(BOOTSTRAP).filter(|list| list.split(',').all(is_address));
         let bootstrap = bootstrap.ok_or_else(|| wrong(BOOTSTRAP, "HOST:PORT[,HOST:PORT...]"))?;
-        if let Some(empty) = [TOPICS, CREDENTIALS].iter().find(|one| text(one) == Some("")) {
+        if let Some(empty) = [TOPICS, EXCLUDE, CREDENTIALS].iter().find(|one| text(one) == Some(""))
+        {
             return Err(wrong(empty, "deleted rather than empty"));
         }
-        Selection::new(text(TOPICS))
-            .map_err(|why| wrong(TOPICS, &format!("a regular expression: {why}")))?;
+        for setting in [TOPICS, EXCLUDE] {
+            Selection::new(text(setting))
+                .map_err(|why| wrong(setting, &format!("a regular expression: {why}")))?;
+        }
+        let groups = text(GROUPS).unwrap_or_default().split(',').map(str::trim);
         let rate = text(RATE).map(|rate| rate.parse::<NonZeroU64>()).transpose();
         let has_acls = text(ACLS).map_or(Ok(false), |word| word.to_ascii_lowercase().parse());
         let states = [State::Active, State::Paused, State::Sealed];
@@ -226,6 +263,8 @@ impl Mirror {
             bootstrap: bootstrap.to_owned(),
             cluster_id: text(CLUSTER_ID).filter(|id| !id.is_empty()).map(str::to_owned),
             topics: text(TOPICS).map(str::to_owned),
+            exclude: text(EXCLUDE).map(str::to_owned),
+            groups: groups.filter(|group| !group.is_empty()).map(str::to_owned).collect(),
             has_acls: has_acls.map_err(|_| wrong(ACLS, "true or false"))?,
             bytes_per_second: rate.map_err(|_| wrong(RATE, "a number above 0"))?.map(u64::from),
             state: state.ok_or_else(|| wrong(STATE, "active, paused or sealed"))?,
@@ -241,6 +280,8 @@ impl Mirror {
             (BOOTSTRAP, Some(self.bootstrap.clone())),
             (CLUSTER_ID, self.cluster_id.clone()),
             (TOPICS, self.topics.clone()),
+            (EXCLUDE, self.exclude.clone()),
+            (GROUPS, (!self.groups.is_empty()).then(|| self.groups.join(","))),
             (ACLS, self.has_acls.then(|| "true".to_owned())),
             (RATE, self.bytes_per_second.map(|rate| rate.to_string())),
             (STATE, Some(self.state.name().to_owned())),

@@ -3,14 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use corelog_config::mirror::{self, MAX_MIRRORS, Mirror, Selection, State};
+use corelog_config::mirror::{self, MAX_MIRRORS, Mirror, State};
 use corelog_core::io::cluster::knows_mirrors;
 use corelog_core::metadata::command::{Alteration, Configured};
 use corelog_core::metadata::image::Features;
 use corelog_core::metadata::name::is_internal;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
-use corelog_core::mirror::{GROUP, NAME, is_reserved_group, mirror_of};
+use corelog_core::mirror::{
+    ADOPTED, GROUP, NAME, SEALED, SEALED_ENDS, is_reserved_group, mirror_of,
+};
 use corelog_core::tiered::is_restoring;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::CreatableTopic;
@@ -74,6 +76,7 @@ pub(crate) fn check_alteration(
             if let Some(name) = to.get(NAME).filter(|name| from.get(NAME) != Some(*name)) {
                 check_new_copy(sender, image, topic, name)?;
             }
+            check_seal(topic, from, to)?;
         }
         Configured::Broker(None) => {
             if changed.any(|name| mirror::split_key(name).is_some()) {
@@ -89,6 +92,21 @@ pub(crate) fn check_alteration(
         _ => {}
     }
     Ok(alteration)
+}
+
+/// The end of mirroring aborts the copy's open transactions, which the source may commit. Only a
+/// seal may do that, or a failed adoption that gives its topics back.
+fn check_seal(topic: &str, from: &Configs, to: &Configs) -> Result<(), ApiError> {
+    let sets = |name: &str| to.contains_key(name) && from.get(name) != to.get(name);
+    let is_meant = [SEALED, SEALED_ENDS, mirror::FAILOVERS, ADOPTED].into_iter().any(sets);
+    match from.get(NAME) {
+        Some(mirror) if !to.contains_key(NAME) && !is_meant => Err(violation(format!(
+            "Without {NAME}, the topic {topic} would abort transactions that its source may \
+                 commit. Use `corelog mirror promote {mirror}`, or `corelog mirror failover \
+                 {mirror}` if the source is lost; both take --topics."
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// A broker's check of the cluster's configs, which an older controller would store unchecked.
@@ -256,7 +274,7 @@ pub(crate) fn check_group(sender: &impl Sender, group: &str) -> Result<(), ApiEr
     Ok(())
 }
 
-/// The copier sets offsets only in mirrored topics, and for a restore.
+/// The copier sets and deletes offsets only in mirrored topics, and for a restore.
 pub(crate) fn check_offsets<'a>(
     sender: &impl Sender,
     image: &Image,
@@ -275,7 +293,7 @@ pub(crate) fn remove_selected(
     let mut example = None;
     for mirror in Mirror::all(configs).into_values().flatten() {
         if mirror.state != State::Sealed
-            && let Ok(selection) = Selection::new(mirror.topics.as_deref())
+            && let Ok(selection) = mirror.selection()
             && let Some(name) = names.extract_if(.., |name| selection.has(name)).last()
         {
             example = Some((name, mirror.name));

@@ -19,7 +19,7 @@ use crate::wire::RawConnection;
 use crate::{json, printed, refused};
 
 const CREATE: &str = "topic create t --config mirror.name=east --config cleanup.policy=compact";
-const SEAL: &str = "topic alter t --unset mirror.name";
+const SEAL: &str = "topic alter t --unset mirror.name --config mirror.sealed=east:failed-over";
 
 fn ask(broker: &BrokerProcess, line: &str) -> Output {
     broker.ask(&Vec::from_iter(line.split(' ')))
@@ -123,6 +123,8 @@ fn a_topic_is_read_only_until_its_seal_aborts_the_open_transactions() {
     printed(ask(&broker, "config set group g share.auto.offset.reset=earliest"));
     assert_eq!(printed(ask(&broker, "consume t --share-group g -n 1 --idle 60s")), "copied\n");
 
+    let unset = ask(&broker, "topic alter t --unset mirror.name");
+    refused(&unset, 1, &["corelog mirror promote east", "corelog mirror failover east"]);
     printed(ask(&broker, SEAL));
     printed(write());
     let read = printed(ask(&broker, "consume t --isolation-level read_committed --offsets"));

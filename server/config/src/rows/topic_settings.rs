@@ -207,6 +207,8 @@ pub(crate) const TOPIC: &[Setting] = &[
         "With `acks=all` a batch is refused while fewer replicas are in sync, or fewer than there \
          are. Unset, it is 2 for a partition with three replicas or more.",
     ),
+    topic_row("mirror.adopted", long(0, LONG_MAX).of(Unit::Count), &[])
+        .doc("When a mirror last adopted this topic, in milliseconds since 1970."),
     topic_row("mirror.failovers", int(1, INT_MAX).of(Unit::Count), &[])
         .doc("The failovers of this topic and its sources. Schema ids leap once for each."),
     topic_row("mirror.name", Kind::Text(Form::ClusterId), &[])

@@ -200,6 +200,7 @@ fn topic_settings_are_kafkas_and_a_few_of_ours() {
         ("confluent.key.subject.name.strategy", "String", strategy),
         ("confluent.value.schema.validation", "Boolean", "false"),
         ("confluent.value.subject.name.strategy", "String", strategy),
+        ("mirror.adopted", "Long", ""),
         ("mirror.failovers", "Int", ""),
         ("mirror.name", "String", ""),
         ("mirror.sealed", "String", ""),

@@ -14,6 +14,8 @@ fn a_mirror_is_read_as_it_was_last_written() {
             bootstrap: ADDRESS.1.into(),
             cluster_id: Some("c".into()),
             topics: (bytes > 1).then(|| "a|b".into()),
+            exclude: (bytes > 1).then(|| "b".into()),
+            groups: if bytes > 1 { vec!["g".into(), "h".into()] } else { Vec::new() },
             has_acls: bytes > 1,
             bytes_per_second: (bytes > 1).then_some(5),
             state: State::Paused,
@@ -33,6 +35,7 @@ fn a_wrong_value_is_refused_by_its_name() {
     for (setting, values) in [
         ("bootstrap.servers", &["", "a", ":1", "a:0", "a:1,", "SSL://a:1"][..]),
         ("topics", &["", "*", "a)|(b"]),
+        ("exclude", &["", "*"]),
         ("acls", &["yes"]),
         ("max.bytes.per.second", &["0", "-1", "1MiB"]),
         ("state", &["", "on"]),
@@ -74,6 +77,23 @@ fn whole_names_are_selected_and_no_topic_of_a_coordinator() {
         [(None, "a ab _schemas"), (Some(".*"), "a ab _schemas __x"), (Some("a|b"), "a")]
     {
         let selection = Selection::new(pattern).unwrap();
+        let selected = Vec::from_iter(topics.split(' ').filter(|topic| selection.has(topic)));
+        assert_eq!(selected.join(" "), expected);
+    }
+}
+
+#[test]
+fn excluded_topics_and_those_of_vendors_are_left_out() {
+    let topics =
+        "a ab _confluent-metrics _confluent_balancer _redpanda.audit_log _confluent-ksql-x";
+    for (pattern, exclude, expected) in [
+        (None, None, "a ab _confluent-ksql-x"),
+        (None, Some("a|_.*"), "ab"),
+        (Some("a.*|_red.*"), Some("ab"), "a _redpanda.audit_log"),
+    ] {
+        let (pattern, exclude) = (pattern.map(str::to_owned), exclude.map(str::to_owned));
+        let selection =
+            Mirror { topics: pattern, exclude, ..Mirror::default() }.selection().unwrap();
         let selected = Vec::from_iter(topics.split(' ').filter(|topic| selection.has(topic)));
         assert_eq!(selected.join(" "), expected);
     }

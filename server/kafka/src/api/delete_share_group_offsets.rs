@@ -14,8 +14,8 @@ use crate::api::Handler;
 use crate::authorization::Denial;
 use crate::call::Call;
 use crate::cost::{ElementLimit, ONE_STEP};
-use crate::share_groups;
 use crate::translate::{self, ApiError};
+use crate::{mirror_rules, share_groups};
 
 const NO_OFFSETS: &str = "The group has no offsets in this topic.";
 
@@ -49,6 +49,9 @@ async fn delete(
     let (mut responses, mut allowed) = (Vec::new(), Vec::new());
     for name in request.topics.into_iter().map(|topic| topic.topic_name) {
         broker.shard.yield_if_needed().await;
+        if let Some(topic) = image.topic(&name) {
+            mirror_rules::check_offsets(call, &image, topic)?;
+        }
         match access.allows(Operation::Read, ResourceType::Topic, &name) {
             true => allowed.push((image.topic(&name).map(|topic| topic.id), name)),
             false => responses.push(failed(name, ErrorCode::TopicAuthorizationFailed)),

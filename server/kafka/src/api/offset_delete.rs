@@ -18,7 +18,7 @@ use crate::authorization::Denial;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::portions::{Indexes, Portion, Portions};
-use crate::{groups, topics, translate};
+use crate::{groups, mirror_rules, topics, translate};
 
 impl Handler for OffsetDeleteRequest {
     const DENIAL: Option<Denial<Self>> = Some(Denial {
@@ -29,6 +29,15 @@ impl Handler for OffsetDeleteRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let broker = &call.broker;
         let (image, access) = (broker.image(), call.access());
+        for topic in &self.topics {
+            broker.shard.yield_if_needed().await;
+            let Some(topic) = image.topic(&topic.name) else { continue };
+            if let Err(error_code) = mirror_rules::check_offsets(&call, &image, topic) {
+                return call
+                    .respond(OffsetDeleteResponse { error_code, ..Default::default() })
+                    .await;
+            }
+        }
         let mut topics = Vec::with_capacity(self.topics.len());
         let mut allowed = Vec::with_capacity(self.topics.len());
         for requested in &self.topics {

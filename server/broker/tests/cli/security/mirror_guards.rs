@@ -49,6 +49,7 @@ const STEPS: &[(&str, &str, ErrorCode)] = &[
     ("alice", "create own", DONE),
     ("alice", "set own mirror.name=dr", Denied),
     ("alice", "set m mirror.name", Denied),
+    (ADMIN, "set m mirror.name", PolicyViolation),
     ("alice", "replace m mirror.source=d/", Denied),
     ("alice", "replace m retention.ms=5 mirror.name=dr", DONE),
     ("alice", "replace m", DONE),

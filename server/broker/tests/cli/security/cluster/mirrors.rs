@@ -67,7 +67,8 @@ fn mirrors_and_older_brokers_exclude_each_other() {
     assert_eq!(older.map(register), [ErrorCode::UnsupportedVersion; 2]);
     controller.logs("has no mirroring");
     for line in ["set m mirror.name", "set own mirror.name"] {
-        assert_eq!(send(&mut admin, line), DONE);
+        assert_eq!(send(&mut admin, line), ErrorCode::PolicyViolation);
+        assert_eq!(send(&mut admin, &format!("{line} mirror.sealed=dr:failed-over")), DONE);
     }
     assert_eq!(older.map(register), [DONE; 2]);
 }
