@@ -57,6 +57,11 @@ pub trait Connector: Send + Sync + 'static {
         broker: Option<&'a Broker>,
         identity: &'a Identity,
     ) -> BoxFuture<'a, Result<Connection, ClientError>>;
+
+    /// What an error calls the peer of a connection without a broker.
+    fn default_peer(&self) -> String {
+        "this node".to_owned()
+    }
 }
 
 /// Connects over TCP with one set of credentials, and so refuses to act for a caller.

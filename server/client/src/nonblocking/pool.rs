@@ -140,12 +140,12 @@ impl Pool {
                 permits.clone().try_acquire_owned().map_err(|_| self.busy(most, whose))
             };
             let own = take(&session.dedicated, DEDICATED_PER_IDENTITY, "readers of one caller")?;
-            await_quota(route, deadline).await?;
+            await_quota(route, &*self.connector, deadline).await?;
             return Ok([own, take(&self.dedicated, DEDICATED_MAX, "readers of all callers")?]);
         }
         let what = "requests of one caller to one broker";
         let own = self.acquire(&route.requests, deadline, REQUESTS_PER_ROUTE, what).await?;
-        await_quota(route, deadline).await?;
+        await_quota(route, &*self.connector, deadline).await?;
         let what = "requests of all callers";
         Ok([own, self.acquire(&self.requests, deadline, REQUESTS_MAX, what).await?])
     }
@@ -195,7 +195,7 @@ impl Pool {
         limit: Duration,
     ) -> Result<Dedicated, Error> {
         self.sweeper.call_once(|| drop(tokio::spawn(sweep(Arc::downgrade(self)))));
-        let name = name(&route);
+        let name = name(&route, &*self.connector);
         let (pool, session) = (self.clone(), session.clone());
         let task = tokio::spawn(async move {
             let connecting = pool.connector.connect(route.broker.as_deref(), &session.identity);
@@ -237,21 +237,26 @@ async fn sweep(pool: Weak<Pool>) {
     }
 }
 
-async fn await_quota(route: &Route, deadline: Instant) -> Result<(), Error> {
+async fn await_quota(
+    route: &Route,
+    connector: &dyn Connector,
+    deadline: Instant,
+) -> Result<(), Error> {
     while let Some(until) = route.throttled_until(Instant::now()) {
         sleep_until(until.min(deadline)).await;
         if until >= deadline {
-            let text = format!("{} throttles this caller, who is above a quota", name(route));
+            let name = name(route, connector);
+            let text = format!("{name} throttles this caller, who is above a quota");
             return Err(Error::kafka(ErrorCode::ThrottlingQuotaExceeded, text));
         }
     }
     Ok(())
 }
 
-fn name(route: &Route) -> String {
+fn name(route: &Route, connector: &dyn Connector) -> String {
     match &route.broker {
         Some(broker) => format!("broker {} at {}", broker.id, broker.address()),
-        None => "this node".to_owned(),
+        None => connector.default_peer(),
     }
 }
 
