@@ -27,6 +27,31 @@ pub struct Check {
     pub changes: Vec<(String, Option<String>)>,
     /// Whether existing local topics are to be compared with the source's, instead of refused.
     pub adopts: bool,
+    /// Whether an adoption is to find the last records that the source lacks, instead of refusing.
+    pub sets_aside: bool,
+}
+
+/// What becomes of existing local topics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Adopts {
+    /// They are refused.
+    Nothing,
+    /// They are continued if the source has all their records.
+    Continued,
+    /// Also if their last records have to be set aside.
+    Diverged,
+}
+
+impl Check {
+    /// What the flags ask for.
+    #[must_use]
+    pub fn adoption(&self) -> Adopts {
+        match (self.adopts, self.sets_aside) {
+            (false, _) => Adopts::Nothing,
+            (true, false) => Adopts::Continued,
+            (true, true) => Adopts::Diverged,
+        }
+    }
 }
 
 /// A round of the sync that a command waits for.
@@ -92,8 +117,24 @@ pub struct Checked {
     pub topics: BTreeMap<String, u32>,
     /// The local topics that can be adopted, each with its value of `mirror.source`.
     pub adoptable: BTreeMap<String, String>,
+    /// What has to be set aside before those topics, or mirrored ones, can follow.
+    pub tails: Vec<Tail>,
     /// What will not follow.
     pub notes: Vec<Problem>,
+}
+
+/// The last records of a local log, from where it may differ from the source's.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Tail {
+    /// The topic's name.
+    pub topic: String,
+    /// The partition's index.
+    pub partition: i32,
+    /// The first offset.
+    pub from: i64,
+    /// The log's end.
+    pub end: i64,
 }
 
 /// One node's part of a mirror.
@@ -157,6 +198,8 @@ pub struct PartitionReport {
     pub source_end: Option<i64>,
     /// The source's last stable offset at that time.
     pub source_stable: Option<i64>,
+    /// Whether the copy has a transaction that may be open here alone.
+    pub has_open_transaction: bool,
     /// The time since the request that brought those two offsets was sent.
     pub contact_age_ms: Option<u64>,
     /// How far the copy may be behind: 0 while the source confirms that nothing is missing.

@@ -10,6 +10,7 @@ use corelog_config::mirror::Mirror;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::metadata::MetadataRequest;
+use corelog_wire::messages::sasl_handshake::SaslHandshakeRequest;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
@@ -187,16 +188,26 @@ impl Source {
         };
         if self.options.security.sasl.is_none() {
             let no_topics = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
-            connection.call(&no_topics).await.map_err(|error| match error {
-                ClientError::Closed { address, api: ApiKey::Metadata } => {
+            if let Err(error) = connection.call(&no_topics).await {
+                let is_closed = matches!(error, ClientError::Closed { .. });
+                if is_closed && Box::pin(self.requires_login(address)).await {
                     let why = "the listener closes connections without a SASL login".to_owned();
-                    ClientError::Authentication { address, why }
+                    return Err(ClientError::Authentication { address: address.to_owned(), why });
                 }
-                error => error,
-            })?;
+                return Err(error);
+            }
         }
         self.was_admitted.store(true, Ordering::Relaxed);
         Ok(connection)
+    }
+
+    /// Only a listener with SASL calls a mechanism unsupported.
+    async fn requires_login(&self, address: &str) -> bool {
+        let Ok(mut other) = Connection::open(address, self.options.clone()).await else {
+            return false;
+        };
+        let response = other.call(&SaslHandshakeRequest { mechanism: "NONE".into() }).await;
+        response.is_ok_and(|it| it.error_code == ErrorCode::UnsupportedSaslMechanism)
     }
 }
 
@@ -244,12 +255,19 @@ impl Connector for Source {
             }
         })
     }
+
+    fn default_peer(&self) -> String {
+        self.bootstrap.join(",")
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use std::io::{Read, Write};
     use std::net::TcpListener;
+    use std::sync::Arc;
+
+    use corelog_client::nonblocking::{Pool, Target};
 
     use super::*;
 
@@ -284,6 +302,22 @@ mod tests {
             let remedy = source.connection_problem(&error).remedy;
             assert_eq!(remedy.contains("services.memory.bytes"), expected == Some(true));
         }
+    }
+
+    #[test]
+    fn a_source_that_hangs_is_named_by_its_address() {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let bootstrap = listener.local_addr().unwrap().to_string();
+        let mirror = Mirror { bootstrap: bootstrap.clone(), ..Mirror::default() };
+        let source = Arc::new(Source::new(&mirror).unwrap());
+        let error = runtime.block_on(async {
+            let client = Pool::new(source.clone()).client(Identity::Node);
+            let client = client.with_timeout(Duration::from_millis(50));
+            Box::pin(client.call(Target::Any, &MetadataRequest::default())).await.unwrap_err()
+        });
+        let text = source.problem(&error).problem;
+        assert!(text.contains(&bootstrap) && !text.contains("this node"), "{text}");
     }
 
     #[test]

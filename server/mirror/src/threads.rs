@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::assignment::Assignment;
 use crate::copy::Copier;
-use crate::report::{Answer, NodeReport, Problem, Round};
+use crate::report::{Adopts, Answer, NodeReport, Problem, Round};
 use crate::sync::{self, Syncer};
 
 const STACK_BYTES: usize = 2 << 20;
@@ -112,11 +112,11 @@ impl Running {
 pub async fn check(
     local: Arc<dyn Connector>,
     (proposed, stored): (Mirror, Option<Arc<Assignment>>),
-    adopts: bool,
+    adoption: Adopts,
 ) -> Answer {
     let (sender, result) = oneshot::channel();
     _ = spawn("corelog-check", move || async move {
-        let check = Box::pin(sync::check(local, &proposed, stored.as_deref(), adopts));
+        let check = Box::pin(sync::check(local, &proposed, stored.as_deref(), adoption));
         _ = sender.send(timeout(ORDER_TIME, check).await);
     });
     match result.await {

@@ -21,7 +21,7 @@ mod describe;
 mod lag;
 mod list;
 mod redrive;
-mod reset;
+pub(crate) mod reset;
 
 use clap::Subcommand;
 

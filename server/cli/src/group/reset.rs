@@ -110,6 +110,38 @@ pub(super) fn run(arguments: &ResetArguments) -> Result<(), Failure> {
     print(arguments.client.output, &Reset { group, dry_run, partitions: rows })
 }
 
+/// Has a group read no further than `ends`, by partition, since other records will come there. A
+/// share group also forgets what it has acknowledged beyond its start.
+pub(crate) fn hold_back(
+    cluster: &mut Cluster,
+    (group, is_share): (&str, bool),
+    topic: &Topic,
+    ends: &[(i32, i64)],
+) -> Result<(), Failure> {
+    let before = match is_share {
+        true => share::offsets::starts(&share::offsets::find(cluster, group)?),
+        false => committed::find(cluster, group, std::slice::from_ref(topic))?,
+    };
+    let rows = Vec::from_iter(ends.iter().filter_map(|&(partition, end)| {
+        let before = *before.get(&(topic.name.clone(), partition))?;
+        let (topic, after) = (topic.name.clone(), before.min(end));
+        (is_share || after < before).then_some(ResetOffset {
+            topic,
+            partition,
+            before: Some(before),
+            after,
+        })
+    }));
+    match (rows.is_empty(), is_share) {
+        (true, _) => Ok(()),
+        (false, true) => {
+            let starts = Vec::from_iter(rows.iter().map(|row| (row.partition, row.after)));
+            share::offsets::alter(cluster, group, topic, &starts)
+        }
+        (false, false) => commit_rows(cluster, group, topic, &rows),
+    }
+}
+
 fn commit_rows(
     cluster: &mut Cluster,
     group: &str,

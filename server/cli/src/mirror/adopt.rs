@@ -56,9 +56,11 @@ impl Adoption {
         }
         let marked = adoptable.iter().map(|(topic, source)| {
             let (mirror, source) = (Some(mirror.to_owned()), Some(source.clone()));
-            (topic.clone(), Marks { mirror, source, ..Marks::default() })
+            let adopted = before[topic].marks[0].next_adoption();
+            (topic.clone(), Marks { mirror, source, adopted, ..Marks::default() })
         });
-        Ok(Adoption { before, marked: marked.collect() })
+        let marked = marked.collect();
+        Ok(Adoption { before, marked })
     }
 
     /// Adopts all topics, or gives them back. The mirror must be paused, or it would move the ends.
@@ -69,7 +71,12 @@ impl Adoption {
         self.refuse_written(cluster)?;
         let done = topics::write(cluster, &self.marked, false).and_then(|()| self.confirm(cluster));
         if done.is_err() {
-            let former = self.before.iter().map(|(name, log)| (name.clone(), log.marks[0].clone()));
+            let former = self.before.iter().map(|(name, log)| {
+                // Without a seal, brokers end the mirroring of a topic only together with this
+                // time.
+                let adopted = log.marks[0].adopted.clone().or_else(|| Some("0".to_owned()));
+                (name.clone(), Marks { adopted, ..log.marks[0].clone() })
+            });
             topics::write(cluster, &former.collect(), false)?;
         }
         done

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use corelog_config::mirror::{Mirror, State, is_secret, key};
 use corelog_mirror::credentials;
-use corelog_mirror::report::{Check, Checked, CopyState, Problem};
+use corelog_mirror::report::{Check, Checked, CopyState, Problem, Tail};
 use serde::Serialize;
 
 use super::adopt::Adoption;
@@ -18,7 +18,7 @@ use super::logs::{self, Logs};
 use super::stored::{self, BOOTSTRAP, CREDENTIALS, Change, Stored, refuse_sealed};
 use super::view::{View, has_fault, tidy};
 use super::words::{self, command, line, some};
-use super::{ask, topics};
+use super::{ask, set_aside, topics};
 use crate::client::Cluster;
 use crate::escape::Escaped;
 use crate::failure::Failure;
@@ -36,6 +36,10 @@ pub(crate) struct CreateArguments {
     /// also resumes a paused mirror
     #[arg(long)]
     adopt: bool,
+    /// With --adopt: move a topic's last records that the source lacks to truncated/ in the data
+    /// directories, and copy the source's in their place
+    #[arg(long, requires = "adopt")]
+    set_aside: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -49,9 +53,15 @@ pub(super) struct Given {
     /// A client.properties with TLS and the login for the source; the cluster stores its content
     #[arg(long, value_name = "FILE")]
     pub(super) from_config: Option<PathBuf>,
-    /// Follow the topics whose whole names match [default: all but __.*]
+    /// Follow the topics whose whole names match [default: all but the source's internal ones]
     #[arg(long, value_name = "REGEX", value_parser = pattern)]
     pub(super) topics: Option<String>,
+    /// Leave out the topics whose whole names match; an empty value ends that
+    #[arg(long, value_name = "REGEX")]
+    pub(super) exclude: Option<String>,
+    /// Also follow these groups, separated by commas, if the source does not list them
+    #[arg(long, value_name = "GROUPS")]
+    pub(super) groups: Option<String>,
     /// Have the ACLs of topics, groups and transactional ids follow too; --acls=false ends that
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true")]
@@ -72,6 +82,7 @@ struct Created {
     /// The source's selected topics, each with its number of partitions.
     topics: BTreeMap<String, u32>,
     adopted: Vec<String>,
+    set_aside: Vec<Tail>,
     /// Null until a round has counted them.
     groups: Option<u64>,
     acls: Option<u64>,
@@ -97,9 +108,13 @@ pub(super) fn plan(
         let why = "stored credentials are never sent to a new address: give --from-config again";
         return Err(Failure::Usage(why.to_owned()));
     }
+    let text =
+        |given: &Option<String>| given.clone().map(|it| Some(it).filter(|it| !it.is_empty()));
     let settings = [
         (BOOTSTRAP, from.map(Some)),
         ("topics", given.topics.clone().map(Some)),
+        ("exclude", text(&given.exclude)),
+        ("groups", text(&given.groups)),
         ("acls", given.acls.map(|acls| Some(acls.to_string()))),
         (stored::LIMIT, given.limit.map(|limit| limit.0.map(|bytes| bytes.to_string()))),
     ];
@@ -113,7 +128,7 @@ pub(super) fn plan(
 }
 
 pub(super) fn run(arguments: &CreateArguments) -> Result<ExitCode, Failure> {
-    let CreateArguments { given, adopt, target } = arguments;
+    let CreateArguments { given, adopt, target, .. } = arguments;
     let (mut cluster, name) = (target.common.connect()?, &target.name);
     let stored = Stored::read(&mut cluster)?;
     let (mut mirror, mut changes) = plan(name, given, &stored)?;
@@ -122,7 +137,7 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<ExitCode, Failure> {
         let all = Mirror { credentials: Some(login), ..mirror.clone() }.changes();
         changes.extend(all.into_iter().filter(|(one, _)| is_secret(one)));
     }
-    let (checked, adoption) = check(&mut cluster, &mirror, &changes, *adopt)?;
+    let (mut checked, adoption) = check(&mut cluster, &mirror, &changes, arguments)?;
     let is_new = !stored.has(name);
     if is_new {
         refuse_used_name(&mut cluster, name, &checked)?;
@@ -130,7 +145,8 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<ExitCode, Failure> {
     let id = Some(checked.cluster_id.clone()).filter(|id| !id.is_empty());
     changes.push((key(name, "cluster.id"), id));
     let adopts_now = !checked.adoptable.is_empty() && !target.dry_run;
-    if adopts_now {
+    let sets_aside = arguments.set_aside && !target.dry_run;
+    if adopts_now || sets_aside {
         changes.push(stored::state(name, State::Paused));
     }
     stored::write(&mut cluster, &changes, target.dry_run)?;
@@ -139,6 +155,13 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<ExitCode, Failure> {
             progress::warn(format_args!("mirror `{name}` stays paused: {why}"));
         }
         return Err(failure);
+    }
+    if sets_aside {
+        checked.tails = set_aside::run(&mut cluster, name, &checked.tails).inspect_err(|_| {
+            progress::warn(format_args!(
+                "mirror `{name}` stays paused until this command succeeds"
+            ));
+        })?;
     }
     if *adopt {
         mirror.state = State::Active;
@@ -168,15 +191,17 @@ fn check(
     cluster: &mut Cluster,
     mirror: &Mirror,
     changes: &[Change],
-    adopts: bool,
+    arguments: &CreateArguments,
 ) -> Result<(Checked, Adoption), Failure> {
+    let (adopts, sets_aside) = (arguments.adopt, arguments.set_aside);
     progress::set(format_args!("a broker is checking the source at {}", mirror.bootstrap));
-    let selected = selection(mirror.topics.as_deref())?;
+    let selected = mirror.selection().map_err(Failure::Usage)?;
     let before = match adopts {
         true => logs::read(cluster, |topic, marks| selected.has(topic) && marks.mirror.is_none())?,
         false => Logs::new(),
     };
-    let check = Check { mirror: mirror.name.clone(), changes: changes.to_vec(), adopts };
+    let check =
+        Check { mirror: mirror.name.clone(), changes: changes.to_vec(), adopts, sets_aside };
     let checked = ask::check(cluster, check)?.map_err(|why| Failure::Declined(line(&why)))?;
     let adoption = Adoption::new(&mirror.name, &checked.adoptable, before)?;
     Ok((checked, adoption))
@@ -232,6 +257,7 @@ impl Created {
             state: mirror.state,
             topics: checked.topics,
             adopted: checked.adoptable.into_keys().collect(),
+            set_aside: checked.tails,
             groups: None,
             acls: None,
             has_acls: mirror.has_acls,
@@ -255,6 +281,14 @@ impl fmt::Display for Created {
         write!(f, "\nselected: {} with {partitions}", some("topic", topics))?;
         if !self.adopted.is_empty() {
             write!(f, "\nadopted: {}", some("topic", &self.adopted))?;
+        }
+        for Tail { topic, partition, from, end } in &self.set_aside {
+            let verb = if self.dry_run { "would set" } else { "set" };
+            let (topic, last) = (Escaped(topic), end - 1);
+            write!(
+                f,
+                "\n{verb} aside in truncated/: offsets {from} to {last} of {topic}-{partition}"
+            )?;
         }
         let acls = if self.has_acls { "and so do ACLs" } else { "but ACLs only with --acls" };
         write!(f, "\nnew topics, partitions, configs and group offsets follow, {acls}")?;

@@ -22,6 +22,7 @@ mod create;
 mod failover;
 mod promote;
 mod seal;
+mod set_aside;
 mod status;
 
 #[cfg(test)]

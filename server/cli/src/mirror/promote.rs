@@ -140,7 +140,7 @@ fn last_round(
         Err(why) => return Ok(vec![Problem { is_fault: true, ..why }]),
     };
     let changes = vec![(key(&view.name, "acls"), None)];
-    match ask::check(cluster, Check { mirror: view.name.clone(), changes, adopts: false })? {
+    match ask::check(cluster, Check { mirror: view.name.clone(), changes, ..Check::default() })? {
         Ok(checked) => problems.extend(absent(view, scope, &checked.topics)),
         Err(why) if why.kind == "no_topics" => {}
         // The cause may be outside the scope, and a mirror that goes on can still add topics.

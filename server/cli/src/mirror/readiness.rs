@@ -29,6 +29,11 @@ const OPEN: Obstacle = (
     "a transaction is open",
     "end the transaction at the source, or wait for its timeout",
 );
+const UNMARKED: Obstacle = (
+    "open_transaction",
+    "the copy has an open transaction, whose marker the source's compaction may have removed,",
+    "a seal would abort it; if this lasts, delete the local topic to have it copied again",
+);
 const UNKNOWN: Obstacle = (
     "not_copying",
     "the source's end is not confirmed",
@@ -138,6 +143,7 @@ fn equal_end(one: &PartitionView) -> Result<i64, Obstacle> {
         (CopyState::Stopped, ..) => Err(STOPPED),
         (CopyState::Copying, Some((end, source)), _) if end != source => Err(BEHIND),
         (CopyState::Copying, Some((end, _)), Some(stable)) if stable < end => Err(OPEN),
+        (CopyState::Copying, ..) if one.has_open_transaction => Err(UNMARKED),
         (CopyState::Copying, Some((end, _)), Some(_)) if is_fresh => Ok(end),
         _ => Err(UNKNOWN),
     }

@@ -197,6 +197,15 @@ fn sealed_logs_are_compared_with_the_recorded_ends() {
 }
 
 #[test]
+fn a_transaction_that_only_the_copy_has_open_holds_up_a_promotion() {
+    let view =
+        view(State::Active, 1, vec![PartitionReport { has_open_transaction: true, ..at(5, 5) }]);
+    let step =
+        Readiness::default().observe(&view, &Scope::default(), Duration::ZERO, Duration::ZERO);
+    assert_eq!(word(&step), "open_transaction");
+}
+
+#[test]
 fn ends_are_recorded_if_they_fit() {
     for (ends, fits) in [(vec![0, 7], true), (vec![i64::MAX; 2000], false)] {
         let marks = Marks::default().after_seal("m", Some(&ends));

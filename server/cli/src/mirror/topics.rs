@@ -1,16 +1,17 @@
 //! The topic configs that say which mirror writes a topic, or has sealed it.
 
 use std::collections::BTreeMap;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use corelog_config::mirror::FAILOVERS;
-use corelog_core::mirror::{NAME, SEALED, SEALED_ENDS, SOURCE, Seal};
+use corelog_core::mirror::{ADOPTED, NAME, SEALED, SEALED_ENDS, SOURCE, Seal};
 
 use super::stored::Stored;
 use crate::client::{Cluster, Connection, Topic, topics_at};
 use crate::cluster::configs::{self, Configs, Kind, Operation};
 use crate::failure::Failure;
 
-const KEYS: [&str; 5] = [NAME, SOURCE, SEALED, SEALED_ENDS, FAILOVERS];
+const KEYS: [&str; 6] = [NAME, SOURCE, SEALED, SEALED_ENDS, FAILOVERS, ADOPTED];
 /// Kafka's limit for a config's value.
 const MAX_VALUE_BYTES: usize = i16::MAX as usize;
 
@@ -23,6 +24,8 @@ pub(super) struct Marks {
     pub(super) ends: Option<String>,
     /// `None` leaves the count as it is.
     pub(super) failovers: Option<i32>,
+    /// `None` leaves the time as it is.
+    pub(super) adopted: Option<String>,
 }
 
 /// By the topic's name.
@@ -30,9 +33,16 @@ pub(super) type Marked = BTreeMap<String, Marks>;
 
 impl Marks {
     fn new(configs: &Configs) -> Marks {
-        let [mirror, source, sealed, ends, count] =
+        let [mirror, source, sealed, ends, count, adopted] =
             KEYS.map(|key| configs.get(key).filter(|value| !value.is_empty()).map(str::to_owned));
-        Marks { mirror, source, sealed, ends, failovers: count.and_then(|it| it.parse().ok()) }
+        Marks {
+            mirror,
+            source,
+            sealed,
+            ends,
+            failovers: count.and_then(|it| it.parse().ok()),
+            adopted,
+        }
     }
 
     pub(super) fn is_written_by(&self, mirror: &str) -> bool {
@@ -57,12 +67,20 @@ impl Marks {
             mirror: None,
             source: self.source.clone(),
             sealed: Some(seal.value(mirror)),
+            adopted: None,
             ends: ends.filter(|ends| ends.len() <= MAX_VALUE_BYTES),
             failovers: match seal {
                 Seal::Promoted => self.failovers,
                 Seal::FailedOver => Some(self.failovers.unwrap_or(0).saturating_add(1)),
             },
         }
+    }
+
+    /// A value of `mirror.adopted` that the topic has not had.
+    pub(super) fn next_adoption(&self) -> Option<String> {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        let last = self.adopted.as_ref().and_then(|time| time.trim().parse::<u128>().ok());
+        Some(last.map_or(now, |last| now.max(last + 1)).to_string())
     }
 
     fn changes(&self) -> Vec<configs::Change> {
@@ -72,7 +90,8 @@ impl Marks {
             None => (key, Operation::Delete, String::new()),
         });
         let count = self.failovers.map(|count| (FAILOVERS, Operation::Set, count.to_string()));
-        changes.chain(count).collect()
+        let adopted = self.adopted.clone().map(|time| (ADOPTED, Operation::Set, time));
+        changes.chain(count).chain(adopted).collect()
     }
 }
 

@@ -62,6 +62,8 @@ pub(super) struct PartitionView {
     pub(super) source_end: Option<i64>,
     #[serde(skip)]
     pub(super) source_stable: Option<i64>,
+    #[serde(skip)]
+    pub(super) has_open_transaction: bool,
     #[serde(flatten)]
     pub(super) lag: Lag,
     /// The age of `source_end`.
@@ -237,6 +239,7 @@ impl PartitionView {
             end: report.end,
             source_end: report.source_end,
             source_stable: report.source_stable,
+            has_open_transaction: report.has_open_transaction,
             lag: Lag {
                 records: ends.map(|(source, end)| source.saturating_sub(end).max(0)),
                 seconds: seconds(report.lag_ms),

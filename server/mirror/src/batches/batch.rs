@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
-use corelog_core::record::batch::{Attributes, HEADER_LEN};
+use corelog_core::record::batch::{ATTRIBUTES_AT, Attributes, HEADER_LEN};
 use corelog_core::record::retain::put_empty;
 use corelog_core::record::{BatchHeader, Codec, Sequence, recompress};
 
@@ -12,6 +12,8 @@ use super::limits::CONVERTED_MAX;
 /// The bits of the attributes, in all formats.
 pub(super) const CODEC_BITS: u8 = 0x07;
 pub(super) const LOG_APPEND_BIT: u8 = 0x08;
+
+pub(super) const CRC_AT: usize = ATTRIBUTES_AT - size_of::<u32>();
 
 /// A batch that cannot be copied.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +52,16 @@ impl Batch {
         let mut bytes = Vec::new();
         put_empty(header, &mut bytes);
         Batch::made(bytes, HEADER_LEN)
+    }
+
+    /// A batch with its transactional bit set.
+    pub(super) fn transactional(header: &BatchHeader, batch: &[u8]) -> Batch {
+        let mut bytes = batch.to_vec();
+        let attributes = header.attributes.transactional().0.to_be_bytes();
+        bytes[ATTRIBUTES_AT..][..attributes.len()].copy_from_slice(&attributes);
+        let crc = crc32c::crc32c(&bytes[ATTRIBUTES_AT..]).to_be_bytes();
+        bytes[CRC_AT..ATTRIBUTES_AT].copy_from_slice(&crc);
+        Batch::made(bytes, batch.len())
     }
 
     pub(super) fn base(&self) -> i64 {

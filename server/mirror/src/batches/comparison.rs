@@ -89,7 +89,7 @@ fn first_difference(
                 current = next()?;
             }
             let Some(ours) = current.filter(|ours| ours.offset == theirs.offset) else { continue };
-            if digest(&long.header, ours) != digest(&short.header, theirs) {
+            if !Digest::of(&long.header, ours).matches(Digest::of(&short.header, theirs)) {
                 return Ok(Some(ours.offset.0));
             }
             if long.has_data() {
@@ -106,16 +106,32 @@ fn first_difference(
     Ok(None)
 }
 
-/// What makes two records the same. Of a marker only the key counts, which has the outcome: after
-/// a failover, each cluster writes its own abort.
-pub(crate) fn digest(header: &BatchHeader, record: Record<'_>) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    (header.producer_id.mirrored().0, record.key).hash(&mut hasher);
-    if !header.is_control() {
-        (record.timestamp.0, record.value).hash(&mut hasher);
-        record.headers.for_each(|header| header.hash(&mut hasher));
+/// What makes two records the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Digest {
+    pub(crate) hash: u64,
+    /// Unknown in a compacted batch: when Redpanda drops a first record, it shifts the others'
+    /// times.
+    pub(crate) timestamp: Option<i64>,
+}
+
+impl Digest {
+    /// Of a marker only the key counts, which has the outcome: after a failover, each cluster
+    /// writes its own abort.
+    pub(crate) fn of(header: &BatchHeader, record: Record<'_>) -> Digest {
+        let mut hasher = DefaultHasher::new();
+        (header.producer_id.mirrored().0, record.key).hash(&mut hasher);
+        if !header.is_control() {
+            record.value.hash(&mut hasher);
+            record.headers.for_each(|header| header.hash(&mut hasher));
+        }
+        let has_time = !header.is_control() && header.record_count > header.last_offset_delta;
+        Digest { hash: hasher.finish(), timestamp: has_time.then_some(record.timestamp.0) }
     }
-    hasher.finish()
+
+    pub(crate) fn matches(self, other: Digest) -> bool {
+        self.hash == other.hash && self.timestamp.zip(other.timestamp).is_none_or(|(a, b)| a == b)
+    }
 }
 
 fn is_identical(one: &Batch, other: &Batch) -> bool {

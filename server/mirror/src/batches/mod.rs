@@ -9,7 +9,7 @@ mod reader;
 mod run;
 
 pub use batch::Malformed;
-pub(crate) use comparison::digest;
+pub(crate) use comparison::Digest;
 pub use comparison::{Comparison, compare};
 pub(crate) use expansion::expand;
 pub use limits::restrict_memory;

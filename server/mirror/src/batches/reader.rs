@@ -90,6 +90,10 @@ fn verify(bytes: Bytes) -> Result<Batch, String> {
     }
     if header.is_control() && count > 0 {
         verify_control(&header, &bytes)?;
+        // Redpanda's compaction clears the bit. The copy may still have the transaction open.
+        if !header.is_transactional() && Marker::of(&header, &bytes).is_some() {
+            return Ok(Batch::transactional(&header, &bytes));
+        }
     }
     Ok(Batch { header, bytes, work: 0 })
 }
@@ -102,9 +106,10 @@ fn verify_control(header: &BatchHeader, bytes: &[u8]) -> Result<(), String> {
             return Err("a control record has no type".to_owned());
         }
     }
-    let has_transaction = header.is_transactional() && header.producer().is_some();
     match Marker::of(header, bytes) {
-        Some(_) if !has_transaction => Err("a marker has no transactional producer".to_owned()),
+        Some(_) if header.producer().is_none() => {
+            Err("a marker has no transactional producer".to_owned())
+        }
         Some(_) if header.last_offset_delta > 0 => Err("a marker has several offsets".to_owned()),
         _ => Ok(()),
     }

@@ -5,10 +5,9 @@ use std::ops::Range;
 use bytes::Bytes;
 use corelog_core::id::{ProducerId, Timestamp};
 use corelog_core::record::BatchHeader;
-use corelog_core::record::batch::ATTRIBUTES_AT;
 use crc32c::{crc32c, crc32c_combine};
 
-use super::batch::{Batch, Malformed, plain_header};
+use super::batch::{Batch, CRC_AT, Malformed, plain_header};
 use super::legacy::starts_below;
 use super::reader::{Reader, is_foreign_control};
 
@@ -18,7 +17,6 @@ pub(super) const GAP_MAX: i64 = 1 << 42;
 /// A run ends once it has converted or filled so many bytes.
 pub(super) const WORK_BYTES: usize = 8 << 20;
 
-const CRC_AT: usize = ATTRIBUTES_AT - size_of::<u32>();
 const PRODUCER_ID_AT: usize = 43;
 
 /// Batches that continue a log without a gap.

@@ -45,9 +45,10 @@ struct Stored {
 /// What was last written for each partition, and when.
 type Saved = HashMap<Id, (Checkpoint, Millis)>;
 
-/// Tells a checkpoint from that of an earlier local topic, or of another source.
+/// Tells a checkpoint from that of an earlier local topic or adoption, or of another source.
 fn binding(slot: &Slot) -> u32 {
-    crc32c::crc32c(&[&slot.local.topic_id.0[..], slot.origin[..].as_bytes()].concat())
+    let (origin, adopted) = (slot.origin[..].as_bytes(), slot.adopted[..].as_bytes());
+    crc32c::crc32c(&[&slot.local.topic_id.0[..], origin, adopted].concat())
 }
 
 pub(super) async fn run(shared: Arc<Shared>) {
@@ -145,7 +146,9 @@ pub(super) fn interval(
     is_cut_off: bool,
     allowance: Option<Millis>,
 ) -> Millis {
-    if old.stop != new.stop || old.caught_up.is_none() && new.caught_up.is_some() {
+    if (old.stop, old.is_first) != (new.stop, new.is_first)
+        || old.caught_up.is_none() && new.caught_up.is_some()
+    {
         return 0;
     }
     let has_moved = (old.next, old.source_end) != (new.next, new.source_end);

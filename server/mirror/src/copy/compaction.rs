@@ -12,7 +12,7 @@ use super::lag::Millis;
 
 /// A copy that is behind for no longer follows as closely as any consumer can be expected to.
 const CLOSELY: Millis = 30_000;
-const DEFAULT_RETENTION: Millis = 86_400_000;
+pub(super) const DEFAULT_RETENTION: Millis = 86_400_000;
 /// A partition's open transactions that are watched, far above real use.
 const OPEN_MAX: usize = 10_000;
 
@@ -53,7 +53,10 @@ impl Transactions {
         for (header, _) in split(batches).flatten() {
             let (id, is_empty) = (header.producer_id.0, header.record_count == 0);
             let has_hole = header.record_count <= header.last_offset_delta;
-            let lacks_outcome = header.is_control() && self.0.remove(&id).is_some() && is_empty;
+            // Redpanda's compaction makes committed records plain, and may drop any marker.
+            let is_unmarked = !header.is_transactional() && self.0.contains_key(&id);
+            let lacks_outcome =
+                is_unmarked || header.is_control() && self.0.remove(&id).is_some() && is_empty;
             if lacks_outcome || has_hole && self.is_exposed(times) {
                 return Err(header.base_offset.0);
             }

@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::budget::{Budget, Charge};
 use super::lag::Millis;
 use super::partition::Contact;
+use super::patience::Patience;
 use super::place::{self, Id, Place};
 use super::problems;
 use super::session::{Answer, Session, Wanted};
@@ -25,7 +26,6 @@ use super::unreadable::{self, Search};
 use crate::report::Problem;
 use crate::source::Source;
 
-const LONG_POLL_MS: i32 = 500;
 /// While a partition is about to return to the fetch.
 const SHORT_POLL_MS: i32 = 10;
 const BRIEFLY: Duration = Duration::from_millis(10);
@@ -54,17 +54,33 @@ struct Fetcher {
     /// The partitions that are left out for a moment.
     held: BTreeSet<Id>,
     has_epochs: bool,
+    patience: Patience,
+    /// Whether the last long poll has ended with nothing for a partition that is behind.
+    was_starved: bool,
     /// When the broker was last asked, which is when a silence has begun.
     asked: Millis,
     pause: Duration,
 }
 
 pub(super) async fn run(link: Link) {
-    let (session, held) = Default::default();
-    let mut fetcher =
-        Fetcher { link, session, held, has_epochs: false, asked: 0, pause: FIRST_PAUSE };
+    let (session, held, patience) = Default::default();
+    let mut fetcher = Fetcher {
+        link,
+        session,
+        held,
+        has_epochs: false,
+        patience,
+        was_starved: false,
+        asked: 0,
+        pause: FIRST_PAUSE,
+    };
     loop {
+        let began = Instant::now();
         let Err(problem) = Box::pin(fetcher.follow()).await;
+        // A connection may pass the comparisons each time, and then fail at the first records.
+        if began.elapsed() > LONGEST_PAUSE {
+            fetcher.pause = FIRST_PAUSE;
+        }
         fetcher.fail(problem);
         sleep(fetcher.pause).await;
         fetcher.pause = (2 * fetcher.pause).min(LONGEST_PAUSE);
@@ -152,8 +168,15 @@ impl Link {
         Ok(())
     }
 
-    /// Hands out a response. Returns the partitions whose offsets were out of range.
-    fn deliver(&self, answers: Vec<Answer>, contact: Contact, charge: Charge) -> Vec<(Id, Wanted)> {
+    /// Hands out a response. If it `is_whole`, it also confirms the partitions that it omits.
+    /// Returns the partitions whose offsets were out of range.
+    fn deliver(
+        &self,
+        answers: Vec<Answer>,
+        contact: Contact,
+        is_whole: bool,
+        charge: Charge,
+    ) -> Vec<(Id, Wanted)> {
         let (mut table, budget) = (self.shared.table(), &self.shared.budget);
         let (charge, mut lost) = (Arc::new(charge), Vec::new());
         for Answer { id, wanted, result } in answers {
@@ -191,7 +214,7 @@ impl Link {
             }
         }
         if let Some(lane) = table.lanes.get_mut(&self.id) {
-            (lane.contact, lane.outage) = (Some(contact), None);
+            (lane.contact, lane.outage) = (is_whole.then_some(contact), None);
         }
         table.tick();
         lost
@@ -215,6 +238,7 @@ impl Fetcher {
             let result = self.link.exchange(&mut connection, &request, version).await;
             if matches!(result, Err(ClientError::NotKafka { .. })) {
                 Box::pin(self.link.blame(Search::new(self.session.wanted()), newest)).await?;
+                self.session.narrow();
             }
             let (response, charge) = result.map_err(|error| self.link.problem(error))?;
             let (now, due) = (self.link.shared.now(), sent + i64::from(request.max_wait_ms));
@@ -222,11 +246,15 @@ impl Fetcher {
             let answers = self.session.answers(response).map_err(problems::refused)?;
             let is_empty = !answers.iter().flatten().any(has_batch);
             let contact = Contact { sent, read: now.min(due), is_empty };
-            let lost = answers.map(|answers| self.link.deliver(answers, contact, charge));
+            let is_whole = !self.session.is_narrow();
+            self.was_starved = answers.is_some()
+                && now >= due
+                && request.max_wait_ms > SHORT_POLL_MS
+                && self.session.is_starved();
+            let lost = answers.map(|answers| self.link.deliver(answers, contact, is_whole, charge));
             if let Some(lost) = lost.filter(|lost| !lost.is_empty()) {
                 self.link.bound(&mut connection, lost).await?;
             }
-            self.pause = FIRST_PAUSE;
             // A source that answers at once with nothing new must not be asked in a busy loop.
             let is_same = request.topics.is_empty() && request.forgotten_topics_data.is_empty();
             let is_repeated = is_same || is_empty;
@@ -259,12 +287,23 @@ impl Fetcher {
                 // An append takes less time than a round trip without its partition.
                 let _ = timeout_at(until, woken).await;
             } else {
-                let is_short = !self.held.is_empty() || self.session.has_newcomers();
-                return self
-                    .session
-                    .request(if is_short { SHORT_POLL_MS } else { LONG_POLL_MS }, bytes);
+                drop(woken);
+                if self.held.is_empty() {
+                    self.session.widen();
+                }
+                let wait_ms = self.wait_ms();
+                return self.session.request(wait_ms, bytes);
             }
         }
+    }
+
+    fn wait_ms(&mut self) -> i32 {
+        if self.was_starved || self.patience.is_raised() {
+            self.patience.learn(self.was_starved, self.session.has_backlog());
+        }
+        let is_short =
+            !self.held.is_empty() || self.session.has_newcomers() || self.session.is_narrow();
+        if is_short { SHORT_POLL_MS } else { self.patience.wait_ms() }
     }
 
     /// Brings the session up to date. Returns whether a partition has begun to await an append.
@@ -304,15 +343,16 @@ impl Fetcher {
         let mut table = shared.table();
         let is_known =
             table.lanes.iter().any(|(other, lane)| other.0 == id.0 && lane.outage.is_some());
-        if !is_known {
+        if !is_known && table.warns(Some(id.0.id)) {
             let mirror = &table.work.mirror.name;
             tracing::warn!(%mirror, "cannot fetch from broker {}: {}", id.0.id, problem.problem);
         }
         let Some(lane) = table.lanes.get_mut(id) else { return };
         let since = lane.outage.as_ref().map_or(self.asked, |outage| outage.1);
-        lane.outage = Some((problem, since));
+        lane.outage = Some((problem.clone(), since));
         for id in lane.members.clone() {
-            table.update(id, |slot, _| slot.machine.unreachable(None, since));
+            // A response to a comparison ends the lane's outage, but not that of its partitions.
+            table.update(id, |slot, _| slot.machine.unreachable(Some(problem.clone()), since));
         }
         shared.signals.route.notify_one();
     }

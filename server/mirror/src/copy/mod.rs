@@ -7,6 +7,7 @@ mod budget;
 mod compaction;
 mod lag;
 mod pacer;
+mod patience;
 mod place;
 mod problems;
 mod repartition;
@@ -34,12 +35,23 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use self::table::Shared;
-pub use self::verify::{Verified, verify};
+pub use self::verify::{Verified, unmirrored, verify};
 use crate::assignment::Assignment;
 use crate::report::NodeReport;
 
 const TICK: Duration = Duration::from_millis(100);
 const TICK_WITH_LIMIT: Duration = Duration::from_millis(20);
+
+/// Whether the copier needs this value among the topic's own configs: it knows no broker's
+/// defaults.
+pub(crate) fn needs_config(topic: &str, is_compacted: bool, name: &str, value: &str) -> bool {
+    match name {
+        "cleanup.policy" => is_compacted,
+        "delete.retention.ms" => is_compacted && value.parse() != Ok(compaction::DEFAULT_RETENTION),
+        "retention.ms" | "retention.bytes" => repartition::is_repartition(topic),
+        _ => false,
+    }
+}
 
 /// The tasks that copy, which need a runtime of one thread. Dropping it ends them.
 pub struct Copier {
@@ -83,8 +95,9 @@ async fn follow(shared: Arc<Shared>, mut changes: watch::Receiver<Arc<Assignment
             table.assign(&changes.borrow_and_update());
             table.work.clone()
         };
+        let Mirror { name, bootstrap, cluster_id, state, credentials, .. } = work.mirror.clone();
         let source =
-            Mirror { topics: None, has_acls: false, bytes_per_second: None, ..work.mirror.clone() };
+            Mirror { name, bootstrap, cluster_id, state, credentials, ..Mirror::default() };
         if connected.as_ref() != Some(&source) {
             router.shutdown().await;
             shared.table().disconnect();

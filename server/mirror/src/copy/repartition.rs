@@ -9,15 +9,19 @@ use std::collections::BTreeMap;
 const SUFFIXES: [&str; 3] =
     ["-repartition", "-subscription-registration", "-subscription-response"];
 
-/// Whether this is a repartition topic from which no retention deletes unread records.
-pub(super) fn is_purged(topic: &str, configs: &BTreeMap<String, String>) -> bool {
+pub(super) fn is_repartition(topic: &str) -> bool {
     let name = topic.to_ascii_lowercase();
     // A join without a name has a number.
     let stem = name.strip_suffix("-topic").map_or(name.as_str(), |stem| {
         stem.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-')
     });
-    let is_endless = |limit: &String| matches!(limit.parse::<i64>(), Ok(-1 | i64::MAX));
     SUFFIXES.into_iter().any(|suffix| stem.ends_with(suffix))
+}
+
+/// Whether this is a repartition topic from which no retention deletes unread records.
+pub(super) fn is_purged(topic: &str, configs: &BTreeMap<String, String>) -> bool {
+    let is_endless = |limit: &String| matches!(limit.parse::<i64>(), Ok(-1 | i64::MAX));
+    is_repartition(topic)
         && configs.get("retention.ms").is_some_and(is_endless)
         && configs.get("retention.bytes").is_none_or(is_endless)
         && configs.get("cleanup.policy").is_none_or(|policy| !policy.contains("compact"))

@@ -125,7 +125,7 @@ async fn ask(
 }
 
 fn fail(table: &mut Table, problem: Problem, asked: Millis) {
-    if table.outage.is_none() {
+    if table.outage.is_none() && table.warns(None) {
         let mirror = &table.work.mirror.name;
         tracing::warn!(%mirror, "cannot read the source's metadata: {}", problem.problem);
     }

@@ -8,7 +8,7 @@ use corelog_core::id::Timestamp;
 use corelog_core::record::batch::HEADER_LEN;
 use corelog_core::record::{BatchHeader, split};
 
-use crate::batches::{self, Comparison, Malformed, digest, expand};
+use crate::batches::{self, Comparison, Digest, Malformed, expand};
 
 /// Stand for the log's end in a search: for the last record, which may be a marker, and for the
 /// last data record. A search before any other offset finds only data.
@@ -24,7 +24,7 @@ pub(super) struct Sample {
     pub(super) is_marker: bool,
     /// Whether the batch was too large to expand, so that the digest is of its bytes.
     is_opaque: bool,
-    digest: u64,
+    digest: Digest,
 }
 
 impl Sample {
@@ -52,7 +52,7 @@ impl Sample {
                 last = Some(record);
             }
         }
-        Ok(last.map(|last| sample(last.offset.0, false, digest(header, last))))
+        Ok(last.map(|last| sample(last.offset.0, false, Digest::of(header, last))))
     }
 
     /// Compares with what the source has sent for the sample's offset, if that reaches so far.
@@ -63,7 +63,7 @@ impl Sample {
         let Some((header, batch)) = found else { return Ok(None) };
         let theirs = Sample::last(&header, &batch, self.offset + 1)?;
         Ok(Some(match theirs.filter(|theirs| theirs.offset == self.offset) {
-            Some(theirs) if theirs.digest == self.digest => Comparison::Same(self.offset),
+            Some(theirs) if theirs.digest.matches(self.digest) => Comparison::Same(self.offset),
             Some(theirs) if self.is_opaque || theirs.is_opaque => Comparison::Unproven(self.offset),
             None if self.is_marker || !header.is_control() => Comparison::Disjoint,
             _ => Comparison::Different(self.offset),
@@ -71,12 +71,12 @@ impl Sample {
     }
 }
 
-fn opaque_digest(header: &BatchHeader, batch: &[u8]) -> u64 {
+fn opaque_digest(header: &BatchHeader, batch: &[u8]) -> Digest {
     let mut hasher = DefaultHasher::new();
     let times = (header.base_timestamp.0, header.max_timestamp.0);
     (header.base_offset.0, header.producer_id.mirrored().0, times).hash(&mut hasher);
     batch[HEADER_LEN..].hash(&mut hasher);
-    hasher.finish()
+    Digest { hash: hasher.finish(), timestamp: None }
 }
 
 /// The offset that a batch of any format begins with.

@@ -35,6 +35,12 @@ struct Entry {
     turn: u64,
 }
 
+impl Entry {
+    fn is_behind(&self) -> bool {
+        self.marks.is_some_and(|marks| self.wanted.want.offset < marks.end)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Session {
     id: i32,
@@ -47,6 +53,11 @@ pub(super) struct Session {
     forgotten: BTreeMap<(Str, i32), Entry>,
     uses_names: bool,
     turn: u64,
+    /// For a source that exceeds a fetch's total size: the most partitions in one request. They
+    /// take turns, without a session.
+    width: Option<usize>,
+    /// The partitions of the last such request.
+    asked: Vec<Id>,
 }
 
 impl Session {
@@ -61,6 +72,32 @@ impl Session {
     /// Whether a partition awaits its first answer, which no long poll should delay.
     pub(super) fn has_newcomers(&self) -> bool {
         self.changed.iter().any(|id| self.entries[id].marks.is_none())
+    }
+
+    /// Whether the source has records that a partition wants.
+    pub(super) fn has_backlog(&self) -> bool {
+        self.entries.values().any(Entry::is_behind)
+    }
+
+    /// Whether the last response had nothing for such a partition.
+    pub(super) fn is_starved(&self) -> bool {
+        self.entries.values().any(|entry| entry.is_behind() && entry.turn < self.turn)
+    }
+
+    /// The last response was too large. Until the backlog is gone, requests have fewer partitions.
+    pub(super) fn narrow(&mut self) {
+        self.width = Some((self.width.unwrap_or(self.entries.len()) / 2).max(1));
+    }
+
+    /// Ends that if no partition may be behind.
+    pub(super) fn widen(&mut self) {
+        let is_busy = |entry: &Entry| entry.marks.is_none() || entry.is_behind();
+        self.width.take_if(|_| !self.entries.values().any(is_busy));
+    }
+
+    /// Whether the last request has left out partitions, of which its response says nothing.
+    pub(super) fn is_narrow(&self) -> bool {
+        self.width.is_some()
     }
 
     pub(super) fn wanted(&self) -> Vec<(Id, Wanted)> {
@@ -106,9 +143,18 @@ impl Session {
     pub(super) fn request(&mut self, max_wait_ms: i32, bytes: usize) -> FetchRequest {
         let mut forgotten = std::mem::take(&mut self.forgotten);
         let mut entries = Vec::from_iter(self.changed.iter().map(|id| &self.entries[id]));
+        if let Some(width) = self.width {
+            let next = self.asked.last().map_or(0, |last| last + 1);
+            let ids = self.entries.range(next..).chain(self.entries.range(..next));
+            self.asked = ids.map(|(id, _)| *id).take(width).collect();
+            (self.id, self.epoch) = (0, 0);
+        }
         if self.epoch == 0 {
             forgotten.clear();
-            entries = self.entries.values().collect();
+            entries = match self.width {
+                Some(_) => self.asked.iter().map(|id| &self.entries[id]).collect(),
+                None => self.entries.values().collect(),
+            };
             entries.sort_by_key(|entry| entry.turn);
         }
         let wanted = entries.iter().map(|entry| &entry.wanted);
@@ -117,7 +163,7 @@ impl Session {
             min_bytes: 1,
             max_bytes: i32::try_from(bytes).unwrap_or(i32::MAX),
             session_id: self.id,
-            session_epoch: self.epoch,
+            session_epoch: if self.is_narrow() { -1 } else { self.epoch },
             topics: place::fetch_topics(wanted.map(|one| (&one.place, one.want.offset, one.bytes))),
             forgotten_topics_data: place::by_topic(
                 forgotten.values().map(|one| (&one.wanted.place, one.wanted.place.index)),
@@ -149,7 +195,9 @@ impl Session {
         if is_withheld {
             return Ok(None);
         }
-        if was_full {
+        if self.is_narrow() {
+            self.changed = self.asked.iter().copied().collect();
+        } else if was_full {
             self.changed = self.entries.keys().copied().collect();
         }
         self.turn += 1;
@@ -205,6 +253,21 @@ mod tests {
             session_id,
             responses: indexes.iter().map(topic).collect(),
             ..Default::default()
+        }
+    }
+
+    #[test]
+    fn after_too_large_a_response_partitions_take_turns_until_none_is_behind() {
+        let mut session = Session::default();
+        (0..4).for_each(|index| session.set(index as Id, wanted(index, 0)));
+        session.narrow();
+        for expected in [&[0, 1][..], &[2, 3], &[0, 1, 2, 3]] {
+            session.widen();
+            let request = session.request(0, 1);
+            let asked = request.topics.iter().flat_map(|topic| &topic.partitions);
+            assert_eq!(Vec::from_iter(asked.map(|one| one.partition)), expected);
+            let answers = session.answers(response(0, expected)).unwrap().unwrap();
+            assert!(answers.len() == expected.len() && answers.iter().all(|it| it.result.is_ok()));
         }
     }
 

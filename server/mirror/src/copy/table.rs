@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use bytes::Bytes;
 use corelog_client::nonblocking::{Broker, Client};
 use corelog_config::mirror::State;
-use corelog_core::mirror::SOURCE;
+use corelog_core::mirror::{ADOPTED, SOURCE};
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 use tokio::sync::Notify;
@@ -26,6 +26,10 @@ use crate::report::{NodeReport, PartitionReport, Problem, TopicReport};
 
 /// A partition is fetched while less than this waits behind its append.
 pub(super) const QUEUE_BYTES: usize = 128 << 10;
+
+/// The least time between two warnings about one broker, whose failures may alternate with
+/// successes.
+const WARNING_INTERVAL: Millis = 60_000;
 
 /// A source's broker, and the number of a connection to it.
 pub(super) type LaneId = Arc<(Broker, usize)>;
@@ -64,6 +68,8 @@ pub(super) struct Slot {
     pub(super) local: Place,
     /// The topic's `mirror.source`.
     pub(super) origin: Str,
+    /// The topic's `mirror.adopted`.
+    pub(super) adopted: Str,
     pub(super) route: Option<(Route, LaneId)>,
     /// The comparison's round in which the lane's session has last answered for the partition.
     pub(super) answered: Option<u64>,
@@ -99,6 +105,8 @@ pub(super) struct Table {
     /// Why there are no metadata, and since when.
     pub(super) outage: Option<(Problem, Millis)>,
     pub(super) copied_bytes: u64,
+    /// When a failure was last logged: that of a broker, or of the metadata.
+    warned: HashMap<Option<i32>, Millis>,
     retries: BTreeSet<(Millis, Id)>,
     signals: Arc<Signals>,
     next_id: Id,
@@ -184,6 +192,15 @@ impl Table {
         }
     }
 
+    /// Whether a failure of this broker, or else of the metadata, is to be logged now.
+    pub(super) fn warns(&mut self, broker: Option<i32>) -> bool {
+        let now = self.now;
+        self.warned.retain(|_, at| now < *at + WARNING_INTERVAL);
+        let is_due = !self.warned.contains_key(&broker);
+        self.warned.entry(broker).or_insert(now);
+        is_due
+    }
+
     pub(super) fn ids(&self) -> Vec<Id> {
         self.slots.keys().copied().collect()
     }
@@ -214,12 +231,15 @@ impl Table {
         }
         let resumes = !self.is_active() && work.mirror.state == State::Active;
         self.work = work.clone();
-        let key = |slot: &Slot| (slot.local.topic_id, slot.local.index, slot.origin.clone());
+        let key = |slot: &Slot| {
+            (slot.local.topic_id, slot.local.index, [slot.origin.clone(), slot.adopted.clone()])
+        };
         let mut former: HashMap<_, _> =
             self.slots.iter().map(|(id, slot)| (key(slot), *id)).collect();
         for (name, topic) in &work.topics {
             let (name, topic_id) = (Str::from(name.as_str()), Uuid(topic.id));
-            let origin = Str::from(topic.configs.get(SOURCE).map_or("", String::as_str));
+            let config = |name: &str| Str::from(topic.configs.get(name).map_or("", String::as_str));
+            let origin = [SOURCE, ADOPTED].map(config);
             let allowance = compaction::allowance(&topic.configs);
             let is_purged = repartition::is_purged(&name, &topic.configs);
             for (&index, &epoch) in &topic.led {
@@ -247,10 +267,11 @@ impl Table {
         self.pacer.limit(work.mirror.bytes_per_second.map(|rate| rate as f64 * share), self.now);
     }
 
-    fn add(&mut self, local: Place, origin: Str) -> Id {
+    fn add(&mut self, local: Place, [origin, adopted]: [Str; 2]) -> Id {
         self.next_id += 1;
         let machine = Partition::new(self.now);
-        self.slots.insert(self.next_id, Slot { machine, local, origin, ..Slot::default() });
+        self.slots
+            .insert(self.next_id, Slot { machine, local, origin, adopted, ..Slot::default() });
         self.signals.checkpoint.notify_one();
         self.signals.route.notify_one();
         self.next_id
@@ -278,20 +299,21 @@ impl Table {
             (name.clone(), TopicReport { partitions: topic.partitions, led: Vec::new() })
         }));
         let mirror = &self.work.mirror.name;
+        let outages = self.lanes.values().flat_map(|lane| &lane.outage).chain(&self.outage);
+        let lasting = outages.filter(|(_, since)| self.now >= since + GRACE);
+        let distinct = BTreeMap::from_iter(lasting.map(|(problem, _)| (&problem.problem, problem)));
         for Slot { machine, local, .. } in self.slots.values() {
             let report = machine.report(!self.is_active(), self.now);
             let topic = topics.get_mut(&*local.topic).expect("each partition is assigned");
+            let own = report.problem.as_ref().filter(|one| !distinct.contains_key(&one.problem));
             topic.led.push(PartitionReport {
                 partition: local.index,
                 leader_epoch: local.epoch,
-                problem: report.problem.as_ref().map(|one| named(one, mirror, &local.topic)),
+                problem: own.map(|one| named(one, mirror, &local.topic)),
                 ..report
             });
         }
         topics.values_mut().for_each(|topic| topic.led.sort_by_key(|one| one.partition));
-        let outages = self.lanes.values().flat_map(|lane| &lane.outage).chain(&self.outage);
-        let lasting = outages.filter(|(_, since)| self.now >= since + GRACE);
-        let distinct = BTreeMap::from_iter(lasting.map(|(problem, _)| (&problem.problem, problem)));
         NodeReport {
             topics,
             sealed: self.work.sealed.clone(),

@@ -1,10 +1,11 @@
 //! Finds whether the source's logs continue those of existing local topics.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::nonblocking::{EARLIEST, LATEST, Target};
 use corelog_client::shell;
 use corelog_core::mirror::{SEALED_ENDS, SOURCE};
+use corelog_core::tiered::ENABLE;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
@@ -14,8 +15,9 @@ use super::configs::{self, BATCH, TOPIC};
 use super::peer::{Peer, concurrently};
 use super::plan::topics::{Cluster, promoted_ends};
 use super::problems::{quoted, some_of};
+use crate::assignment::Assignment;
 use crate::copy;
-use crate::report::Problem;
+use crate::report::{Problem, Tail};
 
 const READ_UNCOMMITTED: i8 = 0;
 const READ_COMMITTED: i8 = 1;
@@ -27,16 +29,30 @@ pub(super) struct Adoption<'a> {
     pub(super) source: &'a Peer,
     pub(super) local_cluster: &'a Cluster,
     pub(super) source_cluster: &'a Cluster,
+    /// Whether a log may lose the last records that the source lacks.
+    pub(super) sets_aside: bool,
+}
+
+/// What becomes of a local log.
+enum Verdict<'t> {
+    Continued,
+    Diverged(Tail),
+    /// Its topic has to be copied again, for this reason.
+    Refused(&'t str, String),
 }
 
 impl Adoption<'_> {
-    /// Each topic's value of `mirror.source`, if all can be adopted.
-    pub(super) async fn verify(&self, all: &[&str]) -> Result<BTreeMap<String, String>, Problem> {
-        let mut refused = BTreeMap::new();
+    /// Each topic's value of `mirror.source` if all can be adopted, and what has to be set aside.
+    pub(super) async fn verify(
+        &self,
+        all: &[&str],
+    ) -> Result<(BTreeMap<String, String>, Vec<Tail>), Problem> {
+        let (mut refused, mut tails, mut is_mendable) = (BTreeMap::new(), Vec::new(), false);
         for some in all.chunks(BATCH) {
             let keys = [SOURCE, SEALED_ENDS];
             let described = configs::describe(self.source, TOPIC, some, Some(&keys)).await?;
-            let mut each = Vec::new();
+            let own = configs::describe(self.local, TOPIC, some, Some(&[SOURCE, ENABLE])).await?;
+            let (mut each, mut related) = (Vec::new(), BTreeSet::new());
             for (name, configs) in described {
                 let topic = self.local.client().topic(name).await;
                 let topic = topic.map_err(|error| self.local.problem(&error))?;
@@ -44,36 +60,100 @@ impl Adoption<'_> {
                     refused.insert(name, "it has more partitions than at the source".to_owned());
                     continue;
                 }
-                let origin = self.local_cluster.origin(topic.id);
-                let ends = promoted_ends(&configs.unwrap_or_default(), &origin);
+                let (origin, configs) =
+                    (self.local_cluster.origin(topic.id), configs.unwrap_or_default());
+                let is_related = own[name].as_ref().is_ok_and(|own| {
+                    let is_kin = configs.get(SOURCE) == Some(&*origin)
+                        || own.get(SOURCE) == Some(&*self.origin(name));
+                    is_kin && own.get(ENABLE) != Some("true")
+                });
+                related.extend(is_related.then_some(name));
+                let ends = promoted_ends(&configs, &origin);
                 for (at, partition) in topic.partitions.iter().enumerate() {
-                    each.push(self.refusal(name, partition.index, ends.get(at).copied()));
+                    each.push(self.judge(name, partition.index, ends.get(at).copied(), is_related));
                 }
             }
-            for refusal in concurrently(each).await {
-                let Some((name, why)) = refusal? else { continue };
-                if why != PURGED || !refused.contains_key(name) {
-                    refused.insert(name, why);
+            for verdict in concurrently(each).await {
+                match verdict? {
+                    Verdict::Continued => {}
+                    Verdict::Diverged(tail) => tails.push(tail),
+                    Verdict::Refused(name, why) if why == PURGED => {
+                        refused.entry(name).or_insert(why);
+                    }
+                    Verdict::Refused(name, why) => {
+                        is_mendable |= !self.sets_aside && related.contains(name);
+                        refused.insert(name, why);
+                    }
                 }
             }
         }
-        let source = self.source_cluster;
-        let origins = all.iter().map(|&it| (it.to_owned(), source.origin(source.topics[it].id)));
-        let Some(first) = refused.keys().next() else { return Ok(origins.collect()) };
-        let reasons = refused.iter().map(|(name, why)| format!("{} ({why})", quoted(name)));
-        let text = format!("local topics cannot be adopted: {}", some_of(reasons, "; "));
-        let read = shell::command("consume", first, "--isolation-level read_committed -o json");
-        let export = match refused.values().all(|why| why == PURGED) {
-            true => String::new(),
-            false => format!("export the unmirrored records (`{read} > {first}.jsonl`) and "),
+        let origins = all.iter().map(|&name| (name.to_owned(), self.origin(name)));
+        match refused.keys().next() {
+            None => Ok((origins.collect(), tails)),
+            Some(first) => Err(refusal(&refused, first, is_mendable)),
+        }
+    }
+
+    /// What has to be set aside in topics that are mirrored already, as after an interrupted
+    /// command.
+    pub(super) async fn of_copies(
+        &self,
+        stored: &Assignment,
+        selected: &[&str],
+    ) -> Result<Vec<Tail>, Problem> {
+        let mut each = Vec::new();
+        for &name in selected {
+            let copy = stored.topics.get(name);
+            let copy = copy.filter(|copy| self.source_cluster.has_original(name, copy).is_ok());
+            let partitions = copy.map_or(0, |copy| copy.partitions.cast_signed());
+            each.extend((0..partitions).map(|partition| self.of_copy(name, partition)));
+        }
+        concurrently(each).await.into_iter().filter_map(Result::transpose).collect()
+    }
+
+    async fn of_copy(&self, topic: &str, partition: i32) -> Result<Option<Tail>, Problem> {
+        let (local, source) = (self.local.client(), self.source.client());
+        match Box::pin(copy::verify(local, source, topic, partition)).await {
+            Err(problem) if is_difference(&problem) => self.tail(topic, partition).await,
+            Err(problem) if problem.kind != "records_missed" => Err(problem),
+            _ => Ok(None),
+        }
+    }
+
+    fn origin(&self, topic: &str) -> String {
+        self.source_cluster.origin(self.source_cluster.topics[topic].id)
+    }
+
+    /// Only logs of which one was a copy of the other are known to have begun alike.
+    async fn judge<'t>(
+        &self,
+        topic: &'t str,
+        partition: i32,
+        promoted_end: Option<i64>,
+        is_related: bool,
+    ) -> Result<Verdict<'t>, Problem> {
+        let found = Box::pin(self.refusal(topic, partition, promoted_end)).await?;
+        let Some((_, why)) = found else { return Ok(Verdict::Continued) };
+        let tail = match self.sets_aside && is_related && why != PURGED {
+            true => self.tail(topic, partition).await?,
+            false => None,
         };
-        let remedy = format!(
-            "for each, {export}delete the topic (`{}`), with --bootstrap of this cluster and not \
-             of the source; then run this command again, which copies the topic again. A topic \
-             that applications use here must be left out with --topics instead",
-            shell::command("topic delete", first, ""),
-        );
-        Err(Problem::fault("diverged", text, remedy))
+        Ok(match tail {
+            Some(tail) if tail.from < tail.end => Verdict::Diverged(tail),
+            Some(_) => Verdict::Continued,
+            None => Verdict::Refused(topic, why),
+        })
+    }
+
+    async fn tail(&self, topic: &str, partition: i32) -> Result<Option<Tail>, Problem> {
+        let (local, source) = (self.local.client(), self.source.client());
+        let offsets = Box::pin(copy::unmirrored(local, source, topic, partition)).await?;
+        Ok(offsets.map(|it| Tail {
+            topic: topic.to_owned(),
+            partition,
+            from: it.start,
+            end: it.end,
+        }))
     }
 
     /// The topic, and why it has to be copied again. An error says nothing about the records.
@@ -96,7 +176,7 @@ impl Adoption<'_> {
                     if is_spare { PURGED.to_owned() } else { problem.problem },
                 )));
             }
-            Err(problem) if matches!(problem.kind.as_str(), "diverged" | "source_truncated") => {
+            Err(problem) if is_difference(&problem) => {
                 return Ok(Some((topic, problem.problem)));
             }
             Err(problem) => return Err(problem),
@@ -138,4 +218,33 @@ impl Adoption<'_> {
 fn only(response: &ListOffsetsResponse) -> (ErrorCode, i64) {
     let partition = response.topics.first().and_then(|topic| topic.partitions.first());
     partition.map_or((ErrorCode::UnknownServerError, -1), |one| (one.error_code, one.offset))
+}
+
+fn is_difference(problem: &Problem) -> bool {
+    matches!(problem.kind.as_str(), "diverged" | "source_truncated")
+}
+
+/// `refused` has a reason for each topic.
+fn refusal(refused: &BTreeMap<&str, String>, first: &str, is_mendable: bool) -> Problem {
+    let reasons = refused.iter().map(|(name, why)| format!("{} ({why})", quoted(name)));
+    let text = format!("local topics cannot be adopted: {}", some_of(reasons, "; "));
+    let set_aside = match is_mendable {
+        true => {
+            "add --set-aside, which moves only the records that the source lacks to truncated/ in \
+             the data directories (--dry-run shows their offsets). Or else, "
+        }
+        false => "",
+    };
+    let read = shell::command("consume", first, "--isolation-level read_committed -o json");
+    let export = match refused.values().all(|why| why == PURGED) {
+        true => String::new(),
+        false => format!("export the unmirrored records (`{read} > {first}.jsonl`) and "),
+    };
+    let remedy = format!(
+        "{set_aside}for each, {export}delete the topic (`{}`), with --bootstrap of this cluster \
+         and not of the source; then run this command again, which copies the topic again. A \
+         topic that applications use here must be left out with --topics instead",
+        shell::command("topic delete", first, ""),
+    );
+    Problem::fault("diverged", text, remedy)
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use corelog_client::escape::Escaped;
 use corelog_client::nonblocking::{Broker, Connector};
-use corelog_config::mirror::{Mirror, State};
+use corelog_config::mirror::{Mirror, State, is_of_vendor};
 use corelog_core::mirror::{NAME, SEALED};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -15,27 +15,29 @@ use super::adoption::Adoption;
 use super::configs::{self, BATCH, TOPIC};
 use super::coordinator::{Coordinator, Kind, Wanted};
 use super::peer::{Peer, concurrently, denied};
+use super::plan::configs::Local;
 use super::plan::topics::{Cluster, Writer, writer};
 use super::problems::{LISTED_MAX, names, quoted, some_of};
 use super::{acls, plan, topics};
 use crate::assignment::Assignment;
-use crate::report::{Checked, Problem};
+use crate::report::{Adopts, Checked, Problem};
 
 /// Tries the proposed settings. `stored` is the mirror before the change, if it exists.
 pub async fn check(
     local: Arc<dyn Connector>,
     proposed: &Mirror,
     stored: Option<&Assignment>,
-    adopts: bool,
+    adoption: Adopts,
 ) -> Result<Checked, Problem> {
+    let (adopts, sets_aside) = (adoption != Adopts::Nothing, adoption == Adopts::Diverged);
     let (local, source) = (&Peer::local(local), &Peer::source(proposed)?);
     let (cluster, own) = (&source.cluster().await?, &local.cluster().await?);
     cluster.identify(&own.id, stored.and_then(|stored| stored.mirror.cluster_id.as_deref()))?;
     let each = Vec::from_iter(cluster.brokers.iter().map(|broker| reach(source, cluster, broker)));
     concurrently(each).await.into_iter().collect::<Result<(), _>>()?;
 
-    let mut selected = cluster.selected(proposed.topics.as_deref())?;
-    let mut notes = Vec::new();
+    let mut selected = cluster.selected(proposed)?;
+    let mut notes = Vec::from_iter(left_out(cluster, proposed));
     if selected.is_empty() {
         notes.push(no_topics(proposed)?);
     }
@@ -49,10 +51,21 @@ pub async fn check(
     if !adopts && !existing.is_empty() {
         return Err(topics::exists(&existing));
     }
-    let adoption = Adoption { local, source, local_cluster: own, source_cluster: cluster };
-    let adoptable = adoption.verify(&existing).await?;
+    let adoption =
+        Adoption { local, source, local_cluster: own, source_cluster: cluster, sets_aside };
+    let (adoptable, mut tails) = Box::pin(adoption.verify(&existing)).await?;
+    if let Some(stored) = stored.filter(|_| sets_aside) {
+        tails.extend(Box::pin(adoption.of_copies(stored, &selected)).await?);
+    }
+    tails.sort();
     let topics = selected.iter().map(|&name| (name.to_owned(), cluster.topics[name].partitions));
-    Ok(Checked { cluster_id: cluster.id.clone(), topics: topics.collect(), adoptable, notes })
+    Ok(Checked {
+        cluster_id: cluster.id.clone(),
+        topics: topics.collect(),
+        adoptable,
+        tails,
+        notes,
+    })
 }
 
 /// An advertised address may lead nowhere from here, or to another cluster, as `localhost` does.
@@ -74,6 +87,14 @@ async fn reach(source: &Peer, cluster: &Cluster, broker: &Broker) -> Result<(), 
         ),
         "use a listener whose advertised.listeners this cluster's nodes can reach",
     ))
+}
+
+/// A note on the vendor's topics that a mirror of all topics passes over.
+fn left_out(cluster: &Cluster, proposed: &Mirror) -> Option<Problem> {
+    let own = Vec::from_iter(cluster.topics.keys().filter(|name| is_of_vendor(name)));
+    let text = format!("the source's internal topics are left out: {}", names(&own));
+    let note = Problem::note("topics_omitted", text, "name any that you need in --topics");
+    (proposed.topics.is_none() && !own.is_empty()).then_some(note)
 }
 
 /// A note for a mirror of all topics, and an error for a pattern.
@@ -99,7 +120,9 @@ async fn rights(source: &Peer, cluster: &Cluster, all: &[&str]) -> Result<Vec<Pr
         for (name, found) in configs::describe(source, TOPIC, some, None).await? {
             match found {
                 Ok(found) => {
-                    let (_, configs) = plan::configs::of_topic(&found, &BTreeMap::new());
+                    let none = &BTreeMap::new();
+                    let copy = Local { topic: name, own: none, defaults: none };
+                    let (_, configs) = plan::configs::of_topic(&found, copy);
                     omitted.insert(name.to_owned(), configs);
                 }
                 Err(ErrorCode::TopicAuthorizationFailed) => undescribed.push(name.to_owned()),
@@ -182,7 +205,7 @@ async fn other_mirrors(
             return Err(Problem::fault("acl_conflict", text, "give --acls to one mirror only"));
         }
         if other.cluster_id.as_ref() == Some(&cluster.id) {
-            let taken = BTreeSet::from_iter(cluster.selected(other.topics.as_deref())?);
+            let taken = BTreeSet::from_iter(cluster.selected(&other)?);
             if let Some(topic) = selected.iter().find(|name| taken.contains(**name)) {
                 return Err(topics::overlap(topic, &other.name));
             }

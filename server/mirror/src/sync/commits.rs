@@ -1,4 +1,4 @@
-//! Sets the offsets of one local group.
+//! Sets and deletes the offsets of one local group.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +7,14 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterSharePartition, AlterShareTopic,
 };
+use corelog_wire::messages::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest, DeleteShareTopic,
+};
 use corelog_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use corelog_wire::messages::offset_delete::{
+    OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
@@ -54,6 +60,39 @@ pub(super) async fn send<'t>(
     }
     codes.retain(|_, code| *code != ErrorCode::None);
     Ok(codes)
+}
+
+/// Returns the partitions that were refused. `keys` are sorted, and a queue loses whole topics.
+pub(super) async fn delete<'t>(
+    at: Coordinator<'_>,
+    kind: Kind,
+    group: &Str,
+    keys: &[Key<'t>],
+) -> Result<BTreeMap<Key<'t>, ErrorCode>, Problem> {
+    let mut refused = BTreeMap::new();
+    let topics = Vec::from_iter(keys.chunk_by(|one, next| one.0 == next.0));
+    for some in topics {
+        let (group_id, name) = (group.clone(), Str::from(some[0].0));
+        let codes = if kind == Kind::Group {
+            let partition = |key: &Key<'_>| OffsetDeleteRequestPartition { partition_index: key.1 };
+            let partitions = some.iter().map(partition).collect();
+            let topics = vec![OffsetDeleteRequestTopic { name, partitions }];
+            let response =
+                at.peer.call(Some(at.broker), &OffsetDeleteRequest { group_id, topics }).await?;
+            let results = response.topics.iter().flat_map(|topic| &topic.partitions);
+            Vec::from_iter(results.map(|one| one.error_code).chain([response.error_code]))
+        } else {
+            let topics = vec![DeleteShareTopic { topic_name: name }];
+            let request = DeleteShareGroupOffsetsRequest { group_id, topics };
+            let response = at.peer.call(Some(at.broker), &request).await?;
+            let results = response.responses.iter();
+            Vec::from_iter(results.map(|one| one.error_code).chain([response.error_code]))
+        };
+        if let Some(code) = codes.into_iter().find(|code| *code != ErrorCode::None) {
+            refused.extend(some.iter().map(|key| (*key, code)));
+        }
+    }
+    Ok(refused)
 }
 
 /// With this member id, a group that has members refuses only the topics that they read.

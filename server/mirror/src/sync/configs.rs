@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use corelog_core::metadata::name::CONSUMER_OFFSETS;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
@@ -13,7 +14,7 @@ use corelog_wire::messages::incremental_alter_configs::{
 use corelog_wire::text::Str;
 
 use super::peer::Peer;
-use super::plan::configs::{Changes, Described};
+use super::plan::configs::{Changes, Described, decides_deletion};
 use super::problems::quoted;
 use crate::report::Problem;
 
@@ -30,8 +31,24 @@ pub(super) async fn describe<'a>(
     names: &[&'a str],
     keys: Option<&[&str]>,
 ) -> Result<BTreeMap<&'a str, Result<Described, ErrorCode>>, Problem> {
+    request(peer, resource_type, names, keys, false).await
+}
+
+/// What topics inherit in a cluster, as its topic of offsets shows. Nothing if that is not shown.
+pub(super) async fn topic_defaults(peer: &Peer) -> Result<BTreeMap<String, String>, Problem> {
+    let mut found = request(peer, TOPIC, &[CONSUMER_OFFSETS], None, true).await?;
+    Ok(found.remove(CONSUMER_OFFSETS).and_then(Result::ok).unwrap_or_default().defaults)
+}
+
+async fn request<'a>(
+    peer: &Peer,
+    resource_type: i8,
+    names: &[&'a str],
+    keys: Option<&[&str]>,
+    include_synonyms: bool,
+) -> Result<BTreeMap<&'a str, Result<Described, ErrorCode>>, Problem> {
     let mut all = BTreeMap::new();
-    let mut request = DescribeConfigsRequest::default();
+    let mut request = DescribeConfigsRequest { include_synonyms, ..Default::default() };
     for &name in names {
         all.insert(name, Err(ErrorCode::UnknownServerError));
         request.resources.push(DescribeConfigsResource {
@@ -69,26 +86,46 @@ fn described(result: DescribeConfigsResult) -> Result<Described, ErrorCode> {
     for config in result.configs {
         // The protocol's codes for the source of a value.
         let source = (result.resource_type, config.config_source);
-        if matches!(source, (TOPIC, 1) | (BROKER, 2..=4) | (GROUP, 8)) {
+        let is_own = matches!(source, (TOPIC, 1) | (BROKER, 2..=4) | (GROUP, 8));
+        if is_own {
             all.own.insert(config.name.to_string());
         }
+        let default = match is_own {
+            true => config.synonyms.get(1).and_then(|synonym| synonym.value.as_deref()),
+            false => config.value.as_deref(),
+        };
+        all.defaults.extend(default.map(|value| (config.name.to_string(), value.to_owned())));
         all.values.extend(config.value.map(|value| (config.name.into(), value.into())));
     }
     Ok(all)
 }
 
-/// Returns the problems by resource. After a refusal each change is tried alone, so that one value
-/// blocks no other.
+/// A config that decides what is deleted, and that the copy does not have as the source does.
+pub(super) fn refused(what: &str) -> Problem {
+    Problem::fault(
+        "config_refused",
+        format!(
+            "{}, so the copy could delete records that the source keeps",
+            what.trim_end_matches('.')
+        ),
+        "change the value at the source, or the config that conflicts with it here; or delete the \
+         local topic to have it copied again",
+    )
+}
+
+/// Returns the problems by resource. After a refusal each change is tried alone, in order, so that
+/// one value blocks no other. `amend` gets each refused config, and the resource's later changes.
 pub(super) async fn alter<'a>(
     local: &Peer,
     resource_type: i8,
     mut changes: BTreeMap<&'a str, Changes>,
+    amend: impl Fn(&str, &str, &mut Changes),
 ) -> Result<Vec<(&'a str, Problem)>, Problem> {
     let mut problems = Vec::new();
     let refusals = attempt(local, resource_type, &changes).await?;
     changes.retain(|name, _| refusals.contains_key(*name));
     while !changes.is_empty() {
-        let single = changes.iter_mut().map(|(name, left)| (*name, Vec::from_iter(left.pop())));
+        let single = changes.iter_mut().map(|(name, left)| (*name, vec![left.remove(0)]));
         let single = BTreeMap::from_iter(single);
         let refusals = attempt(local, resource_type, &single).await?;
         for (name, change) in single {
@@ -98,8 +135,12 @@ pub(super) async fn alter<'a>(
             let mut problem = local.refused(code, message, &action);
             if matches!(code, ErrorCode::InvalidConfig | ErrorCode::InvalidRequest) {
                 let remedy = "change the value at the source, or this cluster's limit";
-                problem = Problem::note("config_omitted", problem.problem, remedy);
+                problem = match resource_type == TOPIC && decides_deletion(&change[0].0) {
+                    true => refused(&problem.problem),
+                    false => Problem::note("config_omitted", problem.problem, remedy),
+                };
             }
+            amend(name, &change[0].0, changes.get_mut(name).expect("the change is from there"));
             problems.push((name, problem));
         }
         changes.retain(|_, left| !left.is_empty());

@@ -1,9 +1,10 @@
 //! What the parts of one round share.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Mutex;
 
 use corelog_client::nonblocking::Broker;
+use corelog_core::mirror::ADOPTED;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::text::Str;
 
@@ -27,6 +28,8 @@ pub(super) struct Context<'a> {
     pub(super) source_cluster: Cluster,
     /// This node's values of the two configs above.
     pub(super) settings: Described,
+    /// The configs that a local topic inherits.
+    pub(super) defaults: BTreeMap<String, String>,
     /// The mirrored topics whose originals the source still has.
     pub(super) followed: BTreeSet<&'a str>,
     pub(super) promoted: BTreeSet<&'a str>,
@@ -54,7 +57,9 @@ impl Context<'_> {
     }
 
     pub(super) fn place(&self, key: Key<'_>) -> Place {
-        (self.work.topics[key.0].id, key.1)
+        let topic = &self.work.topics[key.0];
+        let adopted = topic.configs.get(ADOPTED).and_then(|time| time.trim().parse().ok());
+        Place { topic: topic.id, partition: key.1, adopted: adopted.unwrap_or(0) }
     }
 
     /// Local groups by their coordinators. A group without one is reported, and left out.

@@ -21,7 +21,7 @@ use super::problems::quoted;
 use crate::report::Problem;
 
 /// Which requests read and set a group's offsets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Kind {
     /// A classic, consumer or streams group.
     Group,

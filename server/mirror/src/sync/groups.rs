@@ -23,7 +23,7 @@ use super::peer::{concurrently, lock};
 use super::plan::baselines::Baselines;
 use super::plan::offsets::{Key, Limits, Obstacle, follow};
 use super::problems::quoted;
-use super::queues;
+use super::{deletions, queues, unlisted};
 use crate::report::{Answer, Problem, Query};
 
 /// The source's offsets, by group.
@@ -61,22 +61,40 @@ pub(super) async fn sync(
     let groups =
         Groups { context, source_topics, local_topics, baselines, renews, limits: OnceCell::new() };
     let each = Vec::from_iter(context.source_cluster.brokers.iter().map(|it| groups.of_broker(it)));
-    concurrently(each).await.into_iter().sum()
+    let synced = BTreeSet::from_iter(concurrently(each).await.into_iter().flatten());
+    let mut count = synced.len();
+    for ((broker, kind), ids) in Box::pin(unlisted::find(groups.marks(), &synced)).await {
+        for some in ids.chunks(BATCH) {
+            let at = Coordinator { peer: context.source, broker: &broker };
+            let read = groups.read(at, kind, some, &[]).await;
+            let originals = context.tolerate(&broker.address(), read).unwrap_or_default();
+            count += originals.values().filter(|offsets| !offsets.topics.is_empty()).count();
+            context.tolerate("groups", Box::pin(groups.write(kind, &originals)).await);
+        }
+    }
+    count
 }
 
 impl<'a> Groups<'a> {
-    async fn of_broker(&self, broker: &Broker) -> usize {
+    fn marks(&self) -> Marks<'_, 'a> {
+        Marks { context: self.context, topics: &self.local_topics, baselines: self.baselines }
+    }
+
+    /// Returns the groups that the broker lists, and that have offsets in mirrored topics.
+    async fn of_broker(&self, broker: &Broker) -> Vec<(Kind, Str)> {
         let (context, subject) = (self.context, broker.address());
         let at = Coordinator { peer: context.source, broker };
         let listed = context.tolerate(&subject, at.groups().await).unwrap_or_default();
         let (queues, groups): (Vec<_>, Vec<_>) =
             listed.into_iter().partition(|group| Kind::of(group) == Kind::Queue);
-        let mut count = 0;
+        let mut synced = Vec::new();
         for (kind, listed) in [(Kind::Group, groups), (Kind::Queue, queues)] {
             for some in listed.chunks(BATCH) {
-                let read = context.tolerate(&subject, self.read(at, kind, some).await);
-                let Some(originals) = read.filter(|read| !read.is_empty()) else { continue };
-                count += originals.len();
+                let ids = Vec::from_iter(some.iter().map(|group| group.group_id.clone()));
+                let read = context.tolerate(&subject, self.read(at, kind, &ids, some).await);
+                let mut originals = read.unwrap_or_default();
+                originals.retain(|_, offsets| !offsets.topics.is_empty());
+                synced.extend(originals.keys().map(|group| (kind, group.clone())));
                 if kind == Kind::Queue {
                     let unsealed = self.unsealed(&originals);
                     context.tolerate("queues", queues::configure(context, &unsealed).await);
@@ -84,7 +102,7 @@ impl<'a> Groups<'a> {
                 context.tolerate("groups", self.write(kind, &originals).await);
             }
         }
-        count
+        synced
     }
 
     /// The queues that have no sealed topic. The configs of the others belong to this cluster.
@@ -94,18 +112,19 @@ impl<'a> Groups<'a> {
         unsealed.map(|(name, _)| &**name).collect()
     }
 
+    /// The offsets of `ids`. Only groups that are `listed` can have members.
     async fn read(
         &self,
         at: Coordinator<'_>,
         kind: Kind,
+        ids: &[Str],
         listed: &[ListedGroup],
     ) -> Result<Originals<'a>, Problem> {
         let promotes = self.context.promotes();
         // Members first: one that leaves between the two requests commits as it leaves.
         let readings = members::readings(at, if promotes { listed } else { &[] }).await?;
-        let ids = Vec::from_iter(listed.iter().map(|group| group.group_id.clone()));
         let mut originals = Originals::new();
-        for (group, found) in at.offsets(kind, &ids, &self.source_topics, promotes).await? {
+        for (group, found) in at.offsets(kind, ids, &self.source_topics, promotes).await? {
             let found = found.map_err(|code| at.unread(&group, code));
             let Some(offsets) = self.context.tolerate(&group, found) else { continue };
             if let Some(reading) = readings.get(&group) {
@@ -117,9 +136,7 @@ impl<'a> Groups<'a> {
                     _ => self.context.report_topic(key.0, at.unread(&group, code)),
                 }
             }
-            if !offsets.topics.is_empty() {
-                originals.insert(group, offsets);
-            }
+            originals.insert(group, offsets);
         }
         Ok(originals)
     }
@@ -154,15 +171,19 @@ impl<'a> Groups<'a> {
         groups: &[Str],
         originals: &Originals<'a>,
     ) -> Result<(), Problem> {
-        let (context, baselines) = (self.context, self.baselines);
-        let marks = Marks { context, topics: &self.local_topics, baselines };
+        let (context, marks) = (self.context, self.marks());
         let own = Vec::from_iter(groups.iter().map(|group| (group, &originals[group])));
         Box::pin(marks.load(&own)).await;
         let copies = at.offsets(kind, groups, &self.local_topics, false).await?;
-        let mut each = Vec::new();
+        let read =
+            Vec::from_iter(copies.iter().filter_map(|(id, it)| Some((id, it.as_ref().ok()?))));
+        Box::pin(marks.load(&read)).await;
+        let (mut each, mut gone) = (Vec::new(), Vec::new());
         for (group, copy) in &copies {
             match copy {
                 Ok(copy) => {
+                    let keys = deletions::gone(marks, kind, group, &originals[group], copy);
+                    gone.extend((!keys.is_empty()).then_some((group, keys)));
                     let ahead = self.ahead(group, &originals[group], copy);
                     each.push(self.write_group(at, kind, group, &originals[group], copy, ahead));
                 }
@@ -172,6 +193,9 @@ impl<'a> Groups<'a> {
         Box::pin(marks.save(&own, false)).await;
         let written = concurrently(each).await;
         Box::pin(marks.save(&own, self.renews)).await;
+        if !gone.is_empty() {
+            Box::pin(deletions::delete(marks, at, kind, gone)).await?;
+        }
         written.into_iter().collect()
     }
 
@@ -256,7 +280,7 @@ impl<'a> Groups<'a> {
     }
 }
 
-fn has_members(code: ErrorCode) -> bool {
+pub(super) fn has_members(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::GroupSubscribedToTopic | ErrorCode::NonEmptyGroup)
 }
 

@@ -14,8 +14,9 @@ use super::coordinator::{Coordinator, Kind, Offsets, Wanted};
 use super::groups::uncommitted;
 use super::peer::{concurrently, lock};
 use super::plan::baselines::Baselines;
+use super::plan::offsets::Key;
 
-/// A group, and its offsets at the source.
+/// A group, and the offsets whose marks are meant.
 pub(super) type Original<'o, 'a> = (&'o Str, &'o Offsets<'a>);
 
 /// Failures are reported, and leave marks unloaded or unsaved.
@@ -69,6 +70,19 @@ impl<'a> Marks<'_, 'a> {
                     Some(&code) => context.report_topic(key.0, at.unread(&keeper, code)),
                     None => baseline.load(context.place(key), saved.positions.get(&key)),
                 }
+            }
+        }
+    }
+
+    /// Deletes the marks of offsets that are gone on both sides.
+    pub(super) async fn delete(self, group: &str, keys: &[Key<'a>]) {
+        let (context, keeper) = (self.context, keeper(group));
+        for broker in context.coordinators(vec![keeper.clone()]).await.keys() {
+            let at = Coordinator { peer: context.local, broker };
+            let sent = commits::delete(at, Kind::Group, &keeper, keys).await;
+            let Some(refused) = context.tolerate("groups", sent) else { return };
+            for key in keys.iter().filter(|key| !refused.contains_key(*key)) {
+                lock(self.baselines).of(group).forget(context.place(*key));
             }
         }
     }

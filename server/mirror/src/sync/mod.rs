@@ -13,12 +13,14 @@ mod peer;
 
 mod acls;
 mod context;
+mod deletions;
 mod groups;
 mod marks;
 mod queues;
 mod round;
 mod task;
 mod topics;
+mod unlisted;
 
 mod adoption;
 mod check;

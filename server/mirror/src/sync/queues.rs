@@ -25,7 +25,7 @@ pub(super) async fn configure(context: &Context<'_>, queues: &[&str]) -> Result<
             }
         }
     }
-    for (queue, problem) in configs::alter(context.local, GROUP, changes).await? {
+    for (queue, problem) in configs::alter(context.local, GROUP, changes, |_, _, _| {}).await? {
         context.report(queue, problem);
     }
     Ok(())

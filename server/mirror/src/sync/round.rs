@@ -1,6 +1,6 @@
 //! One round of the sync, and what it leaves for the next.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use crate::report::Problem;
 
 /// Offsets are committed again after a quarter of their retention, or after this time.
 const RENEWAL_MAX: Duration = Duration::from_secs(3600);
+const DEFAULTS_WAIT: Duration = Duration::from_secs(5);
 
 /// The result of a round that has reached both clusters.
 pub(super) struct Outcome {
@@ -65,6 +66,19 @@ impl Rounds {
     }
 }
 
+/// A single node begins to sync while it creates the topic that shows its defaults. If that takes
+/// long, new topics set all their configs, and a later round deletes the needless ones.
+async fn defaults(local: &Peer) -> Result<BTreeMap<String, String>, Problem> {
+    let began = Instant::now();
+    loop {
+        let found = configs::topic_defaults(local).await?;
+        if !found.is_empty() || began.elapsed() > DEFAULTS_WAIT {
+            return Ok(found);
+        }
+        tokio::time::sleep(DEFAULTS_WAIT / 50).await;
+    }
+}
+
 /// Reads the metadata of both clusters, and finds the topics that follow.
 async fn survey<'a>(
     local: &'a Peer,
@@ -85,6 +99,7 @@ async fn survey<'a>(
         local_cluster,
         source_cluster,
         settings,
+        defaults: Box::pin(defaults(local)).await?,
         followed: BTreeSet::new(),
         promoted: promoted.iter().map(String::as_str).collect(),
         problems: Mutex::default(),

@@ -14,7 +14,7 @@ use super::configs::{self, BATCH, TOPIC};
 use super::context::{Context, DEFAULT_REPLICAS};
 use super::peer::{Peer, denied};
 use super::plan;
-use super::plan::configs::{Changes, ESSENTIAL};
+use super::plan::configs::{Changes, ESSENTIAL, Local, POLICY, decides_deletion};
 use super::plan::topics::{Writer, writer};
 use super::problems::{names, quoted};
 use crate::report::Problem;
@@ -32,7 +32,7 @@ pub(super) struct Topics {
     turn: usize,
     /// By topic, from its last comparison.
     omitted: BTreeMap<String, Vec<String>>,
-    problems: BTreeMap<String, Problem>,
+    problems: BTreeMap<String, Vec<Problem>>,
 }
 
 impl Topics {
@@ -43,8 +43,8 @@ impl Topics {
         let created = context.tolerate("new topics", self.add(context).await);
         context.tolerate("partitions", grow(context).await);
         context.tolerate("configs", self.configure(context).await);
-        for (topic, problem) in &self.problems {
-            context.report_topic(topic, problem.clone());
+        for (topic, problems) in &self.problems {
+            problems.iter().for_each(|problem| context.report_topic(topic, problem.clone()));
         }
         for (config, note) in omissions(&self.omitted) {
             context.report(config, note);
@@ -54,7 +54,7 @@ impl Topics {
 
     async fn add(&mut self, context: &Context<'_>) -> Result<usize, Problem> {
         let (work, source) = (context.work, &context.source_cluster);
-        let mut new = source.selected(work.mirror.topics.as_deref())?;
+        let mut new = source.selected(&work.mirror)?;
         new.retain(|name| !work.topics.contains_key(*name) && !work.sealed.contains_key(*name));
         let mut created = 0;
         for some in new.chunks(BATCH) {
@@ -82,8 +82,13 @@ impl Topics {
         }
         for some in due.chunks(BATCH) {
             let changes = self.compare(context, some).await?;
-            for (topic, problem) in configs::alter(context.local, TOPIC, changes).await? {
-                self.problems.insert(topic.to_owned(), problem);
+            let amend = |topic: &str, refused: &str, later: &mut Changes| {
+                if refused == POLICY {
+                    local(context, topic).keep_all(later);
+                }
+            };
+            for (topic, problem) in configs::alter(context.local, TOPIC, changes, amend).await? {
+                self.problems.entry(topic.to_owned()).or_default().push(problem);
             }
         }
         Ok(())
@@ -95,23 +100,47 @@ impl Topics {
         context: &Context<'_>,
         topics: &[&'a str],
     ) -> Result<BTreeMap<&'a str, Changes>, Problem> {
-        let (mut planned, none) = (BTreeMap::new(), BTreeMap::new());
-        for (name, found) in configs::describe(context.source, TOPIC, topics, None).await? {
+        let mut planned = BTreeMap::new();
+        let described = configs::describe(context.source, TOPIC, topics, None).await?;
+        // They matter only for a source that was a copy itself.
+        let has_copy = described.values().flatten().any(|one| one.get(SOURCE).is_some());
+        let defaults = match has_copy {
+            true => configs::topic_defaults(context.source).await?,
+            false => BTreeMap::new(),
+        };
+        for (name, found) in described {
             match found {
-                Ok(source) => {
-                    let local = context.work.topics.get(name).map_or(&none, |it| &it.configs);
-                    let (changes, omitted) = plan::configs::of_topic(&source, local);
+                Ok(mut source) => {
+                    source.defaults.clone_from(&defaults);
+                    let (changes, mut omitted) =
+                        plan::configs::of_topic(&source, local(context, name));
+                    let decides =
+                        |one: &mut String| one.split('=').next().is_some_and(decides_deletion);
+                    let refused = omitted.extract_if(.., decides).map(|config| {
+                        configs::refused(&format!(
+                            "{} is not valid for {}",
+                            quoted(&config),
+                            quoted(name)
+                        ))
+                    });
+                    self.problems.insert(name.to_owned(), refused.collect());
                     self.omitted.insert(name.to_owned(), omitted);
-                    self.problems.remove(name);
                     planned.insert(name, changes);
                 }
                 Err(code) => {
-                    self.problems.insert(name.to_owned(), undescribed(context.source, name, code));
+                    self.problems
+                        .insert(name.to_owned(), vec![undescribed(context.source, name, code)]);
                 }
             }
         }
         Ok(planned)
     }
+}
+
+fn local<'a>(context: &'a Context<'_>, topic: &'a str) -> Local<'a> {
+    static NONE: BTreeMap<String, String> = BTreeMap::new();
+    let own = context.work.topics.get(topic).map_or(&NONE, |it| &it.configs);
+    Local { topic, own, defaults: &context.defaults }
 }
 
 pub(super) fn undescribed(source: &Peer, topic: &str, code: ErrorCode) -> Problem {

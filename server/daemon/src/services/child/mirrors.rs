@@ -136,7 +136,7 @@ impl Mirrors {
                 Some(one) => drop(spawn_local(async move { reply(one.round(round).await) })),
                 None => reply(catalog.without_round(&round.mirror)),
             },
-            Query::Check(check) => match (check.adopts, catalog.proposed(check)) {
+            Query::Check(check) => match (check.adoption(), catalog.proposed(check)) {
                 (adopts, Ok(mirror)) => {
                     let answer = threads::check(self.local.clone(), mirror, adopts);
                     spawn_local(async move { reply(answer.await) });

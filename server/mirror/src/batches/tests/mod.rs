@@ -180,6 +180,14 @@ fn a_malformed_first_batch_is_refused_by_its_cause() {
 }
 
 #[test]
+fn a_marker_gets_back_the_transactional_bit_that_compaction_has_cleared() {
+    let whole = marker(10, Committed);
+    let [found, expected] = [patched(&whole, 22, &[0x20]), whole]
+        .map(|response| prepare(response.into(), 10, NOW).unwrap().batches);
+    assert_eq!(found, expected);
+}
+
+#[test]
 fn only_the_producer_id_and_the_crc_change() {
     for (codec, count) in Codec::ALL.into_iter().zip([1, 2, 30, 500, 4_000]) {
         let run = checked(&batch(0..count, codec, 0), 0).unwrap();
@@ -265,6 +273,9 @@ fn logs_differ_only_by_their_common_records() {
         (vec![data(3..5), data(5..6), data(6..9), data(9..10)], Same(9)),
         (vec![compacted(&data(4..8), &[4, 6])], Same(6)),
         (vec![data(8..12), marker(12, Committed)], Same(11)),
+        // Redpanda's compaction shifts timestamps, and clears the transactional bit.
+        (vec![patched(&compacted(&data(4..8), &[5, 6]), 34, &[0])], Same(6)),
+        (vec![data(8..12), patched(&marker(12, Committed), 22, &[0x20])], Same(11)),
         (vec![], Disjoint),
         (vec![data(0..4), marker(12, Committed), data(20..22)], Disjoint),
         (vec![compacted(&data(14..20), &[14, 16])], Disjoint),

@@ -18,6 +18,8 @@ pub(crate) struct Checkpoint {
     pub(crate) copied: Option<Millis>,
     /// Whether the log has never had a record.
     pub(crate) is_blank: bool,
+    /// Whether the copy has never been complete.
+    pub(crate) is_first: bool,
     pub(in crate::copy) stop: Option<Break>,
 }
 

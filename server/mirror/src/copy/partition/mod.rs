@@ -63,6 +63,8 @@ pub(super) struct Partition {
     committed: Option<i64>,
     next: i64,
     is_blank: bool,
+    /// Whether the copy has never been complete, so that the source's retention may overtake it.
+    is_first: bool,
     transactions: Transactions,
     allowance: Option<Millis>,
     is_purged: bool,
@@ -93,7 +95,7 @@ impl Partition {
 
     /// Whether the copy may pass over offsets that the source has deleted.
     fn may_skip(&self) -> bool {
-        self.is_blank || self.is_purged
+        self.is_blank || self.is_first || self.is_purged
     }
 
     pub(super) fn is_loading(&self) -> bool {
@@ -103,6 +105,7 @@ impl Partition {
     pub(super) fn load(&mut self, saved: Checkpoint) {
         assert!(self.is_loading(), "a checkpoint is loaded once");
         (self.next, self.is_blank) = (saved.next, saved.is_blank);
+        self.is_first = saved.is_first || saved.is_blank && saved.caught_up.is_none();
         (self.source_end, self.contact) = (saved.source_end, saved.contact);
         (self.copied, self.lag) = (saved.copied, Lag::since(saved.caught_up));
         (self.doubt, self.local) = (saved.stop, Trouble::default());
@@ -110,10 +113,11 @@ impl Partition {
     }
 
     pub(super) fn checkpoint(&self) -> Option<Checkpoint> {
-        let Partition { next, source_end, contact, copied, is_blank, .. } = *self;
+        let Partition { next, source_end, contact, copied, is_blank, is_first, .. } = *self;
         let caught_up = self.lag.caught_up();
         let stop = self.doubt.filter(|_| self.stop.is_some() || self.short_since.is_none());
-        let saved = Checkpoint { next, source_end, contact, caught_up, copied, is_blank, stop };
+        let saved =
+            Checkpoint { next, source_end, contact, caught_up, copied, is_blank, is_first, stop };
         self.committed.map(|_| saved)
     }
 
@@ -162,10 +166,13 @@ impl Partition {
         self.compare_again();
     }
 
-    /// The mirror is resumed: a stop has to be derived again.
+    /// The mirror is resumed: a stop has to be derived again, and the log's end may be set aside.
     pub(super) fn resume(&mut self) {
         (self.source, self.short_since, self.malformed) = (Trouble::default(), None, 0);
         (self.stop, self.disowned) = (None, None);
+        if !self.is_loading() {
+            self.phase = Phase::Locating(LAST);
+        }
         self.compare_again();
     }
 
@@ -278,6 +285,10 @@ impl Partition {
     }
 
     fn extend(&mut self, end: i64, records: Bytes, now: Millis) -> Result<Option<Run>, Malformed> {
+        if self.is_first && self.source_start > self.next {
+            // The log's start follows the source's, so none of the copy's records stays.
+            (self.is_blank, self.transactions) = (true, Transactions::default());
+        }
         let run = match self.may_skip() && self.source_start == end && self.next < end {
             true => batches::fill(self.next, end, Timestamp(now)),
             false if records.is_empty() => return Ok(None),
@@ -301,6 +312,7 @@ impl Partition {
             self.halt(Break::Compacted(offset));
             return Ok(None);
         }
+        self.is_first |= self.is_blank;
         self.is_blank &= run.last_data.is_none();
         self.newest = run.newest.filter(|at| at.0 > 0).map_or(self.newest, |at| at.0.min(now));
         (self.next, self.copied) = (run.end, Some(now));
@@ -318,6 +330,7 @@ impl Partition {
         if self.is_following() {
             self.lag.observe(end, contact.read);
             self.lag.commit(self.committed.unwrap_or(0));
+            self.is_first &= self.lag.caught_up().is_none_or(|at| contact.read > at + GRACE);
             if self.committed == Some(end) {
                 (self.source, self.local) = Default::default();
             }
@@ -458,6 +471,8 @@ impl Partition {
             end: self.committed,
             source_end: self.source_end,
             source_stable: if is_stable { self.source_end } else { self.source_stable },
+            // Compaction may have removed a marker that the source's stable offset has passed.
+            has_open_transaction: self.allowance.is_some() && !self.transactions.is_empty(),
             contact_age_ms: self.contact.map(|at| now.saturating_sub(at).max(0).unsigned_abs()),
             lag_ms: (!self.is_loading()).then_some(lag.max(0).unsigned_abs()),
             ..PartitionReport::default()

@@ -190,6 +190,47 @@ fn a_copy_continues_only_the_same_log() {
 }
 
 #[test]
+fn a_first_copy_that_retention_overtakes_starts_again() {
+    for (after, expected) in [("____ef", "4..6 Copying"), ("______", "6..6 Copying")] {
+        for restarts in [false, true] {
+            // The source sends nothing after its third record.
+            let mut world = World::after("abT..");
+            if restarts {
+                world.restart();
+            }
+            world.follow(after, 20);
+            assert_eq!(world.outcome(), expected, "{after}");
+            // That copy was complete.
+            world.restart();
+            world.follow("________i", 20);
+            assert_eq!(world.outcome().contains("records_missed"), after.ends_with('f'), "{after}");
+        }
+    }
+}
+
+#[test]
+fn a_transaction_whose_marker_was_compacted_away_is_open_in_the_copy() {
+    for (source, is_open) in [("aT.d", true), ("aT+d", false)] {
+        let mut world = World::after("aT");
+        world.machine.allow(Some(HOUR), false);
+        world.follow(source, 5);
+        let PartitionReport { source_stable, has_open_transaction, .. } = world.report();
+        assert_eq!((source_stable, has_open_transaction), (Some(4), is_open));
+    }
+}
+
+#[test]
+fn a_log_whose_end_was_set_aside_during_a_pause_is_read_again() {
+    let mut world = World::after("abc");
+    world.restart();
+    world.locate(LAST);
+    world.log.truncate(2);
+    world.machine.resume();
+    world.follow("abxy", 5);
+    assert_eq!(world.outcome(), "0..4 Copying");
+}
+
+#[test]
 fn a_source_may_be_shorter_for_a_moment() {
     for (meanwhile, after, expected) in [
         ("a|bc", "abcd", "0..4 Copying"),

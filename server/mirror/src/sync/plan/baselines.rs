@@ -10,8 +10,14 @@ use super::offsets::Position;
 /// A mark whose offset the source no longer shows leaves the memory after so many rounds.
 const REMEMBERED_ROUNDS: u8 = 120;
 
-/// A local topic id and a partition.
-pub(crate) type Place = ([u8; 16], i32);
+/// A local partition. An adoption makes it another, since the source has taken over its groups.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Place {
+    pub(crate) topic: [u8; 16],
+    pub(crate) partition: i32,
+    /// The topic's `mirror.adopted`, or 0.
+    pub(crate) adopted: i64,
+}
 
 /// By group.
 #[derive(Debug, Default)]
@@ -36,12 +42,19 @@ struct Mark {
 }
 
 impl Mark {
-    fn read(saved: &Position) -> Mark {
-        Mark { source: saved.offset, rewinds: saved.metadata.parse().ok() }
+    /// Nothing for a mark from before the last adoption.
+    fn read(saved: &Position, at: Place) -> Option<Mark> {
+        let (rewinds, adopted) =
+            saved.metadata.split_once('@').unwrap_or((saved.metadata.as_str(), "0"));
+        let mark = Mark { source: saved.offset, rewinds: rewinds.parse().ok() };
+        (adopted.parse() == Ok(at.adopted)).then_some(mark)
     }
 
-    fn position(self) -> Position {
-        let metadata = self.rewinds.map(|local| local.to_string()).unwrap_or_default();
+    fn position(self, at: Place) -> Position {
+        let mut metadata = self.rewinds.map(|local| local.to_string()).unwrap_or_default();
+        if at.adopted != 0 {
+            metadata = format!("{metadata}@{}", at.adopted);
+        }
         Position { offset: self.source, metadata }
     }
 }
@@ -76,18 +89,36 @@ impl Baseline {
 
     /// A mark in memory is at least as new as the saved one.
     pub(crate) fn load(&mut self, at: Place, saved: Option<&Position>) {
-        let mark = saved.map(Mark::read);
+        let mark = saved.and_then(|saved| Mark::read(saved, at));
         self.0.entry(at).or_insert(Loaded { mark, is_saved: mark.is_some(), age: 0 });
     }
 
     /// Whether the local offset stays, because it has passed a source that stands still. Without a
-    /// mark, only a leader epoch shows that: the sync commits none.
+    /// mark, only a leader epoch shows that: the sync commits none. In an adopted topic such a
+    /// commit may be older than the source's.
     pub(crate) fn keeps(&mut self, at: Place, source: i64, local: i64, has_epoch: bool) -> bool {
         let Some(loaded) = self.0.get_mut(&at) else { return false };
         let stands = |mark: Mark| mark.source == source && mark.rewinds != Some(local);
-        let (stands, is_beyond) = (loaded.mark.map_or(has_epoch, stands), local > source);
+        let (stands, is_beyond) =
+            (loaded.mark.map_or(has_epoch && at.adopted == 0, stands), local > source);
         loaded.set(Mark { source, rewinds: (is_beyond && !stands).then_some(local) });
         is_beyond && stands
+    }
+
+    /// Whether the source has had an offset here.
+    pub(crate) fn is_marked(&self, at: Place) -> bool {
+        self.0.get(&at).is_some_and(|loaded| loaded.mark.is_some())
+    }
+
+    /// Whether a local offset has come from the source, so that it goes when the source's does.
+    pub(crate) fn is_copied(&self, at: Place, local: i64, has_epoch: bool) -> bool {
+        let mark = self.0.get(&at).and_then(|loaded| loaded.mark);
+        mark.is_some_and(|mark| mark.rewinds == Some(local) || !has_epoch && local <= mark.source)
+    }
+
+    /// The saved mark is deleted.
+    pub(crate) fn forget(&mut self, at: Place) {
+        self.0.remove(&at);
     }
 
     /// Whether the sync may change the local offset.
@@ -97,12 +128,16 @@ impl Baseline {
 
     /// What to save. `renews` saves an unchanged mark too, against its expiry.
     pub(crate) fn due(&self, at: Place, renews: bool) -> Option<Position> {
-        self.0.get(&at).filter(|loaded| renews || !loaded.is_saved)?.mark.map(Mark::position)
+        self.0
+            .get(&at)
+            .filter(|loaded| renews || !loaded.is_saved)?
+            .mark
+            .map(|mark| mark.position(at))
     }
 
     pub(crate) fn saved(&mut self, at: Place, saved: &Position) {
         if let Some(loaded) = self.0.get_mut(&at) {
-            loaded.is_saved = loaded.mark == Some(Mark::read(saved));
+            loaded.is_saved = loaded.mark == Mark::read(saved, at);
         }
     }
 
@@ -118,7 +153,7 @@ impl Baseline {
 mod tests {
     use super::*;
 
-    const AT: Place = ([1; 16], 0);
+    const AT: Place = Place { topic: [1; 16], partition: 0, adopted: 0 };
     /// A round's writes: the mark, the group's offset, and the settled mark.
     const ALL: usize = 3;
 
@@ -199,6 +234,33 @@ mod tests {
         for (source, expected) in [(5, 8), (4, 4)] {
             site.round(source, ALL);
             assert_eq!(site.local, expected);
+        }
+    }
+
+    #[test]
+    fn an_adoption_voids_marks_and_leader_epochs() {
+        let (at, mut baseline) = (Place { adopted: 9, ..AT }, Baseline::default());
+        baseline.load(at, Some(&Position { offset: 5, metadata: String::new() }));
+        assert!(!baseline.keeps(at, 5, 8, true));
+        baseline.settle(at, 5);
+        let (saved, mut restarted) = (baseline.due(at, false), Baseline::default());
+        restarted.load(at, saved.as_ref());
+        assert!(restarted.keeps(at, 5, 8, false));
+    }
+
+    #[test]
+    fn only_an_offset_that_came_from_the_source_goes_with_it() {
+        for (mark, local, has_epoch, expected) in [
+            (Some(5), 5, false, true),
+            (Some(5), 3, false, true),
+            (Some(5), 8, false, false),
+            (Some(5), 5, true, false),
+            (None, 5, false, false),
+        ] {
+            let mut baseline = Baseline::default();
+            baseline
+                .load(AT, mark.map(|offset| Position { offset, metadata: String::new() }).as_ref());
+            assert_eq!(baseline.is_copied(AT, local, has_epoch), expected, "{mark:?} {local}");
         }
     }
 

@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_config::mirror::FAILOVERS;
 use corelog_config::topic::accepts;
+use corelog_core::mirror::SOURCE;
+
+use crate::copy::needs_config;
 
 const ENDLESS: &str = "9223372036854775807";
 const LAG_MIN: &str = "min.compaction.lag.ms";
@@ -14,9 +17,10 @@ const AFTER: &str = "message.timestamp.after.max.ms";
 const DIFFERENCE: &str = "message.timestamp.difference.max.ms";
 
 /// A local default in place of one of these could delete records.
-pub(crate) const ESSENTIAL: [&str; 3] = ["cleanup.policy", "retention.bytes", "retention.ms"];
+pub(crate) const ESSENTIAL: [&str; 3] = [POLICY, "retention.bytes", "retention.ms"];
+pub(crate) const POLICY: &str = "cleanup.policy";
 
-/// Copied even if they are the source's defaults, like [`ESSENTIAL`].
+/// These follow even if they are the source's defaults, like [`ESSENTIAL`].
 const EFFECTIVE: [&str; 11] = [
     "compression.type",
     "delete.retention.ms",
@@ -52,6 +56,8 @@ pub(crate) struct Described {
     pub(crate) values: BTreeMap<String, String>,
     /// The names that the resource sets itself.
     pub(crate) own: BTreeSet<String>,
+    /// The values that a topic would have if it set nothing, as far as they are known.
+    pub(crate) defaults: BTreeMap<String, String>,
 }
 
 impl Described {
@@ -60,11 +66,51 @@ impl Described {
     }
 }
 
-/// The changes for a topic that sets `local`, and each omitted config as `NAME=VALUE`.
-pub(crate) fn of_topic(
-    source: &Described,
-    local: &BTreeMap<String, String>,
-) -> (Changes, Vec<String>) {
+/// Whether a copy with another value could delete records that the source keeps.
+pub(crate) fn decides_deletion(name: &str) -> bool {
+    ESSENTIAL.contains(&name) || matches!(name, "delete.retention.ms" | LAG_MIN)
+}
+
+/// A topic in this cluster, or one that is about to be created.
+#[derive(Clone, Copy)]
+pub(crate) struct Local<'a> {
+    pub(crate) topic: &'a str,
+    /// The configs that it sets.
+    pub(crate) own: &'a BTreeMap<String, String>,
+    /// This cluster's defaults. A config without a known one is always set.
+    pub(crate) defaults: &'a BTreeMap<String, String>,
+}
+
+impl Local<'_> {
+    /// Whether the copy sets a config itself. If it does not, later defaults apply to it.
+    fn overrides(self, source: &Described, name: &str, value: &str) -> bool {
+        let is_value = |other: Option<&String>| other.is_some_and(|other| other == value);
+        let is_compacted = source.get(POLICY).is_some_and(|policy| policy.contains("compact"));
+        if !is_value(self.defaults.get(name)) || needs_config(self.topic, is_compacted, name, value)
+        {
+            return true;
+        }
+        // A source that was a copy itself has this cluster's default, where its own is another.
+        let was_copy = source.get(SOURCE).is_some_and(|origin| !origin.is_empty());
+        let may_be_ours = was_copy && !is_value(source.defaults.get(name));
+        source.own.contains(name) && (!may_be_ours || is_value(self.own.get(name)))
+    }
+
+    /// The copy lacks the source's `cleanup.policy`, so that it must not take the source's
+    /// retention.
+    pub(crate) fn keep_all(self, changes: &mut Changes) {
+        changes.retain(|(name, _)| !ESSENTIAL.contains(&name.as_str()));
+        for &name in &ESSENTIAL[1..] {
+            if self.own.get(name).is_none_or(|value| value != "-1") {
+                changes.push((name.to_owned(), Some("-1".to_owned())));
+            }
+        }
+    }
+}
+
+/// The changes for a topic, and each omitted config as `NAME=VALUE`.
+pub(crate) fn of_topic(source: &Described, copy: Local<'_>) -> (Changes, Vec<String>) {
+    let local = copy.own;
     let is_set = |name: &&str| source.own.contains(*name) || local.contains_key(*name);
     let copied = ESSENTIAL.into_iter().chain(EFFECTIVE).chain(RARE.into_iter().filter(is_set));
     let copied = BTreeSet::from_iter(copied);
@@ -73,11 +119,15 @@ pub(crate) fn of_topic(
     let (mut changes, mut omitted) = (Vec::new(), Vec::new());
     for &name in &copied {
         let Some(value) = translated(source, name) else { continue };
+        let wanted = copy.overrides(source, name, value).then_some(value);
         if !accepts(name, value) || lags_cross && name == LAG_MAX {
             omitted.push(format!("{name}={value}"));
-        } else if local.get(name).is_none_or(|local| local != value) {
-            changes.push((name.to_owned(), Some(value.to_owned())));
+        } else if local.get(name).map(String::as_str) != wanted {
+            changes.push((name.to_owned(), wanted.map(str::to_owned)));
         }
+    }
+    if translated(source, POLICY).is_some_and(|policy| !accepts(POLICY, policy)) {
+        copy.keep_all(&mut changes);
     }
     for name in &source.own {
         let is_handled = copied.contains(name.as_str())

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use corelog_config::mirror::Mirror;
 use corelog_wire::messages::metadata::{MetadataResponse, MetadataResponseTopic};
 use corelog_wire::uuid::Uuid;
 
 use super::acls::{self, ALL, ALLOW, Acl, CLUSTER, CLUSTER_ACTION, GROUP, TOPIC};
-use super::configs::{self, Changes, Described};
+use super::configs::{self, Changes, Described, Local};
 use super::offsets::{self, Limits, Obstacle, Position};
 use super::topics::{self, Cluster, Writer};
 use crate::assignment::MirroredTopic;
@@ -50,6 +51,12 @@ fn effective_configs_are_translated_and_the_others_listed() {
         ("delete.retention.ms=-1 segment.ms=-1", "", "delete.retention.ms=MAX segment.ms=MAX", ""),
         ("compression.type=none", "", "compression.type=producer", ""),
         ("cleanup.policy=none", "", "cleanup.policy=", ""),
+        (
+            "cleanup.policy=x retention.ms=5",
+            "",
+            "retention.bytes=-1 retention.ms=-1",
+            "cleanup.policy=x",
+        ),
         ("segment.bytes=4294967296", "", "segment.bytes=2147483647", ""),
         ("!segment.bytes=100 retention.ms=5", "", "retention.ms=5", "segment.bytes=100"),
         ("!~difference.max.ms=9", "", "~after.max.ms=9 ~before.max.ms=9", ""),
@@ -72,8 +79,33 @@ fn effective_configs_are_translated_and_the_others_listed() {
         ("segment.jitter.ms=0", "", "", ""),
         ("segment.jitter.ms=0", "segment.jitter.ms=5", "segment.jitter.ms=0", ""),
     ] {
-        let found = configs::of_topic(&described(&expand(source)), &described(local).values);
+        let (own, none) = (described(local).values, Described::default());
+        let local = Local { topic: "t", own: &own, defaults: &none.values };
+        let found = configs::of_topic(&described(&expand(source)), local);
         assert_eq!((shown(&found.0), found.1.join(" ")), (expand(changes), expand(omitted)));
+    }
+}
+
+#[test]
+fn a_copy_overrides_only_what_its_original_sets_or_what_differs() {
+    let defaults = described("retention.ms=7 cleanup.policy=compact").values;
+    // The source with its default of `retention.ms`, the local overrides, and the changes.
+    for (source, default, own, expected) in [
+        ("retention.ms=7", "7", "", ""),
+        ("retention.ms=7", "7", "retention.ms=7", "retention.ms=-"),
+        ("retention.ms=9", "9", "", "retention.ms=9"),
+        ("!retention.ms=7", "9", "", "retention.ms=7"),
+        ("!retention.ms=7 !mirror.source=a/", "7", "", "retention.ms=7"),
+        ("!retention.ms=7 !mirror.source=a/", "9", "", ""),
+        ("!retention.ms=7 !mirror.source=a/", "9", "retention.ms=7", ""),
+        ("!retention.ms=5 !mirror.source=a/", "9", "", "retention.ms=5"),
+        ("cleanup.policy=compact", "7", "", "cleanup.policy=compact"),
+    ] {
+        let inherited = described(&format!("retention.ms={default}")).values;
+        let original = Described { defaults: inherited, ..described(source) };
+        let local = Local { topic: "t", own: &described(own).values, defaults: &defaults };
+        let (changes, _) = configs::of_topic(&original, local);
+        assert_eq!(shown(&changes), expected, "{source}, {default}, {own}");
     }
 }
 
@@ -111,8 +143,9 @@ fn only_the_original_of_a_copy_is_followed() {
 #[test]
 fn no_pattern_selects_a_coordinators_topic() {
     let source = cluster(&[("__consumer_offsets", 1, 1), ("__x", 2, 1), ("t", 3, 1), ("u", 4, 0)]);
-    assert_eq!(source.selected(Some(".*")), Ok(vec!["__x", "t"]));
-    assert_eq!(source.selected(None), Ok(vec!["t"]));
+    let all = Mirror { topics: Some(".*".to_owned()), ..Mirror::default() };
+    assert_eq!(source.selected(&all), Ok(vec!["__x", "t"]));
+    assert_eq!(source.selected(&Mirror::default()), Ok(vec!["t"]));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use corelog_client::nonblocking::Broker;
 use corelog_client::shell;
-use corelog_config::mirror::Selection;
+use corelog_config::mirror::Mirror;
 use corelog_core::metadata::name;
 use corelog_core::mirror::{NAME, SEALED, SEALED_ENDS, SOURCE, Seal};
 use corelog_wire::messages::metadata::MetadataResponse;
@@ -55,8 +55,8 @@ impl Cluster {
         cluster
     }
 
-    pub(crate) fn selected(&self, pattern: Option<&str>) -> Result<Vec<&str>, Problem> {
-        let selection = Selection::new(pattern).map_err(|why| {
+    pub(crate) fn selected(&self, mirror: &Mirror) -> Result<Vec<&str>, Problem> {
+        let selection = mirror.selection().map_err(|why| {
             Problem::fault("invalid", why, "give --topics a regular expression for whole names")
         })?;
         let ready = self.topics.iter().filter(|(_, topic)| topic.partitions > 0);
