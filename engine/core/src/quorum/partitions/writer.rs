@@ -5,6 +5,7 @@ use crate::metadata::{Record, holds};
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::{ChangeCause, ControllerNotice, PartitionNotice};
 use crate::quorum::partitions::planner::Plan;
+use crate::tiered;
 
 /// The unclean elections of one decision that get a line each.
 pub(super) const LOGGED_UNCLEAN_ELECTIONS: u64 = if cfg!(test) { 2 } else { 20 };
@@ -12,14 +13,22 @@ pub(super) const LOGGED_UNCLEAN_ELECTIONS: u64 = if cfg!(test) { 2 } else { 20 }
 pub(super) fn write(draft: &mut Draft<'_>, mut plan: Plan) {
     if let Some((topic, leader)) = plan.unclean {
         holds::mark(draft.image(), &mut plan.built.change);
-        let (count, index) = (draft.count_unclean_election(), plan.built.change.index);
-        if count <= LOGGED_UNCLEAN_ELECTIONS {
-            log(draft, PartitionNotice::UncleanElection { topic, index, leader });
-        } else if count == LOGGED_UNCLEAN_ELECTIONS + 1 {
-            log(draft, PartitionNotice::MoreUncleanElections);
+        // During a restore the store has all records of a tiered partition, so none is at risk.
+        let (image, change) = (draft.image(), &plan.built.change);
+        if !(tiered::is_restoring(image) && tiered::has_remote_log(image, change.topic)) {
+            report(draft, PartitionNotice::UncleanElection { topic, index: change.index, leader });
         }
     }
     draft.write(Record::PartitionChange(plan.built.change));
+}
+
+fn report(draft: &mut Draft<'_>, unclean: PartitionNotice) {
+    let count = draft.count_unclean_election();
+    if count <= LOGGED_UNCLEAN_ELECTIONS {
+        log(draft, unclean);
+    } else if count == LOGGED_UNCLEAN_ELECTIONS + 1 {
+        log(draft, PartitionNotice::MoreUncleanElections);
+    }
 }
 
 /// Writes changes of distinct partitions, and logs their summary.

@@ -4,7 +4,9 @@ use super::*;
 use crate::id::Timestamp;
 use crate::io::log_end::LogEnd;
 use crate::quorum::partitions::Departure::{Clean, Unclean};
-use crate::quorum::partitions::{Comparison, elect_by_logs, elect_for_leaderless, remove_broker};
+use crate::quorum::partitions::{
+    Comparison, elect_by_logs, elect_for_leaderless, elect_uncleanly, remove_broker,
+};
 use crate::quorum::seed::Seed;
 
 fn is_held(cluster: &Cluster) -> bool {
@@ -49,6 +51,23 @@ fn a_comparison_holds_its_leader_unless_it_is_clean_and_confirmed() {
         let comparison = Comparison { leader_epoch: LeaderEpoch(0), logs, is_overdue: true };
         cluster.decide(|draft| elect_by_logs(draft, [(id(0), &comparison)].into_iter()));
         assert_eq!(is_held(&cluster), expected, "{before}: {comparison:?}");
+    }
+}
+
+#[test]
+fn only_a_tiered_partition_that_is_being_restored_risks_nothing_in_an_unclean_election() {
+    for (words, is_restoring, warns) in
+        [("tiered", true, false), ("tiered", false, true), ("", true, true)]
+    {
+        let mut cluster = Cluster::new(words, &["123 isr=1 leader=1"]);
+        cluster.configure("", "unclean.leader.election.enable", "true");
+        if is_restoring {
+            cluster.replay(tiered::config_record(tiered::RESTORING, Some("old")));
+        }
+        cluster.decide(|draft| remove_broker(draft, BrokerId(1), Unclean));
+        cluster.decide(elect_uncleanly);
+        let has_warned = cluster.log().iter().any(|line| line.contains("may be lost"));
+        assert_eq!((has_warned, is_held(&cluster)), (warns, words == "tiered"), "{words}");
     }
 }
 
