@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use clap::Args;
+use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
-    DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest,
-    DeleteRecordsResponse, DeleteRecordsTopic,
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsResponse, DeleteRecordsTopic,
 };
 use serde::Serialize;
 
@@ -16,9 +16,13 @@ use crate::confirm::Unasked;
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
 use crate::place::Place;
+use crate::progress;
 
 /// What stands for the end when the broker is asked, whatever comes until then.
 const END: i64 = -1;
+
+/// How long a leader waits for its followers in one attempt.
+const WAIT_MS: i32 = 5_000;
 
 #[derive(Debug, Args)]
 pub(crate) struct DeleteRecordsArguments {
@@ -51,7 +55,13 @@ struct Start {
     partition: i32,
     /// The first offset that is left.
     earliest: i64,
+    /// Only the leader is known to have deleted the records.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    unconfirmed: bool,
 }
+
+/// The partitions whose records are deleted.
+type Starts = BTreeMap<i32, Start>;
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct Preview {
@@ -81,19 +91,109 @@ pub(super) fn run(arguments: &DeleteRecordsArguments) -> Result<(), Failure> {
     if arguments.dry_run {
         return print(arguments.client.output, &preview(&mut cluster, &topic, &wanted)?);
     }
-    let mut starts = BTreeMap::new();
-    cluster.ask_leaders(&topic, &partitions, |leader, some| {
-        let left = some.iter().filter(|index| !starts.contains_key(*index));
-        let left: Vec<_> =
-            left.map(|index| (*index, wanted.get(index).copied().flatten())).collect();
-        if !left.is_empty() {
-            let done = taken(&topic, leader.call(&request(&topic, &left))?)?;
-            starts.extend(done.into_iter().map(|start| (start.partition, start)));
+    let mut starts = Starts::new();
+    let mut result = delete(&mut cluster, &topic, &wanted, &mut starts);
+    if result.as_ref().is_err_and(is_late) {
+        let late = Vec::from_iter(left(&wanted, &partitions, &starts).iter().map(|one| one.0));
+        let found = cluster.known_starts(&topic, &late).unwrap_or_default();
+        result = settle(&topic, &wanted, &found, &mut starts);
+    }
+    if result.is_ok() || !starts.is_empty() {
+        let partitions = starts.into_values().collect();
+        print(arguments.client.output, &Shortened { name: topic.name, partitions })?;
+    }
+    result
+}
+
+/// Asks every leader before it waits long for any, or looks for a successor.
+fn delete(
+    cluster: &mut Cluster,
+    topic: &Topic,
+    wanted: &Found,
+    starts: &mut Starts,
+) -> Result<(), Failure> {
+    let partitions = Vec::from_iter(wanted.keys().copied());
+    for is_patient in [false, true] {
+        let asked = Vec::from_iter(left(wanted, &partitions, starts).iter().map(|one| one.0));
+        cluster.ask_leaders(topic, &asked, |leader, some| {
+            let left = left(wanted, some, starts);
+            if left.is_empty() {
+                return Ok(());
+            }
+            let request = DeleteRecordsRequest { timeout_ms: WAIT_MS, ..request(topic, &left) };
+            match take(topic, leader.call(&request)?, starts) {
+                Err(failure) if !is_patient && is_late(&failure) => Ok(()),
+                result => result,
+            }
+        })?;
+    }
+    Ok(())
+}
+
+/// Those of these partitions whose records are not known to be deleted.
+fn left(wanted: &Found, partitions: &[i32], starts: &Starts) -> Vec<(i32, Option<i64>)> {
+    let left = partitions.iter().filter(|index| !starts.contains_key(*index));
+    left.map(|index| (*index, wanted.get(index).copied().flatten())).collect()
+}
+
+fn is_late(failure: &Failure) -> bool {
+    matches!(failure, Failure::Refused { code: ErrorCode::RequestTimedOut, .. })
+}
+
+/// Notes the deletions of a response, also beside a failure. A timeout hides no other failure.
+fn take(
+    topic: &Topic,
+    response: DeleteRecordsResponse,
+    starts: &mut Starts,
+) -> Result<(), Failure> {
+    let mut failures = Vec::new();
+    for one in response.topics.into_iter().flat_map(|topic| topic.partitions) {
+        let (partition, earliest) = (one.partition_index, one.low_watermark);
+        let what =
+            || format!("records of partition {partition} of `{}` cannot be deleted", topic.name);
+        match check(one.error_code, None, what) {
+            Ok(()) => {
+                _ = starts.insert(partition, Start { partition, earliest, unconfirmed: false })
+            }
+            Err(failure) => failures.push(failure),
         }
-        Ok(())
-    })?;
-    let starts = starts.into_values().collect();
-    print(arguments.client.output, &Shortened { name: topic.name, partitions: starts })
+    }
+    failures.into_iter().min_by_key(is_late).map_or(Ok(()), Err)
+}
+
+/// A deletion goes on after its timeout. The log starts that were `found` since tell how far it is.
+fn settle(
+    topic: &Topic,
+    wanted: &Found,
+    found: &Found,
+    starts: &mut Starts,
+) -> Result<(), Failure> {
+    let (mut unconfirmed, mut unfinished) = (Vec::new(), Vec::new());
+    for (&partition, wanted) in wanted {
+        match found.get(&partition).copied().flatten().zip(*wanted) {
+            _ if starts.contains_key(&partition) => {}
+            Some((earliest, wanted)) if earliest >= wanted => {
+                starts.insert(partition, Start { partition, earliest, unconfirmed: true });
+                unconfirmed.push(format!("{}-{partition}", topic.name));
+            }
+            _ => unfinished.push(format!("{}-{partition}", topic.name)),
+        }
+    }
+    if !unconfirmed.is_empty() {
+        progress::warn(format_args!(
+            "the records are deleted, but not every replica of {} has confirmed that yet; \
+             `corelog cluster status` says what a replica waits for",
+            unconfirmed.join(", ")
+        ));
+    }
+    if unfinished.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::Declined(format!(
+        "the deletion in {} has timed out, and may still take effect; see `corelog cluster \
+         status`, and run the command again",
+        unfinished.join(", ")
+    )))
 }
 
 fn preview(cluster: &mut Cluster, topic: &Topic, wanted: &Found) -> Result<Preview, Failure> {
@@ -135,7 +235,8 @@ fn offsets(
     let all = |offset| partitions.iter().map(|index| (*index, offset)).collect();
     Ok(match before {
         Place::Start => cluster.offsets(topic, partitions, EARLIEST)?,
-        Place::End => all(None),
+        // A repeated request must not take the records that have come since the first.
+        Place::End => or_end(all(None), &cluster.known_ends(topic, partitions)?),
         Place::Offset(offset) => all(Some(offset)),
         Place::Time(time) => {
             // Asked for first: what comes later is not so old.
@@ -162,18 +263,6 @@ pub(super) fn request(topic: &Topic, partitions: &[(i32, Option<i64>)]) -> Delet
     DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS }
 }
 
-fn taken(topic: &Topic, response: DeleteRecordsResponse) -> Result<Vec<Start>, Failure> {
-    let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
-    let start = |partition: DeleteRecordsPartitionResult| {
-        let index = partition.partition_index;
-        check(partition.error_code, None, || {
-            format!("records of partition {index} of `{}` cannot be deleted", topic.name)
-        })?;
-        Ok(Start { partition: index, earliest: partition.low_watermark })
-    };
-    partitions.map(start).collect()
-}
-
 impl fmt::Display for Shortened {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut rows = vec![vec!["partition".to_owned(), "earliest".to_owned()]];
@@ -197,8 +286,9 @@ impl fmt::Display for Preview {
 
 #[cfg(test)]
 mod tests {
-    use corelog_wire::error_code::ErrorCode;
-    use corelog_wire::messages::delete_records::DeleteRecordsTopicResult;
+    use corelog_wire::messages::delete_records::{
+        DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
+    };
     use corelog_wire::uuid::Uuid;
 
     use super::*;
@@ -235,13 +325,33 @@ mod tests {
     }
 
     #[test]
+    fn a_deletion_that_has_timed_out_is_judged_by_the_log_start() {
+        for (wanted, found, is_deleted) in [
+            (Some(5), Some(5), true),
+            (Some(5), Some(4), false),
+            (Some(5), None, false),
+            (None, Some(5), false),
+        ] {
+            let [wanted, found] = [wanted, found].map(|offset| Found::from([(2, offset)]));
+            let mut starts = Starts::new();
+            let failure = settle(&topic(), &wanted, &found, &mut starts).err();
+            let start =
+                is_deleted.then_some(Start { partition: 2, earliest: 5, unconfirmed: true });
+            assert_eq!((starts.remove(&2), failure.is_none()), (start, is_deleted));
+            assert!(failure.is_none_or(|it| it.to_string().contains("t-2 has timed out")));
+        }
+    }
+
+    #[test]
     fn outcomes_are_told() {
         let answer = |error_code| {
             let partition =
                 DeleteRecordsPartitionResult { partition_index: 2, low_watermark: 7, error_code };
             let (name, partitions) = ("t".into(), vec![partition]);
             let topics = vec![DeleteRecordsTopicResult { name, partitions }];
-            taken(&topic(), DeleteRecordsResponse { topics, ..Default::default() })
+            let (response, mut starts) =
+                (DeleteRecordsResponse { topics, ..Default::default() }, Starts::new());
+            take(&topic(), response, &mut starts).map(|()| starts.into_values().collect::<Vec<_>>())
         };
         let partitions = answer(ErrorCode::None).expect("deleted");
         let done = Shortened { name: "t".to_owned(), partitions };
