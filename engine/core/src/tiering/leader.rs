@@ -270,13 +270,13 @@ impl Leader {
             _ if v.policy.tail_ms.is_none() => RemoteLog::starting_at(v.local_start()),
             Some(uploader) if uploader.is_ready() => {
                 let mut copy = RemoteLog::starting_at(uploader.unlisted_from());
-                uploader.append_to(&mut copy);
-                RemoteLog { saved: self.schedule.planned(), ..copy }
+                uploader.append_to(&mut copy, self.schedule.planned());
+                copy
             }
             Some(_) => return Ok(()),
             None => {
                 self.abandon_uploads();
-                self.uploader = Some(Box::new(Uploader::replacing(v.log())));
+                self.uploader = Some(Box::new(Uploader::replacing(v)));
                 v.wake_in(0);
                 return Ok(());
             }
@@ -292,7 +292,7 @@ impl Leader {
         let is_due = !is_expired && (v.local_start()..self.schedule.target()).contains(&remote.end);
         // A topic that is off but keeps its history continues its objects as the backup.
         if self.uploader.is_none() && is_due && !(is_backup && v.policy.is_tiered) {
-            self.uploader = Some(Box::new(Uploader::extending(remote, is_backup, v.log())));
+            self.uploader = Some(Box::new(Uploader::extending(remote, is_backup, v)));
             v.wake_in(0);
         }
         let uploader = self.uploader.as_deref();

@@ -82,8 +82,7 @@ pub(super) fn continued(
 ) -> Step<Option<Manifest>> {
     let mut next = Cow::Borrowed(old);
     if let Some((uploader, planned)) = uploads {
-        uploader.append_to(&mut next.to_mut().log);
-        next.to_mut().log.saved = planned;
+        uploader.append_to(&mut next.to_mut().log, planned);
     }
     let start = due_start(old, v);
     if start > old.log.start

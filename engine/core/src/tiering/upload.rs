@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::id::{LeaderEpoch, Offset};
+use crate::id::{LeaderEpoch, Offset, Timestamp};
 use crate::io::event::Event;
 use crate::io::job::{Finished, Job, RunJob};
 use crate::io::packing::{Draft, Pack, Packed, Packing};
@@ -67,6 +67,8 @@ pub(super) struct Uploader {
     target: Offset,
     /// A backup that ends below this offset may lack a record, and the one that has superseded it.
     horizon: Offset,
+    /// When the horizon, or a replacement's target, was last taken from the log.
+    sighted: Timestamp,
     /// The log's purged offset at the beginning.
     purged: Offset,
     compacted: Offset,
@@ -75,9 +77,11 @@ pub(super) struct Uploader {
 }
 
 impl Uploader {
-    pub(super) fn extending(remote: &RemoteLog, is_backup: bool, log: &Log) -> Uploader {
+    pub(super) fn extending(remote: &RemoteLog, is_backup: bool, v: &Visit<'_, '_>) -> Uploader {
+        let log = v.log();
         Uploader {
             is_backup,
+            sighted: v.time.wall,
             base: remote.end,
             cursor: remote.end,
             predecessor: remote.objects.last().copied(),
@@ -88,10 +92,9 @@ impl Uploader {
     }
 
     /// Copies the whole log.
-    pub(super) fn replacing(log: &Log) -> Uploader {
-        let empty = RemoteLog::starting_at(log.watermarks().log_start());
-        let target = policy::stable(log);
-        Uploader { is_replacement: true, target, ..Uploader::extending(&empty, true, log) }
+    pub(super) fn replacing(v: &Visit<'_, '_>) -> Uploader {
+        let (empty, target) = (RemoteLog::starting_at(v.local_start()), policy::stable(v.log()));
+        Uploader { is_replacement: true, target, ..Uploader::extending(&empty, true, v) }
     }
 
     pub(super) fn is_replacement(&self) -> bool {
@@ -161,7 +164,13 @@ impl Uploader {
             && if self.is_replacement { end >= self.target } else { !self.stored.is_empty() }
     }
 
-    pub(super) fn append_to(&self, remote: &mut RemoteLog) {
+    /// `planned` is the time of the schedule's target, beyond which a compacted copy may reach.
+    pub(super) fn append_to(&self, remote: &mut RemoteLog, planned: Timestamp) {
+        remote.saved = match self.stored_until() > self.target {
+            _ if self.is_replacement => self.sighted,
+            true => self.sighted.max(planned),
+            false => planned,
+        };
         self.stored.iter().for_each(|made| remote.push(made.object, &made.epochs));
         remote.compacted = remote.compacted.max(self.compacted);
     }
@@ -213,8 +222,9 @@ impl Uploader {
             (self.cursor, self.position) = (next.offset, Some(next));
             if is_compacted {
                 self.compacted = self.compacted.max(next.offset);
-                if self.is_backup {
-                    self.horizon = self.horizon.max(cleanable_until(v.log()));
+                let horizon = cleanable_until(v.log());
+                if self.is_backup && horizon > self.horizon {
+                    (self.horizon, self.sighted) = (horizon, v.time.wall);
                 }
             }
             match object {

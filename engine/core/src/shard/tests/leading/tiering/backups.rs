@@ -194,3 +194,18 @@ fn a_compacted_copy_is_listed_only_with_the_superseding_records() {
         assert_eq!((node.uploaded(), node.puts(".log") > 2), (uploaded.collect(), true));
     }
 }
+
+#[test]
+fn a_compacted_copy_has_no_record_that_is_later_than_its_time() {
+    let mut node = Node::without_owner(Some(with_backups()), &COMPACT);
+    write_keys(&mut node, (0..15).chain([0, 20]));
+    // The target is set at the interval. The upload begins later, and reaches the newer records.
+    node.run(BACKUP_MS + 5_000);
+    write_keys(&mut node, [21]);
+    node.own(MemoryStore::default());
+    node.run(5_000);
+    let log = node.manifest().log;
+    let newest = log.objects.last().expect("an object").max_timestamp;
+    assert_eq!(log.end.0, 18);
+    assert!((newest..=node.cluster.world.now.wall).contains(&log.saved), "{log:?}");
+}
