@@ -29,6 +29,7 @@ use crate::manifest::record::{Header, Record};
 use crate::metadata::{Controller, Image};
 use crate::placement::Placement;
 use crate::position::LogVersion;
+use crate::tiered::grace::Grace;
 
 #[derive(Debug)]
 enum Stage {
@@ -434,9 +435,10 @@ fn config_of(
     defaults: &Arc<LogConfig>,
     metadata: MetadataLimits,
 ) -> Arc<LogConfig> {
+    let grace = Grace::of(image, partition.topic);
     match image.topic_by_id(partition.topic) {
-        Some(topic) if !topic.configs.is_empty() || topic.is_internal() => {
-            Arc::new(defaults.of_topic(&topic.configs, topic.is_internal()))
+        Some(topic) if !topic.configs.is_empty() || topic.is_internal() || grace.is_some() => {
+            Arc::new(LogConfig { grace, ..defaults.of_topic(&topic.configs, topic.is_internal()) })
         }
         Some(_) => defaults.clone(),
         // Only snapshots let metadata go, whatever other topics do by default.

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use crate::id::AgingTime;
 use crate::limits::DEFAULT_PRODUCERS;
 use crate::log::caching::Caching;
 use crate::log::points::POINT_SPACING;
+use crate::tiered::grace::Grace;
 use crate::{mirror, tiered};
 
 /// What a log remembers of idempotent producers.
@@ -104,6 +106,8 @@ pub struct LogConfig {
     pub segment_jitter_ms: u64,
     /// How long its records stay.
     pub retention: Retention,
+    /// After a restore, the time for which they stay whatever their age.
+    pub grace: Option<Grace>,
     /// Whether and when those stay that others have superseded.
     pub compaction: Compaction,
     /// Milliseconds that a deleted segment's file stays (`file.delete.delay.ms`).
@@ -130,6 +134,7 @@ impl Default for LogConfig {
             segment_ms: 7 * 24 * 3600 * 1000,
             segment_jitter_ms: 0,
             retention: Retention { deletes: true, ms: Some(7 * 24 * 3600 * 1000), bytes: None },
+            grace: None,
             compaction: Compaction {
                 compacts: false,
                 min_lag_ms: 0,
@@ -209,6 +214,18 @@ impl Retention {
 }
 
 impl LogConfig {
+    /// Milliseconds for which a grace period still suspends `retention.ms`.
+    #[must_use]
+    pub fn grace_ms(&self, now: AgingTime) -> u64 {
+        self.grace.zip(self.retention.ms).map_or(0, |(grace, ms)| grace.left_ms(ms, now.steady))
+    }
+
+    /// The retention that applies now.
+    #[must_use]
+    pub fn retention_at(&self, now: AgingTime) -> Retention {
+        Retention { ms: self.retention.ms.filter(|_| self.grace_ms(now) == 0), ..self.retention }
+    }
+
     /// How long a tiered log keeps the local copy of uploaded records.
     #[must_use]
     pub fn local_retention(&self) -> Retention {
@@ -257,6 +274,7 @@ impl LogConfig {
             segment_ms: number(topic, "segment.ms", self.segment_ms),
             segment_jitter_ms: number(topic, "segment.jitter.ms", self.segment_jitter_ms),
             retention: self.retention.with(topic),
+            grace: self.grace,
             compaction: self.compaction.with(topic),
             file_delete_delay_ms: number(topic, "file.delete.delay.ms", self.file_delete_delay_ms),
             caching: self.caching.with(topic),

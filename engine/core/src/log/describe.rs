@@ -66,10 +66,11 @@ impl Log {
             true => (retention.ms, retention.bytes),
             false => (None, None),
         };
+        let grace_ms = if config.tiering.is_enabled { 0 } else { config.grace_ms(now) };
         OldestSegment {
             base: segment.base,
             bytes,
-            expires_in_ms: ms.map(|ms| ms.saturating_sub(segment.age(now))),
+            expires_in_ms: ms.map(|ms| ms.saturating_sub(segment.age(now)).max(grace_ms)),
             room: most.map(|most| most.saturating_add(bytes).saturating_sub(size)),
         }
     }

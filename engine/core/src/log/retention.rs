@@ -32,7 +32,9 @@ impl Log {
         if Tiers(self).is_tiered() && !is_emptied {
             return None;
         }
-        let start = if is_emptied { Some(end) } else { self.expired(self.config.retention, now) };
+        let now = now.into();
+        let retention = self.config.retention_at(now);
+        let start = if is_emptied { Some(end) } else { self.expired(retention, now) };
         let closes = start == Some(end) && self.close_segment();
         // Records of it may have been deleted before.
         start.filter(|start| closes || *start > self.watermarks.log_start())
@@ -42,7 +44,7 @@ impl Log {
     /// records are being deleted already.
     #[must_use]
     pub fn describe_expired(&self, until: Offset, now: AgingTime) -> Option<Expired> {
-        let (from, retention) = (self.pending_start(), self.config.retention);
+        let (from, retention) = (self.pending_start(), self.config.retention_at(now));
         let mut expired = (from < until).then_some(Expired {
             partition: self.partition,
             from,

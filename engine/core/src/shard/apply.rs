@@ -13,6 +13,7 @@ use crate::metadata::delta::Fate;
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Delta, Image};
 use crate::placement::{Location, Placement};
+use crate::tiered::grace::Grace;
 
 /// Partitions that are taken in, or let go of, in one step: about a millisecond's worth if each
 /// is of another topic and has followers.
@@ -102,7 +103,10 @@ impl Applying {
     pub(super) fn config_of(&self, topic: TopicId) -> Arc<LogConfig> {
         let defaults = DynamicConfigs::of(self.image(), self.broker).log_defaults(&self.defaults);
         match self.image().topic_by_id(topic) {
-            Some(topic) => Arc::new(defaults.of_topic(&topic.configs, topic.is_internal())),
+            Some(topic) => Arc::new(LogConfig {
+                grace: Grace::of(self.image(), topic.id),
+                ..defaults.of_topic(&topic.configs, topic.is_internal())
+            }),
             None => Arc::new(defaults),
         }
     }
@@ -170,7 +174,9 @@ impl Applying {
         let mut config = |configs| {
             let made = || {
                 let topic = after.image().topic_by_id(partition.topic);
-                Arc::new(defaults.of_topic(configs, topic.is_some_and(|topic| topic.is_internal())))
+                let is_internal = topic.is_some_and(|topic| topic.is_internal());
+                let grace = Grace::of(after.image(), partition.topic);
+                Arc::new(LogConfig { grace, ..defaults.of_topic(configs, is_internal) })
             };
             self.at.config.get_or_insert_with(made).clone()
         };

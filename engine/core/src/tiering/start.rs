@@ -65,7 +65,7 @@ pub(super) fn expire(
     (pages, position): (&mut PageReader, Option<Boundary>),
     v: &mut Visit<'_, '_>,
 ) -> Step<()> {
-    let (log, retention) = (v.log(), v.log().config().retention);
+    let (log, retention) = (v.log(), v.log().config().retention_at(v.time));
     let is_limited = retention.deletes && (retention.ms.is_some() || retention.bytes.is_some());
     if !is_limited || !Tiers(log).is_tiered() || log.awaits_start() {
         return Ok(());
@@ -99,7 +99,7 @@ fn expire_objects(
     expired: &mut Expired,
     v: &Visit<'_, '_>,
 ) {
-    let (log, retention) = (v.log(), v.log().config().retention);
+    let (log, retention) = (v.log(), v.log().config().retention_at(v.time));
     let (durable, committed) = (log.watermarks().durable(), policy::committed(log));
     // What a crash may take does not push out what is there.
     let volatile = policy::bytes_from(log, durable.offset, Some(durable));
@@ -122,7 +122,7 @@ fn expire_objects(
 
 /// The age of a segment says nothing about earlier records that only the store has.
 fn expire_segments(expired: &mut Expired, v: &mut Visit<'_, '_>) {
-    let (log, retention) = (v.log(), v.log().config().retention);
+    let (log, retention) = (v.log(), v.log().config().retention_at(v.time));
     let ms = retention.ms.filter(|_| expired.until >= v.local_start());
     let until = log.expired(Retention { ms, ..retention }, v.time).filter(|_| v.is_round);
     let Some(until) = until else { return };

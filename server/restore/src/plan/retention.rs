@@ -1,10 +1,15 @@
-//! Keeps this cluster's defaults from deleting restored records, and then their backup.
+//! Keeps this cluster's defaults, and the time that has passed, from deleting restored records, and
+//! then their backup.
 
 use std::collections::BTreeMap;
 
+use corelog_core::id::{Timestamp, TopicId};
 use corelog_core::metadata::name::is_internal;
 use corelog_core::metadata::record::{BrokerId, ConfigResource};
 use corelog_core::metadata::{Image, Record};
+use corelog_core::mirror::NAME;
+use corelog_core::remote::manifest::RemoteLog;
+use corelog_core::tiered::grace::{GRACE_MS, Grace};
 
 use super::settings::{Settings, config};
 use super::some;
@@ -34,6 +39,8 @@ pub(crate) type Described = (BrokerId, BTreeMap<String, String>);
 pub(crate) struct Defaults {
     /// Those of the lost cluster that delete less than some broker's will.
     pins: BTreeMap<&'static str, String>,
+    /// Those of this cluster's brokers.
+    own: BTreeMap<&'static str, Vec<String>>,
     old_policy: String,
     is_known: bool,
 }
@@ -45,7 +52,7 @@ impl Defaults {
         Settings { old, new }: Settings<'_>,
         brokers: &[Described],
     ) -> Defaults {
-        let (mut pins, mut old_policy) = (BTreeMap::new(), String::new());
+        let (mut pins, mut own, mut old_policy) = (BTreeMap::new(), BTreeMap::new(), String::new());
         for (name, unknown) in GUARDED {
             let setting = format!("log.{name}");
             let dynamic = |image: &Image, broker: Option<BrokerId>| {
@@ -55,18 +62,20 @@ impl Defaults {
             let before = before.or_else(|| dynamic(old, None));
             let before = before.unwrap_or_else(|| unknown.to_owned());
             let shared = dynamic(new, None).or_else(|| dynamic(old, None));
-            let mut values = brokers.iter().filter_map(|(id, described)| {
+            let values = brokers.iter().filter_map(|(id, described)| {
                 let set = dynamic(new, Some(*id)).or_else(|| shared.clone());
                 set.or_else(|| inherited(&setting, described))
             });
+            let values = Vec::from_iter(values);
             if name == POLICY {
                 old_policy.clone_from(&before);
             }
-            if values.any(|value| deletes_more(name, &value, &before)) {
+            if values.iter().any(|value| deletes_more(name, value, &before)) {
                 pins.insert(name, before);
             }
+            own.insert(name, values);
         }
-        Defaults { pins, old_policy, is_known: !stored.is_empty() }
+        Defaults { pins, own, old_policy, is_known: !stored.is_empty() }
     }
 
     /// Gives the topics the old defaults that they need, and reports those. What an earlier attempt
@@ -99,6 +108,55 @@ impl Defaults {
             }
         }
     }
+
+    /// The grace periods from `now` on, for the topics whose records expire by age. Reports them.
+    /// The topics must have their [pins](Defaults::pin).
+    pub(crate) fn graces(
+        &self,
+        topics: &[Planned],
+        now: Timestamp,
+        report: &mut Report,
+    ) -> Vec<(TopicId, Grace)> {
+        let (until, mut graces) = (Timestamp(now.0.saturating_add(GRACE_MS)), Vec::new());
+        let mut expiring = Vec::new();
+        for topic in topics {
+            let oldest = topic.logs.iter().filter_map(oldest_time).min();
+            let Some((oldest, retention_ms)) = oldest.zip(self.retention_ms(topic)) else {
+                continue;
+            };
+            graces.push((topic.id, Grace { until, retention_ms }));
+            if u64::try_from(until.ms_since(oldest)).is_ok_and(|age| age > retention_ms) {
+                expiring.push(topic.name());
+            }
+        }
+        if !expiring.is_empty() {
+            report.changed.insert(format!(
+                "records that are past {MS} are kept for a day after the restore, and then \
+                 deleted; raise {MS} to keep them, or lower it to delete them now: {}",
+                expiring.join(", ")
+            ));
+        } else if !graces.is_empty() {
+            report.changed.insert(format!("{MS} deletes no restored records for a day"));
+        }
+        graces
+    }
+
+    /// The shortest on any broker; `None` if the topic's records do not expire by age.
+    fn retention_ms(&self, topic: &Planned) -> Option<u64> {
+        let values = |name: &str| match topic.configs.get(name) {
+            Some(value) => std::slice::from_ref(value),
+            None => &self.own[name][..],
+        };
+        let is_exempt = is_internal(topic.name()) || topic.configs.contains_key(NAME);
+        let deletes = !is_exempt && values(POLICY).iter().any(|it| it.contains("delete"));
+        values(MS).iter().filter_map(|ms| ms.trim().parse::<u64>().ok()).min().filter(|_| deletes)
+    }
+}
+
+/// A time that the first records of a log do not exceed; `None` if it has none.
+fn oldest_time(log: &RemoteLog) -> Option<Timestamp> {
+    let paged = log.pages.first().map(|page| page.max_timestamp);
+    paged.or(log.objects.first().map(|object| object.max_timestamp))
 }
 
 /// The pins that the topics of an earlier attempt lack.

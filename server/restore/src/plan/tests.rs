@@ -17,11 +17,12 @@ use corelog_core::record::{
     BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split,
 };
 use corelog_core::remote::cluster::{ClusterObject, Revision, TopicObject};
-use corelog_core::remote::manifest::{Claim, Manifest, Purpose, RemoteLog};
+use corelog_core::remote::manifest::{Claim, Manifest, Name, ObjectRef, Purpose, RemoteLog};
 use corelog_core::remote::object::Outcome;
 use corelog_core::share::ShareKey;
 use corelog_core::share::state::record::{self as share, Progress};
 use corelog_core::share::state::{DeliveryState, StateBatch};
+use corelog_core::tiered::grace::{GRACE_MS, Grace};
 use corelog_core::tiered::{OWNER, RESTORING};
 
 use super::batches::{markers, next_run};
@@ -221,6 +222,41 @@ fn a_topic_keeps_each_old_default_that_deletes_less() {
         assert_eq!(topics[0].configs, pairs(&format!("{own} {added}")), "{case}");
         let records = missing(&topics, &image([topic("t", 7)])).len();
         assert_eq!([report.changed.len(), records], [pairs(added).len(); 2], "{case}");
+    }
+}
+
+#[test]
+fn records_that_expire_by_age_get_a_day_and_old_ones_are_named() {
+    let (now, none, week) = (Timestamp(100 * GRACE_MS), &Image::default(), 7 * GRACE_MS as u64);
+    let usual = "log.cleanup.policy=delete log.retention.hours=168";
+    let brokers = [(BrokerId(1), pairs(usual)), (BrokerId(2), pairs("log.retention.hours=999"))];
+    let defaults = Defaults::new(&pairs(""), Settings { old: none, new: none }, &brokers);
+    // The topic's configs, and the age of its records in days.
+    for (configs, days, retention_ms, is_named) in [
+        ("", Some(8), Some(week), true),
+        ("", Some(1), Some(week), false),
+        ("", None, None, false),
+        ("retention.ms=5 remote.storage.enable=true", Some(0), Some(5), true),
+        ("retention.ms=-1", Some(8), None, false),
+        ("cleanup.policy=compact", Some(8), None, false),
+        ("mirror.name=m", Some(8), None, false),
+    ] {
+        let (mut topic, mut report) = (planned("t", configs, Purpose::Backup), Report::default());
+        topic.logs[0].objects.extend(days.map(|days| ObjectRef {
+            name: Name { base: Offset(0), epoch: LeaderEpoch(0), nonce: 0 },
+            end: Offset(10),
+            bytes: 1,
+            index_bytes: 1,
+            state_bytes: 1,
+            max_timestamp: Timestamp(now.0 - days * GRACE_MS),
+            aged_from: now,
+            last_crc: 0,
+        }));
+        let until = Timestamp(now.0 + GRACE_MS);
+        let expected = retention_ms.map(|retention_ms| (ID, Grace { until, retention_ms }));
+        let graces = defaults.graces(&[topic], now, &mut report);
+        let named = report.changed.iter().any(|line| line.ends_with(": t"));
+        assert_eq!((graces, named), (Vec::from_iter(expected), is_named), "{configs} {days:?}");
     }
 }
 

@@ -1,10 +1,12 @@
 //! The restore's changes of this cluster's metadata.
 
 use corelog_client::nonblocking::{LATEST, Target};
+use corelog_core::id::TopicId;
 use corelog_core::metadata::record::ConfigResource;
 use corelog_core::metadata::tiering::{RestoredTopic, TieringCommand};
 use corelog_core::metadata::{Image, Record, Topic};
 use corelog_core::mirror::{NAME, RESTORE, mirror_of};
+use corelog_core::tiered::grace::Grace;
 use corelog_core::tiered::{self, RESTORING};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
@@ -108,6 +110,16 @@ async fn create_one(cx: &Context, topic: &Planned) -> Result<()> {
         command(cx, TieringCommand::RestoreTopic(restored)).await?;
     }
     cx.advance(1);
+    Ok(())
+}
+
+/// Starts grace periods. Retention does not run before [`open`].
+pub(super) async fn grant(cx: &Context, graces: &[(TopicId, Grace)]) -> Result<()> {
+    for some in graces.chunks(RECORDS) {
+        let configs = some.iter().map(|(topic, grace)| grace.config(*topic));
+        let configs = configs.map(|(name, value)| (name, Some(value))).collect();
+        command(cx, TieringCommand::SetConfigs(configs)).await?;
+    }
     Ok(())
 }
 

@@ -101,6 +101,7 @@ async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
         survey::check(cx, &mut plan.topics).await?;
         if cx.order.dry_run {
             plan.defaults.pin(&mut plan.topics, &image, &mut cx.report.borrow_mut());
+            plan.defaults.graces(&plan.topics, cx.host.now(), &mut cx.report.borrow_mut());
             topics::describe(&plan.topics, plan.to.brokers, &mut cx.report.borrow_mut());
             return groups::read(cx, &plan.topics).await.map(drop);
         }
@@ -181,6 +182,8 @@ async fn write(cx: &Context, operator: &Operator) -> Result<()> {
         topic.replicas = image.topic_by_id(topic.id).map_or(0, |own| own.replication_factor);
     }
     topics::describe(&topics, to.brokers, &mut cx.report.borrow_mut());
+    let graces = defaults.graces(&topics, cx.host.now(), &mut cx.report.borrow_mut());
+    metadata::grant(cx, &graces).await?;
     fence::take_cluster(cx, owner).await?;
     journal::write(cx).await?;
     metadata::open(cx, &topics, &mirrors).await?;

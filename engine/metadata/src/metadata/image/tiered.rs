@@ -1,5 +1,7 @@
 //! What the metadata say about tiered storage, backups and a restore.
 
+pub mod grace;
+
 use crate::id::{ProducerId, TopicId, TopicPartition};
 use crate::metadata::image::{Image, Topic};
 use crate::metadata::record::{ConfigRecord, ConfigResource, LeaderRecovery, Record};

@@ -1,6 +1,8 @@
 //! What removes history.
 
 use super::*;
+use crate::id::Timestamp;
+use crate::tiered::grace::Grace;
 
 /// Eight records at 0 s and nine at 100 s. It is 103 s.
 fn aged(configs: Configs<'_>) -> Node {
@@ -68,6 +70,34 @@ fn a_clock_jump_a_mirror_and_a_restore_expire_nothing() {
         node.configure(&[EVICT]);
         node.run(5_000);
         assert_eq!((node.starts(), node.uploaded().len()), ((0, local), 16));
+    }
+}
+
+#[test]
+fn a_grace_period_suspends_only_the_retention_by_age_that_it_was_given_for() {
+    // The limit, and the log start during the period.
+    let rows = [
+        (("retention.ms", "1000"), 0),
+        (("retention.ms", "2000"), 0),
+        (("retention.ms", "999"), 9),
+        (("retention.bytes", "1"), 8),
+    ];
+    for configs in [&[ON][..], &[]] {
+        for (limit, start) in rows {
+            let mut plan = plan();
+            plan.limits.retention_check_ms = 1_000;
+            let mut node = Node::of_plan(plan, Some(limits()), configs);
+            node.own(MemoryStore::default());
+            node.write(9);
+            let until = Timestamp(node.cluster.world.now.wall.0 + 20_000);
+            let (name, value) = Grace { until, retention_ms: 1_000 }.config(own().topic);
+            node.cluster.configure(ConfigResource::Broker, &name, &value);
+            node.configure(&[limit]);
+            node.run(15_000);
+            assert_eq!(node.starts().0, start, "{configs:?} {limit:?}");
+            node.run(10_000);
+            assert!(node.starts().0 >= 8, "{configs:?} {limit:?}");
+        }
     }
 }
 
