@@ -1,7 +1,8 @@
 //! A leader's claim of its manifest, and its conditional writes.
 //!
-//! A failed write may have taken effect, or may still do so. So the leader reads the manifest and
-//! claims it again, after which the failed write's condition can no longer hold.
+//! A failed write may have taken effect, or may still do so. A busy or unreachable store gets the
+//! same write again. After any other failure the leader reads the manifest and claims it again.
+//! Once either has succeeded, the failed write's condition can no longer hold.
 
 use std::sync::Arc;
 
@@ -9,7 +10,9 @@ use crate::id::{Instant, Offset};
 use crate::io::notice::remote::Stall;
 use crate::partition::{RemoteView, recovery};
 use crate::remote::manifest::{Claim, Manifest, ObjectRef, PageRef, Purpose, RemoteLog};
-use crate::remote::store::{Operation, PutMode, Response, Version};
+use crate::remote::store::{
+    Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
+};
 use crate::remote::{keys, page};
 use crate::tiered;
 use crate::tiering::objects::{first_base, read_manifest};
@@ -65,6 +68,8 @@ pub(super) struct Writer {
     next_write: Instant,
     /// Whether the last listing has found no objects.
     is_folder_empty: bool,
+    /// Whether the present write has failed, and is sent again.
+    is_repeating: bool,
 }
 
 impl Writer {
@@ -95,7 +100,7 @@ impl Writer {
 
     pub(super) fn poll(&mut self, v: &mut Visit<'_, '_>) -> Step<Progress> {
         let step = self.advance(v);
-        if matches!(step, Err(Halt::Stall(_))) {
+        if matches!(step, Err(Halt::Stall(_))) && !self.is_repeating {
             self.state = State::Unknown;
         }
         step
@@ -139,15 +144,18 @@ impl Writer {
                     State::Writing(Write::new(first(v), None, true, v))
                 }
                 State::Writing(write) => {
-                    let version = write.poll(&mut self.receiver, v)?;
-                    RemoteView(v.partitions).set_manifest(v.partition, write.manifest.clone());
-                    let progress = match self.manifest.replace(write.manifest.clone()) {
-                        Some(old) if !write.is_claim => Progress::Replaced(old),
-                        _ => Progress::Claimed { is_new: write.mode == PutMode::Create },
+                    let (key, result) = write.poll(&mut self.receiver, v)?;
+                    let was_repeated = std::mem::replace(&mut self.is_repeating, may_pass(&result));
+                    let version = match result {
+                        Ok(Response::Written(version)) => version,
+                        // The first attempt may have succeeded.
+                        Err(StoreError::Conflict) if was_repeated => {
+                            self.state = State::Unknown;
+                            continue;
+                        }
+                        other => return Err(failure(&key, other)),
                     };
-                    self.next_write = v.now().plus_ms(v.limits().manifest_interval_ms);
-                    self.state = State::Claimed(version);
-                    return Ok(progress);
+                    return Ok(self.on_written(version, v));
                 }
                 State::Claimed(_) => return Ok(Progress::Unchanged),
                 State::Doubted(known) => match read_manifest(&mut self.receiver, v)? {
@@ -155,6 +163,19 @@ impl Writer {
                     _ => State::Unknown,
                 },
             };
+        }
+    }
+
+    fn on_written(&mut self, version: Version, v: &mut Visit<'_, '_>) -> Progress {
+        let State::Writing(write) = std::mem::replace(&mut self.state, State::Claimed(version))
+        else {
+            unreachable!("only a write is written");
+        };
+        RemoteView(v.partitions).set_manifest(v.partition, write.manifest.clone());
+        self.next_write = v.now().plus_ms(v.limits().manifest_interval_ms);
+        match self.manifest.replace(write.manifest) {
+            Some(old) if !write.is_claim => Progress::Replaced(old),
+            _ => Progress::Claimed { is_new: write.mode == PutMode::Create },
         }
     }
 
@@ -182,7 +203,12 @@ impl Write {
         Write { pages, manifest: Arc::new(manifest), mode, is_claim }
     }
 
-    fn poll(&mut self, receiver: &mut Receiver, v: &mut Visit<'_, '_>) -> Step<Version> {
+    /// The result of the manifest's write, or of the first page that has failed; with its key.
+    fn poll(
+        &mut self,
+        receiver: &mut Receiver,
+        v: &mut Visit<'_, '_>,
+    ) -> Step<(String, StoreResult)> {
         let partition = v.partition;
         loop {
             let next = self.pages.last();
@@ -195,13 +221,16 @@ impl Write {
                 };
                 Operation::Put { key: key.clone(), parts: vec![bytes], mode }
             };
-            match (v.request(receiver, put)?, self.pages.pop()) {
-                (Ok(Response::Written(version)), None) => return Ok(version),
-                (Ok(_), Some(_)) => {}
-                (other, _) => return Err(failure(&key, other)),
+            let result = v.request(receiver, put)?;
+            if result.is_err() || self.pages.pop().is_none() {
+                return Ok((key, result));
             }
         }
     }
+}
+
+fn may_pass(result: &StoreResult) -> bool {
+    matches!(result, Err(StoreError::Unavailable(Outage::Slow | Outage::Unreachable, _)))
 }
 
 fn own_claim(v: &Visit<'_, '_>) -> Claim {
