@@ -1,11 +1,12 @@
 //! One broker's relation to the store as a whole: see `docs/design/tiering.md`.
 //!
-//! Every broker verifies the store (`probe`, `ownership`). The keeper, which is the lowest unfenced
-//! broker, also writes `topics` and `snapshots`, and runs the `sweeper`. Two brokers may both act
-//! as the keeper: every write is conditional or idempotent.
+//! Every broker verifies the store (`probe`, `order`, `ownership`). The keeper, which is the lowest
+//! unfenced broker, also writes `topics` and `snapshots`, and runs the `sweeper`. Two brokers may
+//! both act as the keeper: every write is conditional or idempotent.
 
 mod context;
 mod marks;
+mod order;
 mod ownership;
 mod probe;
 mod problem;
@@ -21,6 +22,7 @@ use corelog_metadata::tiered;
 
 use self::context::Context;
 pub use self::context::{CLAIMED, Input, Output, Settings};
+use self::order::OrderProbe;
 use self::ownership::{Ownership, Progress};
 use self::probe::Probe;
 pub use self::problem::Problem;
@@ -38,6 +40,7 @@ pub struct Catalog {
     latest: Option<Arc<Image>>,
     tick: Instant,
     probe: Probe,
+    order: OrderProbe,
     ownership: Ownership,
     keeper: Option<Keeper>,
 }
@@ -60,6 +63,7 @@ impl Catalog {
             latest: None,
             tick: Instant(0),
             probe: Probe::default(),
+            order: OrderProbe::default(),
             ownership: Ownership::default(),
             keeper: None,
         }
@@ -78,18 +82,18 @@ impl Catalog {
         self.tick
     }
 
-    /// The gate: whether the store honours conditions and belongs to this cluster. An outage does
-    /// not close the gate.
+    /// The gate: whether the store honours conditions, lists in order, and belongs to this cluster.
+    /// An outage does not close the gate.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.probe.has_passed() && self.ownership.owned(&self.cx).is_some() && self.cx.has_claimed()
+        self.order.has_passed() && self.ownership.owned(&self.cx).is_some() && self.cx.has_claimed()
     }
 
     /// What the operator should know now.
     #[must_use]
     pub fn problems(&self) -> Vec<Problem> {
-        let mut all =
-            Vec::from_iter(self.probe.problem().or_else(|| self.ownership.problem(&self.cx)));
+        let probed = self.probe.problem().or_else(|| self.order.problem());
+        let mut all = Vec::from_iter(probed.or_else(|| self.ownership.problem(&self.cx)));
         if let Some(keeper) = &self.keeper {
             all.extend(keeper.topics.problem());
             all.extend(keeper.snapshots.problem());
@@ -150,6 +154,7 @@ impl Catalog {
     fn on_stored(&mut self, id: EffectId, result: &StoreResult) {
         let progress = self.progress();
         self.probe.on_stored(id, result, &mut self.cx);
+        self.order.on_stored(id, result, &mut self.cx);
         self.ownership.on_stored(id, result, progress, &mut self.cx);
         if let Some(keeper) = &mut self.keeper {
             keeper.topics.on_stored(id, result, keeper.generation, &mut self.cx);
@@ -160,7 +165,7 @@ impl Catalog {
 
     fn progress(&self) -> Progress {
         Progress {
-            is_probed: self.probe.has_passed(),
+            is_probed: self.order.has_passed(),
             uploaded: self.keeper.as_ref().and_then(|keeper| keeper.snapshots.uploaded()),
             is_behind: self.keeper.as_ref().is_some_and(|keeper| keeper.topics.is_behind()),
         }
@@ -169,6 +174,9 @@ impl Catalog {
     fn poll(&mut self) {
         if self.ownership.allows_probe(&self.cx) {
             self.probe.poll(&mut self.cx);
+            if self.probe.has_passed() {
+                self.order.poll(&mut self.cx);
+            }
         }
         let keeps = self.is_open() && self.cx.is_keeper() && !tiered::is_restoring(&self.cx.image);
         if let Some(cluster) = self.ownership.owned(&self.cx).filter(|_| keeps) {

@@ -18,6 +18,8 @@ pub enum Malformed {
     Checksum,
     /// Their fields contradict each other, or the manifest.
     Invalid,
+    /// They are too many, and were not read.
+    TooLong(Excess),
     /// A later release has written them.
     Newer(Newer),
 }
@@ -27,12 +29,36 @@ impl fmt::Display for Malformed {
         match self {
             Malformed::Checksum => f.write_str("a wrong checksum"),
             Malformed::Invalid => f.write_str("invalid fields"),
+            Malformed::TooLong(excess) => excess.fmt(f),
             Malformed::Newer(newer) => newer.fmt(f),
         }
     }
 }
 
 impl std::error::Error for Malformed {}
+
+/// The length of an object that is too long.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Excess {
+    /// Its bytes.
+    pub bytes: u64,
+    /// The most that it may have.
+    pub most: u64,
+}
+
+impl Excess {
+    /// `None` if the length is allowed.
+    #[must_use]
+    pub fn of(bytes: u64, most: u64) -> Option<Excess> {
+        (bytes > most).then_some(Excess { bytes, most })
+    }
+}
+
+impl fmt::Display for Excess {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a size of {} bytes, above its limit of {}", self.bytes, self.most)
+    }
+}
 
 /// A magic, and the format's name in the plural.
 pub(crate) struct Format(pub(crate) &'static [u8; 4], pub(crate) &'static str);

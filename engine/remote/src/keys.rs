@@ -7,11 +7,13 @@ use crate::manifest::Name;
 
 /// The object that names the store's owner.
 pub const CLUSTER: &str = "cluster";
+/// The object with the report of a restore.
+pub const RESTORE: &str = "restore";
 /// The folder of the metadata snapshots.
 pub const SNAPSHOTS: &str = "metadata";
 /// The folder of the flags of deleted topics.
 pub const DELETED: &str = "deleted";
-/// The folder of the objects with which brokers test conditional writes.
+/// The folder of the objects with which brokers test conditional writes and listings.
 pub const PROBES: &str = "probe";
 
 /// The meaning of a key.
@@ -80,6 +82,20 @@ pub fn object(partition: TopicPartition, name: Name) -> String {
 #[must_use]
 pub fn page(partition: TopicPartition, name: Name) -> String {
     format!("{}/{name}.page", folder(partition))
+}
+
+/// The most bytes of the object with this key. A reader of a snapshot or of batches usually knows
+/// the exact length instead.
+#[must_use]
+pub fn longest(key: &str) -> u64 {
+    let mib = match parse(key) {
+        Some(Key::Snapshot(_) | Key::Object(..)) => 512,
+        None if key == RESTORE => 64,
+        Some(Key::Manifest(_)) => 16,
+        Some(Key::Topic(_)) => 4,
+        Some(Key::Cluster | Key::Page(..) | Key::Deleted(..)) | None => 1,
+    };
+    mib << 20
 }
 
 /// `None` for any other key.

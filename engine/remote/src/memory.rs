@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use crate::store::{Operation, PutMode, Response, StoreError, StoreResult, Version};
+use crate::store::{Excess, Operation, PutMode, Response, StoreError, StoreResult, Version};
 
 /// A store without faults. As in S3, equal bytes have equal versions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,8 +22,11 @@ impl MemoryStore {
     /// If a deletion has more than 1,000 keys.
     pub fn perform(&mut self, operation: &Operation) -> StoreResult {
         match operation {
-            Operation::Get { key, range } => {
+            Operation::Get { key, range, most } => {
                 let bytes = self.objects.get(key).ok_or(StoreError::NotFound)?;
+                if let (None, Some(excess)) = (range, Excess::of(bytes.len() as u64, *most)) {
+                    return Err(StoreError::TooLong(excess, version(bytes)));
+                }
                 let range = range.clone().unwrap_or(0..bytes.len() as u64);
                 if range.end > bytes.len() as u64 {
                     return Err(StoreError::TooShort);

@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+pub use crate::frame::Excess;
+use crate::keys;
+
 /// One request. Requests are in no order with each other. Each gets one result, within a timeout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
@@ -14,6 +17,8 @@ pub enum Operation {
         key: String,
         /// Its bytes.
         range: Option<Range<u64>>,
+        /// Without a range, a longer object is not read: see [`StoreError::TooLong`].
+        most: u64,
     },
     /// Writes an object atomically; answered [`Response::Written`].
     Put {
@@ -41,6 +46,20 @@ pub enum Operation {
     Folders(String),
     /// Deletes at most 1,000 objects; answered [`Response::Deleted`]. A missing one is no error.
     Delete(Vec<String>),
+}
+
+impl Operation {
+    /// Reads a range, or a whole object that is no [longer](keys::longest) than its kind can be.
+    #[must_use]
+    pub fn get(key: String, range: Option<Range<u64>>) -> Operation {
+        Operation::Get { most: keys::longest(&key), key, range }
+    }
+
+    /// Reads a whole object whose length is known.
+    #[must_use]
+    pub fn get_whole(key: String, bytes: u64) -> Operation {
+        Operation::Get { key, range: None, most: bytes }
+    }
 }
 
 /// How an object is written.
@@ -85,6 +104,9 @@ pub enum StoreError {
     NotFound,
     /// The object ends before the requested range does.
     TooShort,
+    /// The object is longer than the request allows, and so damaged. A conditional write can
+    /// replace this version.
+    TooLong(Excess, Version),
     /// The condition of a write does not hold.
     Conflict,
     /// Any other cause, with a text for the operator that has no secret.
@@ -104,6 +126,14 @@ pub enum Outage {
     Slow,
     /// Wrong keys, or a missing right.
     Denied,
+    /// The service that hands out keys refuses, or does not respond.
+    NoCredentials,
+    /// A directory is mounted read-only, or closed to the broker's user.
+    Inaccessible,
+    /// The store refuses a request for a reason of its own, which the text has.
+    Rejected,
+    /// The store does not list keys in order.
+    Unordered,
     /// The bucket or the directory does not exist.
     NoBucket,
     /// No space, or an exceeded quota.

@@ -37,7 +37,12 @@ pub fn count(operation: &'static str, time: Duration, result: Result<u64, &Store
             *counts.errors.entry(cause(*outage)).or_default() += 1;
         }
         // The answers of a working store.
-        Err(StoreError::NotFound | StoreError::TooShort | StoreError::Conflict) => {}
+        Err(
+            StoreError::NotFound
+            | StoreError::TooShort
+            | StoreError::TooLong(..)
+            | StoreError::Conflict,
+        ) => {}
     }
 }
 
@@ -57,7 +62,8 @@ fn cause(outage: Outage) -> &'static str {
         Outage::Unverified => "unverified",
         Outage::Unreachable => "unreachable",
         Outage::Slow => "slow",
-        Outage::Denied => "denied",
+        Outage::Denied | Outage::NoCredentials | Outage::Inaccessible => "denied",
+        Outage::Rejected | Outage::Unordered => "rejected",
         Outage::NoBucket => "no_bucket",
         Outage::Full => "full",
         Outage::Corrupt => "corrupt",

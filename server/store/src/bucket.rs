@@ -1,21 +1,22 @@
 //! Operations on a bucket of S3, GCS or Azure.
 
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
 
 use bytes::Bytes;
-use corelog_config::remote::Bucket;
+use corelog_config::remote::{Bucket, Cloud};
 use corelog_core::remote::store::{
-    Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
+    Excess, Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
 };
 use futures_util::{StreamExt, stream};
 use object_store::path::Path;
-use object_store::{GetOptions, GetResult, PutPayload, UpdateVersion};
+use object_store::{GetOptions, GetResult, PutPayload, PutResult, UpdateVersion};
 use tokio::sync::OnceCell;
 
 use crate::clients::Clients;
 use crate::environment::Environment;
-use crate::failure::{of_bucket, outage};
+use crate::failure::{lacks_checksum, of_bucket, outage};
 use crate::limits::Timeout;
 use crate::read_back::{ReadBack, differs};
 
@@ -29,16 +30,37 @@ pub(crate) struct BucketStore {
     timeout: Timeout,
     /// Built at the first use, and again after a failure: a missing file may appear.
     clients: OnceCell<Clients>,
+    traits: Traits,
+}
+
+/// What responses have shown of a bucket.
+#[derive(Default)]
+struct Traits {
+    /// It takes an ETag in a condition only without the quotes, like Ceph.
+    needs_bare_tags: AtomicBool,
+    needs_checksums: AtomicBool,
+    is_versioned: AtomicBool,
 }
 
 impl BucketStore {
     pub(crate) fn new(bucket: Bucket, environment: Environment, timeout: Timeout) -> BucketStore {
-        BucketStore { bucket, environment, timeout, clients: OnceCell::new() }
+        BucketStore {
+            bucket,
+            environment,
+            timeout,
+            clients: OnceCell::new(),
+            traits: Traits::default(),
+        }
+    }
+
+    /// Whether a write has shown that replaced objects stay. The responses of GCS do not tell.
+    pub(crate) fn is_versioned(&self) -> bool {
+        self.traits.is_versioned.load(Relaxed)
     }
 
     pub(crate) async fn perform(&self, operation: Operation) -> StoreResult {
         let result = match operation {
-            Operation::Get { key, range } => self.get(&key, range).await,
+            Operation::Get { key, range, most } => self.get(&key, range, most).await,
             Operation::Put { key, parts, mode } => self.put(&key, &parts, mode).await,
             Operation::List { folder, after, limit } => {
                 self.list(&folder, after, |found| found.len() >= limit).await.map(Response::Objects)
@@ -85,42 +107,41 @@ impl BucketStore {
         self.timeout.limit(bytes, all).await?
     }
 
-    async fn get(&self, key: &str, range: Option<Range<u64>>) -> StoreResult {
+    async fn get(&self, key: &str, range: Option<Range<u64>>, most: u64) -> StoreResult {
         let response = self.open(key, range.clone()).await?;
-        if range.is_some_and(|range| range != response.range) {
+        if range.as_ref().is_some_and(|range| *range != response.range) {
             return Err(StoreError::TooShort);
         }
         let (meta, length) = (&response.meta, response.range.end - response.range.start);
         let version = Version { tag: meta.e_tag.clone(), generation: meta.version.clone() };
+        if let (None, Some(excess)) = (range, Excess::of(length, most)) {
+            return Err(StoreError::TooLong(excess, version));
+        }
+        let wrong = || outage(Outage::Unreachable, "a response differs from its stated length");
         let mut bytes = Vec::with_capacity(length.min(RESERVED_BYTES) as usize);
         let take = |piece: &[u8]| {
             bytes.extend_from_slice(piece);
-            Ok(())
+            if bytes.len() as u64 > length { Err(wrong()) } else { Ok(()) }
         };
         self.receive(response, take).await?;
         if bytes.len() as u64 != length {
-            return Err(outage(Outage::Unreachable, "a response differs from its stated length"));
+            return Err(wrong());
         }
         Ok(Response::Object(bytes.into(), version))
     }
 
     async fn put(&self, key: &str, parts: &[Bytes], mode: PutMode) -> StoreResult {
-        let (clients, path) = (self.clients().await?, self.path(key)?);
-        let (client, condition) = match mode.clone() {
-            PutMode::Immutable => (&clients.uploads, object_store::PutMode::Overwrite),
-            PutMode::Create => (&clients.general, object_store::PutMode::Create),
-            PutMode::Update(Version { tag, generation }) => {
-                let version = UpdateVersion { e_tag: tag, version: generation };
-                (&clients.general, object_store::PutMode::Update(version))
-            }
-        };
         let payload = PutPayload::from_iter(parts.iter().cloned());
         let bytes = payload.content_length() as u64;
-        let written = self.timeout.limit(bytes, client.put_opts(&path, payload, condition.into()));
-        let written = match written.await?.map_err(of_bucket) {
-            Err(StoreError::NotFound) => return Err(StoreError::Conflict),
-            other => other?,
-        };
+        let written = match &mode {
+            PutMode::Immutable => self.send(key, &payload, object_store::PutMode::Overwrite).await,
+            PutMode::Create => self.send(key, &payload, object_store::PutMode::Create).await,
+            PutMode::Update(version) => self.update(key, &payload, version).await,
+        }?;
+        if self.bucket.cloud != Cloud::Google {
+            let has_version = written.version.as_ref().is_some_and(|id| id != "null");
+            self.traits.is_versioned.store(has_version, Relaxed);
+        }
         if mode == PutMode::Immutable {
             let began = Instant::now();
             let result = self.read_back(key, parts).await;
@@ -129,6 +150,62 @@ impl BucketStore {
             result?;
         }
         Ok(Response::Written(Version { tag: written.e_tag, generation: written.version }))
+    }
+
+    /// Tries the bare ETag only once the store has refused a condition that holds. A sound store
+    /// might ignore a bare one.
+    async fn update(
+        &self,
+        key: &str,
+        payload: &PutPayload,
+        Version { tag, generation }: &Version,
+    ) -> Result<PutResult, StoreError> {
+        let over = |e_tag| {
+            object_store::PutMode::Update(UpdateVersion { e_tag, version: generation.clone() })
+        };
+        let bare = tag.as_ref().map(|tag| tag.trim_matches('"').to_owned());
+        if !self.traits.needs_bare_tags.load(Relaxed) {
+            let result = self.send(key, payload, over(tag.clone())).await;
+            let is_suspect = self.bucket.cloud == Cloud::S3
+                && bare != *tag
+                && matches!(result, Err(StoreError::Conflict));
+            if !is_suspect || !self.open(key, None).await.is_ok_and(|now| now.meta.e_tag == *tag) {
+                return result;
+            }
+        }
+        let written = self.send(key, payload, over(bare)).await?;
+        self.traits.needs_bare_tags.store(true, Relaxed);
+        Ok(written)
+    }
+
+    /// Adds a checksum once the bucket has asked for one: hashing each upload is costly.
+    async fn send(
+        &self,
+        key: &str,
+        payload: &PutPayload,
+        condition: object_store::PutMode,
+    ) -> Result<PutResult, StoreError> {
+        let (clients, path) = (self.clients().await?, self.path(key)?);
+        let is_upload = condition == object_store::PutMode::Overwrite;
+        let usual = if is_upload { &clients.uploads } else { &clients.general };
+        let mut is_checksummed = self.traits.needs_checksums.load(Relaxed);
+        loop {
+            let client = clients.checksummed.as_ref().filter(|_| is_checksummed).unwrap_or(usual);
+            let put = client.put_opts(&path, payload.clone(), condition.clone().into());
+            match self.timeout.limit(payload.content_length() as u64, put).await? {
+                Err(error) if !is_checksummed && lacks_checksum(&error) => is_checksummed = true,
+                Err(error) => {
+                    return Err(match of_bucket(error) {
+                        StoreError::NotFound => StoreError::Conflict,
+                        other => other,
+                    });
+                }
+                Ok(written) => {
+                    self.traits.needs_checksums.fetch_or(is_checksummed, Relaxed);
+                    return Ok(written);
+                }
+            }
+        }
     }
 
     async fn read_back(&self, key: &str, parts: &[Bytes]) -> Result<(), StoreError> {
@@ -174,7 +251,7 @@ impl BucketStore {
         }
         // Other tools store a folder as an empty object, whose key loses its slash here.
         if !found.iter().filter(|(_, bytes)| *bytes > 0).is_sorted() {
-            return Err(outage(Outage::Unreachable, "the store does not list its keys in order"));
+            return Err(outage(Outage::Unordered, "the store does not list its keys in order"));
         }
         Ok(found)
     }

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use corelog_config::remote::{Bucket, Cloud};
 use corelog_core::remote::store::{Outage, StoreError};
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
 use object_store::{ObjectStore, RetryConfig};
 
+use crate::credentials::explained;
 use crate::environment::Environment;
 use crate::failure::outage;
 use crate::transport::Transport;
@@ -20,6 +21,8 @@ pub(crate) struct Clients {
     pub(crate) general: Arc<dyn ObjectStore>,
     /// For objects that are read back, and so need no hash in their signature.
     pub(crate) uploads: Arc<dyn ObjectStore>,
+    /// For all writes to a bucket that demands a checksum, as S3 does with Object Lock.
+    pub(crate) checksummed: Option<Arc<dyn ObjectStore>>,
 }
 
 impl Clients {
@@ -41,7 +44,7 @@ impl Clients {
 
     fn single(client: impl ObjectStore) -> Clients {
         let general: Arc<dyn ObjectStore> = Arc::new(client);
-        Clients { uploads: general.clone(), general }
+        Clients { uploads: general.clone(), general, checksummed: None }
     }
 }
 
@@ -58,11 +61,17 @@ fn s3(bucket: &Bucket, environment: &Environment, via: Transport) -> Result<Clie
         .with_bucket_name(&bucket.name)
         .with_retry(one_retry())
         .with_http_connector(via);
-    let general = builder.clone().build().map_err(unusable)?;
-    let builder = builder.with_credentials(general.credentials().clone());
+    let credentials = explained(builder.clone().build().map_err(unusable)?.credentials());
+    let builder = builder.with_credentials(credentials);
+    let build = |builder: AmazonS3Builder| -> Result<Arc<dyn ObjectStore>, StoreError> {
+        Ok(Arc::new(builder.build().map_err(unusable)?))
+    };
     let is_unsigned = environment.get("AWS_UNSIGNED_PAYLOAD") != Some("false");
-    let uploads = builder.with_unsigned_payload(is_unsigned).build().map_err(unusable)?;
-    Ok(Clients { general: Arc::new(general), uploads: Arc::new(uploads) })
+    Ok(Clients {
+        uploads: build(builder.clone().with_unsigned_payload(is_unsigned))?,
+        checksummed: Some(build(builder.clone().with_checksum_algorithm(Checksum::SHA256))?),
+        general: build(builder)?,
+    })
 }
 
 fn google(
@@ -81,7 +90,8 @@ fn google(
         .with_bucket_name(&bucket.name)
         .with_retry(one_retry())
         .with_http_connector(via);
-    builder.build().map(Clients::single).map_err(unusable)
+    let credentials = explained(builder.clone().build().map_err(unusable)?.credentials());
+    builder.with_credentials(credentials).build().map(Clients::single).map_err(unusable)
 }
 
 fn azure(
@@ -111,7 +121,8 @@ fn azure(
         .with_container_name(&bucket.name)
         .with_retry(one_retry())
         .with_http_connector(via);
-    builder.build().map(Clients::single).map_err(unusable)
+    let credentials = explained(builder.clone().build().map_err(unusable)?.credentials());
+    builder.with_credentials(credentials).build().map(Clients::single).map_err(unusable)
 }
 
 /// Checks that the options have one complete set of credentials.

@@ -1,13 +1,13 @@
 //! A directory as an object store, which several processes may share. Every call blocks.
 //!
 //! An object is a file at its key. It is written and synced under another name, and gets its own
-//! name under a file lock. Its version is a hash of its bytes.
+//! name in its key's [turn](crate::drafts). Its version is a hash of its bytes.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::fs::{self, DirBuilder, File, TryLockError};
-use std::io::{self, BufWriter, ErrorKind, Read, Write};
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -17,12 +17,13 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use corelog_core::remote::keys::{self, Key};
 use corelog_core::remote::store::{
-    Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
+    Excess, Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
 };
-use corelog_drive::{random_id, sync_directory, sync_new_directory};
+use corelog_drive::{sync_directory, sync_new_directory};
 use rustix::fs::{Advice, fadvise, statvfs};
 use twox_hash::XxHash3_64;
 
+use crate::drafts::{ABANDONED, BUFFER_BYTES, Draft, FILE_MODE, create_folder, remove_abandoned};
 use crate::failure::{of_file, outage};
 use crate::limits::Timeout;
 use crate::listings::Listings;
@@ -31,17 +32,9 @@ use crate::read_back::ReadBack;
 /// The folder of the lock files and of unfinished writes.
 const WORK: &str = ".corelog";
 
-/// Keys share so many lock files, which are never deleted. All releases must agree on the number.
+/// Keys share so many turns and lock files. The latter are never deleted. All releases must agree
+/// on the number.
 const LOCKS: u64 = 256;
-
-/// An unfinished write of this age is the remainder of a crash.
-const ABANDONED: Duration = Duration::from_secs(3600);
-
-const BUFFER_BYTES: usize = 256 << 10;
-
-/// Objects hold records and secrets. The umask decides the rights of the group.
-const FILE_MODE: u32 = 0o660;
-const FOLDER_MODE: u32 = 0o770;
 
 pub(crate) struct DirectoryStore {
     root: PathBuf,
@@ -55,15 +48,6 @@ pub(crate) struct DirectoryStore {
     listings: Listings,
 }
 
-/// A file that is removed unless it has been renamed.
-struct Draft(PathBuf);
-
-impl Drop for Draft {
-    fn drop(&mut self) {
-        let _ = fs::remove_file(&self.0);
-    }
-}
-
 impl DirectoryStore {
     pub(crate) fn new(root: PathBuf, reserve: u64, timeout: Timeout) -> DirectoryStore {
         let (was_used, cleaned, listings) = Default::default();
@@ -74,7 +58,7 @@ impl DirectoryStore {
         self.listings.drop_abandoned();
         self.check_root()?;
         let result = match operation {
-            Operation::Get { key, range } => get(&self.path(&key)?, range),
+            Operation::Get { key, range, most } => get(&self.path(&key)?, range, most),
             Operation::Put { key, parts, mode } => self.put(&key, &parts, &mode),
             Operation::List { folder, after, limit } => {
                 let (prefix, mut found) = (as_prefix(&folder), Vec::new());
@@ -128,18 +112,28 @@ impl DirectoryStore {
         if *mode == PutMode::Immutable && !matches!(keys::parse(key), Some(Key::Deleted(..))) {
             self.check_space(parts.iter().map(|part| part.len() as u64).sum())?;
         }
-        let draft = self.draft(parts).map_err(of_file(&self.root))?;
-        read_back(&draft.0, parts)?;
-        let lock = (*mode != PutMode::Immutable).then(|| self.lock(key));
-        let _lock = lock.transpose().map_err(failed)?;
+        // Outlasts the draft, so that the next writer finds the turn free.
+        let _lock;
+        let work = self.work_folder().map_err(of_file(&self.root))?;
+        let mut draft = Draft::write(&work, parts).map_err(of_file(&self.root))?;
+        read_back(draft.path(), parts)?;
+        if *mode != PutMode::Immutable {
+            let shared = work.join((XxHash3_64::oneshot(key.as_bytes()) % LOCKS).to_string());
+            _lock = self.lock(&shared.with_extension("lock")).map_err(failed)?;
+            draft.take_turn(&shared.with_extension("turn")).map_err(failed)?;
+        }
         if let PutMode::Update(expected) = mode {
-            let current = unless_missing(fs::read(&path)).map_err(failed)?;
-            if current.is_none_or(|bytes| version(&bytes) != *expected) {
-                return Err(StoreError::Conflict);
+            match read_whole(&path, keys::longest(key)) {
+                Ok((_, found)) | Err(StoreError::TooLong(_, found)) if found == *expected => {}
+                Err(error @ StoreError::Unavailable(..)) => return Err(error),
+                _ => return Err(StoreError::Conflict),
             }
         }
         match self.publish(&draft, &path, mode) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(StoreError::Conflict),
+            Err(error) if error.kind() == ErrorKind::NotFound && !draft.path().exists() => {
+                Err(outage(Outage::Slow, format!("the write of {key} has outlasted its lock")))
+            }
             Err(error) => Err(failed(error)),
             Ok(()) if *mode == PutMode::Immutable => Ok(Response::Written(Version::default())),
             Ok(()) => Ok(Response::Written(version(&parts.concat()))),
@@ -168,21 +162,9 @@ impl DirectoryStore {
         Ok(work)
     }
 
-    fn draft(&self, parts: &[Bytes]) -> io::Result<Draft> {
-        let name = format!("{:032x}.tmp", u128::from_be_bytes(random_id()));
-        let draft = Draft(self.work_folder()?.join(name));
-        let file = File::options().write(true).create_new(true).mode(FILE_MODE).open(&draft.0)?;
-        let mut file = BufWriter::with_capacity(BUFFER_BYTES, file);
-        parts.iter().try_for_each(|part| file.write_all(part))?;
-        file.flush()?;
-        file.get_ref().sync_all()?;
-        Ok(draft)
-    }
-
-    /// Polls, because a frozen process may hold the lock for any time.
-    fn lock(&self, key: &str) -> io::Result<File> {
-        let name = format!("{}.lock", XxHash3_64::oneshot(key.as_bytes()) % LOCKS);
-        let path = self.work_folder()?.join(name);
+    /// Keeps writers from taking each other's turn. Polls, because a frozen process may hold the
+    /// lock for any time.
+    fn lock(&self, path: &Path) -> io::Result<File> {
         let file = File::options().append(true).create(true).mode(FILE_MODE).open(path)?;
         let began = Instant::now();
         loop {
@@ -202,8 +184,8 @@ impl DirectoryStore {
         let name = || {
             folders.iter().rev().try_for_each(|folder| create_folder(folder).map(drop))?;
             match mode {
-                PutMode::Create => fs::hard_link(&draft.0, path),
-                PutMode::Immutable | PutMode::Update(_) => fs::rename(&draft.0, path),
+                PutMode::Create => fs::hard_link(draft.path(), path),
+                PutMode::Immutable | PutMode::Update(_) => fs::rename(draft.path(), path),
             }
         };
         // A deletion may remove a new folder while that is empty.
@@ -310,20 +292,42 @@ impl DirectoryStore {
     }
 }
 
-fn get(path: &Path, range: Option<Range<u64>>) -> StoreResult {
+fn open(path: &Path) -> Result<File, StoreError> {
+    unless_missing(File::open(path)).map_err(of_file(path))?.ok_or(StoreError::NotFound)
+}
+
+/// The version of a file that is too long is its length.
+fn read_whole(path: &Path, most: u64) -> Result<(Vec<u8>, Version), StoreError> {
+    let (file, failed) = (open(path)?, of_file(path));
+    let check = |length| match Excess::of(length, most) {
+        None => Ok(()),
+        Some(excess) => {
+            let tag = Some(format!("{length} bytes"));
+            Err(StoreError::TooLong(excess, Version { tag, generation: None }))
+        }
+    };
+    let length = file.metadata().map_err(failed)?.len();
+    check(length)?;
+    let mut bytes = Vec::with_capacity(length as usize);
+    // A file may grow, and a device states no length.
+    file.take(most.saturating_add(1)).read_to_end(&mut bytes).map_err(failed)?;
+    check(bytes.len() as u64)?;
+    let version = version(&bytes);
+    Ok((bytes, version))
+}
+
+fn get(path: &Path, range: Option<Range<u64>>, most: u64) -> StoreResult {
     let failed = of_file(path);
-    let mut file = unless_missing(File::open(path)).map_err(failed)?.ok_or(StoreError::NotFound)?;
     let Some(range) = range else {
-        let mut bytes = Vec::new();
-        file.read_to_end(&mut bytes).map_err(failed)?;
+        let (bytes, version) = read_whole(path, most)?;
         // The writer may have died before its sync, and the reader may delete its own copy now.
         match sync_directory(path.parent().unwrap_or(path)) {
             Err(error) if error.kind() == ErrorKind::ReadOnlyFilesystem => {}
             other => other.map_err(failed)?,
         }
-        let version = version(&bytes);
         return Ok(Response::Object(bytes.into(), version));
     };
+    let file = open(path)?;
     if file.metadata().map_err(failed)?.len() < range.end {
         return Err(StoreError::TooShort);
     }
@@ -344,30 +348,12 @@ fn read_back(path: &Path, parts: &[Bytes]) -> Result<(), StoreError> {
     expected.finish()
 }
 
-fn remove_abandoned(work: &Path) {
-    for entry in fs::read_dir(work).into_iter().flatten().flatten() {
-        let (path, modified) = (entry.path(), entry.metadata().and_then(|file| file.modified()));
-        let is_old = modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| age > ABANDONED));
-        if is_old && path.extension().is_some_and(|it| it == "tmp") {
-            let _ = fs::remove_file(path);
-        }
-    }
-}
-
 fn version(bytes: &[u8]) -> Version {
     Version { tag: Some(format!("{:016x}", XxHash3_64::oneshot(bytes))), generation: None }
 }
 
 fn as_prefix(folder: &str) -> String {
     if folder.is_empty() { String::new() } else { format!("{folder}/") }
-}
-
-/// Returns whether the folder is new.
-pub(crate) fn create_folder(path: &Path) -> io::Result<bool> {
-    match DirBuilder::new().mode(FOLDER_MODE).create(path) {
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
-        other => other.map(|()| true),
-    }
 }
 
 fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {

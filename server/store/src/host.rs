@@ -147,7 +147,11 @@ impl Host {
     /// Publishes the gate and the findings, and logs their changes.
     fn report(&self, catalog: &Catalog) {
         UNSAVED_METADATA_MS.store(catalog.unsaved_ms(self.now()), Ordering::Relaxed);
-        let findings = Vec::from_iter(catalog.problems().iter().map(|one| self.finding(one)));
+        let mut problems = catalog.problems();
+        if catalog.is_open() && self.store.is_versioned() {
+            problems.push(Problem::Versioned);
+        }
+        let findings = Vec::from_iter(problems.iter().map(|one| self.finding(one)));
         let gate = match findings.first() {
             _ if catalog.is_open() => Gate::Open,
             Some(first) => Gate::Closed(first.problem.as_str().into()),
@@ -159,7 +163,8 @@ impl Host {
         for new in findings.iter().filter(|new| before.iter().all(|old| old.remedy != new.remedy)) {
             tracing::warn!("{}; {}", new.problem, new.remedy);
         }
-        if catalog.is_open() && (!was_open || (findings.is_empty() && !before.is_empty())) {
+        let is_sound = |all: &[Finding]| all.len() <= usize::from(self.store.is_versioned());
+        if catalog.is_open() && (!was_open || (is_sound(&findings) && !is_sound(&before))) {
             tracing::info!("the remote store {} is ready", self.store.url());
         }
     }

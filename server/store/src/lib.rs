@@ -5,7 +5,9 @@
 
 mod bucket;
 mod clients;
+mod credentials;
 mod directory;
+mod drafts;
 mod environment;
 mod failure;
 mod gate;

@@ -8,13 +8,16 @@ use std::{fmt, fs, io};
 use corelog_config::broker::Config;
 use corelog_config::remote::{Location, OWN_DIRECTORY};
 use corelog_core::remote::keys;
-use corelog_core::remote::store::{Operation, Outage, Response, StoreError, StoreResult};
+use corelog_core::remote::store::{
+    Excess, Operation, Outage, PutMode, Response, StoreError, StoreResult,
+};
 use corelog_drive::HelperCores;
 use tokio::runtime::{Builder, Handle};
 use tokio::task::{JoinError, spawn_blocking};
 
 use crate::bucket::BucketStore;
-use crate::directory::{DirectoryStore, create_folder};
+use crate::directory::DirectoryStore;
+use crate::drafts::create_folder;
 use crate::environment::Environment;
 use crate::failure::outage;
 use crate::limits::{Queues, Timeout, known_bytes};
@@ -106,6 +109,11 @@ impl Store {
         self.runtime.spawn(self.clone().count(operation)).await.map_err(cancelled)?
     }
 
+    /// Whether the store is known to keep replaced and deleted objects.
+    pub(crate) fn is_versioned(&self) -> bool {
+        matches!(&self.backend, Backend::Bucket(bucket) if bucket.is_versioned())
+    }
+
     /// Creates a single node's default store. Call it once the data directories are recovered.
     pub(crate) fn create_own_directory(&self) {
         if let Some(Err(error)) = self.own.as_ref().map(|path| create_folder(path)) {
@@ -131,6 +139,12 @@ impl Store {
     }
 
     async fn run(self, operation: Operation, bytes: u64) -> StoreResult {
+        // No reader would take such an object. The length of an immutable one is known to readers.
+        if let Operation::Put { key, mode: PutMode::Create | PutMode::Update(_), .. } = &operation
+            && let Some(excess) = Excess::of(bytes, keys::longest(key))
+        {
+            return Err(outage(Outage::Full, format!("{key} would have {excess}")));
+        }
         let slot = self.timeout.limit(bytes, self.queues.admit(&operation)).await?;
         match self.backend {
             Backend::Bucket(bucket) => bucket.perform(operation).await,

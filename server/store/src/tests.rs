@@ -1,6 +1,7 @@
 //! The directory against the store in memory, and the three protocols against a scripted server.
 
 use std::collections::VecDeque;
+use std::io::{ErrorKind, Write};
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
@@ -8,11 +9,12 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{env, fs};
+use std::{env, fs, thread};
 
 use bytes::Bytes;
 use corelog_config::remote::{Bucket, Cloud};
 use corelog_core::id::TopicId;
+use corelog_core::remote::catalog::Problem;
 use corelog_core::remote::keys;
 use corelog_core::remote::memory::MemoryStore;
 use corelog_core::remote::store::{
@@ -20,6 +22,7 @@ use corelog_core::remote::store::{
 };
 use futures_util::FutureExt;
 use futures_util::future::join_all;
+use rustix::fs::{CWD, Mode, mkfifoat};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
@@ -29,7 +32,7 @@ use crate::bucket::BucketStore;
 use crate::clients::Clients;
 use crate::directory::DirectoryStore;
 use crate::environment::Environment;
-use crate::failure::{Rejection, of_bucket};
+use crate::failure::{Rejection, of_bucket, of_file};
 use crate::gate::{Gate, GatedStore};
 use crate::limits::{Queues, Timeout};
 use crate::store::{Backend, Store, own_directory};
@@ -59,7 +62,7 @@ impl Drop for Root {
 }
 
 fn get(key: &str, range: Option<Range<u64>>) -> Operation {
-    Operation::Get { key: key.into(), range }
+    Operation::get(key.into(), range)
 }
 
 /// `|` separates the parts.
@@ -79,6 +82,7 @@ fn shown(result: StoreResult) -> String {
         Ok(Response::Written(_)) => "Written".into(),
         Ok(other) => format!("{other:?}"),
         Err(StoreError::Unavailable(outage, _)) => format!("{outage:?}"),
+        Err(StoreError::TooLong(excess, _)) => format!("{} > {}", excess.bytes, excess.most),
         Err(other) => format!("{other:?}"),
     }
 }
@@ -98,6 +102,8 @@ async fn a_directory_answers_like_the_store_in_memory() {
         put("t/1-a", "x", PutMode::Create),
         put("tt/a", "x", PutMode::Create),
         get("t/10/a", None),
+        Operation::get_whole("t/1/a".into(), 4),
+        Operation::get_whole("t/1/a".into(), 3),
         get("t/1/a", Some(1..4)),
         get("t/1/a", Some(1..5)),
         list("t", None, 9),
@@ -192,6 +198,58 @@ async fn a_race_for_a_file_has_one_winner() {
         let read = stores[0].perform(get("t/manifest", None)).await;
         assert!(matches!(read, Ok(Response::Object(_, version)) if version == *written));
         mode = PutMode::Update(written.clone());
+    }
+}
+
+/// The first writer is held within its check of the version, by a pipe in place of the object.
+#[test]
+fn a_writer_that_has_lost_its_lock_replaces_nothing() {
+    let root = Root::new("lease");
+    let (store, path) = (DirectoryStore::new(root.0.clone(), 0, LONG), root.0.join("a"));
+    let Ok(Response::Written(first)) = store.perform(put("a", "1", PutMode::Create)) else {
+        panic!("the object is not created");
+    };
+    let update = |text| shown(store.perform(put("a", text, PutMode::Update(first.clone()))));
+    fs::rename(&path, root.0.join("kept")).unwrap();
+    mkfifoat(CWD, &path, Mode::RWXU).unwrap();
+    let results = thread::scope(|scope| {
+        let deposed = scope.spawn(|| update("deposed"));
+        let mut pipe = fs::File::options().write(true).open(&path).unwrap();
+        fs::rename(root.0.join("kept"), &path).unwrap();
+        // To the other writer the lock is free, as after a lost lease.
+        let work = fs::read_dir(root.0.join(".corelog")).unwrap().map(|it| it.unwrap().path());
+        for lock in work.filter(|it| it.extension().is_some_and(|it| it == "lock")) {
+            fs::remove_file(lock).unwrap();
+        }
+        let newer = update("newer");
+        pipe.write_all(b"1").unwrap();
+        drop(pipe);
+        [newer, deposed.join().unwrap(), shown(store.perform(get("a", None)))]
+    });
+    assert_eq!(results, ["Written", "Slow", "newer"]);
+    assert_eq!(fs::read_dir(root.0.join(".corelog")).unwrap().count(), 1, "only a lock stays");
+}
+
+#[tokio::test]
+async fn a_file_that_is_too_long_is_replaced_unread_and_never_written() {
+    let root = Root::new("long");
+    let (store, most) = (root.store(0), keys::longest(keys::CLUSTER));
+    fs::File::create(root.0.join(keys::CLUSTER)).unwrap().set_len(1 << 40).unwrap();
+    let found = store.perform(get(keys::CLUSTER, None)).await;
+    let Err(StoreError::TooLong(_, version)) = found else { panic!("{found:?}") };
+    for (length, expected) in [(most + 1, "Full"), (most, "Written"), (most, "Conflict")] {
+        let (text, mode) = ("x".repeat(length as usize), PutMode::Update(version.clone()));
+        assert_eq!(shown(store.perform(put(keys::CLUSTER, &text, mode)).await), expected);
+    }
+    std::os::unix::fs::symlink("/dev/zero", root.0.join("endless")).unwrap();
+    assert_eq!(shown(store.perform(get("endless", None)).await), format!("{} > {most}", most + 1));
+}
+
+#[test]
+fn a_directory_that_cannot_be_written_gets_advice_about_its_mount() {
+    for kind in [ErrorKind::ReadOnlyFilesystem, ErrorKind::PermissionDenied] {
+        let remedy = Problem::Store(of_file("/store".as_ref())(kind.into())).remedy();
+        assert!(remedy.starts_with("Mount the directory read-write"), "{remedy}");
     }
 }
 
@@ -320,6 +378,7 @@ async fn responses_are_classified_without_keys() {
         let store = with_keys(cloud, &server, LONG);
         for (operation, status, text, expected) in [
             (&read, 200, "abcd", "abcd"),
+            (&Operation::get_whole("a".into(), 3), 200, "abcd", "4 > 3"),
             (&read, 404, "NoSuchKey", "NotFound"),
             (&read, 404, "BlobNotFound", "NotFound"),
             (&read, 404, "NoSuchBucket", "NoBucket"),
@@ -329,11 +388,14 @@ async fn responses_are_classified_without_keys() {
             (&read, 403, "SignatureDoesNotMatch", "Denied"),
             (&get("a", Some(0..4)), 206, "abcd", "abcd"),
             (&get("a", Some(0..4)), 206, "abc", "Unreachable"),
+            (&get("a", Some(0..4)), 206, "abcde", "Unreachable"),
             (&get("a", Some(0..5)), 206, "abcd", "TooShort"),
             (&get("a", Some(4..5)), 416, "InvalidRange", "TooShort"),
             (&create, 412, "PreconditionFailed", "Conflict"),
             (&create, 409, "BlobAlreadyExists", "Conflict"),
             (&create, 503, "SlowDown", "Slow"),
+            (&create, 400, "MaxVersionsExceeded", "Rejected"),
+            (&create, 400, "KMS.DisabledException", "Rejected"),
             (&create, 507, "XMinioStorageFull", "Full"),
             (&update, 404, "NoSuchKey", "Conflict"),
             (&update, 404, "NoSuchBucket", "NoBucket"),
@@ -374,6 +436,38 @@ async fn a_closed_connection_is_retried_and_a_silent_one_times_out() {
         assert_eq!(shown(result), "Written", "{cloud:?}");
         let impatient = with_keys(cloud, &server, Timeout(Duration::from_millis(10)));
         assert_eq!(shown(impatient.perform(get("a", None)).await), "Slow");
+    }
+}
+
+#[tokio::test]
+async fn a_credential_service_is_quoted_without_the_secret() {
+    if !is_isolated("tests::a_credential_service_is_quoted_without_the_secret") {
+        return;
+    }
+    let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = server.local_addr().unwrap();
+    let keys = environment(&format!(
+        "AZURE_STORAGE_ACCOUNT_NAME=a AZURE_CLIENT_ID=b AZURE_TENANT_ID=c \
+         AZURE_CLIENT_SECRET={SECRET} AZURE_AUTHORITY_HOST=http://{address} \
+         AZURE_MSI_ENDPOINT=http://{address}"
+    ));
+    let store = BucketStore::new(bucket(Cloud::Azure, address), keys, LONG);
+    let oauth = format!(r#"{{"error":"invalid_client","error_description":"Not {SECRET}"}}"#);
+    for (status, body, expected) in [
+        (404, "", "HTTP 404 Not Found (the machine or pod may have no role)"),
+        (400, oauth.as_str(), "invalid_client: Not [hidden]"),
+        (403, r#"{"error":{"code":403,"status":"DENIED","message":"No"}}"#, "DENIED: No"),
+        (400, "<Error><Code>Expired</Code><Message>Old.</Message></Error>", "Expired: Old"),
+    ] {
+        let result = tokio::select! {
+            result = store.perform(get("a", None)) => result,
+            result = serve(&server, status, body) => result,
+        };
+        match result {
+            Err(StoreError::Unavailable(Outage::NoCredentials, why)) if why.ends_with(expected) => {
+            }
+            other => panic!("{expected}: {other:?}"),
+        }
     }
 }
 

@@ -12,6 +12,8 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from connection import Connection
 from loss_support import SETTINGS
 from report import eventually, expect, side_by_side
+from secured import CLUSTER_ID
+from tools import checked
 
 RESTORE = ("cluster", "restore", "--take-over")
 TOPICS = {
@@ -174,12 +176,76 @@ def check_a_shorter_default_retention(site):
         has(new.cli(*RESTORE, *flags), "retention.ms=86400000 is set", "delete more: plain")
     new.cli("topic", "create", "later", "--partitions", "1")
     fill(new, "later", "a")
-
-    def start():
-        return ask(new, "topic", "describe", "later")["partitions"][0]["earliest"]
-
-    eventually(start, 1, "the start of a new topic")
+    eventually(lambda: earliest(new, "later"), 1, "the start of a new topic")
     expect(records(new, "plain"), before, "the restored records")
+    new.kill()
+
+
+def earliest(node, topic):
+    return ask(node, "topic", "describe", topic)["partitions"][0]["earliest"]
+
+
+def check_expired_records_stay_for_a_day(site):
+    own = settings(site, "aged") | {"remote.log.manager.task.interval.ms": 100}
+    old = site.node("aged-old", own | {"log.retention.check.interval.ms": 3_600_000})
+    for topic, configs in (("plain", ()), ("tiered", (TOPICS["tiered"], "retention.ms=-1"))):
+        old.cli("topic", "create", topic, "--partitions=1", *(f"--config={it}" for it in configs))
+
+    def write(node, topic):
+        line = json.dumps({"value": "old", "timestamp": 1_000_000})
+        node.cli("produce", topic, "-f", "json", input=line)
+
+    write(old, "plain")
+    write(old, "tiered")
+    new = site.node("aged-new", own | {"log.retention.check.interval.ms": 100})
+    await_backup(old, new)
+    # The old node deletes tiered records as soon as they expire, so their objects are put back.
+    tiered = folder(site.directory / "aged", old, "tiered")
+    kept = shutil.copytree(tiered / "0", site.directory / "aged-objects")
+    old.cli("config", "set", "topic", "tiered", "retention.ms=604800000")
+    eventually(lambda: b"604800000" in (tiered / "topic").read_bytes(), True, "the saved config")
+    old.kill()
+    shutil.copytree(kept, tiered / "0", dirs_exist_ok=True)
+    for flags in (["--dry-run"], []):
+        has(new.cli(*RESTORE, *flags), "kept for a day", "delete them now: plain, tiered")
+    for later in ("later", "after-a-kill"):
+        new.cli("topic", "create", later, "--partitions", "1")
+        write(new, later)
+        eventually(lambda later=later: earliest(new, later), 1, "the start of a new topic")
+        expect([len(records(new, topic)) for topic in ("plain", "tiered")], [1, 1], "the records")
+        new.kill()
+        new.start()
+    has(new.cli("topic", "retention", "plain"), "in 23")
+    for topic in ("plain", "tiered"):
+        new.cli("config", "set", "topic", topic, "retention.ms=1d")
+        eventually(lambda topic=topic: earliest(new, topic), 1, "the start after a shorter limit")
+    new.kill()
+
+
+def check_huge_objects_are_refused_by_their_size(site):
+    store, own = site.directory / "huge", settings(site, "huge")
+    old = site.node("huge-old", own)
+    old.cli("topic", "create", "plain", "--partitions", "1")
+    fill(old, "plain", "abc")
+    new = site.node("huge-new", own)
+    await_backup(old, new)
+    before, plain, huge = records(old, "plain"), folder(store, old, "plain"), 1500 << 20
+    old.kill()
+    snapshots = list(store.glob("metadata/*.snapshot"))
+    singles = (store / "cluster", plain / "topic", plain / "0/manifest", *plain.glob("0/*.log"))
+    for paths in (snapshots, *([one] for one in singles)):
+        lengths = {path: path.stat().st_size for path in paths}
+        for path in paths:
+            os.truncate(path, huge)
+        has(refused(new, *RESTORE), paths[0].suffix or paths[0].name, f"a size of {huge} bytes")
+        for path, length in lengths.items():
+            os.truncate(path, length)
+    for path in (store / "cluster", store / "restore"):
+        path.touch()
+        os.truncate(path, huge)
+    new.cli(*RESTORE, "--skip-damaged")
+    expect(records(new, "plain"), before, "the restored records")
+    expect(ask(new, *RESTORE)["was_complete"], True, "a repeated command")
     new.kill()
 
 
@@ -230,6 +296,7 @@ def kill_the_runner(nodes):
         nodes[0].kill()
         text = process.communicate()[0]
     expect(process.returncode, 0, "the exit code")
+    assert not any("may be lost" in node.logged() for node in nodes), "a false alarm"
     nodes[0].start()
     return text
 
@@ -386,5 +453,55 @@ def open_ends(site):
     new.kill()
 
 
+def a_killed_runner_of_held_leaders(site):
+    """The tiered partitions that the dead node has led alone get unclean elections."""
+    own = settings(site, "held")
+    lost = site.new_cluster("held-old", own, is_secured=False)
+    old = lost[0]
+    old.cli("topic", "create", "plain", "--partitions", "1")
+    old.cli("topic", "create", "tiered", "--partitions", "60", "--config", TOPICS["tiered"])
+    fill(old, "plain", "abc")
+    fill(old, "tiered", "abc")
+    new = site.new_cluster("held-new", own, is_secured=False)
+    await_backup(old, new[0])
+    before = records(old, "tiered")
+    side_by_side([node.kill for node in lost])
+    kill_the_runner(new)
+    expect(records(new[1], "tiered"), before, "the restored records")
+    side_by_side([node.kill for node in new])
+
+
+def a_deletion_beside_a_follower_that_waits(site):
+    """A wiped follower needs the store, and so confirms no deletion while the store is absent."""
+    own, store = settings(site, "absent"), site.directory / "absent"
+    nodes = site.new_cluster("absent", own | {"remote.log.manager.task.interval.ms": 100}, False)
+    configs = ("--config", TOPICS["tiered"], "--config", "local.retention.ms=1")
+    nodes[0].cli("topic", "create", "tiered", "--partitions", "1", *configs)
+    fill(nodes[0], "tiered", "abc")
+
+    def partition():
+        return ask(nodes[0], "topic", "describe", "tiered")["partitions"][0]
+
+    eventually(lambda: (partition().get("remote") or {}).get("local_start"), 3, "the local start")
+    wiped = next(node for node in nodes[1:] if node.id != partition()["leader"])
+    wiped.kill()
+    store.rename(store.with_suffix(".away"))
+    shutil.rmtree(wiped.data)
+    checked([site.corelog, "format", "--config", wiped.file, "--cluster-id", CLUSTER_ID])
+    wiped.start()
+    eventually(lambda: "replica_awaits_store" in status(nodes[0]), True, "the follower's wait")
+    done = nodes[0].attempt("topic", "delete-records", "tiered", "--before", "2", "-o", "json")
+    expect((done.returncode, earliest(nodes[0], "tiered")), (0, 2), done.stderr)
+    has(done.stderr, "the records are deleted", "tiered-0")
+    expect(json.loads(done.stdout)["partitions"][0]["unconfirmed"], True, "the mark")
+    side_by_side([node.kill for node in nodes])
+
+
+def status(node):
+    return node.attempt("cluster", "status", "-o", "json").stdout
+
+
 if os.environ.get("RESTORE_FULL"):
+    check_a_killed_runner_of_held_leaders = a_killed_runner_of_held_leaders
+    check_a_deletion_beside_a_follower_that_waits = a_deletion_beside_a_follower_that_waits
     check_open_ends, check_each_damage, check_between_sizes = open_ends, each_damage, between_sizes

@@ -65,9 +65,12 @@ impl Download {
         let range = match self {
             Download::Index(object) => Some(object.index_range()),
             Download::Batches(_, index, span) => Some(index.range(span.clone())),
-            Download::Manifest | Download::Page(_) | Download::Object(_) => None,
+            Download::Object(object) => {
+                return Operation::get_whole(self.key(partition), object.total_len());
+            }
+            Download::Manifest | Download::Page(_) => None,
         };
-        Operation::Get { key: self.key(partition), range }
+        Operation::get(self.key(partition), range)
     }
 
     /// The memory that the result takes. The tierer holds the manifests anyway.

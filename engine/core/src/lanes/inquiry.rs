@@ -69,8 +69,8 @@ impl Inquiry {
     pub(super) fn operation(&self) -> Operation {
         let mut key = self.key();
         match &self.stage {
-            Stage::Manifest | Stage::Page(_) => Operation::Get { key, range: None },
-            Stage::State(object) => Operation::Get { key, range: Some(object.state_range()) },
+            Stage::Manifest | Stage::Page(_) => Operation::get(key, None),
+            Stage::State(object) => Operation::get(key, Some(object.state_range())),
             Stage::List(_) => {
                 key.pop();
                 Operation::List {
@@ -86,6 +86,7 @@ impl Inquiry {
     pub(super) fn take(&mut self, result: StoreResult) -> Result<Option<Verdict>, Stall> {
         let response = result.map_err(|error| match error {
             StoreError::Unavailable(outage, text) => Stall::Store(outage, text),
+            StoreError::TooLong(excess, _) => self.unusable(excess),
             _ => self.unusable("it is missing or too short"),
         })?;
         match (&self.stage, response) {

@@ -361,6 +361,7 @@ impl Cache {
             Err(StoreError::NotFound) if is_missing => unusable("it is missing"),
             Err(StoreError::NotFound) => Ok(Downloaded::Manifest(None)),
             Err(StoreError::TooShort) => unusable("it is truncated"),
+            Err(StoreError::TooLong(excess, _)) => unusable(&excess.to_string()),
             Err(StoreError::Conflict) => unusable("it has changed"),
             Err(StoreError::Unavailable(outage, text)) => Err(Stall::Store(outage, text)),
         };

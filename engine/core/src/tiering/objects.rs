@@ -20,7 +20,7 @@ pub(super) fn read_manifest(
     v: &mut Visit<'_, '_>,
 ) -> Step<Option<(Arc<Manifest>, Version)>> {
     let key = keys::manifest(v.partition);
-    let get = || Operation::Get { key: key.clone(), range: None };
+    let get = || Operation::get(key.clone(), None);
     let (bytes, version) = match v.request(receiver, get)? {
         Ok(Response::Object(bytes, version)) => (bytes, version),
         Err(StoreError::NotFound) => return Ok(None),

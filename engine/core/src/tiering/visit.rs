@@ -40,6 +40,7 @@ pub(super) fn failure(key: &str, result: StoreResult) -> Halt {
         Err(StoreError::Unavailable(outage, text)) => Stall::Store(outage, text),
         Err(StoreError::NotFound) => unusable("it is missing"),
         Err(StoreError::TooShort) => unusable("it is truncated"),
+        Err(StoreError::TooLong(excess, _)) => unusable(&excess.to_string()),
         Err(StoreError::Conflict) => {
             Stall::Store(Outage::Unreachable, "it rejects a conditional write".into())
         }
@@ -154,7 +155,7 @@ impl Visit<'_, '_> {
         key: &str,
         range: Option<std::ops::Range<u64>>,
     ) -> Step<Bytes> {
-        match self.request(receiver, || Operation::Get { key: key.to_owned(), range })? {
+        match self.request(receiver, || Operation::get(key.to_owned(), range))? {
             Ok(Response::Object(bytes, _)) => Ok(bytes),
             other => Err(failure(key, other)),
         }

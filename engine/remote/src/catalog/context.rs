@@ -118,7 +118,7 @@ impl Context {
     }
 
     pub(super) fn get(&mut self, key: String) -> EffectId {
-        self.request(|id| Output::Store(id, Operation::Get { key, range: None }))
+        self.request(|id| Output::Store(id, Operation::get(key, None)))
     }
 
     pub(super) fn put(&mut self, key: String, bytes: Bytes, mode: PutMode) -> EffectId {

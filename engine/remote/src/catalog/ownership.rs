@@ -157,6 +157,10 @@ impl Ownership {
                     .map_or_else(Seen::Unreadable, Seen::Object);
                 self.on_read(PutMode::Update(version.clone()), progress, cx);
             }
+            (Step::Read, Err(StoreError::TooLong(excess, version))) => {
+                self.seen = Seen::Unreadable(Malformed::TooLong(*excess));
+                self.on_read(PutMode::Update(version.clone()), progress, cx);
+            }
             // The keeper may have created the object since this read began.
             (Step::Read, Err(StoreError::NotFound)) if self.is_outdated => {}
             (Step::Read, Err(StoreError::NotFound)) if cx.owner().is_empty() => {
@@ -173,7 +177,9 @@ impl Ownership {
                 self.seen = Seen::Missing;
                 self.on_read(PutMode::Create, progress, cx);
             }
-            (Step::ReadAdoption(mode), Ok(_)) => self.adopt(mode, cx),
+            (Step::ReadAdoption(mode), Ok(_) | Err(StoreError::TooLong(..))) => {
+                self.adopt(mode, cx)
+            }
             (Step::ReadAdoption(mode), Err(StoreError::NotFound)) => {
                 self.advance(mode, progress, cx)
             }

@@ -44,7 +44,7 @@ impl Probe {
             _ if !self.task.is_ready(cx) => return,
             Step::Passed => return,
             Step::Create => {
-                self.key = format!("{PROBES}/{}-{:016x}", cx.now.wall.0, cx.nonce());
+                self.key = new_key(cx);
                 PutMode::Create
             }
             Step::CreateAgain => PutMode::Create,
@@ -84,6 +84,11 @@ impl Probe {
             cx.delete(vec![std::mem::take(&mut self.key)]);
         }
     }
+}
+
+/// A key or folder that no other probe has.
+pub(super) fn new_key(cx: &Context) -> String {
+    format!("{PROBES}/{}-{:016x}", cx.now.wall.0, cx.nonce())
 }
 
 /// Whether this key is that of a probe which has ended long ago.

@@ -34,13 +34,15 @@ pub enum Problem {
     Unknown(usize, TopicId),
     /// The topic of this name exists, and has the deletion flag with this key.
     Revived(String, String),
+    /// The bucket keeps the earlier versions of its objects.
+    Versioned,
 }
 
 impl Problem {
     /// Whether uploads or backups suffer.
     #[must_use]
     pub fn is_fault(&self) -> bool {
-        !matches!(self, Problem::Unknown(..))
+        !matches!(self, Problem::Unknown(..) | Problem::Versioned)
     }
 
     pub(super) fn of(result: &StoreResult) -> Problem {
@@ -59,6 +61,9 @@ impl Problem {
             }
             Problem::Store(StoreError::Conflict) => {
                 "The remote store refuses valid conditional writes".into()
+            }
+            Problem::Store(StoreError::TooLong(excess, _)) => {
+                format!("An object of the remote store has {excess}")
             }
             Problem::Store(_) => "The remote store does not find its objects".into(),
             Problem::IgnoresConditions => {
@@ -86,6 +91,9 @@ impl Problem {
             Problem::Revived(name, _) => {
                 format!("The remote store lists topic {name:?} as deleted, so a restore skips it")
             }
+            Problem::Versioned => "The bucket keeps replaced and deleted objects as versions, and \
+                some stores stop accepting an object that has 10,000 of them"
+                .into(),
         }
     }
 
@@ -128,6 +136,9 @@ impl Problem {
             Problem::Revived(_, key) => {
                 format!("Delete the topic again, or delete the object `{key}` to keep the topic")
             }
+            Problem::Versioned => "Make sure that a lifecycle rule expires noncurrent versions; \
+                brokers cannot see that rule"
+                .into(),
         }
     }
 }
@@ -137,6 +148,15 @@ fn remedy_of(outage: Outage) -> &'static str {
         Outage::NotConfigured | Outage::Unverified => "Check remote.log.storage.url",
         Outage::Unreachable | Outage::Slow => "Check the store, its endpoint and the network",
         Outage::Denied => "Check the keys, and their rights to get, put, list and delete",
+        Outage::NoCredentials => "Check the broker's role or identity, and the service for it",
+        Outage::Inaccessible => {
+            "Mount the directory read-write, and let the broker's user read and write it"
+        }
+        Outage::Rejected => "Change the setting of the bucket that the store's response names",
+        Outage::Unordered => {
+            "Use a bucket that lists keys in order, unlike a directory bucket of S3 Express, and \
+             restart the broker"
+        }
         Outage::NoBucket => "Create the bucket or directory, or correct remote.log.storage.url",
         Outage::Full => "Free space in the store, or raise its quota",
         Outage::Corrupt => "Check the store's disks, and any proxy before it",

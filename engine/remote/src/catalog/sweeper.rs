@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use corelog_base::id::{EffectId, Instant, TopicId};
-use corelog_metadata::tiered;
+use corelog_metadata::tiered::{self, grace};
 
 use super::context::{Context, KEYS, Output, Task};
 use super::marks;
@@ -15,9 +15,9 @@ use super::probe::is_abandoned;
 use super::problem::Problem;
 use crate::cluster::ClusterObject;
 use crate::keys::{self, Key};
-use crate::store::{Operation, PutMode, Response, StoreResult};
+use crate::store::{Operation, PutMode, Response, StoreError, StoreResult};
 
-/// The deletions that one config change forgets.
+/// The configs that one change removes.
 const FORGOTTEN_AT_ONCE: usize = 100;
 
 #[derive(Debug)]
@@ -46,10 +46,11 @@ pub(super) struct Sweeper {
     task: Task<Step>,
     /// The image version that was last searched for deletions.
     version: u64,
-    /// The deletions of that image. Each passes through `unflagged`, then `flagged`.
+    /// The deletions of that image. Each passes through `unflagged`, then `obsolete`.
     noted: BTreeSet<TopicId>,
     unflagged: BTreeSet<TopicId>,
-    flagged: Vec<TopicId>,
+    /// The cluster configs to remove: those of flagged deletions, and of ended grace periods.
+    obsolete: Vec<String>,
     /// The prefixes and the single objects to remove.
     doomed: BTreeSet<TopicId>,
     litter: BTreeSet<String>,
@@ -80,13 +81,14 @@ impl Sweeper {
         if !self.task.is_ready(cx) {
             return;
         }
-        let unflagged = self.unflagged.first().filter(|_| self.flagged.len() < FORGOTTEN_AT_ONCE);
+        let unflagged = self.unflagged.first().filter(|_| self.obsolete.len() < FORGOTTEN_AT_ONCE);
         let has_removals = !self.doomed.is_empty() || !self.litter.is_empty();
         let (id, step) = if let Some(&topic) = unflagged {
             let key = keys::deleted(topic, cx.owner());
             (cx.put(key, Bytes::from_static(b"deleted\n"), PutMode::Immutable), Step::Flag(topic))
-        } else if !self.flagged.is_empty() {
-            let changes = self.flagged.iter().map(|id| (tiered::deleted_key(*id), None)).collect();
+        } else if !self.obsolete.is_empty() {
+            let names = self.obsolete.iter().take(FORGOTTEN_AT_ONCE);
+            let changes = names.map(|name| (name.clone(), None)).collect();
             (cx.request(|id| Output::Configure(id, changes)), Step::Forget)
         } else if has_removals && !self.is_confirmed {
             (cx.get(keys::CLUSTER.to_owned()), Step::Confirm)
@@ -129,7 +131,7 @@ impl Sweeper {
     ) {
         match (self.task.take(id), result) {
             (None, _) => {}
-            (_, Ok(())) => self.flagged.clear(),
+            (_, Ok(())) => _ = self.obsolete.drain(..self.obsolete.len().min(FORGOTTEN_AT_ONCE)),
             (_, Err(why)) => self.task.fail(Problem::Metadata(why.clone()), cx),
         }
     }
@@ -139,7 +141,7 @@ impl Sweeper {
         match (step, result) {
             (Step::Flag(topic), Ok(_)) => {
                 self.unflagged.remove(&topic);
-                self.flagged.push(topic);
+                self.obsolete.push(tiered::deleted_key(topic));
                 self.doomed.insert(topic);
                 self.is_confirmed = false;
                 self.task.succeed();
@@ -151,6 +153,9 @@ impl Sweeper {
                 // The next check of the ownership reports the cause.
                 _ => self.task.pause(cx.after(cx.settings.check_ms)),
             },
+            (Step::Confirm, Err(StoreError::TooLong(..))) => {
+                self.task.pause(cx.after(cx.settings.check_ms));
+            }
             (Step::List(topic), Ok(Response::Objects(listed))) if listed.is_empty() => {
                 self.doomed.remove(&topic);
             }
@@ -205,6 +210,7 @@ impl Sweeper {
     fn end_audit(&mut self, probes: &[(String, u64)], cx: &Context) {
         let abandoned = probes.iter().filter(|(key, _)| is_abandoned(key, cx.now.wall));
         self.litter.extend(abandoned.map(|(key, _)| key.clone()));
+        self.obsolete.extend(grace::ended(&cx.image, cx.now.wall));
         if self.next_audit.is_none() {
             // An adoption starts a generation, and with it a sweeper.
             self.litter.insert(keys::adoption(cx.owner()));

@@ -3,7 +3,8 @@
 mod world;
 
 use bytes::Bytes;
-use corelog_metadata::tiered;
+use corelog_base::id::Timestamp;
+use corelog_metadata::tiered::{self, grace::Grace};
 
 use self::world::{World, id};
 use super::{Problem, marks};
@@ -37,6 +38,48 @@ fn a_store_that_ignores_either_condition_is_refused() {
         world.run(10);
         assert_eq!(world.status(), (false, vec![Problem::IgnoresConditions]));
         assert_eq!((world.count(""), tiered::owner(&world.image)), (0, None));
+    }
+}
+
+#[test]
+fn a_store_that_lists_in_no_order_is_refused() {
+    let mut world = World::new(1, 1);
+    for is_unordered in [true, false] {
+        world.is_unordered = is_unordered;
+        world.run(100);
+        let (is_open, problems) = world.status();
+        assert!(!is_open && problems[0].to_string().contains("keys in order"), "{problems:?}");
+        assert_eq!((world.count(""), tiered::owner(&world.image)), (0, None));
+    }
+}
+
+#[test]
+fn objects_that_are_too_long_count_as_damaged() {
+    let mut world = running();
+    let (topic, adopt) = (keys::topic(id(0)), adoption(&world));
+    let extend = |world: &mut World, key: &str| {
+        world.store.objects.insert(key.into(), vec![0; keys::longest(key) as usize + 1].into());
+        world.restart(1);
+        world.run(20);
+    };
+    extend(&mut world, &topic);
+    assert!(TopicObject::decode(id(0), &world.store.objects[&topic]).is_ok());
+    extend(&mut world, keys::CLUSTER);
+    assert_eq!(world.status(), (false, vec![Problem::Damaged(adopt.clone())]));
+    extend(&mut world, &adopt);
+    assert_eq!(world.status(), HEALTHY);
+}
+
+#[test]
+fn a_grace_period_is_forgotten_after_its_end() {
+    let mut world = running();
+    let grace = Grace { until: Timestamp(world.now.wall.0 + 86_400_000), retention_ms: 5 };
+    let (name, value) = grace.config(id(0));
+    world.set("", &name, Some(&value));
+    for expected in [Some(grace), None] {
+        world.tick(86_500);
+        world.run(5);
+        assert_eq!(Grace::of(&world.image, id(0)), expected);
     }
 }
 

@@ -115,6 +115,10 @@ impl Topics {
             Ok(Response::Object(bytes, version)) => {
                 self.replaces(step, bytes, &new).then(|| PutMode::Update(version.clone()))
             }
+            Err(StoreError::TooLong(_, version)) => {
+                self.newer.remove(&step.topic);
+                Some(PutMode::Update(version.clone()))
+            }
             Err(StoreError::NotFound) if !step.is_write => {
                 needs_object(topic, cx).then_some(PutMode::Create)
             }

@@ -284,7 +284,7 @@ pub(super) const FAMILIES: &[Family] = &[
             store::counts().iter().for_each(|(name, it)| out.add(&[name], it.time.as_secs_f64()));
         }),
     counter("corelog_store_errors_total", &["operation", "cause"])
-        .help("Failed requests: unreachable, slow, denied, no_bucket, full or corrupt.")
+        .help("Failed requests: unreachable, slow, denied, rejected, no_bucket, full or corrupt.")
         .of(|_, out| {
             for (name, counts) in store::counts().iter() {
                 counts.errors.iter().for_each(|(cause, count)| out.add(&[name, cause], count));

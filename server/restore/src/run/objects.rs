@@ -6,7 +6,8 @@ use bytes::Bytes;
 use corelog_core::id::{Offset, TopicPartition};
 use corelog_core::remote::manifest::{ObjectRef, RemoteLog};
 use corelog_core::remote::object::{self, EndState, Outcome};
-use corelog_core::remote::{keys, page};
+use corelog_core::remote::store::{Excess, Operation};
+use corelog_core::remote::{Malformed, keys, page};
 
 use super::bucket::Bucket;
 use super::context::{Context, MEMORY_BYTES, all};
@@ -52,7 +53,8 @@ impl<'a> Source<'a> {
         for one in &self.log.pages {
             let (key, loss) =
                 (keys::page(self.partition, one.name), self.loss(one.name.base, one.end));
-            let read = Bucket(self.cx).read((&key, None), &loss, |bytes| page::decode(one, &bytes));
+            let get = Operation::get(key, None);
+            let read = Bucket(self.cx).read(get, &loss, |bytes| page::decode(one, &bytes));
             objects.extend(read.await?.into_iter().flatten());
         }
         objects.extend(&self.log.objects);
@@ -70,14 +72,21 @@ impl<'a> Source<'a> {
         let lengths = bucket.list(&keys::folder(self.partition)).await?;
         for one in &objects {
             let key = keys::object(self.partition, one.name);
-            if lengths.get(&key) != Some(&one.total_len()) {
-                bucket.damaged(&key, None, &self.loss(one.name.base, one.end))?;
+            let length = lengths.get(&key).copied();
+            if length != Some(one.total_len()) {
+                let excess = length.and_then(|length| Excess::of(length, one.total_len()));
+                bucket.damaged(
+                    &key,
+                    excess.map(Malformed::TooLong),
+                    &self.loss(one.name.base, one.end),
+                )?;
             }
         }
         while let Some(last) = objects.last().copied().filter(|_| self.topic.is_tiered) {
             let key = keys::object(self.partition, last.name);
             let (loss, range) = (self.loss(last.name.base, last.end), Some(last.state_range()));
-            let state = bucket.read((&key, range), &loss, |bytes| EndState::decode(&last, &bytes));
+            let get = Operation::get(key, range);
+            let state = bucket.read(get, &loss, |bytes| EndState::decode(&last, &bytes));
             if state.await?.is_some() {
                 break;
             }
@@ -115,7 +124,8 @@ impl<'a> Source<'a> {
             let open = object::verify(one, &bytes)?.1.open;
             Ok(Object { offsets: base..one.end, batches: bytes.slice(..one.bytes as usize), open })
         };
-        Bucket(self.cx).read((&key, None), &self.loss(base, one.end), decode).await
+        let get = Operation::get_whole(key, one.total_len());
+        Bucket(self.cx).read(get, &self.loss(base, one.end), decode).await
     }
 }
 

@@ -8,6 +8,7 @@ use corelog_core::remote::Malformed;
 use corelog_core::remote::cluster::{ClusterObject, Revision, SnapshotRef, TopicObject};
 use corelog_core::remote::keys::{self, Key};
 use corelog_core::remote::manifest::{Manifest, RemoteLog};
+use corelog_core::remote::store::Operation;
 use corelog_core::tiered;
 
 use super::bucket::Bucket;
@@ -18,8 +19,8 @@ use crate::plan::topics::{Destination, Planned, Saved};
 
 pub(super) async fn cluster(cx: &Context) -> Result<ClusterObject> {
     let bucket = Bucket(cx);
-    let found = bucket.get(keys::CLUSTER, None).await?;
-    let fault = match found.map(|(bytes, _)| ClusterObject::decode(&bytes)) {
+    let found = bucket.get(keys::CLUSTER).await?;
+    let fault = match found.map(|bytes| ClusterObject::decode(&bytes?)) {
         Some(Ok(cluster)) => return Ok(cluster),
         failed => failed.and_then(Result::err),
     };
@@ -46,9 +47,14 @@ async fn rebuild_cluster(cx: &Context, newest: Option<(Revision, u64)>) -> Resul
     let mut cluster = ClusterObject { cluster_id, renewed, renew_ms: 60_000, ..Default::default() };
     if let Some((revision, nonce)) = newest {
         let named = SnapshotRef { revision, nonce, taken: renewed, bytes: 0, checksum: 0 };
-        let bytes = Bucket(cx).get(&keys::snapshot(&named), None).await?.unwrap_or_default().0;
+        let found = Bucket(cx).get(&keys::snapshot(&named)).await?;
+        let bytes = found.clone().and_then(Result::ok).unwrap_or_default();
         let taken = BatchHeader::parse(&bytes).map_or(renewed, |first| first.max_timestamp);
-        let (checksum, bytes) = (crc32c::crc32c(&bytes), bytes.len() as u64);
+        let checksum = crc32c::crc32c(&bytes);
+        let bytes = match found {
+            Some(Err(Malformed::TooLong(excess))) => excess.most,
+            _ => bytes.len() as u64,
+        };
         cluster.snapshot = Some(SnapshotRef { taken, bytes, checksum, ..named });
     }
     let saved = metadata(cx, &cluster).await?;
@@ -99,7 +105,7 @@ async fn read_snapshot(cx: &Context, one: SnapshotRef) -> Result<Option<Image>> 
         one.verify(&bytes)?;
         snapshot::decode(None, &bytes).map_err(|_| Malformed::Invalid)
     };
-    Bucket(cx).read((&key, None), loss, decode).await
+    Bucket(cx).read(Operation::get_whole(key, one.bytes), loss, decode).await
 }
 
 /// Reads the objects of a running cluster that belong to no partition. Damage counts as a loss.
@@ -115,8 +121,8 @@ pub(super) async fn verify(cx: &Context) -> Result<()> {
     let topics = folders.iter().filter_map(|name| image.topic_by_id(TopicId::parse(name)?));
     let reads = topics.map(|topic| async move {
         let (key, loss) = (keys::topic(topic.id), format!("the settings of topic {}", topic.name));
-        let found = bucket.get(&key, None).await?;
-        match found.map(|(bytes, _)| TopicObject::decode(topic.id, &bytes)) {
+        let found = bucket.get(&key).await?;
+        match found.map(|bytes| TopicObject::decode(topic.id, &bytes?)) {
             Some(Err(fault)) => bucket.damaged(&key, Some(fault), &loss),
             // A snapshot describes each other topic.
             None if tiered::is_tiered(topic) => bucket.damaged(&key, None, &loss),
@@ -128,7 +134,8 @@ pub(super) async fn verify(cx: &Context) -> Result<()> {
 
 async fn named_snapshots(cx: &Context) -> Result<Vec<SnapshotRef>> {
     let decode = |bytes: Bytes| ClusterObject::decode(&bytes);
-    let cluster = Bucket(cx).read((keys::CLUSTER, None), "the store's owner", decode).await?;
+    let get = Operation::get(keys::CLUSTER.to_owned(), None);
+    let cluster = Bucket(cx).read(get, "the store's owner", decode).await?;
     Ok(cluster.into_iter().flat_map(|it| [it.snapshot, it.previous]).flatten().collect())
 }
 
@@ -144,7 +151,7 @@ async fn topic_object(
         Some(topic) => format!("the changes of topic {} since the snapshot", topic.name),
         None => format!("the topic with the id {id}"),
     };
-    match Bucket(cx).get(&key, None).await?.map(|(bytes, _)| TopicObject::decode(id, &bytes)) {
+    match Bucket(cx).get(&key).await?.map(|bytes| TopicObject::decode(id, &bytes?)) {
         Some(Ok(object)) => return Ok(Some((id, object))),
         Some(Err(fault)) if !is_deleted => Bucket(cx).damaged(&key, Some(fault), &loss)?,
         // Leaders may write before the topic's object exists.
@@ -177,15 +184,16 @@ pub(super) async fn topics(
 
 async fn manifest(cx: &Context, name: &str, partition: TopicPartition) -> Result<Option<Manifest>> {
     let (bucket, key) = (Bucket(cx), keys::manifest(partition));
-    let found = bucket.get(&key, None).await?;
+    let found = bucket.get(&key).await?;
     cx.advance(1);
-    match found.map(|(bytes, _)| Manifest::decode(partition, &bytes)) {
+    match found.map(|bytes| Manifest::decode(partition, &bytes?)) {
         Some(Ok(manifest)) => Ok(Some(manifest)),
         // A leader writes the manifest before any object.
         None if bucket.list(&keys::folder(partition)).await?.is_empty() => Ok(None),
         _ => {
             let loss = format!("all records of {name}-{}", partition.index.0);
-            bucket.read((&key, None), &loss, |bytes| Manifest::decode(partition, &bytes)).await
+            let get = Operation::get(key, None);
+            bucket.read(get, &loss, |bytes| Manifest::decode(partition, &bytes)).await
         }
     }
 }

@@ -86,6 +86,12 @@ fn outage_remedy(outage: Outage) -> &'static str {
         Outage::Unreachable => "check the store, remote.log.storage.endpoint and the network",
         Outage::Slow => "check the store's load and the network",
         Outage::Denied => "give the broker keys that may get, put, list and delete objects",
+        Outage::NoCredentials => "check the broker's role or identity, and the service for it",
+        Outage::Inaccessible => {
+            "mount the directory read-write, and let the broker's user read and write it"
+        }
+        Outage::Rejected => "change the setting of the bucket that the store's response names",
+        Outage::Unordered => "use a bucket that lists keys in order",
         Outage::NoBucket => "create or mount the store, or correct remote.log.storage.url",
         Outage::Full => "add space to the store, or lower retention.ms or retention.bytes",
         Outage::Corrupt => "check the store's disks, and any proxy in front of the store",

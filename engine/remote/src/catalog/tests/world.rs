@@ -14,7 +14,7 @@ use crate::catalog::{Catalog, Input, Output, Problem, Settings, encode_snapshot}
 use crate::cluster::ClusterObject;
 use crate::keys;
 use crate::memory::MemoryStore;
-use crate::store::{Operation, Outage, PutMode, StoreError, StoreResult};
+use crate::store::{Operation, Outage, PutMode, Response, StoreError, StoreResult};
 
 #[derive(Default)]
 pub(super) struct World {
@@ -27,6 +27,8 @@ pub(super) struct World {
     pub(super) has_no_controller: bool,
     /// The conditions that the store ignores.
     pub(super) ignores: Option<fn(&PutMode) -> bool>,
+    /// Whether listings are in descending order.
+    pub(super) is_unordered: bool,
     /// A key that no deletion removes.
     pub(super) lasting: Option<String>,
     pub(super) requests: usize,
@@ -185,7 +187,10 @@ impl World {
     /// After each operation the snapshots of `cluster` exist, and have not become older.
     fn apply(&mut self, operation: &Operation) -> StoreResult {
         let before = self.cluster().unwrap_or_default();
-        let result = self.store.perform(operation);
+        let mut result = self.store.perform(operation);
+        if let (true, Ok(Response::Objects(listed))) = (self.is_unordered, &mut result) {
+            listed.reverse();
+        }
         let after = self.cluster().unwrap_or_default();
         assert!(after.snapshot.map(|one| one.revision) >= before.snapshot.map(|one| one.revision));
         for one in after.snapshot.iter().chain(&after.previous) {

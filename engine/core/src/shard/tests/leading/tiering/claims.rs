@@ -40,6 +40,40 @@ fn a_fenced_leader_changes_and_deletes_nothing() {
 }
 
 #[test]
+fn a_manifest_that_fails_once_is_sent_again_without_a_claim_or_a_listing() {
+    let run = |faults| {
+        let mut node = uploaded();
+        node.requests.clear();
+        node.faults = (faults, Fault::Refused);
+        node.write(8);
+        node.run(3_000);
+        node.assert_stored(0..16, "uploaded");
+        node.requests
+    };
+    let usual = run(0..0);
+    let is_listing =
+        |one: &Operation| matches!(one, Operation::Put { key, .. } if !key.ends_with(".log"));
+    let writes = Vec::from_iter((0..usual.len()).filter(|at| is_listing(&usual[*at])));
+    assert!(writes.len() > 1, "a page and a manifest: {usual:?}");
+    for at in writes {
+        let requests = run(at..at + 1);
+        assert_eq!(requests.iter().filter(|one| **one == usual[at]).count(), 2);
+        assert!(requests.iter().all(|one| matches!(one, Operation::Put { .. })), "{requests:?}");
+    }
+}
+
+#[test]
+fn a_manifest_that_is_too_long_is_reported_and_left_alone() {
+    let (mut node, key) = (uploaded(), keys::manifest(own()));
+    let long = Bytes::from(vec![0; keys::longest(&key) as usize + 1]);
+    node.store.objects.insert(key.clone(), long.clone());
+    node.elect(1, LeaderRecovery::Recovered);
+    node.run(4_000);
+    assert_eq!(node.findings(), ["remote_data_missing"]);
+    assert_eq!(node.store.objects[&key].len(), long.len());
+}
+
+#[test]
 fn only_a_held_leader_gives_way_to_the_store() {
     // The log's epoch, first key and length; its end after a hold, and whether records are kept.
     let rows = [
