@@ -142,6 +142,12 @@ impl Display for Table {
     }
 }
 
+/// A figure in a table: `406`, `406+` for a lower bound, or `-`.
+pub(super) fn at_least(figure: Option<impl ToString>, is_partial: bool) -> String {
+    let mark = if is_partial { "+" } else { "" };
+    figure.map_or("-".to_owned(), |figure| figure.to_string() + mark)
+}
+
 /// `1.5 GiB`, `100 B`.
 pub(super) fn size(bytes: i64) -> String {
     let units = ["KiB", "MiB", "GiB", "TiB"];

@@ -8,7 +8,7 @@ use corelog_core::id::{Offset, Timestamp};
 use corelog_core::record::records::first_at_or_after;
 use corelog_core::record::{FrameError, split};
 
-use crate::client::{Cluster, Found, Start, Topic, records};
+use crate::client::{Cluster, Found, Refusal, Start, Topic, records};
 use crate::failure::Failure;
 
 /// Of a partition, where many are asked for: the first batch is wanted, and most are smaller.
@@ -49,30 +49,41 @@ impl Waited {
 type Answers = (Duration, Vec<(i32, Bytes)>);
 
 /// When the first records at or after these offsets were written, where that can be found out.
+/// The refusals of partitions are added to `refusals`.
 pub(super) fn since(
     cluster: &mut Cluster,
     topic: &Topic,
     starts: &[Start],
     waited: &mut Waited,
+    refusals: &mut Vec<Refusal>,
 ) -> Result<BTreeMap<i32, Timestamp>, Failure> {
-    let mut found = search(starts, waited, |some| fetch_batches(cluster, topic, some))?;
+    let mut found = search(starts, waited, |some| fetch_batches(cluster, topic, some, refusals))?;
     if waited.is_hurried() && found.len() < starts.len() {
         // Records on a disk do not wait for the store.
         let partitions = Vec::from_iter(starts.iter().map(|start| start.partition));
         let firsts = cluster.local_starts(topic, &partitions).unwrap_or_default();
         let (local, waited) = (lacking_on_disk(starts, &found, &firsts), &mut Waited::default());
-        found.extend(search(&local, waited, |some| fetch_batches(cluster, topic, some))?);
+        found.extend(search(&local, waited, |some| fetch_batches(cluster, topic, some, refusals))?);
     }
     Ok(found)
 }
 
-fn fetch_batches(cluster: &mut Cluster, topic: &Topic, some: &[Start]) -> Result<Answers, Failure> {
+fn fetch_batches(
+    cluster: &mut Cluster,
+    topic: &Topic,
+    some: &[Start],
+    refusals: &mut Vec<Refusal>,
+) -> Result<Answers, Failure> {
     let began = Instant::now();
     let answers = cluster.fetch(topic, some.to_vec(), FEW_BYTES, i32::MAX, true)?.partitions;
-    let batches = answers.into_iter().filter_map(|(partition, answer)| {
-        Some((partition, records(topic, partition, answer).ok()?))
-    });
-    Ok((began.elapsed(), batches.collect()))
+    let mut batches = Vec::new();
+    for (partition, answer) in answers {
+        match records(topic, partition, answer) {
+            Ok(bytes) => batches.push((partition, bytes)),
+            Err(refusal) => refusals.push(refusal),
+        }
+    }
+    Ok((began.elapsed(), batches))
 }
 
 /// The starts without a time that are not below their partitions' first local offsets.

@@ -95,6 +95,9 @@ pub struct Summary {
     pub directories: Vec<Directory>,
     /// The groups that are furthest behind in records, the furthest first.
     pub lag: Vec<GroupLag>,
+    /// Whether a coordinator, a leader or a disk has not responded, so that `lag` may lack groups.
+    #[serde(default)]
+    pub is_lag_partial: bool,
     /// `None` on a single node.
     #[serde(default)]
     pub replication: Option<Replication>,
@@ -234,6 +237,20 @@ pub struct GroupLag {
     pub members: u64,
     /// In all its partitions.
     pub records: u64,
-    /// The age of the oldest unread batch that was looked at.
+    /// The age of the oldest unread record that was looked at.
     pub seconds: Option<f64>,
+    /// Whether `records` lacks a partition: its end is unknown, or it has records and no commit.
+    #[serde(default)]
+    pub is_partial: bool,
+    /// The partitions in which the group is behind, and which `seconds` does not cover.
+    #[serde(default)]
+    pub unknown_ages: u64,
+}
+
+impl GroupLag {
+    /// Whether `seconds` is a lower bound.
+    #[must_use]
+    pub fn is_age_partial(&self) -> bool {
+        self.is_partial || self.unknown_ages > 0
+    }
 }

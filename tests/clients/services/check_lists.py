@@ -279,3 +279,19 @@ def check_a_node_that_is_down_leaves_gaps(site):
     stuck.purge()
     for one in nodes:
         one.kill()
+
+
+def check_a_list_says_that_it_lacks_a_coordinator(site):
+    settings = {"offsets.topic.replication.factor": 1, "min.insync.replicas": 1}
+    nodes = site.new_cluster("lists-lone", settings, is_secured=False)
+    create(nodes[0], "t", 1)
+    commit(nodes[0], "g", "t", 0)
+    expect(nodes[0].attempt("group", "list").stderr, "", "the warnings")
+    nodes[2].kill()
+
+    def is_warned():
+        return "groups may be missing" in nodes[0].attempt("group", "list").stderr
+
+    eventually(is_warned, True, "a warning")
+    for one in nodes:
+        one.kill()

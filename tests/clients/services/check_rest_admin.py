@@ -192,8 +192,13 @@ def check_v3_describes_groups_of_both_protocols(site):
             lags = [(one["partition_id"], one["lag"], one["client_id"]) for one in lags]
             expect(lags, [(1, 3, "mine"), (0, 0, "mine")], "the lags")
             summary = found["/lag-summary"]
+            expect(summary["uncommitted_partitions"], 0, "the partitions without a commit")
             summary = (summary["total_lag"], summary["max_lag_consumer_id"])
             expect(summary, (3, member["consumer_id"]), "the summary")
+        place = ("--topic", topic, "--partition=0", "--to=0")
+        site.plain.cli("group", "reset", "rest-partial", *place)
+        summary = proxy.web.get(f"{groups}/rest-partial/lag-summary").ok()
+        expect((summary["total_lag"], summary["uncommitted_partitions"]), (0, 1), "a partial sum")
         listed = [one["consumer_group_id"] for one in proxy.web.get(groups).ok()["data"]]
         expect([name for name in listed if topic in name], [f"{topic}-classic", group], "groups")
     for path in ("rest-missing", f"{group}/consumers/x", f"{group}/lags/{topic}/partitions/2"):

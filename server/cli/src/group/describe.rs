@@ -10,11 +10,12 @@ use super::committed::{self, Committed, records_behind, seconds_behind};
 use super::members::{self, Group, Heading, Member};
 use super::rebalances::{self, Rebalance};
 use super::streams::{self, Task};
-use super::{number, share, word};
-use crate::client::{ClientArguments, Cluster, Start, Topic, connect};
+use super::{number, share, uncommitted, word};
+use crate::bulk::{Brokers, Gaps, position};
+use crate::client::{ClientArguments, Cluster, Refusal, Start, Topic, connect};
 use crate::clock;
 use crate::failure::Failure;
-use crate::output::{Table, print, print_warning};
+use crate::output::{Table, counted, print, print_warning};
 use crate::unread::{self, Waited};
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -29,6 +30,10 @@ struct GroupDescription {
     /// Only in a streams group.
     #[serde(skip_serializing_if = "Option::is_none")]
     tasks: Option<Vec<Task>>,
+    /// Partitions of those topics with records, but without a committed offset.
+    uncommitted_partitions: usize,
+    #[serde(flatten)]
+    gaps: Gaps,
 }
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
@@ -67,17 +72,20 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     };
     let committed = committed::find(&mut cluster, name, &topics)?;
     let mut partitions = rows(&group.members, &committed);
+    let (uncommitted_partitions, mut gaps) = count_uncommitted(&mut cluster, &topics, &partitions)?;
     let mut waited = Waited::default();
     // Both are sorted by topic name.
     for rows in partitions.chunk_by_mut(|one, next| one.topic == next.topic) {
         if let Ok(at) = topics.binary_search_by(|topic| topic.name.cmp(&rows[0].topic)) {
-            look(&mut cluster, &topics[at], rows, &mut waited)?;
+            look(&mut cluster, &topics[at], rows, &mut waited, &mut gaps)?;
         }
     }
     for task in tasks.iter_mut().flatten() {
         task.add_lag(|topic, index| {
             let at = partitions.binary_search_by_key(&(topic, index), PartitionLag::place);
-            partitions[at.ok()?].lag
+            let row = &partitions[at.ok()?];
+            // Nothing was ever written there, so nothing is committed either.
+            row.lag.or(row.latest.filter(|latest| *latest == 0))
         });
     }
     let rebalances = rebalances::find(&mut cluster, name, clock::now().0)?;
@@ -89,7 +97,33 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
         );
     }
     let name = name.to_owned();
-    print(client.output, &GroupDescription { name, group, partitions, rebalances, tasks })
+    let described = GroupDescription {
+        name,
+        group,
+        partitions,
+        rebalances,
+        tasks,
+        uncommitted_partitions,
+        gaps,
+    };
+    print(client.output, &described)
+}
+
+fn count_uncommitted(
+    cluster: &mut Cluster,
+    topics: &[Topic],
+    rows: &[PartitionLag],
+) -> Result<(usize, Gaps), Failure> {
+    let (mut read, mut committed) = (BTreeSet::new(), Vec::new());
+    for row in rows {
+        if let Some(at) = position(topics, &row.topic) {
+            read.insert(at);
+            committed.extend(row.committed.map(|offset| ((at, row.partition), offset)));
+        }
+    }
+    let mut brokers = Brokers::new(cluster)?;
+    let counts = uncommitted::count(&mut brokers, topics, &[(&read, &committed[..])]);
+    Ok((counts[0], brokers.gaps))
 }
 
 fn rows(members: &[Member], committed: &Committed) -> Vec<PartitionLag> {
@@ -117,7 +151,11 @@ fn look(
     topic: &Topic,
     rows: &mut [PartitionLag],
     waited: &mut Waited,
+    gaps: &mut Gaps,
 ) -> Result<(), Failure> {
+    if rows.iter().any(|row| !row.can_be_asked(topic)) {
+        gaps.add("offsets", "a partition has no leader");
+    }
     let mut rows: Vec<&mut PartitionLag> =
         rows.iter_mut().filter(|row| row.can_be_asked(topic)).collect();
     if rows.is_empty() {
@@ -127,12 +165,27 @@ fn look(
     let latest = cluster.known_ends(topic, &partitions)?;
     for row in &mut rows {
         row.reaches(latest.get(&row.partition).copied().flatten());
+        if row.latest.is_none() {
+            gaps.add("offsets", "a new leader waits for its followers before it reports an end");
+        }
     }
     let behind: Vec<Start> = rows.iter().filter_map(|row| row.unread()).collect();
     if behind.is_empty() {
         return Ok(());
     }
-    let since = unread::since(cluster, topic, &behind, waited)?;
+    let mut refusals = Vec::new();
+    let since = unread::since(cluster, topic, &behind, waited, &mut refusals)?;
+    for refusal in refusals {
+        let what = "lags in seconds";
+        match refusal {
+            Refusal::OutOfRange | Refusal::Diverged { .. } => {
+                gaps.add(what, "the record at a committed offset is deleted");
+            }
+            Refusal::ForNow(failure) | Refusal::ForGood(failure) => {
+                gaps.add_failure(what, &Failure::from(failure));
+            }
+        }
+    }
     let now = clock::now();
     for row in &mut rows {
         row.waits_since(since.get(&row.partition).copied(), now);
@@ -191,6 +244,14 @@ impl fmt::Display for GroupDescription {
             [] => write!(f, "\n\nnothing committed")?,
             rows => write!(f, "\n\n{}", partitions_table(rows))?,
         }
+        if self.uncommitted_partitions > 0 {
+            let partitions = counted(self.uncommitted_partitions, "partition");
+            write!(
+                f,
+                "\n\nthe lag is unknown in {partitions} with records but no committed offset"
+            )?;
+        }
+        write!(f, "{}", self.gaps)?;
         match self.rebalances.as_slice() {
             [] => Ok(()),
             rebalances => write!(f, "\n\n{}", rebalances_table(rebalances)),
@@ -262,6 +323,8 @@ mod tests {
             partitions,
             rebalances: Vec::new(),
             tasks: None,
+            uncommitted_partitions: 0,
+            gaps: Gaps::default(),
         }
     }
 

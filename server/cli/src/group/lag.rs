@@ -14,14 +14,14 @@ use super::members::{self, Group};
 use super::share::offsets::Queues;
 use super::share::{self, SHARE};
 use super::streams::{self, STREAMS};
-use super::{number, word};
+use super::{uncommitted, word};
 use crate::bulk::offsets::{self, End, Offsets};
 use crate::bulk::timestamps::{self, Timestamps, Wanted};
 use crate::bulk::{Brokers, Gaps, PartitionKey, all_partitions, position};
 use crate::client::{Cluster, Topic, connect};
 use crate::clock;
 use crate::failure::Failure;
-use crate::output::{Table, print};
+use crate::output::{Table, at_least, print};
 
 const CLASSIC: &str = "classic";
 const TYPES: [&str; 4] = [CLASSIC, "consumer", SHARE, STREAMS];
@@ -53,6 +53,13 @@ struct Lag {
     lag_seconds: Option<i64>,
     /// Partitions with a committed offset whose end is unknown. `lag` is too low by theirs.
     unknown_partitions: usize,
+    /// Partitions of the group's topics with records, but without a committed offset.
+    uncommitted_partitions: usize,
+    /// Partitions in which the group is behind by an unknown time.
+    unknown_ages: usize,
+    /// Whether `lag` and `lag_seconds` are lower bounds, for one of those reasons.
+    is_lag_partial: bool,
+    is_age_partial: bool,
 }
 
 /// What a coordinator has told of a group. Topics are positions in the list of topics.
@@ -98,13 +105,16 @@ fn find(cluster: &mut Cluster, arguments: &ListArguments) -> Result<LagList, Fai
     }
     let written = timestamps::find(&mut brokers, &topics, unread);
     let now = clock::now();
-    let row = |(listing, reader): (GroupListing, Reader)| GroupRow {
+    let all = Vec::from_iter(readers.values().map(|(_, one)| (&one.topics, &one.committed[..])));
+    let uncommitted = uncommitted::count(&mut brokers, &topics, &all);
+    let row = |((listing, reader), uncommitted): ((GroupListing, Reader), usize)| GroupRow {
         listing,
         members: reader.members,
         topics: reader.topics.iter().map(|at| topics[*at].name.clone()).collect(),
-        lag: reader.lag(&latest, &written, now),
+        lag: reader.lag(&latest, &written, now).without(uncommitted),
     };
-    Ok(LagList { groups: readers.into_values().map(row).collect(), gaps: brokers.gaps })
+    let groups = readers.into_values().zip(uncommitted).map(row).collect();
+    Ok(LagList { groups, gaps: brokers.gaps })
 }
 
 /// The groups that one broker coordinates.
@@ -215,20 +225,27 @@ impl Lag {
             sum.lag = Some(sum.lag.unwrap_or(0).saturating_add(records_behind(offset, latest)));
             let seconds = written.get(&(key, offset)).map(|since| seconds_behind(*since, now));
             sum.lag_seconds = sum.lag_seconds.max(seconds);
+            sum.unknown_ages += usize::from(offset < latest && seconds.is_none());
         }
         Lag { lag_seconds: sum.lag_seconds.or(sum.lag.filter(|lag| *lag == 0)), ..sum }
+    }
+
+    /// Marks the sums, which lack so many partitions without a committed offset.
+    fn without(self, uncommitted_partitions: usize) -> Lag {
+        let is_lag_partial = self.unknown_partitions + uncommitted_partitions > 0;
+        let is_age_partial = is_lag_partial || self.unknown_ages > 0;
+        Lag { uncommitted_partitions, is_lag_partial, is_age_partial, ..self }
     }
 }
 
 impl GroupRow {
     fn words(&self) -> Vec<String> {
-        let is_too_low = self.lag.lag.is_some() && self.lag.unknown_partitions > 0;
         let topics = Some(self.topics.join(",")).filter(|topics| !topics.is_empty());
         let mut words = self.listing.words();
         words.extend([
             word(self.members.map(|count| count.to_string()).as_deref()),
-            number(self.lag.lag) + if is_too_low { "+" } else { "" },
-            number(self.lag.lag_seconds),
+            at_least(self.lag.lag, self.lag.is_lag_partial),
+            at_least(self.lag.lag_seconds, self.lag.is_age_partial),
             word(topics.as_deref()),
         ]);
         words
@@ -243,7 +260,13 @@ impl fmt::Display for LagList {
         let head = GroupListing::HEAD.into_iter().chain(["members", "lag", "lag in s", "topics"]);
         let mut rows = vec![head.map(str::to_owned).collect()];
         rows.extend(self.groups.iter().map(GroupRow::words));
-        write!(f, "{}{}", Table(rows), self.gaps)
+        write!(f, "{}", Table(rows))?;
+        if self.groups.iter().any(|row| row.lag.lag.is_some() && row.lag.is_age_partial) {
+            f.write_str(
+                "\n\n+ marks a figure that lacks partitions; `corelog group describe` says why",
+            )?;
+        }
+        write!(f, "{}", self.gaps)
     }
 }
 
@@ -284,13 +307,14 @@ mod tests {
             listing: GroupListing::new(&listed),
             members: Some(2),
             topics: vec!["t".to_owned(), "u".to_owned()],
-            lag: lag(&[(0, 7), (2, 0)]),
+            lag: lag(&[(0, 7), (2, 0)]).without(0),
         };
         let list = LagList { groups: vec![row], gaps: Gaps::default() };
         assert_eq!(
             list.to_string(),
             "group  protocol type  type  state  members  lag  lag in s  topics\n\
-             g      -              -     -      2        3+   5         t,u"
+             g      -              -     -      2        3+   5+        t,u\n\n\
+             + marks a figure that lacks partitions; `corelog group describe` says why"
         );
     }
 }

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use clap::Args;
+use corelog_core::metadata::name::CONSUMER_OFFSETS;
+use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
 use corelog_wire::messages::list_groups::{ListGroupsRequest, ListedGroup};
 use serde::Serialize;
 
 use super::{some, word};
-use crate::client::{ClientArguments, Connection, connect};
+use crate::client::{ClientArguments, Cluster, Connection, connect};
 use crate::failure::{Failure, check};
-use crate::output::{Table, print};
+use crate::output::{Table, print, print_warning};
 
 /// The first version that knows of states, and the first that knows of types.
 const STATES_FROM: i16 = 4;
@@ -85,7 +87,24 @@ pub(super) fn run(arguments: &ListArguments) -> Result<(), Failure> {
             listed.into_iter().map(|group| (group.group_id.clone(), GroupListing::new(&group))),
         );
     }
+    if lacks_coordinator(&mut cluster).unwrap_or(false) {
+        print_warning(format_args!(
+            "groups may be missing, since a partition of `{CONSUMER_OFFSETS}` has no leader; see \
+             `corelog cluster status`"
+        ));
+    }
     print(arguments.client.output, &GroupList { groups: groups.into_values().collect() })
+}
+
+/// No broker lists the groups of a partition without a leader. The topics are read only if a
+/// broker is fenced, since they may be many.
+fn lacks_coordinator(cluster: &mut Cluster) -> Result<bool, Failure> {
+    let request = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
+    if !cluster.any()?.call(&request)?.brokers.iter().any(|broker| broker.is_fenced) {
+        return Ok(false);
+    }
+    let topic = cluster.topics()?.into_iter().find(|topic| topic.name == CONSUMER_OFFSETS);
+    Ok(topic.is_some_and(|topic| topic.partitions.iter().any(|one| one.leader.is_none())))
 }
 
 pub(super) fn groups_at(

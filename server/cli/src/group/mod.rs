@@ -4,6 +4,7 @@
 //! - [`members`]: a group and who is in it
 //! - [`assignment`]: the bytes that members of classic groups are assigned with
 //! - [`committed`]: how far a group has read
+//! - [`uncommitted`]: where it has no offset
 //! - [`rebalances`]: its last rebalances
 //! - [`share`], [`streams`]: what only groups of these types have
 //! - [`dead_letters`]: the records that a share group has given up
@@ -15,6 +16,7 @@ mod members;
 mod rebalances;
 mod share;
 mod streams;
+mod uncommitted;
 
 mod delete;
 mod describe;

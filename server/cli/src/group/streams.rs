@@ -169,10 +169,11 @@ impl Task {
         (self.subtopology.len(), &self.subtopology, self.partition, self.role, &self.member)
     }
 
-    /// `lag_in` gives the group's lag in a partition of a topic.
+    /// `lag_in` gives the group's lag in a partition of a topic. The sum is unknown if a part is.
     pub(super) fn add_lag(&mut self, lag_in: impl Fn(&str, i32) -> Option<i64>) {
-        let lags = self.topics.iter().filter_map(|topic| lag_in(topic, self.partition));
-        self.lag = lags.reduce(i64::saturating_add).filter(|_| self.role == ACTIVE);
+        let lags = self.topics.iter().map(|topic| lag_in(topic, self.partition));
+        let sum = lags.reduce(|sum, more| Some(sum?.saturating_add(more?)));
+        self.lag = sum.flatten().filter(|_| self.role == ACTIVE);
     }
 }
 

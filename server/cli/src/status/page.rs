@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::activity::{Activity, ROWS};
 use super::{advice, replication};
 use crate::escape::Escaped;
-use crate::output::{Table, counted, duration, size};
+use crate::output::{Table, at_least, counted, duration, size};
 use crate::rates::{printable, table};
 use crate::remote::Remote;
 use corelog_metrics::report::{Problem, Status, Summary};
@@ -80,11 +80,21 @@ fn write_broker(f: &mut Formatter<'_>, broker: &Summary) -> fmt::Result {
 
 fn write_lag(f: &mut Formatter<'_>, broker: &Summary) -> fmt::Result {
     let rows = broker.lag.iter().take(ROWS).map(|lag| {
-        let time = lag.seconds.map_or("-".to_owned(), |seconds| duration((seconds * 1e3) as i64));
+        let time = lag.seconds.map(|seconds| duration((seconds * 1e3) as i64));
+        let time = at_least(time, lag.is_age_partial());
         let members = if lag.has_members { "" } else { "no members" };
-        [printable(&lag.group), lag.records.to_string(), time, members.to_owned()]
+        [
+            printable(&lag.group),
+            at_least(Some(lag.records), lag.is_partial),
+            time,
+            members.to_owned(),
+        ]
     });
-    write_table(f, ["lagging group", "records", "time", ""], rows)
+    write_table(f, ["lagging group", "records", "time", ""], rows)?;
+    if broker.is_lag_partial {
+        f.write_str("\n\nthe lag of some groups is unknown; see `corelog group list --lag`")?;
+    }
+    Ok(())
 }
 
 fn write_activity(f: &mut Formatter<'_>, activity: &Activity) -> fmt::Result {

@@ -69,7 +69,7 @@ pub(super) fn run(name: &str, has_configs: bool, client: &ClientArguments) -> Re
     description.open_transactions = open::find(&mut cluster, &topic, &latest)?;
     for (row, partition) in description.partitions.iter_mut().zip(&topic.partitions) {
         row.cores = cores.of(partition);
-        row.size = sizes.of(name, partition.index);
+        row.size = sizes.of_replicas(name, partition);
     }
     description.size = Size::total(description.partitions.iter().map(|row| row.size));
     print(client.output, &description)

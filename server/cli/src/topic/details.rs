@@ -103,7 +103,9 @@ impl TopicRow {
         TopicRow {
             listing: TopicListing::new(topic),
             records,
-            size: Size::total(partitions.map(|partition| sizes.of(&topic.name, partition.index))),
+            size: Size::total(
+                partitions.map(|partition| sizes.of_replicas(&topic.name, partition)),
+            ),
             bytes_in_per_second: None,
             bytes_out_per_second: None,
             records_in_per_second: None,

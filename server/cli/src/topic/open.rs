@@ -33,7 +33,8 @@ pub(super) fn find(
     if starts.is_empty() {
         return Ok(Vec::new());
     }
-    let since = unread::since(cluster, topic, &starts, &mut unread::Waited::default())?;
+    let waited = &mut unread::Waited::default();
+    let since = unread::since(cluster, topic, &starts, waited, &mut Vec::new())?;
     let partitions: Vec<i32> = starts.iter().map(|start| start.partition).collect();
     // Older brokers do not have this API, others do not let everybody use it.
     let producers = cluster.producers(topic, &partitions).unwrap_or_default();

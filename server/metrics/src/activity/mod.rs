@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use corelog_core::acl::ResourceType;
+use corelog_core::metadata::record::BrokerId;
 use corelog_wire::messages::activity::{
     ActivityQuery, ActivitySample, BrokerActivity, LaggingGroup,
 };
@@ -37,7 +38,7 @@ pub(crate) struct Lifetime {
 }
 
 /// The result of a survey of logs and groups.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Backlog {
     pub(crate) log_bytes: i64,
     pub(crate) records: i64,
@@ -46,6 +47,13 @@ pub(crate) struct Backlog {
     /// The furthest behind first.
     pub(crate) groups: Vec<LaggingGroup>,
     pub(crate) is_complete: bool,
+    /// Whether `records` and `lag_ms` are lower bounds, although all was answered.
+    pub(crate) is_lag_partial: bool,
+    pub(crate) is_age_partial: bool,
+    /// The leaders of the groups' partitions at the time of the survey.
+    pub(crate) coordinators: Vec<BrokerId>,
+    /// Whether groups have moved between brokers since.
+    pub(crate) is_outdated: bool,
 }
 
 #[derive(Default)]
@@ -137,11 +145,29 @@ impl Activity {
             // A partial sum would show the lag falling during an outage.
             if backlog.is_complete {
                 (sample.lag_records, sample.lag_ms) = (backlog.records, backlog.lag_ms);
+                sample.is_lag_partial = backlog.is_lag_partial;
+                sample.is_age_partial = backlog.is_age_partial;
             }
             sample.log_bytes = backlog.log_bytes;
         }
         recorded.history.push(sample);
         recorded.lifetime = lifetime;
+    }
+
+    /// Withdraws the lag of the latest survey if groups have moved since. Brokers survey at
+    /// different times, so a sum over them would count those groups twice or not at all.
+    pub(crate) fn check_backlog(&self, coordinators: &[BrokerId]) {
+        if let Some(backlog) = &mut self.recorded().backlog
+            && backlog.coordinators != coordinators
+        {
+            let backlog = Arc::make_mut(backlog);
+            (backlog.is_complete, backlog.is_outdated) = (false, true);
+        }
+    }
+
+    /// Whether the lag was withdrawn, so that the next survey should not wait.
+    pub(crate) fn is_backlog_outdated(&self) -> bool {
+        self.recorded().backlog.as_ref().is_some_and(|backlog| backlog.is_outdated)
     }
 
     /// `None` after a survey that has failed.
@@ -217,10 +243,14 @@ mod tests {
     }
 
     #[test]
-    fn an_incomplete_survey_leaves_a_gap_in_the_lag() {
-        for (is_complete, expected) in [(true, 7), (false, -1)] {
+    fn an_incomplete_or_outdated_survey_leaves_a_gap_in_the_lag() {
+        for (is_complete, coordinator, expected) in [(true, 1, 7), (false, 1, -1), (true, 2, -1)] {
             let activity = Activity::default();
-            activity.set_backlog(Some(Backlog { records: 7, is_complete, ..Backlog::default() }));
+            let coordinators = vec![BrokerId(1)];
+            let backlog = Backlog { records: 7, is_complete, coordinators, ..Backlog::default() };
+            activity.set_backlog(Some(backlog));
+            activity.check_backlog(&[BrokerId(coordinator)]);
+            assert_eq!(activity.is_backlog_outdated(), coordinator != 1);
             let sample = ActivitySample { time_ms: PERIOD_MS, ..ActivitySample::default() };
             activity.record(sample, Lifetime::default());
             let report = activity.report(&ActivityQuery::default(), None, |_, _| true);

@@ -1,5 +1,6 @@
-//! Lag in seconds: the age of the first committed batch that a group has not read, by the batch's
-//! header. Aborted batches, markers and batches that compaction has emptied are skipped.
+//! Lag in seconds: the age of the first committed record that a group has not read. Its batch's
+//! header usually tells. Aborted batches, markers and batches that compaction has emptied are
+//! skipped.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::iter;
@@ -11,6 +12,7 @@ use corelog_core::log::Isolation;
 use corelog_core::metadata::Image;
 use corelog_core::record::BatchHeader;
 use corelog_core::record::batch::HEADER_LEN;
+use corelog_core::record::records::first_at_or_after;
 use corelog_core::tiered::is_tiered;
 use corelog_drive::peek;
 use tokio::time::{sleep, timeout};
@@ -36,6 +38,9 @@ const RECHECK_MS: i64 = 60_000;
 /// The same in a tiered topic, which is not compacted, and where a read may be a download.
 const TIERED_RECHECK_MS: i64 = 86_400_000;
 
+/// A batch whose records span so many milliseconds is read whole for a group that stands inside it.
+const LONG_BATCH_MS: i64 = 1_000;
+
 /// Batches that are asked for at a time.
 const AT_ONCE: usize = 32;
 
@@ -44,6 +49,8 @@ const AT_ONCE: usize = 32;
 enum Unread {
     Nothing,
     Since(Timestamp),
+    /// The record is inside a long batch, and so many bytes must be read for its timestamp.
+    Within(usize),
     /// No records before this offset.
     Behind(Offset),
     /// The group is beyond the last stable offset, so it reads uncommitted records.
@@ -109,15 +116,18 @@ impl Ages {
         for partition in &mut lag.partitions {
             partition.seconds = partition.seconds.or(read.get(&position(partition)).copied());
         }
-        let mut oldest: HashMap<&str, f64> = HashMap::new();
+        let mut oldest: HashMap<&str, (f64, u64)> = HashMap::new();
         for partition in lag.partitions.iter().filter(|partition| partition.records > 0) {
             if let Some(seconds) = partition.seconds {
-                let oldest = oldest.entry(&partition.group).or_default();
-                *oldest = oldest.max(seconds);
+                let (oldest, count) = oldest.entry(&partition.group).or_default();
+                (*oldest, *count) = (oldest.max(seconds), *count + 1);
             }
         }
         for group in &mut lag.groups {
-            group.seconds = group.seconds.or(oldest.get(group.group.as_str()).copied());
+            if let Some(&(seconds, count)) = oldest.get(group.group.as_str()) {
+                group.seconds = group.seconds.or(Some(seconds));
+                group.unknown_ages = group.unknown_ages.saturating_sub(count);
+            }
         }
     }
 
@@ -221,6 +231,11 @@ impl Ages {
             Unread::Behind(at) => {
                 (Progress::SkippedTo(at), Some(Search { at, max_bytes: SKIP_BYTES, ..search }))
             }
+            Unread::Within(bytes) => {
+                // A read that should have brought the whole batch is not repeated.
+                let more = u32::try_from(bytes).ok().filter(|bytes| *bytes > search.max_bytes);
+                return more.map(|max_bytes| Search { max_bytes, ..search });
+            }
             Unread::Pending(_) => return None,
             Unread::Unstable => {
                 return Some(Search { isolation: Isolation::ReadUncommitted, ..search });
@@ -271,9 +286,9 @@ async fn unread(shards: &Shards, reply: Reply, search: &Search<'_>) -> Option<Un
     if fetched.is_empty() {
         return Some(Unread::Nothing);
     }
-    let (identity, most) = (shards.identity.clone(), search.max_bytes as usize);
-    let bytes = disk::call(move || peek(&identity, &fetched.pieces, most).ok()).await?;
-    first_unread(headers(&bytes), search.at, fetched.aborted)
+    let (identity, most, at) = (shards.identity.clone(), search.max_bytes as usize, search.at);
+    let (pieces, aborted) = (fetched.pieces, fetched.aborted);
+    disk::call(move || unread_in(&peek(&identity, &pieces, most).ok()?, at, aborted)).await
 }
 
 async fn unread_at_leader(
@@ -294,7 +309,26 @@ async fn unread_at_leader(
     };
     let aborted = data.aborted_transactions.iter().flatten();
     let aborted = aborted.map(|one| (ProducerId(one.producer_id), Offset(one.first_offset)));
-    first_unread(headers(bytes), at, aborted.collect())
+    let (bytes, aborted) = (bytes.clone(), aborted.collect());
+    disk::call(move || unread_in(&bytes, at, aborted)).await
+}
+
+/// As [`first_unread`], but looks into a long batch if `bytes` have all of it. That may decompress
+/// the batch, so it is not for the control thread.
+fn unread_in(bytes: &[u8], offset: Offset, aborted: Vec<(ProducerId, Offset)>) -> Option<Unread> {
+    let found = first_unread(headers(bytes), offset, aborted)?;
+    let Unread::Within(len) = found else { return Some(found) };
+    let earlier = headers(bytes).take_while(|header| header.next_offset() <= offset);
+    let start: usize = earlier.map(|header| header.total_len()).sum();
+    let Some(batch) = bytes.get(start..start + len) else {
+        return Some(Unread::Within(start + len));
+    };
+    let header = BatchHeader::parse(batch).ok()?;
+    Some(match first_at_or_after(&header, batch, Timestamp(i64::MIN), offset).ok()? {
+        Some((_, written)) => Unread::Since(written),
+        // Compaction has removed the rest of the batch.
+        None => Unread::Behind(header.next_offset()),
+    })
 }
 
 fn headers(mut rest: &[u8]) -> impl Iterator<Item = BatchHeader> {
@@ -323,7 +357,11 @@ fn first_unread(
         } else if header.record_count > 0 && !is_aborted {
             // A delete horizon takes the place of the first record's timestamp.
             let first = header.delete_horizon().is_none().then(|| header.timestamp_of(0));
-            return Some(Unread::Since(first.unwrap_or(header.max_timestamp)));
+            let is_long = first.is_none_or(|at| header.max_timestamp.ms_since(at) >= LONG_BATCH_MS);
+            return Some(match header.base_offset < offset && is_long {
+                true => Unread::Within(header.total_len()),
+                false => Unread::Since(first.unwrap_or(header.max_timestamp)),
+            });
         }
         end = Some(header.next_offset());
     }

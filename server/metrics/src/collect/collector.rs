@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use corelog_client::ClientSecurity;
 use corelog_core::finding::Findings;
+use corelog_core::metadata::Image;
 use corelog_core::metadata::record::BrokerId;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
@@ -158,13 +159,27 @@ impl Collector {
         counters::with_clients(shards, traffic).await
     }
 
-    /// The lag of groups, with the seconds that the rotation reads, and the bytes of all logs.
-    pub(super) async fn backlog(&self, rotation: &mut Rotation) -> Result<(Lag, u64), Problem> {
+    /// The lag of groups, with the seconds that the rotation reads, the bytes of all logs, and the
+    /// [coordinators](Self::coordinators) at the start of the survey.
+    pub(super) async fn backlog(
+        &self,
+        rotation: &mut Rotation,
+    ) -> Result<(Lag, u64, Vec<BrokerId>), Problem> {
         let shards = self.monitor.shards()?;
         let mut previous = self.previous.lock().await;
         let first = shards.ask(0, Question::Snapshot).await?;
         let logs = logs::survey(shards, &first.image, self.is_clustered, 0).await?;
-        Ok((self.lag(shards, &first, &logs, &mut previous, Some(rotation)).await?, logs.bytes))
+        let lag = self.lag(shards, &first, &logs, &mut previous, Some(rotation)).await?;
+        Ok((lag, logs.bytes, self.coordinators(&first.image)))
+    }
+
+    /// The leader of each partition of the groups' topic.
+    pub(super) fn coordinators(&self, image: &Image) -> Vec<BrokerId> {
+        let Some(topic) = image.topic(self.offsets_topic) else { return Vec::new() };
+        topic
+            .partitions_from(0)
+            .filter_map(|one| Some(topic.partition(one.index)?.leader))
+            .collect()
     }
 
     /// The health, and the summary of a broker whose shards can be asked.
@@ -230,6 +245,7 @@ impl Collector {
             groups: lag.groups.len() as u64 + lag.omitted_groups,
             directories,
             lag: lag.groups.iter().filter(|group| group.records > 0).cloned().collect(),
+            is_lag_partial: !lag.is_complete,
             replication: self.is_clustered.then(|| logs.replication.clone()),
             remote: logs.remote,
         };

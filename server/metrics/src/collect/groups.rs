@@ -1,13 +1,14 @@
 //! How many records each group is behind.
 
 use std::cmp::Reverse;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use corelog_core::group::request::{
     self as group, FetchRequest, GroupState, GroupType, Listing, ShareReply, ShareRequest,
 };
-use corelog_core::id::{Offset, PartitionIndex, TopicPartition};
+use corelog_core::id::{Offset, PartitionIndex, TopicId, TopicPartition};
 use corelog_core::io::request::{GroupCall, Reply, Request};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::record::BrokerId;
@@ -79,6 +80,8 @@ pub struct Lag {
     pub(crate) omitted_partitions: u64,
     /// Whether all that was asked was answered in time.
     pub(crate) is_complete: bool,
+    /// Whether `records` lacks a partition of a group that has committed in others.
+    pub(crate) is_partial: bool,
 }
 
 /// A group's position in a partition.
@@ -99,6 +102,8 @@ struct Survey<'a> {
     leaders: Option<&'a mut Leaders>,
     /// The offsets that they have reported.
     remote: Ranges,
+    /// Of the topics in which a group lacks a commit: the partitions that may have records.
+    filled: HashMap<TopicId, usize>,
     /// Share groups come last, since their coordinators may be slow, with their shards.
     share_groups: Vec<(usize, TopicPartition, Listing)>,
     groups: Largest<u64, GroupLag>,
@@ -108,6 +113,7 @@ struct Survey<'a> {
     listed: Listed,
     records: u64,
     is_complete: bool,
+    is_partial: bool,
 }
 
 /// Asks this broker's coordinators, and lists at most so many groups and topics.
@@ -129,6 +135,7 @@ pub(super) async fn survey(
         logs,
         leaders,
         remote,
+        filled: HashMap::new(),
         share_groups: Vec::new(),
         groups,
         topics,
@@ -136,6 +143,7 @@ pub(super) async fn survey(
         listed,
         records,
         is_complete,
+        is_partial: false,
     };
     let in_time = timeout(PATIENCE, survey.add_all(offsets_topic)).await.ok().transpose()?;
     Ok(Lag {
@@ -147,6 +155,7 @@ pub(super) async fn survey(
         topics: survey.topics.into_vec(),
         partitions: survey.partitions.into_vec(),
         is_complete: survey.is_complete && in_time.is_some(),
+        is_partial: survey.is_partial,
     })
 }
 
@@ -264,10 +273,25 @@ impl Survey<'_> {
     }
 
     async fn add_found(&mut self, found: Vec<(&Listing, Vec<Commit>)>) {
+        let mut uncounted = HashMap::new();
+        for of_topic in found.iter().flat_map(|(_, commits)| by_topic(commits)) {
+            let id = of_topic[0].partition.topic;
+            if let Some(topic) = self.image.topic_by_id(id)
+                && of_topic.len() < topic.partitions as usize
+                && !self.filled.contains_key(&id)
+            {
+                uncounted.insert(id, topic.clone());
+            }
+        }
         let all = found.iter().flat_map(|(_, commits)| commits).map(|commit| commit.partition);
+        let all = all.chain(uncounted.values().flat_map(|topic| topic.partitions_from(0)));
         let unknown: Vec<_> = all.filter(|partition| self.range(partition).is_none()).collect();
         if let Some(leaders) = &mut self.leaders {
             self.remote.extend(leaders.ranges(self.image, unknown).await);
+        }
+        for (id, topic) in uncounted {
+            let filled = topic.partitions_from(0).filter(|one| self.may_have_records(one)).count();
+            self.filled.insert(id, filled);
         }
         for (listing, commits) in found {
             self.add(listing, commits);
@@ -276,6 +300,19 @@ impl Survey<'_> {
 
     fn range(&self, partition: &TopicPartition) -> Option<(Offset, Offset)> {
         self.logs.current.get(partition).or(self.remote.get(partition)).copied()
+    }
+
+    fn may_have_records(&self, partition: &TopicPartition) -> bool {
+        self.range(partition).is_none_or(|(start, end)| start < end)
+    }
+
+    /// Whether the group's topics have records in a partition without a commit. Its lag there
+    /// depends on its consumers' `auto.offset.reset`, which no broker knows.
+    fn lacks_commit(&self, commits: &[Commit]) -> bool {
+        by_topic(commits).any(|of_topic| {
+            let covered = of_topic.iter().filter(|one| self.may_have_records(&one.partition));
+            self.filled.get(&of_topic[0].partition.topic).is_some_and(|all| covered.count() < *all)
+        })
     }
 
     async fn ask(
@@ -299,6 +336,10 @@ impl Survey<'_> {
         // Of a partition that is offline nobody knows how much is unread.
         let is_known = commits.iter().all(|commit| self.range(&commit.partition).is_some());
         self.is_complete &= is_known;
+        let is_partial = !is_known || self.lacks_commit(&commits);
+        self.is_partial |= is_partial;
+        let has_consumers = of.members > 0 && &*of.protocol_type == "consumer";
+        let is_partial = is_partial || (has_consumers && commits.is_empty());
         let mut lags = Vec::new();
         for Commit { topic, partition, offset: committed, finished } in commits {
             let Some((start, end)) = self.range(&partition) else { continue };
@@ -333,13 +374,20 @@ impl Survey<'_> {
         let seconds = (is_known && records == 0).then_some(0.0);
         let (group, has_members) = (group.to_string(), of.state != GroupState::Empty);
         let members = of.members as u64;
-        self.groups.add(records, GroupLag { group, has_members, members, records, seconds });
+        let unknown_ages = lags.iter().filter(|lag| lag.records > 0).count() as u64;
+        let sum =
+            GroupLag { group, has_members, members, records, seconds, is_partial, unknown_ages };
+        self.groups.add(records, sum);
         lags.retain(|lag| lag.records > 0 || self.listed == Listed::Largest);
         lags.sort_by_key(|lag| Reverse(lag.records));
         for (rank, lag) in lags.into_iter().enumerate() {
             self.partitions.add((rank == 0 && lag.records > 0, lag.records), lag);
         }
     }
+}
+
+fn by_topic(commits: &[Commit]) -> impl Iterator<Item = &[Commit]> {
+    commits.chunk_by(|one, next| one.partition.topic == next.partition.topic)
 }
 
 /// The committed offsets that mean something: in topics that exist, and not negative.

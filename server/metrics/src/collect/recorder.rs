@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use corelog_core::id::Now;
+use corelog_core::metadata::record::BrokerId;
 use corelog_wire::api::ApiKey;
 use corelog_wire::messages::activity::{ActivitySample, LaggingGroup};
 use futures_util::future::join3;
@@ -160,7 +161,9 @@ impl Recorder {
     }
 
     async fn read(&self) -> Result<Reading, Problem> {
-        Ok(Reading::of(&self.monitor.shards()?.snapshots().await?))
+        let snapshots = self.monitor.shards()?.snapshots().await?;
+        self.activity().check_backlog(&self.collector.coordinators(&snapshots[0].image));
+        Ok(Reading::of(&snapshots))
     }
 
     /// The result of a survey, and its duration by the clock of shard 0.
@@ -182,11 +185,13 @@ impl Recorder {
         loop {
             let found = self.timed(Box::pin(self.collector.backlog(&mut rotation))).await.ok();
             let took = found.as_ref().map_or(Duration::ZERO, |(_, took)| *took);
-            let is_complete = found.as_ref().is_some_and(|((lag, _), _)| lag.is_complete);
+            let is_complete = found.as_ref().is_some_and(|((lag, ..), _)| lag.is_complete);
             incomplete = if is_complete { 0 } else { incomplete.saturating_add(1) };
-            self.activity().set_backlog(found.map(|((lag, bytes), _)| backlog(&lag, bytes)));
+            self.activity().set_backlog(found.map(|(survey, _)| backlog(survey)));
             let mut waited = Duration::ZERO;
-            while waited < pause(took, unwatched < WATCHED, incomplete) {
+            while waited < pause(took, unwatched < WATCHED, incomplete)
+                && !self.activity().is_backlog_outdated()
+            {
                 sleep(PERIOD).await;
                 waited += PERIOD;
                 let is_watched = self.activity().take_watched();
@@ -215,7 +220,7 @@ impl Recorder {
     }
 }
 
-fn backlog(lag: &Lag, log_bytes: u64) -> Backlog {
+fn backlog((lag, log_bytes, coordinators): (Lag, u64, Vec<BrokerId>)) -> Backlog {
     let lag_ms = |seconds: Option<f64>| seconds.map_or(-1, |seconds| (seconds * 1e3) as i64);
     let behind = lag.groups.iter().filter(|group| group.records > 0);
     // The ACLs of a group cannot be found by a shortened name.
@@ -224,13 +229,20 @@ fn backlog(lag: &Lag, log_bytes: u64) -> Backlog {
         members: i32::try_from(group.members).unwrap_or(i32::MAX),
         records: signed(group.records),
         lag_ms: lag_ms(group.seconds),
+        is_lag_partial: group.is_partial,
+        is_age_partial: group.is_age_partial(),
     });
+    let lacks_age = lag.partitions.iter().any(|partition| partition.seconds.is_none());
     Backlog {
         log_bytes: signed(log_bytes),
         records: signed(lag.records),
         lag_ms: lag.partitions.iter().map(|partition| lag_ms(partition.seconds)).max().unwrap_or(0),
         groups: groups.collect(),
         is_complete: lag.is_complete,
+        is_lag_partial: lag.is_partial,
+        is_age_partial: lag.is_partial || lacks_age || lag.omitted_partitions > 0,
+        coordinators,
+        is_outdated: false,
     }
 }
 

@@ -242,11 +242,14 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_group_lag_seconds", &["group"])
         .help("The largest of its corelog_group_partition_lag_seconds.")
         .of(|s, out| out.groups(s, |lag| lag.seconds)),
+    gauge("corelog_group_lag_complete", &["group"])
+        .help("0 if the group's lags are lower bounds, since they lack a partition.")
+        .of(|s, out| out.groups(s, |lag| Some(u8::from(!lag.is_age_partial())))),
     gauge("corelog_group_partition_lag_records", COMMIT)
         .help("The high watermark less the committed offset.")
         .of(|s, out| out.commits(s, |lag| Some(lag.records))),
     gauge("corelog_group_partition_lag_seconds", COMMIT)
-        .help("Age of the next committed batch that the group reads; 0 if there is none.")
+        .help("Age of the next committed record that the group reads; 0 if there is none.")
         .of(|s, out| out.commits(s, |lag| lag.seconds)),
     gauge("corelog_lag_complete", &[])
         .help("0 if this scrape lacks groups or ages: they did not come, or not in time.")

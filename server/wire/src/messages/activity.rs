@@ -51,6 +51,9 @@ messages! {
         /// Of the file systems of its directories.
         disk_free_bytes: i64 = -1,
         disk_total_bytes: i64 = -1,
+        // Whether `lag_records` and `lag_ms` are lower bounds.
+        0 => is_lag_partial: bool [2..],
+        1 => is_age_partial: bool [2..],
     }
 
     /// A group that is behind.
@@ -59,6 +62,9 @@ messages! {
         members: i32,
         records: i64,
         lag_ms: i64 = -1,
+        // Whether `records` and `lag_ms` are lower bounds.
+        0 => is_lag_partial: bool [2..],
+        1 => is_age_partial: bool [2..],
     }
 
     /// The traffic of the last few seconds, by shard and by topic.

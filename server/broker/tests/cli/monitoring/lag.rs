@@ -1,15 +1,21 @@
 //! The lag of groups: which records have an age, and kafka_exporter's sums.
 
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use corelog_core::id::Timestamp;
+use corelog_core::record::{BatchBuilder, Codec, NewRecord};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::end_txn::EndTxnRequest;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
 use super::watched::{HOUR, Watched};
 use crate::broker::Directory;
 use crate::member::GroupMember;
 use crate::transactions::{numbered, send};
 use crate::wire::RawConnection;
+use crate::{json, printed};
 
 /// Something that happens in partition 1 of `t`. Transactional records are from 1970.
 #[derive(Clone, Copy, Debug)]
@@ -156,4 +162,57 @@ fn sums_cover_partitions_without_a_series_and_members_are_counted() {
         ("kafka_topic_partition_leader_is_preferred{topic='a',partition='0'}", 1.0),
         ("corelog_series_omitted{kind='group_topics'}", 0.0),
     ]);
+}
+
+#[test]
+fn a_lag_that_lacks_a_partition_says_so() {
+    let directory = Directory::new();
+    let watched = Watched::start(&directory, &[]);
+    watched.ask("topic create t --partitions 3");
+    watched.produce("t", 0, 1.0);
+    watched.ask("group reset g --topic t --partition 0 --to earliest");
+    let ask = |words: &str| watched.broker.ask(&Vec::from_iter(words.split(' ')));
+    // Partitions without records lack nothing.
+    for (uncommitted, cell) in [(0, " 2 "), (1, " 2+ ")] {
+        let is_partial = uncommitted > 0;
+        if is_partial {
+            watched.produce("t", 1, 2.0);
+        }
+        for page in
+            [printed(ask("group list --lag")), printed(watched.watch("status --since-start"))]
+        {
+            assert!(page.lines().any(|row| row.starts_with("g ") && row.contains(cell)), "{page}");
+        }
+        let listed = &json(ask("group list --lag -o json"))["groups"][0];
+        assert_eq!(listed["uncommitted_partitions"], uncommitted);
+        assert_eq!(
+            ["is_lag_partial", "is_age_partial"].map(|key| listed[key].as_bool()),
+            [Some(is_partial); 2]
+        );
+        assert_eq!(printed(ask("group describe g")).contains("no committed offset"), is_partial);
+        watched.scrape().has(&[("corelog_group_lag_complete{group='g'}", f64::from(!is_partial))]);
+    }
+}
+
+#[test]
+fn the_age_inside_a_long_batch_is_that_of_the_next_record() {
+    let directory = Directory::new();
+    let watched = Watched::start(&directory, &[]);
+    watched.ask("topic create t --partitions 1");
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a clock").as_secs_f64();
+    let mut batch = BatchBuilder::new(Codec::Lz4);
+    for hours in [30.0, 20.0, 10.0] {
+        let timestamp = Timestamp(((now - hours * HOUR) * 1e3) as i64);
+        batch.append(NewRecord { timestamp, value: Some(b"value"), ..NewRecord::default() });
+    }
+    let records = Some(batch.build().expect("a batch"));
+    let partition_data = vec![PartitionProduceData { index: 0, records }];
+    let data = TopicProduceData { name: "t".into(), partition_data, ..Default::default() };
+    let request = ProduceRequest { acks: -1, topic_data: vec![data], ..Default::default() };
+    RawConnection::open(watched.broker.address()).call(9, &request);
+    for (offset, hours) in [(0, 30.0), (1, 20.0), (2, 10.0)] {
+        watched.ask(&format!("group reset g --topic t --to {offset}"));
+        let seconds = watched.scrape().value("corelog_group_lag_seconds{group='g'}");
+        assert_eq!((seconds / HOUR).round(), hours, "at offset {offset}");
+    }
 }

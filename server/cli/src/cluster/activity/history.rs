@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::ask::known;
 use crate::cluster::size;
-use crate::output::duration;
+use crate::output::{at_least, duration};
 
 /// The headings of [`History::cells`].
 pub(super) const HEAD: [&str; 10] = [
@@ -33,6 +33,9 @@ pub(super) struct History {
     produce_p99_ms: Vec<Option<f64>>,
     lag_records: Vec<Option<u64>>,
     lag_seconds: Vec<Option<f64>>,
+    /// Whether those two are lower bounds.
+    lag_records_partial: Vec<bool>,
+    lag_seconds_partial: Vec<bool>,
     log_bytes: Vec<Option<u64>>,
     disk_free_bytes: Vec<Option<u64>>,
     disk_total_bytes: Vec<Option<u64>>,
@@ -56,6 +59,8 @@ impl History {
             all.produce_p99_ms.push(thousandth(sample.produce_p99_us));
             all.lag_records.push(known(sample.lag_records));
             all.lag_seconds.push(thousandth(sample.lag_ms));
+            all.lag_records_partial.push(sample.is_lag_partial);
+            all.lag_seconds_partial.push(sample.is_age_partial);
             all.log_bytes.push(known(sample.log_bytes));
             all.disk_free_bytes.push(known(sample.disk_free_bytes));
             all.disk_total_bytes.push(known(sample.disk_total_bytes));
@@ -67,6 +72,7 @@ impl History {
     pub(super) fn cells(&self) -> Option<[String; 10]> {
         let last = self.time_ms.len().checked_sub(1)?;
         let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+        let age = self.lag_seconds[last].map(|seconds| duration((seconds * 1e3) as i64));
         Some([
             duration(self.time_ms[last].saturating_sub(self.time_ms[0])),
             size(self.bytes_in_per_second[last]),
@@ -74,8 +80,8 @@ impl History {
             size(self.bytes_out_per_second[last]),
             format!("{:.1}", self.records_in_per_second[last]),
             or_dash(self.produce_p99_ms[last].map(|ms| format!("{ms:.1} ms"))),
-            or_dash(self.lag_records[last].map(|records| records.to_string())),
-            or_dash(self.lag_seconds[last].map(|seconds| duration((seconds * 1e3) as i64))),
+            at_least(self.lag_records[last], self.lag_records_partial[last]),
+            at_least(age, self.lag_seconds_partial[last]),
             or_dash(self.log_bytes[last].map(size)),
             or_dash(self.disk_free_bytes[last].map(size)),
         ])

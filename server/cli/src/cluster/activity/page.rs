@@ -12,7 +12,7 @@ use super::cores::{self, Core};
 use super::history::{self, History, thousandth};
 use super::topics::TopicRates;
 use crate::escape::Escaped;
-use crate::output::{Table, duration};
+use crate::output::{Table, at_least, duration};
 use crate::rates::{Rates, printable, table};
 use crate::status::hot_cores;
 use crate::top::shard_table;
@@ -25,8 +25,12 @@ pub(super) struct Page {
     brokers: Vec<Broker>,
     /// The busiest first. Null if no broker has reported rates.
     topics: Option<Vec<Rates>>,
+    /// Whether every broker has, so that the rates are not too low.
+    are_rates_complete: bool,
     /// The furthest behind in records first.
     groups: Vec<Group>,
+    /// Whether every broker has found the lag of its groups, so that no group is missing.
+    is_lag_complete: bool,
 }
 
 /// With an error, the other fields are null or empty.
@@ -58,6 +62,9 @@ struct Group {
     members: i32,
     records: u64,
     seconds: Option<f64>,
+    /// Whether those two are lower bounds.
+    is_lag_partial: bool,
+    is_age_partial: bool,
 }
 
 impl Page {
@@ -73,8 +80,15 @@ impl Page {
         let mut names = BTreeSet::new();
         groups.retain(|group| names.insert(group.name.clone()));
         groups.truncate(rows);
-        let brokers = answers.iter().map(|answer| Broker::new(answer, has_all_topics)).collect();
-        Page { brokers, topics: TopicRates::sum(answers).busiest(rows), groups }
+        let brokers = Vec::from_iter(answers.iter().map(|one| Broker::new(one, has_all_topics)));
+        let rates = TopicRates::sum(answers);
+        Page {
+            topics: rates.busiest(rows),
+            are_rates_complete: rates.is_complete,
+            groups,
+            is_lag_complete: brokers.iter().all(|broker| broker.is_lag_complete),
+            brokers,
+        }
     }
 
     fn write_brokers(&self, f: &mut Formatter<'_>) -> fmt::Result {
@@ -147,12 +161,19 @@ impl Group {
             members: group.members,
             records: known(group.records).unwrap_or(0),
             seconds: thousandth(group.lag_ms),
+            is_lag_partial: group.is_lag_partial,
+            is_age_partial: group.is_age_partial,
         }
     }
 
     fn row(&self) -> Vec<String> {
-        let time = self.seconds.map_or("-".to_owned(), |seconds| duration((seconds * 1e3) as i64));
-        vec![printable(&self.name), self.records.to_string(), time, self.members.to_string()]
+        let time = self.seconds.map(|seconds| duration((seconds * 1e3) as i64));
+        vec![
+            printable(&self.name),
+            at_least(Some(self.records), self.is_lag_partial),
+            at_least(time, self.is_age_partial),
+            self.members.to_string(),
+        ]
     }
 }
 
@@ -165,11 +186,17 @@ impl fmt::Display for Page {
             Some([]) => f.write_str("\n\nno topic has traffic")?,
             Some(topics) => write!(f, "\n\n{}", table("busiest topic", topics))?,
         }
-        if self.groups.is_empty() {
-            return Ok(());
+        if self.topics.is_some() && !self.are_rates_complete {
+            f.write_str("\nparts of the rates are missing: not every broker has reported its own")?;
         }
         let head = ["lagging group", "records", "time", "members"].map(str::to_owned).to_vec();
         let rows = [head].into_iter().chain(self.groups.iter().map(Group::row));
-        write!(f, "\n\n{}", Table(rows.collect()))
+        if !self.groups.is_empty() {
+            write!(f, "\n\n{}", Table(rows.collect()))?;
+        }
+        if !self.is_lag_complete {
+            f.write_str("\n\nthe lag of some groups is unknown; see `corelog group list --lag`")?;
+        }
+        Ok(())
     }
 }

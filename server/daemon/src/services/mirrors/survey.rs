@@ -42,7 +42,10 @@ pub(super) fn survey(catalog: &Catalog, reports: &BTreeMap<String, NodeReport>) 
             survey.topics.push(MirroredLag {
                 mirror: name.clone(),
                 topic: topic.clone(),
-                records: own.led.iter().filter_map(lag_records).reduce(u64::saturating_add),
+                records: own
+                    .led
+                    .iter()
+                    .try_fold(0, |sum, one| Some(lag_records(one)?.saturating_add(sum))),
                 ms: own.led.iter().filter_map(|one| one.lag_ms).max(),
             });
         }

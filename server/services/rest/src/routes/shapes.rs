@@ -159,7 +159,7 @@ const SHAPES: &[(&str, &str)] = &[
         "ConsumerGroupLagSummary",
         "+OfGroup max_lag:long total_lag:long max_lag_consumer_id:string max_lag_consumer:Related \
          max_lag_client_id:string max_lag_instance_id:text max_lag_topic_name:string \
-         max_lag_partition_id:int max_lag_partition:Related",
+         max_lag_partition_id:int max_lag_partition:Related uncommitted_partitions:int",
     ),
 ];
 

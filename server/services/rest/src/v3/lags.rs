@@ -1,9 +1,9 @@
 //! How far a group's commits are behind the ends of the logs.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
-use corelog_client::nonblocking::LATEST;
+use corelog_client::nonblocking::{EARLIEST, LATEST};
 
 use super::groups::{find, link_of};
 use crate::admin::groups::{Consumer, Group};
@@ -71,6 +71,25 @@ async fn lags<'a>(call: &Call, group: &'a Group) -> Result<Vec<Lag<'a>>> {
     Ok(lags)
 }
 
+/// The partitions of the group's topics that have no commit, and may have records. Their lag
+/// depends on the consumers' `auto.offset.reset`, so the sums lack it.
+async fn uncommitted(call: &Call, group: &Group, lags: &[Lag<'_>]) -> Result<usize> {
+    let committed =
+        BTreeSet::from_iter(lags.iter().map(|lag| (&*lag.partition.0, lag.partition.1)));
+    let assigned = group.members.iter().flat_map(|member| &member.partitions);
+    let mut lacking = BTreeSet::from_iter(assigned.map(|(topic, index)| (&**topic, *index)));
+    for topic in BTreeSet::from_iter(committed.iter().map(|(topic, _)| *topic)) {
+        let count = topics::partition_count(call.client(), topic).await?;
+        lacking.extend((0..count).map(|index| (topic, index)));
+    }
+    let lacking = Vec::from_iter(lacking.difference(&committed).copied());
+    let Ok(starts) = topics::offsets(call.client(), &lacking, EARLIEST).await else {
+        return Ok(lacking.len());
+    };
+    let ends = topics::offsets(call.client(), &lacking, LATEST).await.unwrap_or_default();
+    Ok(lacking.len() - starts.iter().zip(&ends).filter(|(start, end)| start >= end).count())
+}
+
 pub(crate) async fn list(call: Call) -> Reply {
     let (cluster, group) = (call.cluster(), find(&call).await?);
     let lags = lags(&call, &group).await?;
@@ -90,6 +109,7 @@ pub(crate) async fn get(call: Call) -> Reply {
 pub(crate) async fn summary(call: Call) -> Reply {
     let (cluster, group) = (call.cluster(), find(&call).await?);
     let (link, lags) = (link_of(&cluster, &group), lags(&call, &group).await?);
+    let uncommitted = Box::pin(uncommitted(&call, &group, &lags)).await?;
     let ((topic, index), (id, instance_id, client_id)) = (&lags[0].partition, lags[0].ids());
     let consumer = match id {
         "" => link.related_at("consumers"),
@@ -101,6 +121,7 @@ pub(crate) async fn summary(call: Call) -> Reply {
         .with("consumer_group_id", &*group.id)
         .with("max_lag", lags[0].records())
         .with("total_lag", lags.iter().map(Lag::records).fold(0, i64::saturating_add))
+        .with("uncommitted_partitions", i32::try_from(uncommitted).unwrap_or(i32::MAX))
         .with("max_lag_consumer_id", id)
         .with("max_lag_consumer", consumer)
         .with("max_lag_client_id", client_id)
