@@ -82,12 +82,17 @@ pub(super) struct Target {
     client: ClientArguments,
 }
 
+/// The refusal of a size such as `1.5MiB`.
+pub(crate) const NO_FRACTION: &str =
+    "a size cannot have a fraction; use a smaller unit, such as 1536KiB for 1.5MiB";
+
 fn quota(text: &str) -> Result<(String, f64), String> {
     let (key, value) = pair(text)?;
     let (value, is_size) = (value.trim(), key.ends_with("_byte_rate"));
     let size = units::parse(value, Unit::Bytes).filter(|_| is_size).map(|bytes| bytes as f64);
     match size.or_else(|| value.parse().ok()) {
         Some(number) if number.is_finite() && number > 0.0 => Ok((key, number)),
+        None if is_size && value.contains('.') => Err(NO_FRACTION.to_owned()),
         _ if is_size => Err("expected bytes a second above 0, such as 500KiB or 10MiB".to_owned()),
         _ => Err("expected a number above 0".to_owned()),
     }

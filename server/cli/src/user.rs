@@ -43,6 +43,12 @@ pub(super) enum UserCommand {
         #[arg(long, value_name = "N", default_value_t = 4096)]
         #[arg(value_parser = value_parser!(u16).range(4096..=16384))]
         iterations: u16,
+        /// Fail if the user exists, so that no password is replaced
+        #[arg(long)]
+        new: bool,
+        /// Fail unless the user exists, so that no user is created
+        #[arg(long, conflicts_with = "new")]
+        existing: bool,
     },
     /// Remove a user's credentials. Its ACLs and open connections stay.
     Remove {
@@ -102,7 +108,7 @@ pub(super) fn run(command: UserCommand) -> Result<(), Failure> {
             let users = cluster.retrying(|cluster| describe(cluster.any()?, None))?;
             print(client.output, &Users { users })
         }
-        UserCommand::Add { mut target, password_file, iterations } => {
+        UserCommand::Add { mut target, password_file, iterations, new, existing } => {
             target.trim();
             target.check_name()?;
             let source = PasswordSource {
@@ -120,7 +126,11 @@ pub(super) fn run(command: UserCommand) -> Result<(), Failure> {
                 }),
                 false => source.read(),
             };
-            target.add(password.map_err(Failure::Usage)?.expose(), iterations)
+            let password = password.map_err(Failure::Usage)?;
+            if new || existing {
+                target.check_existence(existing)?;
+            }
+            target.add(password.expose(), iterations)
         }
         UserCommand::Remove { target, .. } => target.remove(),
     }
@@ -142,6 +152,17 @@ impl Target {
         }
         progress::warn(format_args!("user {name:?}: {flaw}"));
         Ok(())
+    }
+
+    fn check_existence(&self, is_expected: bool) -> Result<(), Failure> {
+        let (mut cluster, name) = (connect(&self.client.bootstrap)?, &self.name);
+        let exists = !cluster.retrying(|at| describe(at.any()?, Some(name)))?.is_empty();
+        let why = match (exists, is_expected) {
+            (true, false) => format!("user `{name}` exists, and keeps its password"),
+            (false, true) => format!("there is no user `{name}`, and none was added"),
+            _ => return Ok(()),
+        };
+        Err(Failure::Declined(why))
     }
 
     fn mechanisms(&self) -> Vec<ScramMechanism> {

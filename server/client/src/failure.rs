@@ -27,6 +27,11 @@ pub enum Failure {
     NoLeader { topic: String, partition: i32 },
     #[error("there is no broker `{name}`; the numbers of those there are: {brokers:?}")]
     NoBroker { name: String, brokers: Vec<i32> },
+    #[error(
+        "broker {0} is fenced: it is down or starting, or cannot reach the controllers; only the \
+         broker itself has its settings, so start it first"
+    )]
+    Fenced(i32),
     #[error("`{name}={value}`: the value must be whole, and {expected}")]
     BadUnit { name: String, value: String, expected: &'static str },
 }

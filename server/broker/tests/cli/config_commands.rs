@@ -99,3 +99,20 @@ fn a_check_is_json_whatever_it_finds() {
         assert_eq!(report["errors"][0].is_string(), code != 0);
     }
 }
+
+#[test]
+fn a_refusal_names_its_cause() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start_with(&directory, &[]);
+    let ask = |words: &str| broker.ask(&Vec::from_iter(words.split(' ')));
+    printed(ask("topic create _schemas --partitions 1 --config cleanup.policy=compact"));
+    for (words, code, said) in [
+        ("topic delete-records _schemas --before end --dry-run", 1, "the topic is compacted"),
+        ("topic delete _schemas", 1, "all schemas of the registry"),
+        ("quota set --user u producer_byte_rate=1.5MiB", 2, "fraction"),
+        ("cluster balance --throttle 1.5MiB", 2, "fraction"),
+    ] {
+        refused(&ask(words), code, &[said]);
+    }
+    printed(ask("topic delete _schemas --yes"));
+}

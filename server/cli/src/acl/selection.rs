@@ -49,7 +49,7 @@ pub(super) struct Selection {
     /// The cluster
     #[arg(long)]
     cluster: bool,
-    /// The names of the resources are prefixes
+    /// The names of the resources are prefixes; `*` still stands for all
     #[arg(long)]
     prefixed: bool,
     /// Take names exactly as given, even those that seem to be mistakes
@@ -105,7 +105,7 @@ impl Selection {
                     acls.extend(hosts.iter().map(|host| Acl {
                         resource_type: kind,
                         resource_name: name.to_owned(),
-                        pattern_type: self.pattern_type(kind),
+                        pattern_type: self.pattern_type(kind, name),
                         principal: principal.clone(),
                         host: host.clone(),
                         operation,
@@ -166,8 +166,10 @@ impl Selection {
         named.chain(self.cluster.then_some((ResourceType::Cluster, CLUSTER))).collect()
     }
 
-    fn pattern_type(&self, kind: ResourceType) -> PatternType {
-        let is_prefix = self.prefixed && kind != ResourceType::Cluster;
+    /// A prefix `*` would match only the names that begin with that character.
+    fn pattern_type(&self, kind: ResourceType, name: &str) -> PatternType {
+        let is_all = name == WILDCARD && !self.verbatim && !self.suspect;
+        let is_prefix = self.prefixed && kind != ResourceType::Cluster && !is_all;
         if is_prefix { PatternType::Prefixed } else { PatternType::Literal }
     }
 
@@ -227,7 +229,8 @@ impl Matcher<'_> {
     }
 
     fn matches_exactly(&self, acl: &Acl) -> bool {
-        let is_named = acl.pattern_type == self.flags.pattern_type(acl.resource_type)
+        let is_named = acl.pattern_type
+            == self.flags.pattern_type(acl.resource_type, &acl.resource_name)
             && self.resources.contains(&(acl.resource_type, acl.resource_name.as_str()));
         self.matches(acl, is_named)
     }
@@ -300,6 +303,19 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn the_wildcard_stays_one_among_prefixes() {
+        let flags = "--principal a --consumer --topic t --group * --prefixed";
+        for (more, group) in [("", PatternType::Literal), (" --verbatim", PatternType::Prefixed)] {
+            let flags = format!("{flags}{more}");
+            for acl in added(&[&flags]) {
+                let expected = if acl.resource_name == "t" { PatternType::Prefixed } else { group };
+                assert_eq!(acl.pattern_type, expected, "{flags}");
+                assert!(parse(&flags).matcher().removes(&acl), "{flags}");
+            }
+        }
+    }
+
+    #[test]
     fn acls_that_would_never_match_are_refused() {
         for (flags, words) in [
             ("--topic t", "an ACL needs"),
@@ -313,7 +329,7 @@ pub(super) mod tests {
             ("--topic urn:a --operation read", "for a registry's subject the ACL works"),
             ("--topic . --operation read", "cannot be named"),
             ("--topic t* --operation read", "--prefixed and a prefix"),
-            ("--topic * --prefixed --operation read", "--prefixed and a prefix"),
+            ("--topic t* --prefixed --operation read", "--prefixed and a prefix"),
             ("--user-principal b --operation create-tokens", "write `User:b`"),
             ("--user-principal b --prefixed --operation create-tokens", "write `User:b`"),
             ("--group g --operation write", "WRITE is no operation on a GROUP"),
@@ -332,7 +348,7 @@ pub(super) mod tests {
             ("--topic t --operation read --principal b,c", "a list"),
             ("--group \"g\" --operation read", "quotes"),
             ("--group g* --operation read", "--prefixed and a prefix"),
-            ("--transactional-id * --prefixed --operation write", "--prefixed and a prefix"),
+            ("--transactional-id x* --prefixed --operation write", "--prefixed and a prefix"),
         ] {
             let acls = added(&[&format!("--principal a {flags}")]);
             assert!(acls.iter().find_map(suspect::reason).expect(flags).contains(words), "{flags}");

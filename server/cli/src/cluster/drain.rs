@@ -53,6 +53,8 @@ struct Drained {
     also_drained: Vec<i32>,
     /// Leaderships, that of the quorum too, which the controllers have yet to move.
     pending: usize,
+    /// Whether the leadership of the quorum is among them.
+    is_quorum_pending: bool,
     /// Whether the node is not drained yet.
     dry_run: bool,
 }
@@ -243,7 +245,8 @@ impl Drained {
             let others = quorum.voters.iter().filter(|one| one.is_healthy());
             let others = others.filter(|one| is_successor(&one.id)).count();
             found.quorum_survives = others >= majority(quorum.voters.len());
-            found.pending += usize::from(quorum.leader == node && others > 0);
+            found.is_quorum_pending = quorum.leader == node && others > 0;
+            found.pending += usize::from(found.is_quorum_pending);
         }
         found.safe_to_stop = found.quorum_survives
             && found.would_be_offline.is_empty()
@@ -258,7 +261,9 @@ impl fmt::Display for Drained {
         let (leads, is) = if self.dry_run { ("lead", "would be") } else { ("leads", "is") };
         match self.dry_run {
             true => {
-                write!(f, "node {node} would hand over {}", counted(self.pending, "leadership"))
+                let led = counted(self.pending - usize::from(self.is_quorum_pending), "partition");
+                let quorum = if self.is_quorum_pending { " and the quorum" } else { "" };
+                write!(f, "node {node} would hand over the leadership of {led}{quorum}")
             }
             false => write!(f, "node {node} is drained"),
         }?;
@@ -350,7 +355,9 @@ mod tests {
     fn a_dry_run_says_what_would_happen() {
         let mut survey = Survey::healthy();
         let preview = Drained { dry_run: true, ..Drained::new(&survey, 1) }.to_string();
-        assert!(preview.starts_with("node 1 would hand over 2 leaderships\nit would be safe"));
+        let expected = "node 1 would hand over the leadership of 1 partition and the quorum\n\
+                        it would be safe";
+        assert!(preview.starts_with(expected), "{preview}");
         survey.set_defaults(&[(DRAINED_NODES, "1")]);
         survey.partition_mut().leader = Some(2);
         let preview = Undrained::preview(&survey, 1).expect("a node").to_string();

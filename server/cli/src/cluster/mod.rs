@@ -103,6 +103,9 @@ pub(super) fn print_verdict(
     verdict: &(impl Display + Serialize),
     is_good: bool,
 ) -> Result<ExitCode, Failure> {
+    if let Some(invocation) = crate::embedded::current().filter(|_| !is_good) {
+        invocation.terminal.verdict(&verdict.to_string());
+    }
     match print(format, verdict) {
         Err(failure) if !failure.is_closed_pipe() => Err(failure),
         _ => Ok(if is_good { ExitCode::SUCCESS } else { UNHEALTHY.into() }),

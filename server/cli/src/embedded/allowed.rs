@@ -104,7 +104,7 @@ pub(super) const ALLOWED: &[Row] = {
         ("transaction describe", Reads, &[]),
         ("transaction find-hanging", Reads, &[]),
         ("transaction list", Reads, &["state longer-than producer pattern details"]),
-        ("user add", Changes, &["mechanism password-file iterations"]),
+        ("user add", Changes, &["mechanism password-file iterations new existing"]),
         ("user list", Reads, &[]),
         ("user remove", Changes, &["mechanism yes"]),
     ]

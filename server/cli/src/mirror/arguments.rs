@@ -10,9 +10,9 @@ use serde::Serialize;
 
 use crate::client::{ClientArguments, Cluster, connect};
 use crate::cluster::moves::rate;
+use crate::cluster::print_verdict;
 use crate::failure::Failure;
-use crate::output::{OutputFormat, print};
-use crate::status::UNHEALTHY;
+use crate::output::OutputFormat;
 
 #[derive(Debug, Args)]
 pub(super) struct Common {
@@ -78,10 +78,8 @@ impl Common {
         result: &(impl Display + Serialize),
         is_good: bool,
     ) -> Result<ExitCode, Failure> {
-        match print(if self.json { OutputFormat::Json } else { self.client.output }, result) {
-            Err(failure) if !failure.is_closed_pipe() => Err(failure),
-            _ => Ok(if is_good { ExitCode::SUCCESS } else { UNHEALTHY.into() }),
-        }
+        let format = if self.json { OutputFormat::Json } else { self.client.output };
+        print_verdict(format, result, is_good)
     }
 }
 

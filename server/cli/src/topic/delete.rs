@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use super::TIMEOUT_MS;
 use crate::client::{ClientArguments, connect};
+use crate::confirm::confirm;
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
 use crate::mirror::topics::mirror_of;
@@ -17,6 +18,9 @@ use crate::output::print;
 
 /// The first version that lists states in place of names.
 const STATES: i16 = 6;
+
+/// The topic in which a schema registry keeps everything.
+const SCHEMAS: &str = "_schemas";
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct DeletedTopic {
@@ -26,10 +30,14 @@ struct DeletedTopic {
     mirror: Option<String>,
 }
 
-pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
+pub(super) fn run(name: &str, is_confirmed: bool, client: &ClientArguments) -> Result<(), Failure> {
     let mut cluster = connect(&client.bootstrap)?;
     // For its words: a broker refuses a topic that does not exist too.
     let topic = cluster.topic(name)?;
+    if name == SCHEMAS && !is_confirmed {
+        let object = "all schemas of the registry, without which their records cannot be decoded";
+        confirm(client.output, "delete", object)?;
+    }
     let (id, mirror) = (topic.id, mirror_of(&mut cluster, &topic));
     cluster.changing(
         |failure| matches!(failure, Failure::NoTopic(_)),

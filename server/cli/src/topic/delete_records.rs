@@ -12,8 +12,10 @@ use serde::Serialize;
 
 use super::TIMEOUT_MS;
 use crate::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Topic, connect};
+use crate::cluster::configs::{self, Kind};
 use crate::confirm::Unasked;
 use crate::failure::{Failure, check};
+use crate::mirror::topics::mirror_of;
 use crate::output::{Table, print};
 use crate::place::Place;
 use crate::progress;
@@ -23,6 +25,8 @@ const END: i64 = -1;
 
 /// How long a leader waits for its followers in one attempt.
 const WAIT_MS: i32 = 5_000;
+
+const POLICY: &str = "cleanup.policy";
 
 #[derive(Debug, Args)]
 pub(crate) struct DeleteRecordsArguments {
@@ -83,6 +87,7 @@ struct Deletion {
 pub(super) fn run(arguments: &DeleteRecordsArguments) -> Result<(), Failure> {
     let mut cluster = connect(&arguments.client.bootstrap)?;
     let topic = cluster.topic(&arguments.name)?;
+    check_topic(&mut cluster, &topic)?;
     let partitions = match arguments.partition {
         Some(index) => vec![topic.partition(index)?.index],
         None => topic.partitions.iter().map(|partition| partition.index).collect(),
@@ -196,6 +201,29 @@ fn settle(
     )))
 }
 
+/// Refuses what a broker would refuse, and names the reason, for which its response has no room.
+/// A user who may not see the topic's configs gets the broker's refusal.
+fn check_topic(cluster: &mut Cluster, topic: &Topic) -> Result<(), Failure> {
+    let name = topic.name.as_str();
+    let described = cluster.retrying(|cluster| {
+        configs::describe_allowed(cluster.any()?, Kind::Topic, &[name], &[POLICY])
+    })?;
+    let policy = described.found.get(name).and_then(|configs| configs.get(POLICY));
+    let why = if let Some(mirror) = mirror_of(cluster, topic) {
+        format!("mirror `{mirror}` writes the topic; delete them at the source")
+    } else if policy.is_some_and(|policy| policy.contains("compact") && !policy.contains("delete"))
+    {
+        format!(
+            "the topic is compacted, and keeps the last record of each key; write tombstones, or \
+             set {POLICY}=compact,delete, with which retention deletes records too"
+        )
+    } else {
+        return Ok(());
+    };
+    let what = format!("records of `{name}` cannot be deleted");
+    Err(Failure::Refused { what, code: ErrorCode::PolicyViolation, message: Some(why.into()) })
+}
+
 fn preview(cluster: &mut Cluster, topic: &Topic, wanted: &Found) -> Result<Preview, Failure> {
     let indexes: Vec<i32> = wanted.keys().copied().collect();
     let earliest = cluster.offsets(topic, &indexes, EARLIEST)?;
@@ -274,8 +302,11 @@ impl fmt::Display for Shortened {
 
 impl fmt::Display for Preview {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut rows =
-            vec![["partition", "earliest", "deleted", "kept"].map(str::to_owned).to_vec()];
+        let mut rows = vec![
+            ["partition", "earliest", "offsets deleted", "offsets kept"]
+                .map(str::to_owned)
+                .to_vec(),
+        ];
         rows.extend(self.partitions.iter().map(|row| {
             let numbers = [i64::from(row.partition), row.earliest, row.deleted, row.kept];
             numbers.map(|number| number.to_string()).to_vec()

@@ -20,7 +20,6 @@ mod skip_damage;
 use clap::Subcommand;
 
 use super::client::ClientArguments;
-use super::confirm::Unasked;
 use super::failure::Failure;
 
 #[derive(Debug, Subcommand)]
@@ -66,8 +65,9 @@ pub(super) enum TopicCommand {
     Delete {
         /// The topic's name
         name: String,
-        #[command(flatten)]
-        _yes: Unasked,
+        /// Delete `_schemas` without a confirmation; no other topic asks for one
+        #[arg(long)]
+        yes: bool,
         #[command(flatten)]
         client: ClientArguments,
     },
@@ -87,7 +87,7 @@ pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
         TopicCommand::DeleteRecords(arguments) => delete_records::run(&arguments),
         TopicCommand::Reclaim(arguments) => reclaim::run(&arguments),
         TopicCommand::SkipDamage(arguments) => skip_damage::run(&arguments),
-        TopicCommand::Delete { name, client, .. } => delete::run(&name, &client),
+        TopicCommand::Delete { name, yes, client } => delete::run(&name, yes, &client),
     }
 }
 

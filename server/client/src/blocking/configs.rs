@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::{Args, ValueEnum};
 use corelog_config::security::is_secret;
+use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
 use corelog_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
     DescribeConfigsResponse,
@@ -127,14 +128,22 @@ impl<E: Fault> Cluster<E> {
             }
             ResourceType::Broker | ResourceType::Logger if !resource.is_all_brokers() => {
                 let brokers = self.brokers()?;
-                match resource.name.parse().ok().filter(|node| brokers.contains(node)) {
-                    Some(node) => Ok(self.broker(node)?),
-                    None => Err(Failure::NoBroker { name: resource.name.clone(), brokers }.into()),
+                match resource.name.parse().ok() {
+                    Some(node) if brokers.contains(&node) => Ok(self.broker(node)?),
+                    Some(node) if is_fenced(self.any()?, node) => Err(Failure::Fenced(node).into()),
+                    _ => Err(Failure::NoBroker { name: resource.name.clone(), brokers }.into()),
                 }
             }
             _ => Ok(self.any()?),
         }
     }
+}
+
+/// Metadata omit a fenced broker. A broker before Kafka 4.0 cannot list those.
+fn is_fenced(broker: &mut Connection, node: i32) -> bool {
+    let request = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
+    let mut listed = broker.call(&request).into_iter().flat_map(|cluster| cluster.brokers);
+    listed.any(|one| one.broker_id == node && one.is_fenced)
 }
 
 fn configs_at(broker: &mut Connection, resource: &Resource) -> Result<Vec<Config>, Failure> {

@@ -80,7 +80,7 @@ impl From<Failure> for Error {
             }
             Failure::NoTopic(_) | Failure::NoPartition { .. } => ErrorCode::UnknownTopicOrPartition,
             Failure::NoLeader { .. } => ErrorCode::LeaderNotAvailable,
-            Failure::NoBroker { .. } => ErrorCode::BrokerNotAvailable,
+            Failure::NoBroker { .. } | Failure::Fenced(_) => ErrorCode::BrokerNotAvailable,
             Failure::BadUnit { .. } => ErrorCode::InvalidConfig,
             Failure::NoAnswer { .. } => ErrorCode::UnknownServerError,
         };

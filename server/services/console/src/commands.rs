@@ -84,6 +84,9 @@ pub trait Terminal: Send + Sync {
     /// A warning or a remark, which a terminal would show on standard error.
     fn note(&self, kind: NoteKind, text: &str);
 
+    /// Says why the command ends with a bad verdict. The list of jobs has no other output.
+    fn verdict(&self, _why: &str) {}
+
     /// Whether the command should end, as after Ctrl-C.
     fn is_cancelled(&self) -> bool;
 

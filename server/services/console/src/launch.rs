@@ -111,7 +111,7 @@ impl Ending {
     fn report(self, exit: Exit) {
         let (exit, progress) = (self.run.explain(exit), self.run.last_progress());
         if let Some(id) = &self.job {
-            self.console.jobs().end(id, exit.clone(), progress, Instant::now());
+            self.console.jobs().end(id, self.run.for_job(&exit), progress, Instant::now());
         }
         self.run.finish(exit);
     }

@@ -17,6 +17,8 @@ pub enum FailureKind {
     NoTransactionalId,
     /// The cluster has no authorizer, and so no ACLs.
     NoAuthorizer,
+    /// The change was stopped, by its user or with its user's login.
+    Stopped,
     /// Any other reason.
     Other,
 }

@@ -1,7 +1,7 @@
 //! A running command, as its thread, its response and its job share it.
 
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use axum::body::Body;
@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::commands::{Effect, Exit, Terminal};
 use crate::limits::{TEXT_BYTES, shortened};
-use crate::messages::{CommandError, NoteKind, Progress};
+use crate::messages::{CommandError, FailureKind, NoteKind, Progress};
 use crate::output::{Form, Next, Output};
 
 /// The least time between two lines of progress.
@@ -35,6 +35,8 @@ pub(crate) struct Run {
     /// The reason of a cancellation.
     cancellation: watch::Sender<Option<&'static str>>,
     is_finished: watch::Sender<bool>,
+    /// The reason of a bad verdict.
+    verdict: OnceLock<String>,
 }
 
 impl Run {
@@ -48,6 +50,7 @@ impl Run {
             has_output: Notify::new(),
             cancellation: watch::Sender::new(None),
             is_finished: watch::Sender::new(false),
+            verdict: OnceLock::new(),
         })
     }
 
@@ -86,10 +89,19 @@ impl Run {
     pub(crate) fn explain(&self, Exit { code, error }: Exit) -> Exit {
         let why = *self.cancellation.borrow();
         let explained = |error: CommandError| match why {
+            Some(why) if self.effect == Effect::Changes => {
+                CommandError { kind: FailureKind::Stopped, message: why.to_owned() }
+            }
             Some(why) => CommandError::other(why),
             None => CommandError { message: shortened(&error.message, TEXT_BYTES), ..error },
         };
         Exit { code, error: error.map(explained) }
+    }
+
+    /// The exit that a job keeps. A job has no output, so a bad verdict gets its reason.
+    pub(crate) fn for_job(&self, exit: &Exit) -> Exit {
+        let error = exit.error.clone().or_else(|| self.verdict.get().map(CommandError::other));
+        Exit { code: exit.code, error }
     }
 
     /// The command has returned. Threads that it has left behind are stopped.
@@ -145,6 +157,10 @@ impl Terminal for Run {
         } else if LOG.opens() {
             tracing::warn!("dropped a note of a console's command, since the browser is too slow");
         }
+    }
+
+    fn verdict(&self, why: &str) {
+        self.verdict.get_or_init(|| shortened(why, TEXT_BYTES));
     }
 
     fn is_cancelled(&self) -> bool {

@@ -48,7 +48,10 @@ pub(super) struct MoveArguments {
 /// Bytes a second, as written on the command line.
 pub(crate) fn rate(text: &str) -> Result<i64, String> {
     let rate = units::parse(text.strip_suffix("/s").unwrap_or(text), Unit::Bytes);
-    rate.filter(|rate| *rate > 0).ok_or_else(|| format!("not {}, above 0", Unit::Bytes.written()))
+    rate.filter(|rate| *rate > 0).ok_or_else(|| match text.contains('.') {
+        true => crate::quota::NO_FRACTION.to_owned(),
+        false => format!("not {}, above 0", Unit::Bytes.written()),
+    })
 }
 
 /// The moves that were made, or in a dry run would be.

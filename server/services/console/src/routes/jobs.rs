@@ -53,6 +53,7 @@ fn describe(job: &Job<Arc<Run>>) -> Value {
             value["exit"] = json!(exit.code);
             if let Some(error) = &exit.error {
                 value["error"] = json!(error.message);
+                value["kind"] = json!(error.kind);
             }
         }
     }
