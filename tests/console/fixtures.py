@@ -2,9 +2,12 @@
 
 import itertools
 import json
+import pathlib
 
+import identity
 import kafka_clients
 from broker import free_port
+from console_support import BY_CERTIFICATE, tls_settings
 from nodes import PASSWORDS
 from report import eventually, side_by_side
 from secured import write_properties
@@ -57,6 +60,19 @@ class Fixtures:
         node = self.site.node(name, self.settings() | settings, is_secured)
         self.singles.append(node)
         return self.describe(node)
+
+    def with_tls(self, by_certificate):
+        """A single node whose console has HTTPS, with a client's token and its certificate."""
+        pki, name = self.site.pki, f"console-single-{next(self.numbers)}"
+        provider = identity.IdentityProvider(pki)
+        settings = tls_settings(pki, provider) | (BY_CERTIFICATE if by_certificate else {})
+        node = self.site.node(name, self.settings() | settings)
+        self.singles.append(node)
+        return self.describe(node) | {
+            "url": f"https://127.0.0.1:{node.ports['console']}",
+            "token": provider.token(),
+            "certificate": pathlib.Path(pki.client).read_text(),
+        }
 
     def await_health(self):
         """Waits until each shared node knows that all three are in service."""

@@ -16,10 +16,17 @@ import time
 
 import identity
 from broker import SMALL
-from console_support import Console, add_user, await_commands, export_path, first
-from nodes import PASSWORDS, sasl_settings
+from console_support import (
+    BY_CERTIFICATE,
+    Console,
+    add_user,
+    await_commands,
+    export_path,
+    first,
+    tls_settings,
+)
+from nodes import PASSWORDS
 from report import eventually, expect
-from secured import MODULES, OAUTH, jaas
 from tools import TOOL_S
 from web import Web
 
@@ -164,22 +171,7 @@ def check_a_session_and_its_streams_end_with_the_user(site):
 def check_tls_with_tokens_and_certificates(site):
     pki = site.pki
     provider = identity.IdentityProvider(pki)
-    trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": pki.ca}
-    oauth = "listener.name.client.oauthbearer.sasl"
-    settings = sasl_settings("client") | trust | {
-        "listener.security.protocol.map": "CLIENT:SASL_SSL",
-        "ssl.keystore.type": "PEM",
-        "ssl.keystore.location": pki.issue("console", "/CN=broker", "ca"),
-        "ssl.principal.mapping.rules": "RULE:^CN=(.*?),OU=Apps.*$/$1/L,DEFAULT",
-        "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
-        f"{oauth}.jaas.config": jaas(OAUTH, unsecuredLoginStringClaim_sub="unused", **trust),
-        f"{oauth}.server.callback.handler.class":
-            f"{MODULES}.oauthbearer.OAuthBearerValidatorCallbackHandler",
-        "sasl.oauthbearer.jwks.endpoint.url": provider.url,
-        "sasl.oauthbearer.expected.issuer": identity.ISSUER,
-        "sasl.oauthbearer.expected.audience": identity.AUDIENCE,
-        "sasl.oauthbearer.clock.skew.seconds": 0,
-    }
+    settings = tls_settings(pki, provider)
     node = site.node("console-tls", settings)
     web = Web(node.ports["console"], site.tls())
     expect(web.get("/api/session").ok()["takes_tokens"], True, "the offer of tokens")
@@ -190,8 +182,7 @@ def check_tls_with_tokens_and_certificates(site):
     eventually(brief.principal, None, "the session of an expired token")
     node.kill()
 
-    required = {"listener.name.console.ssl.client.auth": "required"}
-    node.configure(settings | required | {"console.security.protocol": "SSL"})
+    node.configure(settings | BY_CERTIFICATE)
     node.start()
     assert "certificate" in web.get("/").error(40301)
     certified = Console(Web(web.port, site.tls(pki.client)))

@@ -8,10 +8,18 @@ import pathlib
 import time
 import urllib.parse
 
-from nodes import PASSWORDS
+import identity
+from nodes import PASSWORDS, sasl_settings
 from report import eventually, expect
+from secured import MODULES, OAUTH, jaas
 from tools import TOOL_S
 from web import Web
+
+# With `tls_settings`: the console's user is that of the client's certificate.
+BY_CERTIFICATE = {
+    "listener.name.console.ssl.client.auth": "required",
+    "console.security.protocol": "SSL",
+}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -119,3 +127,23 @@ def await_commands(node, count):
         return names.count("corelog-command")
 
     eventually(running, count, "the threads of commands")
+
+
+def tls_settings(pki, provider):
+    """A node with TLS, whose users log in with a password, or with a token of `provider`."""
+    trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": pki.ca}
+    oauth = "listener.name.client.oauthbearer.sasl"
+    return sasl_settings("client") | trust | {
+        "listener.security.protocol.map": "CLIENT:SASL_SSL",
+        "ssl.keystore.type": "PEM",
+        "ssl.keystore.location": pki.issue("console", "/CN=broker", "ca"),
+        "ssl.principal.mapping.rules": "RULE:^CN=(.*?),OU=Apps.*$/$1/L,DEFAULT",
+        "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
+        f"{oauth}.jaas.config": jaas(OAUTH, unsecuredLoginStringClaim_sub="unused", **trust),
+        f"{oauth}.server.callback.handler.class":
+            f"{MODULES}.oauthbearer.OAuthBearerValidatorCallbackHandler",
+        "sasl.oauthbearer.jwks.endpoint.url": provider.url,
+        "sasl.oauthbearer.expected.issuer": identity.ISSUER,
+        "sasl.oauthbearer.expected.audience": identity.AUDIENCE,
+        "sasl.oauthbearer.clock.skew.seconds": 0,
+    }

@@ -18,7 +18,7 @@ export function allowErrors(...patterns) {
   allowed.push(...patterns);
 }
 
-function watch(context, origin) {
+function watch(context, origins) {
   context.on("weberror", (event) => errors.push(`exception: ${event.error().stack}`));
   // Chromium also logs each violation of the content security policy as an error.
   context.on("console", (message) => {
@@ -26,7 +26,8 @@ function watch(context, origin) {
   });
   context.on("request", (request) => {
     const url = new URL(request.url());
-    if (url.protocol !== "data:" && url.origin !== origin) errors.push(`a request to ${url}`);
+    const isOwn = url.protocol === "data:" || origins.includes(url.origin);
+    if (!isOwn) errors.push(`a request to ${url}`);
   });
   context.on("dialog", (dialog) => {
     errors.push(`the browser's own dialog: ${dialog.message()}`);
@@ -64,15 +65,20 @@ async function logIn(context, node, user, password) {
 
 /**
  * Opens `path` in a new profile, and waits until nothing is loading. `user` is logged in, unless
- * null. `on` is a node; by default the shared node 1.
+ * null. `on` is a node; by default the shared node 1. `certificate` is PEM with the key.
+ * `others` are further nodes that the page may visit.
  */
 export async function open(path, settings = {}) {
   const { user = "admin", password, on, theme = "light", width = 1280, height = 800 } = settings;
   browser ??= launch();
   const [running, node] = await Promise.all([browser, on ?? sharedNode()]);
+  const pem = settings.certificate && Buffer.from(settings.certificate);
   const context = await running.newContext({
     baseURL: node.url,
     viewport: { width, height },
+    // The browser does not know the tests' authority.
+    ignoreHTTPSErrors: true,
+    clientCertificates: pem ? [{ origin: node.url, cert: pem, key: pem }] : undefined,
     colorScheme: theme,
     reducedMotion: "reduce",
     locale: "en-US",
@@ -81,7 +87,7 @@ export async function open(path, settings = {}) {
   });
   contexts.push(context);
   context.setDefaultTimeout(WAIT_MS);
-  watch(context, node.url);
+  watch(context, [node, ...(settings.others ?? [])].map(({ url }) => url));
   if (options.web) await serveFiles(context);
   if (user && node.isSecured) await logIn(context, node, user, password ?? node.passwords[user]);
   const page = await context.newPage();

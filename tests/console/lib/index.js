@@ -5,6 +5,7 @@ export { allowErrors, open, visit } from "./browser.js";
 export * from "./clients.js";
 export * from "./nodes.js";
 export * from "./page.js";
+export { reverseProxy } from "./proxy.js";
 export { options } from "./runner.js";
 export { after, eventually, once, scratch, test, unique } from "./tests.js";
 

@@ -69,6 +69,11 @@ export async function single(settings = {}, { isSecured = true } = {}) {
   return new Node(await call("single", { settings, is_secured: isSecured }));
 }
 
+/** A single node with HTTPS. It has a `token` and a `certificate`, but no command line. */
+export async function withTls({ byCertificate = false } = {}) {
+  return new Node(await call("with_tls", { by_certificate: byCertificate }));
+}
+
 /** `Node.cli` of node 1. */
 export async function cli(args, settings) {
   return (await node()).cli(args, settings);

@@ -1,19 +1,8 @@
 // What the page says of a failure, whatever names the message quotes, and behind a reverse proxy.
 
-import { once } from "node:events";
-import { createServer, request } from "node:http";
 import {
-  after,
-  allowErrors,
-  assert,
-  audit,
-  cli,
-  node,
-  open,
-  see,
-  test,
-  textOf,
-  visit,
+  act, after, allowErrors, assert, audit, cli, download, eventually, node, open, produce,
+  reverseProxy, rows, see, single, test, textOf, visit,
 } from "../lib/index.js";
 
 test.long("a name in a message does not change what the failure is", async () => {
@@ -33,23 +22,34 @@ test.long("a name in a message does not change what the failure is", async () =>
 });
 
 test.long("the page says that a proxy has dropped the port from Host", async () => {
-  const { url } = await node();
-  let dropsPort = false;
-  const proxy = createServer((asked, response) => {
-    const headers = { ...asked.headers, ...(dropsPort && { host: "127.0.0.1" }) };
-    const passed = request(url + asked.url, { method: asked.method, headers }, (answer) =>
-      answer.pipe(response.writeHead(answer.statusCode, answer.headers)),
-    );
-    asked.pipe(passed).on("error", () => response.destroy());
-  });
-  await once(proxy.listen(0, "127.0.0.1"), "listening");
-  after(() => proxy.close().closeAllConnections());
-  const page = await open("/", { on: { url: `http://127.0.0.1:${proxy.address().port}` } });
+  const on = await reverseProxy(await node());
+  const page = await open("/", { on, user: null });
   allowErrors(/403/);
-  dropsPort = true;
+  on.host = "127.0.0.1";
   // The files of `--web` would not pass the proxy.
+  await page.waitForLoadState("networkidle");
   await page.context().unrouteAll();
   await page.reload();
   await see(page, "The console could not start", "proxy_set_header Host $http_host");
+  await audit(page);
+});
+
+test.long("a login, a change, a download and an outage pass a reverse proxy", async () => {
+  const behind = await single();
+  const page = await open("/topics", { on: await reverseProxy(behind) });
+  await act(page, "Create topic", { fields: { Name: "proxied", Partitions: 1 } });
+  await produce("proxied", [{ value: "first" }], { on: behind });
+  await visit(page, "/records?topic=proxied");
+  await eventually(async () => (await rows(page)).length, 1);
+  const query = new URLSearchParams({ args: '["consume","proxied"]', name: "all.jsonl" });
+  const save = () => page.evaluate((url) => location.assign(url), `/api/export?${query}`);
+  assert.equal(JSON.parse((await download(page, save)).bytes).value, "first");
+
+  await visit(page, "/");
+  await see(page, "The cluster is healthy");
+  allowErrors(/status of 502/, /ERR_(INCOMPLETE|EMPTY)/);
+  await behind.kill();
+  await see(page, "The console's server does not answer", "The cluster's health is unknown");
+  assert.doesNotMatch(await textOf(page), /healthy|1 of 1/);
   await audit(page);
 });

@@ -67,6 +67,18 @@ test("a group with a hostile name shows its lag, and is reset and deleted", asyn
   assert.ok(!(await names()).includes(group));
 });
 
+test("a lag without a partition is a lower bound, and is in sight beside a long name", async () => {
+  const [topic, group] = [await filled(), unique("long".repeat(50))];
+  await commit(group, topic, [1]);
+  const page = await open(`/groups?q=${topic}`);
+  await see(page.locator("tbody"), "≥ 3", "No offset in 1 partition", "≥ 3 h");
+  const frame = page.locator(".table-scroll");
+  assert.ok(await frame.evaluate((it) => it.scrollWidth <= it.clientWidth));
+  await visit(page, path(group));
+  await see(page.locator(".stats"), "≥ 3", "No offset in 1 partition");
+  await cli(["group", "delete", group]);
+});
+
 test.long("reset to the end, an offset, a time, and by a shift", async () => {
   const [topic, group] = [await filled(), unique("moved")];
   await commit(group, topic, [1, 1]);
@@ -129,6 +141,7 @@ test.long("a user who may only describe a group sees its lag, and cannot delete 
   const found = (await rows(page)).map((row) => [row[0], ...row.slice(5)]);
   assert.deepEqual(found, [[group, "4", "–"]]);
   await visit(page, path(group));
+  await see(page, "Your rights do not cover every figure", "TOPIC_AUTHORIZATION_FAILED");
   const { error } = await act(page, "Delete", { confirm: group, fails: true });
   assert.match(error, /GROUP_AUTHORIZATION_FAILED/);
   assert.ok((await names()).includes(group));

@@ -4,6 +4,8 @@ import {
   act,
   assert,
   audit,
+  commit,
+  consumer,
   eventually,
   open,
   openAction,
@@ -60,4 +62,23 @@ test.long("a mirror is paused, resumed, promoted in part and failed over", async
   await submit(dialog, { confirm: "east" });
   await eventually(states, ["promoted", "failed-over"]);
   await on.cli(["produce", "orders"], { input: "d\n" });
+});
+
+test.long("after a failover a group continues where it was at the lost source", async () => {
+  const [source, on] = [await single({}, { isSecured: false }), await single()];
+  await source.cli(["topic", "create", "orders", "--partitions=1"]);
+  await source.cli(["produce", "orders"], { input: "a\nb\nc\n" });
+  await commit("billing", "orders", [1], { on: source });
+  await on.cli(["mirror", "create", "east", `--from=${source.bootstrap}`, "--topics=orders"]);
+  const page = await open("/groups?name=billing", { on });
+  const offsets = async () => (await rows(page)).map((cells) => cells.slice(2, 5).join());
+  await eventually(offsets, ["1,3,2"]);
+  await source.kill();
+  await visit(page, "/mirrors?name=east");
+  await act(page, "Fail over", { confirm: "east" });
+  await on.cli(["produce", "orders"], { input: "d\n" });
+  // Two records from offset 1 end at 3, and from the start they would end at 2.
+  await consumer("billing", ["orders"], { on, limit: 2 });
+  await visit(page, "/groups?name=billing");
+  await eventually(offsets, ["3,4,1"]);
 });

@@ -77,7 +77,7 @@ test("drain and undrain, each with a preview", async () => {
   const { leaders } = await statusOf(2);
   const page = await open("/nodes");
   const drain = await openAction(nodeRow(page, 2), "Drain");
-  await see(drain, /hands over \d+ leadership/, /Afterwards it is (not )?safe to stop/);
+  await see(drain, /hands over the leadership of \d+ part/, /Afterwards it is (not )?safe to stop/);
   assert.equal((await statusOf(2)).leaders, leaders, "a preview changes nothing");
   await audit(page);
   await screenshot(page, "nodes-drain", { fullPage: false });
@@ -96,8 +96,17 @@ test("drain and undrain, each with a preview", async () => {
 
 test.long("the preview of a drain names the partitions that a stop would lose", async () => {
   const name = await topic("--partitions=3", "--replication-factor=1");
-  const dialog = await openAction(await open("/nodes?id=3"), "Drain");
-  await see(dialog, "Afterwards it is not safe to stop", new RegExp(`${name}-\\d.* offline`));
+  const id = (await cli(["cluster", "status"])).quorum.leader;
+  after(() => attempt(["cluster", "undrain", id]));
+  const page = await open(`/nodes?id=${id}`);
+  const dialog = await openAction(page, "Drain");
+  const offline = new RegExp(`${name}-\\d.* offline`);
+  await see(dialog, "Afterwards it is not safe to stop", offline);
+  const counts = /leadership of (\d+) partitions? and the quorum\.\s*It still leads (\d+)/;
+  const [, moved, kept] = counts.exec(await textOf(dialog)).map(Number);
+  assert.equal(moved + kept, (await statusOf(id)).leaders);
+  await submit(dialog);
+  await see(await openAction(page, "Jobs"), "Needs attention", "not safe to stop");
 });
 
 test.long("balance moves what its preview lists", async () => {
@@ -115,7 +124,7 @@ test.long("balance moves what its preview lists", async () => {
   assert.equal((await statusOf(3)).replicas, to);
   allowErrors(/status of 400/);
   const { error } = await act(page, "Balance", { fields: { Throttle: "fast" }, fails: true });
-  assert.match(error, /--throttle/);
+  assert.match(error, /Throttle: not /);
 });
 
 test.long("a throttled balance shows its progress, and can be stopped and cancelled", async () => {
@@ -151,6 +160,8 @@ test.long("with a node killed, the others still show", async () => {
   await see(dialog, "not safe to stop", "The quorum would lose its majority");
   await visit(page, "/nodes?id=3&tab=cores");
   await see(page, "Broker 3 is fenced", "The node does not report its cores");
+  await visit(page, "/nodes?id=3&tab=settings");
+  await see(page, "only the broker itself has its settings");
   await visit(page, "/nodes?id=2&tab=settings");
   await see(page, "node.id");
 });

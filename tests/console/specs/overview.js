@@ -1,11 +1,13 @@
 // The overview: the guide, the verdict, the charts and the rankings.
 
 import {
-  act, assert, audit, commit, eventually, HOSTILE, node, open, produce, rows, screenshot, see,
-  single, test, textOf, traffic, unique,
+  act, after, assert, attempt, audit, cli, commit, eventually, HOSTILE, node, open, produce, rows,
+  screenshot, see, single, test, textOf, traffic, unique, visit,
 } from "../lib/index.js";
 
 const HOUR_MS = 3_600_000;
+// On a busy machine a survey of the lag is slow, and the next one follows up to 5 minutes later.
+const SURVEY_MS = 330_000;
 
 /** The card with this heading. */
 function card(page, name) {
@@ -132,4 +134,61 @@ test.long("a killed node is a fault with a remedy, and a gap in the charts", asy
   await third.start();
   await see(page, "The cluster is healthy", "3 of 3");
   await eventually(async () => (await textOf(page)).includes("The charts have gaps"), false);
+});
+
+/** Groups on every coordinator, each 1,000 behind in each of three partitions. */
+async function lagging(...flags) {
+  const topic = unique("behind");
+  await cli(["topic", "create", topic, "--partitions=3", ...flags]);
+  const groups = [..."abcdef"].map((letter) => `${topic}-${letter}`);
+  after(() => eventually(() => cli(["topic", "delete", topic])));
+  await produce(topic, Array.from({ length: 3000 }, (_, at) => ({ partition: at % 3 })));
+  for (const group of groups) await commit(group, topic, [0, 0, 0]);
+  return { topic, groups };
+}
+
+/** The lag of the cluster at each sample after `since` at which every broker knows its own. */
+async function totals(since) {
+  const { brokers } = await cli(["cluster", "activity", "--no-rates", `--since=${since}`]);
+  const lagsAt = (time) =>
+    brokers.map(({ history: it }) => it.lag_records[it.time_ms.indexOf(time)]);
+  const known = brokers[0].history.time_ms.map(lagsAt).filter((all) => all.every(Number.isInteger));
+  return known.map((lags) => lags.reduce((sum, lag) => sum + lag));
+}
+
+test.long("a drain moves groups between nodes, and leaves their total lag as it is", async () => {
+  await lagging();
+  after(() => attempt(["cluster", "undrain", 2]));
+  const { groups } = await cli(["group", "list", "--lag"]);
+  const lag = groups.reduce((sum, group) => sum + group.lag, 0);
+  let since = Date.now();
+  await eventually(async () => (await totals(since)).at(-1), lag, SURVEY_MS);
+  since = Date.now();
+  for (const verb of ["drain", "undrain"]) {
+    await cli(["cluster", verb, 2]);
+    const moved = Date.now();
+    await eventually(async () => (await totals(moved)).length >= 2);
+  }
+  assert.deepEqual([...new Set(await totals(since))], [lag]);
+});
+
+test.long("after a failover the lag is a lower bound while a partition is offline", async () => {
+  const { groups } = await lagging("--replication-factor=1");
+  const { leader } = (await cli(["cluster", "status"])).quorum;
+  const [lost, on] = [await node(leader), await node((leader % 3) + 1)];
+  const page = await open("/", { on });
+  const unread = page.locator(".stat", { hasText: "Unread records" });
+  const isRanked = async () => (await textOf(card(page, "Most lagging groups"))).includes("3,000");
+  await eventually(isRanked, true, SURVEY_MS);
+  await lost.kill();
+  await see(page, "2 of 3", new RegExp(`node [^${leader}] is controller`));
+  await see(unread, /≥ 1\d(\.\d)? k/, "a part of the lag is unknown");
+  await see(card(page, "Most lagging groups"), "≥ 2,000", "some groups may be missing");
+  assert.match(await on.cli(["cluster", "activity"], { isText: true }), / 2000\+ /);
+  await audit(page);
+  await screenshot(page, "overview-partial");
+  await visit(page, `/groups?name=${groups[0]}`);
+  await see(page, "≥ 2,000", "a partition has no leader");
+  await act(page, "Delete", { confirm: groups[0] });
+  await lost.start();
 });

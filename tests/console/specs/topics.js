@@ -96,9 +96,9 @@ test("trim by time, by offset and completely, after a preview", async () => {
     return new Date(ms - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
   }, Date.now() - 2.5 * HOUR_MS);
   for (const [fields, preview, expected] of [
-    [{ Time: local }, "Deletes 2 records and keeps 4", [1, 1]],
-    [{ Delete: "offset", Offset: 2, Partition: 1 }, "Deletes 1 record and keeps 1", [1, 2]],
-    [{ Delete: "end" }, "Deletes 3 records and keeps 0", [3, 3]],
+    [{ Time: local }, "Deletes 2 offsets and keeps 4", [1, 1]],
+    [{ Delete: "offset", Offset: 2, Partition: 1 }, "Deletes 1 offset and keeps 1", [1, 2]],
+    [{ Delete: "end" }, "Deletes 3 offsets and keeps 0", [3, 3]],
   ]) {
     const before = await starts();
     const dialog = await openAction(page, "Trim", fields);
@@ -163,7 +163,7 @@ test.long("a change whose answer breaks off cannot be submitted again", async ()
   });
   const dialog = await openAction(page, "Add partitions", { Partitions: 3 });
   await dialog.locator("button[type=submit]:enabled").click();
-  await see(dialog, "The change continues. Follow it under Jobs.");
+  await see(dialog, "the result is unknown", "Look under Jobs");
   assert.doesNotMatch(await dialog.innerText(), /The command failed/);
   assert.ok(await dialog.locator("button[type=submit]").isDisabled());
   assert.ok(await dialog.getByLabel("Partitions", { exact: true }).isDisabled());

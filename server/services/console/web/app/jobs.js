@@ -2,7 +2,7 @@
 
 import { ago, commandLine, time } from "../lib/format.js";
 import { html, useEffect, useRef, useState } from "../lib/html.js";
-import { messageOf } from "../lib/http.js";
+import { isReachable, messageOf } from "../lib/http.js";
 import { attended, cancelJob, isRunning, jobs, loadJobs } from "../lib/jobs.js";
 import { refreshAll, useIsVisible } from "../lib/query.js";
 import { useStore } from "../lib/store.js";
@@ -11,6 +11,7 @@ import { Dialog } from "../ui/dialog.js";
 import { Badge } from "../ui/display.js";
 import { Icon } from "../ui/icon.js";
 import { Empty, Notice, Spinner } from "../ui/loaded.js";
+import { Message } from "../ui/message.js";
 import { toast } from "../ui/toast.js";
 
 /** @typedef {import("../lib/jobs.js").Job} Job */
@@ -23,6 +24,17 @@ function titleOf({ args }) {
     .slice(0, 2)
     .filter((word) => !word.startsWith("-"))
     .join(" ");
+}
+
+/**
+ * @param {Job} job One that has ended.
+ * @returns {[import("../ui/display.js").Tone, string]}
+ */
+function verdictOf({ exit, kind }) {
+  if (exit === 0) return ["ok", "Done"];
+  if (kind === "stopped") return ["warn", "Stopped"];
+  if (kind === "lost") return ["warn", "Unknown"];
+  return exit === 10 ? ["warn", "Needs attention"] : ["bad", "Failed"];
 }
 
 /** Polls while a job runs, and announces the end of each job that no dialog follows. */
@@ -52,12 +64,8 @@ function useJobs() {
 function JobItem({ job }) {
   const [refusal, setRefusal] = useState("");
   const stop = () => cancelJob(job.id).catch((error) => setRefusal(messageOf(error)));
-  const [tone, verdict] =
-    job.exit === 0
-      ? ["ok", "Done"]
-      : job.exit === 10
-        ? ["warn", "Not complete"]
-        : ["bad", "Failed"];
+  const [tone, verdict] = verdictOf(job);
+  const progress = useStore(isReachable) ? job.progress || "Running" : "The node does not answer";
   return html`<li class="job">
     <div class="row">
       <strong>${titleOf(job)}</strong>
@@ -67,8 +75,8 @@ function JobItem({ job }) {
         : html`<${Badge} tone=${tone}>${verdict}<//>`}
     </div>
     <code class="muted break">${commandLine(job.args)}</code>
-    ${isRunning(job) && html`<${Spinner} label=${job.progress || "Running"} />`}
-    ${job.error && html`<p class="lines tone-bad">${job.error}</p>`}
+    ${isRunning(job) && html`<${Spinner} label=${progress} />`}
+    ${job.error && html`<p class="tone-${tone}"><${Message} text=${job.error} /></p>`}
     ${refusal && html`<${Notice} tone="bad">${refusal}<//>`}
   </li>`;
 }

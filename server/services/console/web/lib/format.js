@@ -51,6 +51,16 @@ export function integer(value) {
   return value === null || value === undefined ? MISSING : GROUPED.format(value);
 }
 
+/**
+ * Marks a figure that lacks a part as a bound.
+ * @param {string} text The formatted figure.
+ * @param {boolean | undefined} isPartial
+ * @param {string} [sign]
+ */
+export function bound(text, isPartial, sign = "≥") {
+  return isPartial && text !== MISSING ? `${sign} ${text}` : text;
+}
+
 export const compact = orMissing((value) =>
   scaled(value, 1000, ["", " k", " M", " G", " T", " P"]),
 );

@@ -9,7 +9,7 @@ export const loginDemands = new Store(0);
 
 /**
  * @typedef {"denied" | "no_topic" | "no_group" | "no_transactional_id" | "no_authorizer" |
- *   "other"} FailureKind
+ *   "stopped" | "other"} FailureKind
  */
 
 /** A refused request or a failed command. */

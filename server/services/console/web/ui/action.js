@@ -2,14 +2,15 @@
 
 import { useCommand } from "../lib/api.js";
 import { visible } from "../lib/format.js";
-import { html, useEffect, useState } from "../lib/html.js";
+import { html, useEffect, useRef, useState } from "../lib/html.js";
 import { useSession } from "../lib/session.js";
 import { Button, CopyButton } from "./button.js";
-import { CONTINUES, useChange } from "./change.js";
+import { useChange } from "./change.js";
 import { CommandLine, Json } from "./code.js";
 import { Dialog } from "./dialog.js";
 import { TextField } from "./fields.js";
 import { Boundary, Loaded, Notice, Spinner } from "./loaded.js";
+import { Message, withLabels, Wording } from "./message.js";
 import { toast } from "./toast.js";
 
 /** @typedef {import("../lib/html.js").View} View */
@@ -31,6 +32,8 @@ import { toast } from "./toast.js";
  * @property {string} [inputFile] Shown in place of a secret input.
  * @property {boolean} [copiesInput] Offers the content of `inputFile`. Not for a password.
  * @property {string[]} [shownArgs] The words at a terminal, if they differ.
+ * @property {Record<string, string>} [labels] For messages: the field of a flag, if it is named
+ *   otherwise.
  * @property {string} [confirm] The name that the user must type.
  * @property {string[] | null} [preview] A command that reads, run before the change.
  * @property {(value: any) => View} [renderPreview]
@@ -88,11 +91,15 @@ function usePreview(args, input, isIdle) {
   return settled === key ? query : { ...query, isLoading: args !== null };
 }
 
+/** @type {(one: Props, other: Props) => boolean} */
+const isSameCommand = (one, other) =>
+  one.input === other.input && JSON.stringify(one.args) === JSON.stringify(other.args);
+
 /** @param {Props & {onClose: () => void}} props */
 function ActionDialog(props) {
   const { label, title = label, submit = label, args, input, confirm, preview, onClose } = props;
   const change = useChange(props.reads);
-  const { isRunning, isDetached, outcome, error } = change;
+  const { isRunning, isDetached, outcome, problem } = change;
   const isIdle = !isRunning && !isDetached && !outcome;
   const [typed, setTyped] = useState("");
   // The page's data, and so the arguments, may change under a command that has started.
@@ -117,30 +124,64 @@ function ActionDialog(props) {
       if (location.href === view) props.onDone?.(ended);
     });
   };
-  const kind = hasConfirm || props.kind === "danger" ? "danger" : "primary";
-  const footer = html`
+  const isDanger = hasConfirm || props.kind === "danger";
+  const footer = html`<${Buttons} ...${{ change, submit, isDanger, isReady, onClose }} />`;
+  const form = useRef(/** @type {HTMLElement | null} */ (null));
+  const reword = (/** @type {string} */ text) => withLabels(text, form.current, props.labels);
+  const shown = preview && html`<${Preview} query=${previewed} view=${props.renderPreview} />`;
+  // What keeps the user from submitting stays in sight, however long the form is.
+  const isObjection = Boolean(previewed.error || previewed.exit);
+  // A refusal is about the command as it was submitted, and not about its correction.
+  const isCorrected = problem?.tone === "bad" && !isSameCommand(started, props);
+  const notices = { preview: isObjection && shown, problem: !isCorrected && problem, obstacle };
+  const confirmation = { name: confirm, value: typed, onChange: setTyped, disabled: !isIdle };
+  const pinned = html`
+    <${Notices} ...${notices} />
+    ${hasConfirm && !outcome && html`<${Confirmation} ...${confirmation} />`}
+    <${Command} ...${isIdle ? props : started} />
+  `;
+  return html`<${Wording.Provider} value=${reword}>
+    <${Dialog} ...${{ title, onClose, onSubmit, pinned, footer }} wide=${props.wide}>
+      <${Boundary} what="this dialog">
+        ${outcome
+          ? html`<${Result} outcome=${outcome} view=${started.renderResult} />`
+          : html`<fieldset class="stack" ref=${form} disabled=${!isIdle}>
+              ${props.children}${!isObjection && shown}
+            </fieldset>`}
+      <//>
+    <//>
+  <//>`;
+}
+
+/**
+ * @param {{change: ReturnType<typeof useChange>, submit: string, isDanger: boolean,
+ *   isReady: boolean, onClose: () => void}} props
+ */
+function Buttons({ change, submit, isDanger, isReady, onClose }) {
+  const kind = isDanger ? "danger" : "primary";
+  const { isRunning, isDetached, outcome } = change;
+  const close = outcome ? "Done" : isRunning ? "Continue in background" : "Cancel";
+  return html`
     ${isRunning && html`<${Spinner} label=${change.progress ?? "Running"} />`}
     ${change.job && html`<${Button} onClick=${change.cancel}>Stop<//>`}
-    <${Button} key="close" onClick=${onClose}>
-      ${outcome ? "Done" : isIdle ? "Cancel" : "Continue in background"}
-    <//>
+    <${Button} key="close" onClick=${onClose}>${isDetached ? "Close" : close}<//>
     ${!outcome &&
     html`<${Button} type="submit" kind=${kind} class="solid" disabled=${!isReady}>${submit}<//>`}
   `;
-  const form = html`<fieldset class="stack" disabled=${!isIdle}>
-    ${props.children}
-    ${preview && html`<${Preview} query=${previewed} view=${props.renderPreview} />`}
-    ${hasConfirm && html`<${Confirmation} name=${confirm} value=${typed} onChange=${setTyped} />`}
-  </fieldset>`;
-  const pinned = html`<${Command} ...${isIdle ? props : started} />`;
-  return html`<${Dialog} ...${{ title, onClose, onSubmit, pinned, footer }} wide=${props.wide}>
-    <${Boundary} what="this dialog">
-      ${outcome ? html`<${Result} outcome=${outcome} view=${started.renderResult} />` : form}
-    <//>
-    ${error && html`<${Failure} message=${error} />`}
-    ${typeof obstacle === "string" && obstacle && html`<${Notice} tone="warn">${obstacle}<//>`}
-    ${isDetached && html`<${Detached} />`}
-  <//>`;
+}
+
+/**
+ * @param {{preview: View, problem?: import("./change.js").Problem | false,
+ *   obstacle?: string | boolean}} props
+ */
+function Notices({ preview, problem, obstacle }) {
+  const reason = typeof obstacle === "string" && obstacle;
+  if (!preview && !problem && !reason) return null;
+  return html`<div class="dialog-notices" role="group" aria-label="Problems" tabindex="0">
+    ${problem && html`<${Failure} key=${problem} ...${problem} />`}
+    ${reason && html`<${Notice} tone="warn">${reason}<//>`}
+    <${Boundary} what="the preview">${preview}<//>
+  </div>`;
 }
 
 /** @param {{query: import("../lib/api.js").Query<any>, view: Props["renderPreview"]}} props */
@@ -151,10 +192,13 @@ function Preview({ query, view = (value) => html`<${Json} value=${value} />` }) 
   </div>`;
 }
 
-/** @param {{name: string, value: string, onChange: (value: string) => void}} props */
-function Confirmation({ name, value, onChange }) {
+/**
+ * @param {{name: string, value: string, onChange: (value: string) => void,
+ *   disabled: boolean}} props
+ */
+function Confirmation({ name, value, onChange, disabled }) {
   const hint = html`Type <strong class="mono name">${visible(name)}</strong>`;
-  const field = { name: "confirmation", value, onChange, hint };
+  const field = { name: "confirmation", value, onChange, hint, disabled };
   return html`<${TextField} label="Type the name to confirm" mono ...${field} />`;
 }
 
@@ -190,7 +234,7 @@ function Result({ outcome, view }) {
   return html`<div class="stack" tabindex="-1" ref=${reveal}>
     ${(text || title) &&
     html`<${Notice} tone=${exit !== 0 ? "warn" : view ? "info" : "ok"} title=${title}>
-      <span class="lines">${text}</span>
+      <${Message} text=${text} />
     <//>`}
     ${view ? view(value, outcome) : exit !== 0 && html`<${Json} value=${value} label="Result" />`}
   </div>`;
@@ -204,15 +248,9 @@ function reveal(element) {
   element?.focus();
 }
 
-function Detached() {
+/** @param {import("./change.js").Problem} props */
+function Failure({ tone, title, text }) {
   return html`<div tabindex="-1" ref=${reveal}>
-    <${Notice} tone="warn" title="The connection broke">${CONTINUES}<//>
-  </div>`;
-}
-
-/** @param {{message: string}} props */
-function Failure({ message }) {
-  return html`<div tabindex="-1" ref=${reveal}>
-    <${Notice} tone="bad" title="The command failed"><span class="lines">${message}</span><//>
+    <${Notice} tone=${tone} title=${title}><${Message} text=${text} /><//>
   </div>`;
 }

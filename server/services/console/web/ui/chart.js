@@ -1,11 +1,14 @@
 // Charts over time. uPlot is loaded when the first chart appears.
 
-import { clock, compact } from "../lib/format.js";
+import { bound, clock, compact } from "../lib/format.js";
 import { html, useEffect, useRef, useState } from "../lib/html.js";
 import { useStore } from "../lib/store.js";
 import { theme } from "../lib/theme.js";
 
-/** @typedef {{label: string, values: (number | bigint | null | undefined)[]}} Series */
+/**
+ * @typedef {{label: string, values: (number | bigint | null | undefined)[], partial?: boolean[],
+ *   sign?: string}} Series `partial` marks the values that are only bounds, and `sign` which kind.
+ */
 /**
  * @typedef {object} Props
  * @property {string} label
@@ -46,11 +49,11 @@ export function Chart(props) {
   useEffect(() => plot.current?.update(), [times, series, props.spanMs]);
 
   const isEmpty = times.length < 2 || series.length === 0;
-  const legend = series.map(({ label: name, values }, index) => {
-    const value = values.at(hovered ?? -1);
+  const legend = series.map(({ label: name, values, partial, sign }, index) => {
+    const [value, isPartial] = [values.at(hovered ?? -1), partial?.at(hovered ?? -1)];
     return html`<li>
       <i style=${{ background: `var(--series-${(index % COLOURS) + 1})` }} />${name}
-      <b>${(value ?? null) === null ? "–" : format(Number(value))}</b>
+      <b>${(value ?? null) === null ? "–" : bound(format(Number(value)), isPartial, sign)}</b>
     </li>`;
   });
   return html`<div class="chart">

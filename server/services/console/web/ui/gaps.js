@@ -2,6 +2,7 @@
 
 import { html } from "../lib/html.js";
 import { Notice, Spinner } from "./loaded.js";
+import { Message } from "./message.js";
 
 /** @typedef {import("../lib/api.js").Query<import("../lib/api.js").Gaps>} Details */
 
@@ -14,7 +15,7 @@ export function Gaps({ query: { data, error } }) {
     ? { tone: "info", icon: "lock", title: "Your rights do not cover every figure" }
     : { tone: "warn", title: "Some figures are missing" };
   const sentences = gaps.map((gap) => gap[0].toUpperCase() + gap.slice(1));
-  return html`<${Notice} ...${look}><span class="lines">${sentences.join("\n")}</span><//>`;
+  return html`<${Notice} ...${look}><${Message} text=${sentences.join("\n")} /><//>`;
 }
 
 /**

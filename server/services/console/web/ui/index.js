@@ -10,6 +10,7 @@ export { Badge, Card, Facts, Meter, Name, Stat, Stats, Time } from "./display.js
 export * from "./fields.js";
 export { Icon } from "./icon.js";
 export { Empty, Loaded, Notice, Skeleton, Spinner } from "./loaded.js";
+export { Message } from "./message.js";
 export { Page, Tabs, useTab } from "./page.js";
 export { Table } from "./table.js";
 export { toast } from "./toast.js";

@@ -4,6 +4,7 @@ import { clock } from "../lib/format.js";
 import { html, useErrorBoundary, useLayoutEffect } from "../lib/html.js";
 import { Button } from "./button.js";
 import { Icon } from "./icon.js";
+import { Message } from "./message.js";
 
 /** @typedef {import("../lib/html.js").View} View */
 
@@ -61,7 +62,7 @@ function Notes({ notes }) {
   if (notes.length === 0) return null;
   const tone = notes.every(({ kind }) => kind === "remark") ? "info" : "warn";
   const lines = notes.map(({ text }) => text);
-  return html`<${Notice} tone=${tone}><span class="lines">${lines.join("\n")}</span><//>`;
+  return html`<${Notice} tone=${tone}><${Message} text=${lines.join("\n")} /><//>`;
 }
 
 /** @param {{data: unknown, view: (data: any) => View}} props */
@@ -84,7 +85,7 @@ function Failure({ query: { data, error, isLoading, refresh, updatedAt }, what }
     title=${isStale ? `Showing ${what} as of ${clock(updatedAt)}` : failed}
     actions=${html`<${Button} small disabled=${isLoading} onClick=${refresh}>Retry<//>`}
   >
-    <span class="lines">${error.message}</span>
+    <${Message} text=${error.message} />
   <//>`;
 }
 

@@ -57,17 +57,20 @@ function lonePoints({ data }, series) {
 }
 
 /**
+ * Two lines for each series: its complete values, and the partial ones, which are dotted.
  * @param {import("./chart.js").Series[]} series
  * @returns {uPlot.Series[]}
  */
 function lines(series) {
-  return series.map(({ label }, index) => {
+  return series.flatMap(({ label }, index) => {
     const stroke = token(`--series-${(index % COLOURS) + 1}`);
     // Once the colours repeat, the lines are dashed.
     const dash = index < COLOURS ? [] : [6 * devicePixelRatio, 3 * devicePixelRatio];
     const fill = index === 0 ? `${stroke}1a` : undefined;
     const points = { show: false, filter: lonePoints, size: 5, fill: stroke };
-    return { label, stroke, dash, fill, width: 1.5, points };
+    const dots = [2 * devicePixelRatio, 3 * devicePixelRatio];
+    const common = { label, stroke, width: 1.5, points };
+    return [{ ...common, dash, fill }, { ...common, dash: dots }];
   });
 }
 
@@ -117,14 +120,21 @@ export class Plot {
   /** @returns {uPlot.AlignedData} */
   #data() {
     const { times, series } = this.#props.current;
-    const columns = series.map(({ values }) =>
-      times.map((_, at) => ((values[at] ?? null) === null ? null : Number(values[at]))),
-    );
+    const columns = series.flatMap(({ values, partial = [] }) => {
+      const all = times.map((_, at) => ((values[at] ?? null) === null ? null : Number(values[at])));
+      // The dotted line joins the complete values on both sides.
+      const isDotted = (/** @type {number} */ at) => partial[at] && all[at] !== null;
+      const joins = (/** @type {number} */ at) => [at - 1, at, at + 1].some(isDotted);
+      return [
+        all.map((value, at) => (partial[at] ? null : value)),
+        all.map((value, at) => (joins(at) ? value : null)),
+      ];
+    });
     return [times, ...columns];
   }
 
   update() {
-    if (this.#props.current.series.length + 1 === this.#plot.series.length) {
+    if (2 * this.#props.current.series.length + 1 === this.#plot.series.length) {
       this.#plot.setData(this.#data());
     }
   }

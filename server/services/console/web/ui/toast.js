@@ -4,6 +4,7 @@ import { html } from "../lib/html.js";
 import { Store, useStore } from "../lib/store.js";
 import { Button } from "./button.js";
 import { Icon } from "./icon.js";
+import { Message } from "./message.js";
 
 /** @typedef {{text: string, tone: import("./display.js").Tone}} Toast */
 
@@ -36,7 +37,7 @@ export function Toasts() {
   return html`<div class="toasts" aria-live="polite">
     ${useStore(toasts).map(
       (each) => html`<div class="toast ${each.tone}" key=${each}>
-        <${Icon} name=${each.tone} /><span class="grow">${each.text}</span>
+        <${Icon} name=${each.tone} /><span class="grow"><${Message} text=${each.text} /></span>
         <${Button} kind="ghost" small icon="close" label="Dismiss" onClick=${() => dismiss(each)} />
       </div>`,
     )}

@@ -73,6 +73,7 @@ export function ResetOffsets({ group }) {
     args=${command()}
     preview=${command("--dry-run")}
     renderPreview=${renderPreview}
+    labels=${{ to: "Continue at", by: "Shift" }}
     confirm=${group.name}
     done="Reset the offsets in ${topic}"
     onOpen=${form.reset}

@@ -1,6 +1,6 @@
 // How a group's state and lag look, in the list of groups and among a topic's consumers.
 
-import { duration, integer, MISSING } from "../../lib/format.js";
+import { bound, duration, integer, MISSING, plural } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
 import { Badge, Name } from "../../ui/index.js";
@@ -11,7 +11,8 @@ import { TopicLinks } from "../../ui/names.js";
  * A row of `group list`. The optional fields come with `--lag`.
  * @typedef {{name: string, protocol_type: string | null, type: string | null, state: string | null,
  *   members?: number | null, topics?: string[], lag?: Int | null, lag_seconds?: Int | null,
- *   unknown_partitions?: number}} Listed
+ *   unknown_partitions?: number, uncommitted_partitions?: number, unknown_ages?: number,
+ *   is_lag_partial?: boolean, is_age_partial?: boolean}} Listed
  */
 
 /** @param {{state: string | null}} props */
@@ -28,12 +29,25 @@ export function age(seconds) {
 }
 
 /**
- * The lag in records. With partitions whose end is unknown it is a lower bound.
- * @param {Int | null | undefined} lag
- * @param {number | undefined} unknownPartitions
+ * Why a lag in records lacks a part; empty if it is complete.
+ * @param {number} [unknown] Partitions whose end is unknown.
+ * @param {number} [uncommitted] Partitions with records but no committed offset.
  */
-export function lagText(lag, unknownPartitions) {
-  return unknownPartitions && lag !== null ? `≥ ${integer(lag)}` : integer(lag);
+export function lagGaps(unknown, uncommitted) {
+  const reasons = [
+    unknown && `Unknown end in ${plural(unknown, "partition")}`,
+    uncommitted && `No offset in ${plural(uncommitted, "partition")}`,
+  ];
+  return reasons.filter(Boolean).join(". ");
+}
+
+/**
+ * A figure with the reason why it is partial or missing.
+ * @param {string} text
+ * @param {string} reason
+ */
+function explained(text, reason) {
+  return html`${text}${reason && html`<div class="hint">${reason}</div>`}`;
 }
 
 /** @type {import("../../ui/table.js").Column<Listed>[]} */
@@ -41,6 +55,7 @@ export const GROUP_COLUMNS = [
   {
     key: "name",
     label: "Group",
+    wrap: true,
     render: ({ name }) => html`<${Name} text=${name} href=${paths.group(name)} />`,
   },
   { key: "state", label: "State", render: ({ state }) => html`<${GroupState} state=${state} />` },
@@ -55,6 +70,7 @@ export const GROUP_COLUMNS = [
   {
     key: "topics",
     label: "Topics",
+    wrap: true,
     render: ({ topics }) => html`<${TopicLinks} names=${topics} />`,
   },
   { key: "members", label: "Members", numeric: true },
@@ -62,12 +78,16 @@ export const GROUP_COLUMNS = [
     key: "lag",
     label: "Lag in records",
     numeric: true,
-    render: (row) => lagText(row.lag, row.unknown_partitions),
+    render: (row) =>
+      explained(
+        bound(integer(row.lag), row.is_lag_partial),
+        lagGaps(row.unknown_partitions, row.uncommitted_partitions),
+      ),
   },
   {
     key: "lag_seconds",
     label: "Lag in time",
     numeric: true,
-    render: (row) => age(row.lag_seconds),
+    render: (row) => bound(age(row.lag_seconds), row.is_age_partial),
   },
 ];

@@ -1,13 +1,13 @@
 // One group: its key figures, its tabs and its actions.
 
 import { useCostlyCommand } from "../../lib/costly.js";
-import { integer, plural, sum } from "../../lib/format.js";
+import { bound, integer, plural, sum } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
 import { Gaps } from "../../ui/gaps.js";
 import { Button, Empty, Loaded, Page, Stat, Stats, Tabs, useTab } from "../../ui/index.js";
 import { DeleteGroup, ResetOffsets } from "./actions.js";
-import { age, GroupState, lagText } from "./columns.js";
+import { age, GroupState, lagGaps } from "./columns.js";
 import { Queues, Redrive } from "./queues.js";
 import { Lag, Members, Rebalances, Tasks } from "./tables.js";
 
@@ -20,24 +20,21 @@ const TABS = { lag: Lag, tasks: Tasks, members: Members, rebalances: Rebalances 
 const TYPES = { classic: "Classic protocol", share: "Share group", streams: "Streams group" };
 
 /** @param {{group: Group}} props */
-function Figures({ group: { members, partitions, rebalances } }) {
+function Figures({ group: { members, partitions, rebalances, uncommitted_partitions } }) {
   const committed = partitions.filter((row) => row.committed !== null);
-  const uncommitted = partitions.length - committed.length;
   const known = committed.filter((row) => row.lag !== null);
   const lag = known.length > 0 ? sum(known.map((row) => row.lag)) : null;
   const oldest = known.reduce((most, row) => Math.max(most, Number(row.lag_seconds ?? -1)), -1);
   const isAgeKnown = known.some((row) => row.lag_seconds !== null && (row.lag || !lag));
+  const gaps = lagGaps(committed.length - known.length, uncommitted_partitions);
+  const isAgePartial = gaps !== "" || known.some((row) => row.lag_seconds === null);
   const topics = new Set(partitions.map((row) => row.topic));
   const last = rebalances.at(-1);
   return html`<${Stats}>
-    <${Stat}
-      label="Lag in records"
-      value=${lagText(lag, committed.length - known.length)}
-      hint=${uncommitted > 0 && `No offset in ${plural(uncommitted, "partition")}`}
-    />
+    <${Stat} label="Lag in records" value=${bound(integer(lag), gaps !== "")} hint=${gaps} />
     <${Stat}
       label="Lag in time"
-      value=${age(isAgeKnown ? oldest : null)}
+      value=${bound(age(isAgeKnown ? oldest : null), isAgePartial)}
       hint="Oldest unread record"
     />
     <${Stat} label="Members" value=${integer(members.length)} />
@@ -105,7 +102,7 @@ export function GroupPage({ name }) {
   >
     <${Loaded} query=${query} what="this group">
       ${() => html`
-        ${isShare && html`<${Gaps} query=${query} />`}
+        <${Gaps} query=${query} />
         <${isShare ? Queues : Details} group=${group} />
       `}
     <//>

@@ -1,6 +1,6 @@
 // A share group: the depth of its queues, their oldest records, and its dead letters.
 
-import { duration, integer, MISSING, plural, sum } from "../../lib/format.js";
+import { bound, duration, integer, MISSING, plural, sum } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
 import { Action, Name, Notice, Stat, Stats, Table, Tabs, useTab } from "../../ui/index.js";
@@ -76,7 +76,9 @@ const COLUMNS = [
  */
 function total(queues, key) {
   const known = queues.map((row) => row[key]).filter((figure) => figure !== null);
-  return integer(known.length > 0 ? sum(known) : null);
+  // A queue that has never had a record has no figures, and lacks nothing.
+  const isPartial = queues.some((row) => row[key] === null && row.latest !== 0);
+  return bound(integer(known.length > 0 ? sum(known) : null), isPartial);
 }
 
 /**
@@ -92,10 +94,11 @@ function waiting(dead) {
 function Figures({ group: { partitions, dead_letters: dead } }) {
   const ages = partitions.map((row) => Number(row.oldest?.age_seconds ?? -1));
   const oldest = ages.reduce((most, seconds) => Math.max(most, seconds), -1);
+  const lacksAge = partitions.some((it) => it.latest === null || it.oldest?.age_seconds === null);
   return html`<${Stats}>
     <${Stat} label="Depth" value=${total(partitions, "depth")} hint="Waiting or acquired" />
     <${Stat} label="Acquired" value=${total(partitions, "acquired")} hint="Held by workers" />
-    <${Stat} label="Oldest record" value=${age(oldest < 0 ? null : oldest)} />
+    <${Stat} label="Oldest record" value=${bound(age(oldest < 0 ? null : oldest), lacksAge)} />
     <${Stat} label="Redeliveries" value=${total(partitions, "redeliveries")} />
     <${Stat}
       label="Dead letters"

@@ -1,6 +1,6 @@
 // The tabs of a group: lag by partition, members with their assignments, tasks and rebalances.
 
-import { duration, integer, MISSING, sum } from "../../lib/format.js";
+import { bound, duration, integer, MISSING, sum } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
 import { Badge, Empty, Name, Table } from "../../ui/index.js";
@@ -9,7 +9,10 @@ import { age } from "./columns.js";
 
 /** @typedef {import("./types.js").Group} Group */
 /** @typedef {import("./types.js").Partition} Partition */
-/** @typedef {import("./types.js").Member & {lag: import("./types.js").Int | null}} Member */
+/**
+ * @typedef {import("./types.js").Member &
+ *   {lag: import("./types.js").Int | null, isPartial: boolean}} Member
+ */
 /**
  * @template Row
  * @typedef {import("../../ui/table.js").Column<Row>} Column
@@ -78,7 +81,12 @@ const MEMBER_COLUMNS = [
     value: (row) => Object.keys(row.partitions),
     render: (row) => html`<${PartitionsByTopic} partitions=${row.partitions} />`,
   },
-  { key: "lag", label: "Lag in records", numeric: true },
+  {
+    key: "lag",
+    label: "Lag in records",
+    numeric: true,
+    render: (row) => bound(integer(row.lag), row.isPartial),
+  },
 ];
 
 /** The members of a share group share their partitions, so no member has a lag. */
@@ -91,10 +99,17 @@ export function Members({ group }) {
   for (const { member, lag } of group.partitions) {
     if (lag !== null) lags.set(member, sum([lags.get(member), lag]));
   }
+  const unknown = group.partitions.filter(({ lag, latest }) => lag === null && latest !== 0);
+  const lacking = new Set(unknown.map(({ member }) => member));
+  const rows = group.members.map((member) => ({
+    ...member,
+    lag: lags.get(member.id) ?? null,
+    isPartial: lacking.has(member.id),
+  }));
   return html`<${Table}
     label="Members"
     search="Search members"
-    rows=${group.members.map((member) => ({ ...member, lag: lags.get(member.id) ?? null }))}
+    rows=${rows}
     columns=${group.type === "share" ? WORKER_COLUMNS : MEMBER_COLUMNS}
     rowKey=${(/** @type {Member} */ row) => row.id}
     empty="No consumer is in the group"

@@ -12,7 +12,7 @@
  *   topics: string[], lag: Int | null, changelog_lag: Int | null}} Task
  * @typedef {{name: string, type: string, state: string, protocol_type: string | null,
  *   assignor: string | null, epoch: number | null, members: Member[], partitions: Partition[],
- *   rebalances: Rebalance[], tasks?: Task[]}} Group
+ *   rebalances: Rebalance[], tasks?: Task[], uncommitted_partitions?: number}} Group
  * @typedef {{offset: Int, age_seconds: Int | null, delivery_count: number | null,
  *   holder: string | null, held_ms: Int | null}} Oldest
  * @typedef {{topic: string, partition: number, start: Int | null, latest: Int | null,

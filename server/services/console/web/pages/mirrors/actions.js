@@ -85,6 +85,7 @@ export function Promote({ mirror: { name, state } }) {
     icon="check"
     kind="primary"
     disabled=${state === "sealed" ? SEALED : state === "paused" && "Resume the mirror first."}
+    labels=${{ wait: "Give up after" }}
     onOpen=${reset}
     ...${sealing(name, ["promote", ...flags])}
   >

@@ -19,10 +19,11 @@ import { useStatus } from "./status.js";
  *   is_lag_complete: boolean, seconds: number | null, cores: Core[],
  *   hot_cores: {problem: string, remedy: string | null}[],
  *   history: Record<string, (Int | null)[]>}} Broker
- * @typedef {{name: string, members: number, records: Int, seconds: number | null}} Group
+ * @typedef {{name: string, members: number, records: Int, seconds: number | null,
+ *   is_lag_partial: boolean, is_age_partial: boolean}} Group
  * @typedef {Map<number, Map<number, Sample>>} Samples By broker and time.
  * @typedef {{brokers: Broker[], topics: Rates[] | null, groups: Group[], samples: Samples,
- *   hasRates: boolean}} Activity
+ *   are_rates_complete: boolean, is_lag_complete: boolean, hasRates: boolean}} Activity
  * @typedef {import("../../lib/api.js").Query<Activity>} ActivityQuery
  */
 

@@ -94,11 +94,11 @@ function ChartCard({ chart: { id, title, views }, activity, ids, times, isSplit 
   const name = views.includes(chosen) ? chosen : views[0];
   const view = VIEWS[name];
   const series = useMemo(() => {
-    /** @type {(of: number[], column: string) => (number | null)[]} */
+    /** @type {(of: number[], column: string) => ReturnType<typeof line>} */
     const values = (of, column) => line(activity, of, times, column, view.combine);
     return isSplit
-      ? ids.map((node) => ({ label: `Node ${node}`, values: values([node], view.lines[0][1]) }))
-      : view.lines.map(([label, column]) => ({ label, values: values(ids, column) }));
+      ? ids.map((node) => ({ label: `Node ${node}`, ...values([node], view.lines[0][1]) }))
+      : view.lines.map(([label, column]) => ({ label, ...values(ids, column) }));
   }, [activity, times, view, isSplit, ids.join()]);
   let subtitle = view.subtitle;
   if (isSplit && view.lines.length > 1) subtitle = `${view.lines[0][0]}, by node`;
@@ -127,6 +127,7 @@ function Cards({ activity, ids, spanMs, isSplit }) {
     ${silent.length > 0 &&
     html`<${Notice} tone="warn" title="The charts have gaps">
       ${silent.map(({ id, error }) => html`<div>Node ${id}: ${error}</div>`)}
+      ${ids.length > 1 && html`<div>A dotted line lacks the figures of a node.</div>`}
     <//>`}
     <div class="grid">
       ${CHARTS.map((chart) => html`<${ChartCard} chart=${chart} ...${shared} />`)}

@@ -7,7 +7,7 @@ import { Action, Notice } from "../../ui/index.js";
 /**
  * @typedef {{node: number, dry_run: boolean, pending: number, safe_to_stop: boolean,
  *   still_leads: string[], would_be_offline: string[], would_be_under_min_isr: string[],
- *   quorum_survives: boolean, also_drained: number[]}} Drained
+ *   quorum_survives: boolean, is_quorum_pending: boolean, also_drained: number[]}} Drained
  * @typedef {{node: number, dry_run: boolean, elections: number}} Undrained
  */
 
@@ -34,10 +34,12 @@ function dangers(drained) {
 /** @param {Drained} drained */
 function showDrained(drained) {
   const { node, dry_run: isPlan, pending, safe_to_stop: isSafe, still_leads: kept } = drained;
+  const led = plural(pending - Number(drained.is_quorum_pending), "partition");
+  const handed = `the leadership of ${led}${drained.is_quorum_pending ? " and the quorum" : ""}`;
   const verdict = `${isPlan ? "Afterwards it" : "It"} is ${isSafe ? "safe" : "not safe"} to stop`;
   return html`<div class="stack">
     <p>
-      Node ${node} ${isPlan ? `hands over ${plural(pending, "leadership")}` : "is drained"}.
+      Node ${node} ${isPlan ? `hands over ${handed}` : "is drained"}.
       ${kept.length > 0 && ` It still leads ${partitions(kept)} that no other node can take.`}
     </p>
     <${Notice} tone=${isSafe ? "ok" : "warn"} title=${verdict}>

@@ -3,7 +3,7 @@
 import { html, useState } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
 import { plural } from "../../lib/format.js";
-import { Button, Card, Icon } from "../../ui/index.js";
+import { Button, Card, Icon, Message } from "../../ui/index.js";
 import { capitalised } from "./status.js";
 
 /** @typedef {import("./status.js").Finding} Finding */
@@ -23,15 +23,6 @@ const OF_TOPICS = [
   "unreplicated"
 ];
 const OF_NODES = /^(no_|voter_|even_voters|not_a_voter|reassigning|imbalance|rack_|.*throttle)/;
-
-/**
- * The command line's messages put commands and names in backticks.
- * @param {{text: string}} props
- */
-function Message({ text }) {
-  const parts = capitalised(text).split(/`([^`]*)`/);
-  return parts.map((part, index) => (index % 2 ? html`<code>${part}</code>` : part));
-}
 
 /**
  * A broker's advice on its hot cores, as notes.
@@ -67,8 +58,8 @@ function Item({ finding, hasLink }) {
       <${Icon} name=${tone} /><span class="sr-only">${finding.is_fault ? "Fault" : "Note"}</span>
     </span>
     <div class="finding-text">
-      <strong><${Message} text=${finding.problem} /></strong>
-      <div class="muted"><${Message} text=${finding.remedy} /></div>
+      <strong><${Message} text=${capitalised(finding.problem)} /></strong>
+      <div class="muted"><${Message} text=${capitalised(finding.remedy)} /></div>
     </div>
     ${href && html`<${Button} small href=${href}>${label}<${Icon} name="right" /><//>`}
   </li>`;

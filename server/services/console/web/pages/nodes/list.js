@@ -79,8 +79,8 @@ function row(node, activity) {
   return {
     ...node,
     busy: cores.length > 0 ? highest(cores.map(({ busy }) => busy)) : null,
-    in: latest(activity, "bytes_in_per_second", total, node.id),
-    out: latest(activity, "bytes_out_per_second", total, node.id),
+    in: latest(activity, "bytes_in_per_second", total, node.id).value,
+    out: latest(activity, "bytes_out_per_second", total, node.id).value,
     fullest: byUse[0],
   };
 }

@@ -3,6 +3,8 @@
 import { HOUR_MS, PERIOD_MS } from "./activity.js";
 
 /** @typedef {import("./activity.js").Activity} Activity */
+/** @typedef {import("./activity.js").Sample} Sample */
+/** @typedef {{value: number | null, isPartial: boolean}} Figure */
 /** @typedef {(values: number[]) => number} Combine */
 
 /** @type {Combine} */
@@ -32,7 +34,25 @@ export function timesOf({ brokers, samples }, spanMs = HOUR_MS) {
 }
 
 /**
- * A column of some brokers, combined. Null where none of them has a value.
+ * A column of some brokers at one time, combined. The figure is partial if a broker has no sample,
+ * does not know its value, or knows only a part of it.
+ * @param {(Sample | undefined)[]} samples
+ * @param {string} column
+ * @param {Combine} combine
+ * @returns {Figure & {hasUnknown: boolean}}
+ */
+function combined(samples, column, combine) {
+  const values = samples.flatMap((sample) => sample?.[column] ?? []);
+  // A broker without produce requests has no latency, which is not an unknown one.
+  const isLatency = column.startsWith("produce_");
+  const hasUnknown = !isLatency && samples.some((sample) => sample?.[column] === null);
+  const isPartial = hasUnknown || samples.some((sample) => !sample || sample[`${column}_partial`]);
+  return { value: values.length > 0 ? combine(values) : null, isPartial, hasUnknown };
+}
+
+/**
+ * A column of some brokers over time. A broker that does not know its value leaves a gap, since
+ * that is usually brief, and a line without that broker would look like a dip.
  * @param {Activity} activity
  * @param {number[]} ids
  * @param {number[]} times
@@ -40,10 +60,14 @@ export function timesOf({ brokers, samples }, spanMs = HOUR_MS) {
  * @param {Combine} combine
  */
 export function line({ samples }, ids, times, column, combine) {
-  return times.map((time) => {
-    const values = ids.flatMap((id) => samples.get(id)?.get(time)?.[column] ?? []);
-    return values.length > 0 ? combine(values) : null;
-  });
+  const points = times.map((time) =>
+    combined(ids.map((id) => samples.get(id)?.get(time)), column, combine),
+  );
+  return {
+    values: points.map(({ value, hasUnknown }) => (hasUnknown ? null : value)),
+    partial: points.map(({ isPartial }) => isPartial),
+    sign: combine === lowest ? "≤" : "≥",
+  };
 }
 
 /**
@@ -52,10 +76,13 @@ export function line({ samples }, ids, times, column, combine) {
  * @param {string} column
  * @param {Combine} [combine]
  * @param {number} [id] One broker instead of all.
+ * @returns {Figure}
  */
 export function latest(activity, column, combine = total, id = undefined) {
-  if (!activity) return null;
-  const brokers = activity.brokers.filter((one) => !one.error && (id ?? one.id) === one.id);
-  const ids = brokers.map((one) => one.id);
-  return line(activity, ids, timesOf(activity, 0), column, combine)[0] ?? null;
+  if (!activity) return { value: null, isPartial: false };
+  const [time] = timesOf(activity, 0);
+  const brokers = activity.brokers.filter((one) => (id ?? one.id) === one.id);
+  const { samples } = activity;
+  const last = brokers.map((one) => (one.error ? undefined : samples.get(one.id)?.get(time)));
+  return combined(last, column, combine);
 }

@@ -6,6 +6,22 @@ import { Icon } from "../../ui/index.js";
 import { Findings, hotCores } from "../nodes/findings.js";
 
 /**
+ * In place of a verdict that could not be renewed.
+ * @param {{updatedAt?: number}} props
+ */
+export function UnknownHealth({ updatedAt }) {
+  return html`<section class="card health">
+    <div class="verdict">
+      <span class="verdict-icon muted"><${Icon} name="clock" /></span>
+      <div class="grow" aria-live="polite">
+        <h2>The cluster's health is unknown</h2>
+        <p class="muted">The last check that succeeded was at ${clock(updatedAt)}.</p>
+      </div>
+    </div>
+  </section>`;
+}
+
+/**
  * @param {{status: import("../nodes/status.js").Status, updatedAt: number,
  *   activity?: import("../nodes/activity.js").Activity}} props
  */

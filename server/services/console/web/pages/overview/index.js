@@ -1,14 +1,16 @@
 // The overview: whether the cluster is healthy, what to do if not, and what it has done lately.
 
 import { html, loadStyle } from "../../lib/html.js";
+import { isReachable } from "../../lib/http.js";
 import { paths, useParam } from "../../lib/router.js";
 import { useSession } from "../../lib/session.js";
+import { useStore } from "../../lib/store.js";
 import { Button, Empty, Loaded, Page } from "../../ui/index.js";
 import { useCluster } from "../nodes/activity.js";
 import { Charts } from "../nodes/charts.js";
 import { Figures } from "./figures.js";
 import { Guide, useGuideForEmptyCluster } from "./guide.js";
-import { Health } from "./health.js";
+import { Health, UnknownHealth } from "./health.js";
 import { Rankings } from "./rankings.js";
 
 const STYLES = ["../nodes/style.css", "./style.css"];
@@ -30,6 +32,12 @@ export default function Overview() {
   const [guide, setGuide] = useParam("guide");
   const isEmpty = useGuideForEmptyCluster(status.data);
   const showsGuide = guide ? guide === "on" : isEmpty;
+  const isCutOff = !useStore(isReachable);
+  // The figures and the verdict are about now, so those of a query that fails are not shown.
+  const now = {
+    status: isCutOff || status.error ? undefined : status.data,
+    activity: isCutOff || activity.error ? undefined : activity.data,
+  };
   if (status.error?.isDenied && activity.error?.isDenied) {
     return html`<${Page} title="Overview"><${Denied} /><//>`;
   }
@@ -41,12 +49,12 @@ export default function Overview() {
     html`<${Button} icon="terminal" onClick=${() => setGuide("on")}>Get started<//>`}
   >
     <${Loaded} query=${status} what="the cluster's health">
-      ${(/** @type {import("../nodes/status.js").Status} */ found) =>
-        html`<${Health} status=${found} activity=${activity.data} updatedAt=${status.updatedAt} />`}
+      ${() =>
+        html`<${now.status ? Health : UnknownHealth} ...${now} updatedAt=${status.updatedAt} />`}
     <//>
     ${showsGuide && html`<${Guide} onClose=${() => setGuide("off")} />`}
-    <${Figures} status=${status.data} activity=${activity.data} />
+    <${Figures} ...${now} />
     <${Charts} query=${activity} />
-    ${activity.data && html`<${Rankings} activity=${activity.data} />`}
+    ${now.activity && html`<${Rankings} activity=${now.activity} />`}
   <//>`;
 }

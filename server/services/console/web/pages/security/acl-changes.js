@@ -67,6 +67,7 @@ export function AddAcls({ label = "Add ACLs", ...first }) {
     icon="plus"
     kind="primary"
     args=${grant && ["acl", "add", ...flag("principal", principal), ...grant, ...scope]}
+    labels=${{ prefixed: "The names are prefixes" }}
     done="Added ACLs for ${principal}"
     onOpen=${form.reset}
   >
@@ -154,6 +155,8 @@ export function RemoveAcl({ acl }) {
     ...flag("operation", operationWord(acl.operation)),
     ...resource,
     ...flag("prefixed", acl.pattern_type === "PREFIXED"),
+    // Otherwise `*` would stand for the wildcard, and not for this prefix.
+    ...flag("verbatim", acl.pattern_type === "PREFIXED" && acl.resource_name === "*"),
     ...flag("host", acl.host !== "*" && acl.host),
     ...flag("deny", acl.permission === "DENY"),
   ];

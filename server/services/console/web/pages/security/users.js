@@ -110,7 +110,7 @@ function AddUser({ users }) {
   const name = form.values.name.trim();
   const exists = users.some((user) => user.name === name);
   const isComplete = name !== "" && !exists && isRepeated(form.values);
-  const flags = ["--password-file=-", ...flag("mechanism", form.values.mechanism)];
+  const flags = ["--new", "--password-file=-", ...flag("mechanism", form.values.mechanism)];
   return html`<${Action}
     label="Add user"
     icon="plus"
@@ -140,6 +140,7 @@ function ChangePassword({ user }) {
   const form = useForm({ password: "", repeated: "" });
   const { name, credentials } = user;
   const flags = [
+    "--existing",
     "--password-file=-",
     ...flag("mechanism", credentials.length === 1 && credentials[0].mechanism),
     ...flag("iterations", iterationsOf(user) > DEFAULT_ITERATIONS && iterationsOf(user)),

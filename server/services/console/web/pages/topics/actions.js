@@ -8,6 +8,9 @@ import { extent } from "./tiers.js";
 
 /** @typedef {import("./types.js").Topic} Topic */
 
+/** The topic of the schema registry. */
+export const SCHEMAS = "_schemas";
+
 /** @param {{topic: Topic}} props */
 export function Grow({ topic: { name, partitions } }) {
   const { values, field, reset } = useForm({ count: String(partitions.length + 1) });
@@ -117,12 +120,17 @@ export function DeleteTopic({ name, topic, mirror }) {
     submit="Delete topic"
     icon="trash"
     kind="danger"
-    args=${["topic", "delete", "--", name]}
+    args=${["topic", "delete", ...flag("yes", name === SCHEMAS), "--", name]}
     confirm=${name}
     done="Deleted topic ${name}"
     onDone=${() => navigate(paths.topics())}
   >
     <p>The topic, all its records${size} and its groups' offsets are deleted for good.</p>
+    ${name === SCHEMAS &&
+    html`<${Notice} tone="warn" title="All schemas of the registry are deleted with it">
+      ${"Records that were written with them can no longer be decoded. Save the schemas first, " +
+      "with corelog schema export."}
+    <//>`}
     ${mirror && html`<p>The mirror ${mirror} will copy the topic again.</p>`}
   <//>`;
 }

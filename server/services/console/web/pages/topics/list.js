@@ -38,6 +38,7 @@ const COLUMNS = [
   {
     key: "name",
     label: "Topic",
+    wrap: true,
     render: (row) => html`<span class="row">
       <${Name} text=${row.name} href=${paths.topic(row.name)} />
       ${isInternal(row) && html`<${Badge}>internal<//>`}

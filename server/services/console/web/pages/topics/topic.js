@@ -2,13 +2,13 @@
 
 import { useCommand } from "../../lib/api.js";
 import { useCostlyCommand } from "../../lib/costly.js";
-import { byteRate, bytes, integer, plural, rate, sum } from "../../lib/format.js";
+import { bound, byteRate, bytes, integer, plural, rate, sum } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { href, paths } from "../../lib/router.js";
 import { Badge, Button, Empty, Loaded, Page, Stat, Stats, Tabs, useTab } from "../../ui/index.js";
 import { RemoteStat } from "../../ui/remote.js";
 import { Acls } from "./acls.js";
-import { DeleteTopic, Grow, Pin, Replicate } from "./actions.js";
+import { DeleteTopic, Grow, Pin, Replicate, SCHEMAS } from "./actions.js";
 import { Configs, valueOf } from "./configs.js";
 import { Consumers } from "./consumers.js";
 import { Health } from "./health.js";
@@ -35,6 +35,7 @@ const POLL_MS = 5000;
 function Figures({ topic, activity }) {
   const counts = topic.partitions.map(recordsOf);
   const rates = activity?.topics ? (activity.topics[0] ?? IDLE) : undefined;
+  const known = (/** @type {string} */ text) => bound(text, !activity?.are_rates_complete);
   return html`<${Stats}>
     <${Stat}
       label="Partitions"
@@ -54,10 +55,10 @@ function Figures({ topic, activity }) {
     <${RemoteStat} remote=${topic.remote} />
     <${Stat}
       label="In"
-      value=${byteRate(rates?.bytes_in_per_second)}
-      hint=${rates && rate(rates.records_in_per_second, "records")}
+      value=${known(byteRate(rates?.bytes_in_per_second))}
+      hint=${rates && known(rate(rates.records_in_per_second, "records"))}
     />
-    <${Stat} label="Out" value=${byteRate(rates?.bytes_out_per_second)} />
+    <${Stat} label="Out" value=${known(byteRate(rates?.bytes_out_per_second))} />
   <//>`;
 }
 
@@ -71,6 +72,7 @@ function Badges({ topic, configs }) {
   return html`
     <${Health} offline=${offline.length} underReplicated=${behind.length} />
     ${topic.internal && html`<${Badge}>internal<//>`}
+    ${topic.name === SCHEMAS && html`<${Badge} tone="info" icon="schemas">Holds all schemas<//>`}
     ${valueOf(configs, "cleanup.policy")?.includes("compact") && html`<${Badge}>compacted<//>`}
     ${topic.remote?.tiered && html`<${Badge}>tiered<//>`}
     ${mirror &&
@@ -109,7 +111,7 @@ export function TopicPage({ name }) {
   const actions = html`
     <${Button} kind="primary" icon="records" href=${paths.records(name)}>Records<//>
     <${Button} icon="schemas" href=${href(paths.schemas(), { q: `${name}-` })}>Schemas<//>
-    <${Trim} name=${name} hasRemote=${Boolean(topic?.remote)} />
+    <${Trim} name=${name} hasRemote=${Boolean(topic?.remote)} configs=${configs} />
     <${DeleteTopic} name=${name} topic=${topic} mirror=${valueOf(configs, "mirror.name")} />
   `;
   const badges = topic && html`<${Badges} topic=${topic} configs=${configs} />`;

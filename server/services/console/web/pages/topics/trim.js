@@ -4,6 +4,7 @@ import { flag, integer, plural, sum } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { Action, Table, useForm } from "../../ui/index.js";
 import { NO_POSITION, PositionFields, positionWord } from "../../ui/position.js";
+import { valueOf } from "./configs.js";
 
 /** @typedef {import("./types.js").Int} Int */
 /** @typedef {{partition: number, earliest: Int, deleted: Int, kept: Int}} Deletion */
@@ -16,22 +17,34 @@ const POSITIONS = [
 /** @type {import("../../ui/table.js").Column<Deletion>[]} */
 const COLUMNS = [
   { key: "partition", label: "Partition" },
-  { key: "deleted", label: "Deleted", numeric: true },
-  { key: "kept", label: "Kept", numeric: true },
+  { key: "deleted", label: "Offsets deleted", numeric: true },
+  { key: "kept", label: "Offsets kept", numeric: true },
   { key: "earliest", label: "New earliest offset", numeric: true },
 ];
 
 /** @param {{partitions: Deletion[]}} preview */
 function renderPreview({ partitions }) {
-  const deleted = plural(sum(partitions.map((row) => row.deleted)), "record");
+  const deleted = plural(sum(partitions.map((row) => row.deleted)), "offset");
   return html`
     <p>Deletes ${deleted} and keeps ${integer(sum(partitions.map((row) => row.kept)))}.</p>
+    <p class="hint">Transaction markers and compaction leave fewer records than offsets.</p>
     <${Table} label="Preview" rows=${partitions} columns=${COLUMNS} pageSize=${6} />
   `;
 }
 
-/** @param {{name: string, hasRemote: boolean}} props */
-export function Trim({ name, hasRemote }) {
+/**
+ * Why a broker would refuse; empty if it would not, or if the configs are unknown.
+ * @param {import("./types.js").Configs} configs
+ */
+function refusal(configs) {
+  const [mirror, policy] = [valueOf(configs, "mirror.name"), valueOf(configs, "cleanup.policy")];
+  if (mirror) return `The mirror ${mirror} writes this topic. Trim the topic at the source.`;
+  if (!policy?.includes("compact") || policy.includes("delete")) return "";
+  return "A compacted topic cannot be trimmed: it keeps the last record of each key.";
+}
+
+/** @param {{name: string, hasRemote: boolean, configs: import("./types.js").Configs}} props */
+export function Trim({ name, hasRemote, configs }) {
   const form = useForm({ ...NO_POSITION, position: "time" });
   const before = positionWord(form.values);
   const flags = [...flag("before", before), ...flag("partition", form.values.partition)];
@@ -43,8 +56,10 @@ export function Trim({ name, hasRemote }) {
     submit="Delete records"
     icon="scissors"
     wide
+    outdated=${refusal(configs)}
+    labels=${{ before: "Delete" }}
     args=${command()}
-    preview=${command("--dry-run")}
+    preview=${refusal(configs) ? null : command("--dry-run")}
     renderPreview=${renderPreview}
     confirm=${name}
     done="Trimmed ${name}"

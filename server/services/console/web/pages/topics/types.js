@@ -59,7 +59,8 @@
  * @typedef {{core: number | null, busy: number, pinned: boolean}} Core
  * @typedef {{bytes_in_per_second: number, bytes_out_per_second: number,
  *   records_in_per_second: number}} Rates
- * @typedef {{topics: Rates[] | null, brokers: {id: number, cores: Core[] | null}[]}} Activity
+ * @typedef {{topics: Rates[] | null, are_rates_complete: boolean,
+ *   brokers: {id: number, cores: Core[] | null}[]}} Activity
  */
 
 export {};
