@@ -83,7 +83,10 @@ def compare_verdict(registry, case, direction, references):
     kinds = KINDS & set(re.findall("[A-Z_]+", " ".join(answer.get("messages", []))))
     java = set(case["java"][direction])
     what = f"seed {case['seed']}: {case[reader]} reads {case[writer]}: {answer}"
-    expect(answer["is_compatible"], not java, what)
+    # Java does not compare logical types. The registry does, where Java finds no fault.
+    has_new_meaning = "LOGICAL_TYPE_CHANGED" in str(answer)
+    assert not has_new_meaning or (not java and "logicalType" in case[reader] + case[writer]), what
+    expect(answer["is_compatible"], not java and not has_new_meaning, what)
     # Java throws at an ambiguous alias, and then reports nothing else.
     if AMBIGUOUS not in java:
         expect(kinds, java, what)

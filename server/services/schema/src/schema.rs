@@ -152,7 +152,7 @@ pub trait Schema: Any + fmt::Debug + Send + Sync {
     fn check_reads(&self, writer: &dyn Schema) -> Result<Vec<Incompatibility>, SchemaError>;
 
     /// A sentence for each place where this schema reads the bytes of `old` as another value,
-    /// which no compatibility level forbids.
+    /// which `check_reads` reports too, but the level NONE and other registries allow.
     fn changed_meanings(&self, _old: &dyn Schema) -> Vec<String> {
         Vec::new()
     }
@@ -166,8 +166,18 @@ pub trait Schema: Any + fmt::Debug + Send + Sync {
         out: &mut Vec<u8>,
     ) -> Result<(), SchemaError>;
 
-    /// Like `encode`, for JSON that a person may have written. Text such as `"12.50"` is not
-    /// taken for the bytes of an Avro logical type.
+    /// Like `encode`, but even a string such as `"9.5"` is the bytes of an Avro logical type.
+    fn encode_literal(
+        &self,
+        json: &str,
+        message: Option<&str>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), SchemaError> {
+        self.encode(json, message, out)
+    }
+
+    /// Like `encode`, for JSON that a person may have written. No text is taken for the bytes of
+    /// an Avro logical type.
     fn encode_plain(
         &self,
         json: &str,

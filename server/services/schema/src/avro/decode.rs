@@ -6,6 +6,7 @@
 
 use std::fmt::{self, Write};
 
+use super::byte_string;
 use super::encode::Trials;
 use super::model::{Id, Kind, Model, Record, Type};
 use super::number::push_float;
@@ -176,13 +177,18 @@ impl<'a> Decoder<'a> {
 
     /// Each byte is the character with its number.
     fn binary(&mut self, defined: &Type, bytes: &[u8]) -> Result<(), Fault> {
-        let logical = defined.logical.filter(|_| self.is_plain);
+        let is_fixed = matches!(defined.kind, Kind::Fixed(..));
+        let printed = match defined.logical {
+            Some(logical) => byte_string::printed(logical, bytes, is_fixed),
+            None => Some(bytes.into()),
+        };
+        let logical = defined.logical.filter(|_| self.is_plain || printed.is_none());
         if let Some(json) = logical.and_then(|logical| logical.show_bytes(bytes)) {
             self.out += &json;
             return Ok(());
         }
         self.out.push('"');
-        for character in bytes.iter().copied().map(char::from) {
+        for character in printed.as_deref().unwrap_or(bytes).iter().copied().map(char::from) {
             self.make_room(0)?;
             match character {
                 '"' | '\\' => self.out.extend(['\\', character]),

@@ -4,13 +4,14 @@
 //! to the branch that takes it with the fewest conversions and defaults. Among equals a scalar
 //! goes to the first, and an object is refused as ambiguous.
 
-use super::byte_string;
+use super::byte_string::{self, Strings};
+use super::logical::Logical;
 use super::model::{Field, Id, Kind, Model, Record, Type};
 use super::number::{is_integer, special_value, unscaled};
 use super::path::{Clipped, Fault};
 use crate::json::Json;
 use crate::limits::{DECODED_BYTES, DEPTH};
-use crate::schema::{JsonStyle, SchemaError};
+use crate::schema::SchemaError;
 
 /// The steps that any record may take, and those that each byte of its JSON adds. Defaults and
 /// the trial of branches could otherwise make a short record arbitrarily expensive.
@@ -27,7 +28,7 @@ const STEPS_PER_FAILURE: usize = 8;
 pub(super) fn encode(
     model: &Model,
     text: &str,
-    style: JsonStyle,
+    style: Strings,
     out: &mut Vec<u8>,
 ) -> Result<(), SchemaError> {
     let json = Json::parse(text)?;
@@ -71,7 +72,7 @@ impl Trials {
         }
         let Ok(json) = Json::parse(text) else { return false };
         let Trials { steps, allowed } = *self;
-        let (style, out) = (JsonStyle::Plain, &mut Vec::new());
+        let (style, out) = (Strings::Plain, &mut Vec::new());
         let mut encoder =
             Encoder { model, style, out, start: 0, allowed, steps, guesses: 0, in_default: false };
         // A map with the one key "map" may reach its own branch, and yet lose a level.
@@ -104,7 +105,7 @@ fn is_contested(model: &Model, branches: &[Id], index: usize, text: &str) -> boo
 
 struct Encoder<'a> {
     model: &'a Model,
-    style: JsonStyle,
+    style: Strings,
     out: &'a mut Vec<u8>,
     start: usize,
     allowed: usize,
@@ -264,9 +265,14 @@ impl Encoder<'_> {
         let text = json.as_str().ok_or_else(|| self.mismatch(id, json))?;
         let bytes: Option<Vec<u8>> = text.chars().map(|c| u8::try_from(c).ok()).collect();
         let bytes = bytes.filter(|bytes| size.is_none_or(|size| size == bytes.len()));
-        let bytes = bytes.ok_or_else(|| self.mismatch(id, json))?;
-        let refusal = |logical| byte_string::refusal(logical, &bytes, self.style, self.in_default);
-        let Some(why) = self.model.types[id].logical.and_then(refusal) else { return Ok(bytes) };
+        let mut bytes = bytes.ok_or_else(|| self.mismatch(id, json))?;
+        let Some(logical) = self.model.types[id].logical else { return Ok(bytes) };
+        let Some(why) = byte_string::refusal(logical, &bytes, self.style, self.in_default) else {
+            if size.is_none() && !self.in_default && matches!(logical, Logical::Decimal { .. }) {
+                byte_string::drop_sign_byte(&mut bytes);
+            }
+            return Ok(bytes);
+        };
         let source = if self.in_default { "default" } else { "string" };
         Err(Fault::invalid(format!("the {source} \"{}\" {why}", Clipped(text))))
     }

@@ -9,12 +9,13 @@ use super::logical::Logical;
 use super::model::{Id, Kind, Model, Type};
 use super::path::join;
 use crate::limits::{CHECK_STEPS, INCOMPATIBILITIES};
+use crate::schema::Incompatibility;
 
 /// A step of the path, a type of the new schema, and the type of the old schema that it reads.
 type Part<'a> = (Option<&'a str>, Id, Id);
 
 /// A named type is reported at its first use only.
-pub(super) fn changes(new: &Model, old: &Model) -> Vec<String> {
+pub(super) fn changes(new: &Model, old: &Model) -> Vec<Incompatibility> {
     let mut walk = Walk { new, old, branches: Branches::default(), steps: 0 };
     let (mut found, mut seen, mut path) = (Vec::new(), HashSet::new(), Vec::<&str>::new());
     let mut stack: Vec<(Part<'_>, usize)> = vec![((None, new.root, old.root), 0)];
@@ -29,12 +30,13 @@ pub(super) fn changes(new: &Model, old: &Model) -> Vec<String> {
         }
         let (to, from) = (&new.types[reader], &old.types[writer]);
         if is_resolvable(&to.kind, &from.kind) && differs(to.logical, from.logical) {
-            let place = if path.is_empty() {
-                "the value".to_owned()
-            } else {
-                format!("field '{}'", join(&path))
-            };
-            found.push(format!("{place} changes from {} to {}", describe(from), describe(to)));
+            let (kind, path) = ("LOGICAL_TYPE_CHANGED", join(&path));
+            found.push(Incompatibility {
+                kind,
+                path,
+                reader: describe(to),
+                writer: describe(from),
+            });
         }
         let parts = walk.parts(reader, writer);
         walk.steps += parts.len();

@@ -30,6 +30,7 @@ use crate::column::Column;
 use crate::json::Json;
 use crate::limits::DEPTH;
 use crate::schema::{Format, Incompatibility, JsonStyle, Reference, Schema, SchemaError};
+use byte_string::Strings;
 use decode::Labels;
 use model::{Kind, Model};
 use printer::Form;
@@ -94,15 +95,31 @@ impl Schema for Model {
 
     fn check_reads(&self, writer: &dyn Schema) -> Result<Vec<Incompatibility>, SchemaError> {
         let writer: &dyn Any = writer;
-        compatibility::check(self, writer.downcast_ref().expect("the writer's schema is Avro"))
+        let writer = writer.downcast_ref().expect("the writer's schema is Avro");
+        let faults = compatibility::check(self, writer)?;
+        Ok(if faults.is_empty() { meaning::changes(self, writer) } else { faults })
     }
 
     fn changed_meanings(&self, old: &dyn Schema) -> Vec<String> {
-        (old as &dyn Any).downcast_ref().map_or_else(Vec::new, |old| meaning::changes(self, old))
+        let Some(old) = (old as &dyn Any).downcast_ref() else { return Vec::new() };
+        let sentence = |Incompatibility { path, reader, writer, .. }| match path.is_empty() {
+            true => format!("the value changes from {writer} to {reader}"),
+            false => format!("field '{path}' changes from {writer} to {reader}"),
+        };
+        meaning::changes(self, old).into_iter().map(sentence).collect()
     }
 
     fn encode(&self, json: &str, _: Option<&str>, out: &mut Vec<u8>) -> Result<(), SchemaError> {
-        encode::encode(self, json, JsonStyle::Standard, out)
+        encode::encode(self, json, Strings::Standard, out)
+    }
+
+    fn encode_literal(
+        &self,
+        json: &str,
+        _: Option<&str>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), SchemaError> {
+        encode::encode(self, json, Strings::Literal, out)
     }
 
     fn encode_plain(
@@ -111,7 +128,7 @@ impl Schema for Model {
         _: Option<&str>,
         out: &mut Vec<u8>,
     ) -> Result<(), SchemaError> {
-        encode::encode(self, json, JsonStyle::Plain, out)
+        encode::encode(self, json, Strings::Plain, out)
     }
 
     fn decode(&self, payload: &[u8], style: JsonStyle) -> Result<String, SchemaError> {

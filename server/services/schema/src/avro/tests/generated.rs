@@ -10,7 +10,7 @@ const INTS: &str = "0 1 -1 86399999 86400000 2147483647 -2147483648";
 const LONGS: &str = "0 1 -1 86400000 1709164800001 9007199254740993 -9223372036854775808";
 const FLOATS: &str = "0.0 -0.0 1.0 0.1 0.53 1.0E-5 3.4E38 'NaN' '-Infinity'";
 const TEXTS: &str = "'' 'A' '5' 'NaN' 'é' '1970-01-01' '00:00:00.000' '1970-01-01T00:00:00.000Z'";
-const DECIMALS: &str = r"'5' 'A' 'n/a' '\u0000' 'û' '\u0000\u0080' ';\u009AÉÿ'";
+const DECIMALS: &str = r"'\u00005' 'A' '\u0000n/a' '\u0000' 'û' '\u0000\u0080' ';\u009AÉÿ'";
 
 /// A keyword, its attributes, and values in Avro's JSON encoding.
 const SCALARS: [(&str, &str, &str); 21] = [
@@ -32,9 +32,13 @@ const SCALARS: [(&str, &str, &str); 21] = [
     ("bytes", ",'logicalType':'big-decimal'", r"'\u00025\u0004'"),
     ("enum", ",'symbols':['A','NaN']", "'A' 'NaN'"),
     ("fixed", ",'size':1", "'A' '5' 'ÿ'"),
-    ("fixed", ",'size':2,'logicalType':'decimal','precision':4,'scale':1", r"'ÿÿ' '\u00005' '$5'"),
+    ("fixed", ",'size':2,'logicalType':'decimal','precision':4,'scale':1", r"'ÿÿ' '\u00005' 926.9"),
     ("fixed", ",'size':12,'logicalType':'duration'", r"'abc\u0000abc\u0000abcd'"),
-    ("fixed", ",'size':16,'logicalType':'uuid'", "'0123456789abcdeÿ' '0123456789abcdef'"),
+    (
+        "fixed",
+        ",'size':16,'logicalType':'uuid'",
+        "'0123456789abcdeÿ' '30313233-3435-3637-3839-616263646566'",
+    ),
 ];
 
 /// The names of fields and the keys of maps, most of which also name a branch.

@@ -326,7 +326,8 @@ fn logical_types_are_plain_and_come_back() {
         ("'bytes'", decimal, "'\\u0000\\u0080'", "1.28"),
         ("'bytes'", decimal, "'û'", "-0.05"),
         (&fixed(10), decimal, "'ÿÿÿÿÿÿÿÿÿ\\u0000'", "-2.56"),
-        (&fixed(16), "'uuid'", "'0000000000000001'", uuid),
+        (&fixed(16), "'uuid'", "'000000000000000ÿ'", &uuid.replace("31'", "ff'")),
+        (&fixed(16), "'uuid'", uuid, uuid),
     ] {
         let schema = schema(&format!("{{'type':{base},'logicalType':{logical}}}"));
         let bytes = encode(&*schema, standard).expect(standard);

@@ -12,6 +12,11 @@ fn plain(schema: &dyn Schema, text: &str) -> Result<Vec<u8>, SchemaError> {
     schema.encode_plain(&json(text), None, &mut out).map(|()| out)
 }
 
+fn literal(schema: &dyn Schema, text: &str) -> Result<Vec<u8>, SchemaError> {
+    let mut out = Vec::new();
+    schema.encode_literal(&json(text), None, &mut out).map(|()| out)
+}
+
 fn fixed(size: usize, logical: &str) -> String {
     format!("{{'type':'fixed','name':'F','size':{size},'logicalType':{logical}}}")
 }
@@ -20,10 +25,13 @@ fn fixed(size: usize, logical: &str) -> String {
 fn text_is_not_taken_for_bytes() {
     let default = |text: &str| with_field(&format!("'type':{MONEY},'default':'{text}'"));
     let nanos = MILLIS.replace("millis", "nanos");
-    for (text, value, part, is_standard) in [
+    for (text, value, part, is_literal) in [
         (MONEY, "'12.50'", "2112952865.76, which has more than 9 digits", false),
         (MONEY, "''", "is no decimal", false),
         (MONEY, "'5'", "the bytes of 0.53", true),
+        (MONEY, "'9.5'", "the bytes of 37473.81", true),
+        (MONEY, "'9,5'", "without quotes", true),
+        (MONEY, "'-1e3'", "without quotes", true),
         (MONEY, "'n/a'", "without quotes", true),
         (MONEY, "'n/a\\r'", "without quotes", false),
         (MONEY, "'néant'", "without quotes", false),
@@ -42,7 +50,39 @@ fn text_is_not_taken_for_bytes() {
         (&nanos, "'2024-01-31T00:00:00.0000000001Z'", "a timestamp like", false),
     ] {
         assert_refused(plain(&*schema(text), value), part);
-        assert_eq!(encode(&*schema(text), value).is_ok(), is_standard, "{value} for {text}");
+        assert!(encode(&*schema(text), value).is_err(), "{value} for {text}");
+        assert_eq!(literal(&*schema(text), value).is_ok(), is_literal, "{value} for {text}");
+    }
+}
+
+#[test]
+fn bytes_that_spell_a_number_are_printed_in_a_form_that_does_not() {
+    let pair = fixed(2, "'decimal','precision':4,'scale':1");
+    for (text, stored, standard, value) in [
+        (MONEY, &b"\x069.5"[..], "'\\u00009.5'", "37473.81"),
+        (MONEY, b"\x025", "'\\u00005'", "0.53"),
+        (MONEY, b"\x04\x005", "'\\u0000\\u00005'", "0.53"),
+        (MONEY, b"\x04\xa35", "'ÿ£5'", "-237.55"),
+        (MONEY, b"\x06\x00\xa35", "'\\u0000£5'", "417.81"),
+        (MONEY, b"\x02A", "'A'", "0.65"),
+        (&pair, b"$5", "926.9", "926.9"),
+    ] {
+        let schema = schema(text);
+        assert_eq!(schema.decode(stored, Standard), Ok(json(standard)));
+        assert_eq!(schema.decode(stored, Plain), Ok(json(value)));
+        assert_eq!(encode(&*schema, standard).as_deref(), Ok(stored), "{standard}");
+    }
+}
+
+#[test]
+fn every_short_decimal_comes_back_from_the_standard_style() {
+    let schema = schema(MONEY);
+    for [high, low] in (0..=u16::MAX).map(u16::to_be_bytes) {
+        let (stored, mut again) = ([4, high, low], Vec::new());
+        let printed = schema.decode(&stored, Standard).expect("a decimal");
+        assert!(printed.trim_matches('"').parse::<f64>().is_err(), "{printed} reads as a number");
+        schema.encode(&printed, None, &mut again).expect(&printed);
+        assert_eq!(again, stored, "{printed}");
     }
 }
 
@@ -131,9 +171,10 @@ fn a_changed_meaning_is_found() {
         let list = |items: &str| format!("'type':{{'type':'array','items':{items}}}");
         let new = schema(&record("R", &format!("{{'name':'g','aliases':['f'],{}}}", list(new))));
         let expected = (!change.is_empty()).then(|| format!("field 'g[]' changes from {change}"));
-        assert_eq!(
-            new.changed_meanings(&*schema(&with_field(&list(old)))),
-            Vec::from_iter(expected)
-        );
+        let old = schema(&with_field(&list(old)));
+        let faults = new.check_reads(&*old).expect("a verdict");
+        let kinds = Vec::from_iter(faults.iter().map(|fault| fault.kind));
+        assert_eq!(kinds, Vec::from_iter(expected.as_ref().map(|_| "LOGICAL_TYPE_CHANGED")));
+        assert_eq!(new.changed_meanings(&*old), Vec::from_iter(expected));
     }
 }
