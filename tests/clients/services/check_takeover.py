@@ -58,15 +58,17 @@ def check_settings_and_old_clients(site):
               "validateNewSchemas": False}
     expect(web.get("/config/t-value?defaultToGlobal=true").ok(), config, "the config that applies")
     reserved = record("a:int", metadata={"properties": {"confluent:reserved": "a"}})
+    evolved = record("a-b:int", "c:int=0")
     rows = [
         ("POST /subjects/reserved/versions", reserved, 409),
         ("POST /subjects/old", old, {"id": 1}),
         ("PUT /mode", {"mode": "READONLY"}, 42205),
         ("GET /schemas/ids/1?format=resolved", old),
-        ("POST /subjects/old/versions", record("a-b:int", "c:int=0"), {"id": 3}),
+        ("POST /compatibility/subjects/old/versions", evolved, {"is_compatible": False}),
+        ("POST /subjects/old/versions", evolved, 409),
+        ("POST /subjects/old/versions?force=true", evolved, {"id": 3}),
     ]
     walk(web, rows)
-    node.await_log("cannot check compatibility", "Version 1")
     # The integration tests of confluent-kafka-python match these phrases.
     refusal = web.post("/subjects/t-value/versions", record("a:long", name="db-1.R")).error(409)
     has(refusal, "Schema being registered is incompatible with an earlier schema")

@@ -115,6 +115,13 @@ impl Contract {
         }
     }
 
+    /// The name of a rule that a writer must run. It may encrypt a field.
+    pub(crate) fn writers_rule(&self) -> Option<&str> {
+        let RuleSet { domain_rules, encoding_rules, .. } = self.rule_set.as_ref()?;
+        let mut rules = domain_rules.iter().chain(encoding_rules);
+        rules.find(|rule| !rule.disabled && rule.mode.0 != "READ").map(|rule| rule.name.as_str())
+    }
+
     pub(crate) fn property(&self, name: &str) -> Option<&str> {
         self.metadata.as_ref()?.properties.get(name).map(String::as_str)
     }

@@ -41,6 +41,8 @@ pub struct Registered {
     pub version: i32,
     /// The parsed schema.
     pub schema: Arc<dyn Schema>,
+    /// The name of a rule that a writer must run, such as the encryption of a field.
+    pub writers_rule: Option<String>,
 }
 
 /// A subject that the caller has a right on, after catching up.
@@ -144,7 +146,8 @@ impl Registry {
     async fn registered(&self, found: Result<Entry>) -> Result<Registered> {
         let entry = self.confirm(found).await?;
         let (id, version) = (entry.version.id, entry.version.number);
-        Ok(Registered { id, version, schema: self.parsed(entry).await? })
+        let writers_rule = entry.version.definition.contract().writers_rule().map(str::to_owned);
+        Ok(Registered { id, version, writers_rule, schema: self.parsed(entry).await? })
     }
 
     async fn parsed(&self, entry: Entry) -> Result<Arc<dyn Schema>> {

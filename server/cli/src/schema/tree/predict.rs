@@ -8,7 +8,6 @@ use corelog_schema::{Incompatibility, Schema, SchemaError};
 use serde_json::Value;
 
 use crate::failure::Failure;
-use crate::progress;
 use crate::registry::{Registry, Version};
 use crate::schema::settings::effective;
 use crate::schema::submit::test;
@@ -78,8 +77,7 @@ impl Predictor {
             }
             let faults = match self.parse(registry, &old) {
                 Err(Failure::BadSchema(why)) => {
-                    progress::warn(format_args!("no comparison is possible with {why}"));
-                    Vec::new()
+                    vec![format!("No comparison is possible with {why} (NOT_CHECKED)")]
                 }
                 old => faults(level, &*new, &*old?).map_err(invalid)?,
             };

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use corelog_http_listener::LogGate;
 use corelog_schema::{Incompatibility, Schema};
 
 use super::draft::{Draft, Parsed, Passed};
@@ -26,8 +25,6 @@ const SLICE: Duration = Duration::from_millis(250);
 pub(crate) struct Verdict {
     /// Empty if the schema is accepted.
     pub(crate) faults: Vec<String>,
-    /// Why a version could not be compared.
-    pub(crate) unchecked: Option<String>,
 }
 
 /// `POST /compatibility/...`: why the draft would be refused, against `only` one version or as
@@ -93,7 +90,7 @@ fn check_versions(
     passed: &Passed,
 ) -> Result<Verdict> {
     let mut passed = passed.lock().expect("a panic ends the process");
-    let (subject, mut unchecked) = (Arc::<str>::from(subject), None);
+    let subject = Arc::<str>::from(subject);
     let (mut started, mut bytes) = (None::<Instant>, 0);
     for (checked, version) in versions.into_iter().enumerate() {
         bytes += parsed.definition.text.len() + version.definition.text.len();
@@ -106,7 +103,7 @@ fn check_versions(
         }
         let pair = (parsed.definition.guid, version.definition.guid, level);
         // A GUID leaves out the format.
-        if version.definition.format != parsed.definition.format || !passed.contains_key(&pair) {
+        if version.definition.format != parsed.definition.format || !passed.contains(&pair) {
             if started.is_some_and(|at| at.elapsed() > SLICE) {
                 return Code::Again.refuse("The subject's versions are still being compared.");
             }
@@ -119,34 +116,31 @@ fn check_versions(
                 verdict.faults.push(format!("{{oldSchema: '{old:.QUOTED_CHARS$}'}}"));
                 return Ok(verdict);
             }
-            passed.insert(pair, verdict.unchecked);
+            passed.insert(pair);
         }
-        unchecked = unchecked.or_else(|| passed[&pair].clone());
     }
-    Ok(Verdict { faults: Vec::new(), unchecked })
+    Ok(Verdict::default())
 }
 
 fn check_pair(catalog: &Catalog, level: Level, new: &Parsed, entry: &Entry) -> Result<Verdict> {
-    static LOG: LogGate = LogGate::new();
     let format = entry.version.definition.format;
     if format != new.definition.format {
         let (old, new) = (format.name(), new.definition.format.name());
         let why = format!("The new schema has the type {new}, and the old schema has {old}");
         let faults = vec![message("SCHEMA_TYPE_CHANGED", &why, "schemaType")];
-        return Ok(Verdict { faults, unchecked: None });
+        return Ok(Verdict { faults });
     }
     match (&catalog.stored(entry), &new.schema) {
-        (Ok(old), Ok(new)) => {
-            Ok(Verdict { faults: compare(level, &**old, &**new)?, unchecked: None })
-        }
-        // Another registry has accepted that text, and its producers must be able to go on.
+        (Ok(old), Ok(new)) => Ok(Verdict { faults: compare(level, &**old, &**new)? }),
+        // Another registry has accepted that text. Its records may become unreadable.
         (Err(error), _) | (_, Err(error)) => {
-            let (subject, number) = (&*entry.subject, entry.version.number);
-            let why = format!("Version {number} was not compared. {:.500}", error.message);
-            if LOG.opens() {
-                tracing::warn!(?subject, ?why, "the schema registry cannot check compatibility");
-            }
-            Ok(Verdict { faults: Vec::new(), unchecked: Some(message("NOT_CHECKED", &why, "")) })
+            let why = format!(
+                "Version {} cannot be compared with the new schema, since one of them does not \
+                 parse. To register without a check, add force=true, or set the level of the \
+                 subject to NONE. {:.500}",
+                entry.version.number, error.message
+            );
+            Ok(Verdict { faults: vec![message("NOT_CHECKED", &why, "")] })
         }
     }
 }

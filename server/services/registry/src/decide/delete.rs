@@ -93,11 +93,7 @@ pub(crate) fn context(state: &State, context: &str) -> Result<Decision<()>> {
 }
 
 /// The referrers are not named: the caller may have no right to see them.
-pub(super) fn check_unreferenced(
-    state: &State,
-    entry: &Entry,
-    counts: impl Fn(&Entry) -> bool,
-) -> Result<()> {
+fn check_unreferenced(state: &State, entry: &Entry, counts: impl Fn(&Entry) -> bool) -> Result<()> {
     if !state.referrers(entry).any(|other| counts(&other)) {
         return Ok(());
     }
@@ -110,7 +106,7 @@ pub(super) fn check_unreferenced(
 }
 
 /// The records that remove versions for good, the last version first.
-pub(super) fn purge(state: &State, entries: &[Entry]) -> Vec<Raw> {
+fn purge(state: &State, entries: &[Entry]) -> Vec<Raw> {
     let keys =
         entries.iter().rev().map(|at| Key::Schema(at.subject.to_string(), at.version.number));
     let highest = (!entries.is_empty()).then(|| Record::HighestIds(state.highest_ids()).into_raw());

@@ -1,6 +1,6 @@
 //! A schema as a request brings it, and parsed.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
 
 use corelog_http_listener::ApiError;
@@ -15,9 +15,8 @@ use crate::definition::{Definition, Guid, Reference};
 use crate::error::{self, Code, Result};
 use crate::subject;
 
-/// The pairs of a new and an old schema in which a request has found no fault at a level, each
-/// with the reason if the two could not be compared.
-pub(crate) type Passed = Mutex<HashMap<(Guid, Guid, Level), Option<String>>>;
+/// The pairs of a new and an old schema in which a request has found no fault at a level.
+pub(crate) type Passed = Mutex<HashSet<(Guid, Guid, Level)>>;
 
 /// The body of a registration, a lookup or a compatibility check.
 #[derive(Clone, Debug, Default)]

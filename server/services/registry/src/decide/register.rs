@@ -136,8 +136,10 @@ fn import(catalog: &Catalog, subject: &str, draft: &Draft, id: i32) -> Result<De
             canonical.is_ok_and(|text| stored.with_text(&text).is_same(&definition))
         };
         if !stored.is_same(&definition) && !is_respelled() {
-            let why =
-                format!("The id {id} belongs to another schema, which an import cannot overwrite.");
+            let why = format!(
+                "The id {id} belongs to another schema, which an import cannot overwrite. If that \
+                 schema is soft-deleted, delete it permanently first."
+            );
             return Code::NotPermitted.refuse(why);
         }
         definition = Arc::clone(stored);

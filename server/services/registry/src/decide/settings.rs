@@ -1,6 +1,6 @@
 //! Changes configs and modes.
 
-use super::{Decision, delete, describe, writable_mode};
+use super::{Decision, describe, writable_mode};
 use crate::config::{Config, ConfigUpdate, Mode};
 use crate::error::{self, Code, Result};
 use crate::record::{Key, Record};
@@ -45,28 +45,21 @@ pub(crate) fn delete_config(state: &State, scope: &str) -> Result<Decision<Confi
     Ok(Decision::atomic(records.unwrap_or_default(), old))
 }
 
-/// Without `force`, IMPORT needs a scope without live versions, and removes the deleted ones.
+/// Without `force`, IMPORT needs a scope without live versions. Soft-deleted ones stay.
 pub(crate) fn set_mode(
     state: &State,
     scope: &str,
     mode: Mode,
     force: bool,
 ) -> Result<Decision<()>> {
-    let mut records = Vec::new();
-    if mode == Mode::Import && !force && state.effective_mode(scope) != Mode::Import {
-        if state.entries_in(scope).any(|entry| !entry.version.is_deleted) {
-            return Code::NotPermitted.refuse(format!(
-                "Cannot import, because {} has schemas. Add force=true to import beside them.",
-                describe(scope)
-            ));
-        }
-        let deleted = Vec::from_iter(state.entries_in(scope));
-        for entry in &deleted {
-            let is_outside = |name: &str| !subject::covers(scope, name);
-            delete::check_unreferenced(state, entry, |other| is_outside(&other.subject))?;
-        }
-        records = delete::purge(state, &deleted);
+    let begins_import = mode == Mode::Import && state.effective_mode(scope) != Mode::Import;
+    if begins_import && !force && state.entries_in(scope).any(|entry| !entry.version.is_deleted) {
+        return Code::NotPermitted.refuse(format!(
+            "Cannot import, because {} has schemas. Add force=true to import beside them.",
+            describe(scope)
+        ));
     }
+    let mut records = Vec::new();
     if state.modes().get(scope) != Some(&mode) {
         records.push(Record::Mode(scope.to_owned(), mode).into_raw());
     }

@@ -130,12 +130,11 @@ pub(super) async fn test(call: &Call) -> Reply {
     let job = call.registry.compute(move |catalog| {
         compatibility::test(catalog, &subject, &draft, only.as_ref().map(|only| &only.version))
     });
-    let (mut messages, unchecked) = match job.await {
-        Err(error) if is_verbose && Code::InvalidSchema.is(&error) => (vec![error.message], None),
-        verdict => verdict.map(|verdict| (verdict.faults, verdict.unchecked))?,
+    let messages = match job.await {
+        Err(error) if is_verbose && Code::InvalidSchema.is(&error) => vec![error.message],
+        verdict => verdict?.faults,
     };
     let is_compatible = messages.is_empty();
-    messages.extend(unchecked);
     match is_verbose {
         true => json(json!({"is_compatible": is_compatible, "messages": messages})),
         false => json(json!({"is_compatible": is_compatible})),

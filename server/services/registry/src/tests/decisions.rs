@@ -176,7 +176,7 @@ fn an_import_keeps_ids_and_versions_and_overwrites_nothing() {
     }
     set_mode(&mut node, "", Mode::Readwrite, false).expect("a mode");
     assert_eq!(node.register("t", &avro("b:int")), Ok((1, 51)));
-    assert_eq!(versions(&node.catalog.read()), "s/3:20 s/7:50 s/8:21 t/1:51");
+    assert_eq!(versions(&node.catalog.read()), "old/1:1- s/3:20 s/7:50 s/8:21 t/1:51");
     set_mode(&mut node, "last", Mode::Import, false).expect("a mode");
     node.register("last", &import("z:int", i32::MAX, 1)).expect("the last id");
     assert_eq!(node.register("u", &avro("c:int")), Err(42205));

@@ -31,11 +31,14 @@ fn a_version_that_does_not_parse_is_found_evolved_and_imported() {
             assert_eq!(node.register("s", known), Ok((1, 1)));
         }
         let verdict = compatibility::test(&node.catalog, "s", &repaired, None).expect("a verdict");
-        assert!(verdict.unchecked.is_some_and(|why| why.contains("Version 1 was not compared")));
+        assert!(verdict.faults[0].contains("Version 1 cannot be compared"), "{verdict:?}");
         node.configure("s", r#"{"validateNewSchemas":true}"#).expect("a config");
         assert_eq!(node.register("s", &next), Err(42201), "{old:?}");
         node.configure("s", r#"{"validateNewSchemas":null}"#).expect("a config");
         let outcomes = [&other, &next, &repaired].map(|it| node.register("s", it));
+        assert_eq!(outcomes, [Err(42201), Err(409), Err(409)], "{old:?}");
+        let forced = [other, next, repaired].map(|it| Draft { force: true, ..it });
+        let outcomes = forced.map(|it| node.register("s", &it));
         assert_eq!(outcomes, [Err(42201), Ok((2, 2)), Ok((3, 3))], "{old:?}");
         set_mode(&mut node, "copy", Mode::Import, false).expect("a mode");
         let cut = Draft { text: old.text[..old.text.len() - 1].to_owned(), ..old.clone() };
