@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -73,7 +74,7 @@ def check_sigterm_finishes_requests_commits_and_leaves_groups(site):
             for pid in [node.broker.process.pid] + [node.child()] * signals_child:
                 os.kill(pid, signal.SIGTERM)
             expect(waiting.getresponse().read(), b"[]", "a waiting read")
-            expect(events.read(), b"id: 0:100\n\n", "a stream of events")
+            assert re.fullmatch(rb"id: 0:100@[\w-]{22}\n\n", events.read()), "a stream of events"
             upload.send(body)
             expect(upload.getresponse().status, 200, "a request in progress")
         expect(node.broker.process.wait(TOOL_S), 0, "the exit code")

@@ -8,6 +8,11 @@ from report import eventually, expect
 from rest_support import AVRO, V2, Proxy, b64, media, partitions
 
 
+def offsets(cursor):
+    """A cursor without its topic id."""
+    return cursor.split("@")[0]
+
+
 def check_an_instance_commits_only_what_it_delivered(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic()
@@ -29,6 +34,19 @@ def check_an_instance_commits_only_what_it_delivered(site):
         expect(consumer.values(5), list(range(15, 20)), "the values")
         consumer.post("/offsets").ok()
         expect(consumer.committed(topic), [10], "a commit without a body")
+
+
+def check_the_records_of_a_client_that_dies_are_delivered_again(site):
+    proxy = Proxy(site.plain)
+    topic = proxy.topic()
+    with proxy.consumer(topic, name="dying") as dying, proxy.consumer(topic, name="a") as heir:
+        dying.post("/subscription", {"topics": [topic]}).ok(204)
+        for value in ("processed", "received"):
+            proxy.fill(topic, [value])
+            expect(dying.values(1), [value], "the values")
+        heir.post("/subscription", {"topics": [topic]}).ok(204)
+        eventually(lambda: len(heir.assigned() + dying.assigned()), 1, "the rebalance")
+        eventually(lambda: heir.committed(topic), [1], "the commit of the rebalance")
 
 
 def check_an_instance_seeks(site):
@@ -136,6 +154,8 @@ def check_an_instance_shares_a_group_with_native_consumers(site):
         for index in range(4):
             proxy.fill(topic, [first + index], index)
         eventually(everything, list(range(first + 4)), "each value once")
+        # The next read acknowledges the last records.
+        expect(consumer.poll("timeout=100").ok(), [], "further records")
 
     with proxy.consumer(topic) as consumer, contextlib.closing(native):
         consumer.post("/subscription", {"topic_pattern": f"{topic}.*"}).ok(204)
@@ -162,7 +182,8 @@ def check_pages_lead_through_a_topic(site):
     while page["data"]:
         values.append([record["value"]["data"] for record in page["data"]])
         page = proxy.follow(page["metadata"]["next"]).ok()
-    expect(([len(one) for one in values], page["cursor"]), ([3, 3, 3, 1], "0:5,1:5"), "the pages")
+    expect([len(one) for one in values], [3, 3, 3, 1], "the pages")
+    expect(offsets(page["cursor"]), "0:5,1:5", "the last cursor")
     expect(sorted(value for one in values for value in one), list(range(10)), "the values")
     for path, values in [
         ("records?offset=-1", [4, 9]),
@@ -185,6 +206,27 @@ def check_pages_lead_through_a_topic(site):
     proxy.web.get(f"/topics/{topic}/partitions/2/records").error(40402)
 
 
+def check_a_cursor_skips_no_record_in_silence(site):
+    proxy = Proxy(site.plain)
+    topic = proxy.topic()
+    proxy.fill(topic, range(5))
+
+    def read(query):
+        return proxy.web.get(f"/topics/{topic}/records?max_records=1&{query}")
+
+    cursor = read("").ok()["cursor"]
+    site.plain.cli("topic", "delete-records", topic, "--before=3", "--partition=0")
+    for query in (f"cursor={cursor}", f"cursor={cursor}&follow", "cursor=0:1", "offset=1"):
+        refusal = read(query).error(40002)
+        assert f"offsets 1 to 2 of {topic}-0 were deleted" in refusal, refusal
+    for query in (refusal.split()[-1], "offset=earliest", "offset=-9"):
+        expect(read(query).ok()["data"][0]["offset"], 3, query)
+    proxy.web.delete(f"{proxy.v3}/topics/{topic}").ok(204)
+    proxy.topic(topic_name=topic)
+    proxy.fill(topic, range(5))
+    assert "created again" in read(f"cursor={cursor}").error(40002)
+
+
 def check_readers_can_leave_out_aborted_and_open_transactions(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic()
@@ -196,9 +238,14 @@ def check_readers_can_leave_out_aborted_and_open_transactions(site):
         native.produce(topic, str(value))
         native.flush(60)
         end(60)
-    for level, values in [("read_committed", [0]), ("read_uncommitted", [0, 1, 2])]:
-        page = proxy.web.get(f"/topics/{topic}/records?isolation_level={level}").ok()
-        expect([record["value"]["data"] for record in page["data"]], values, level)
+    for query, values, held_back in [
+        ("", [0], [0]),
+        ("isolation_level=read_committed", [0], [0]),
+        ("isolation_level=read_uncommitted", [0, 1, 2], []),
+    ]:
+        page = proxy.web.get(f"/topics/{topic}/records?{query}").ok()
+        expect([record["value"]["data"] for record in page["data"]], values, query)
+        expect(page["held_back"], held_back, query)
     native.commit_transaction(60)
     with proxy.consumer(topic, isolation_level="read_committed") as consumer:
         consumer.assign(topic)
@@ -231,7 +278,7 @@ def check_small_records_cannot_make_a_page_endless(site):
     proxy.produce(topic, [{"value": value}] * 10_000, "binary").ok()
     page = proxy.web.get(f"/topics/{topic}/records?format=schema&offset=1&max_records=10000").ok()
     expect("error" in page["data"][0]["value"], True, page["data"][0])
-    expect(page["cursor"], f"0:{1 + len(page['data'])}", "the cursor of a short page")
+    expect(offsets(page["cursor"]), f"0:{1 + len(page['data'])}", "the cursor of a short page")
 
 
 @contextlib.contextmanager
@@ -257,10 +304,13 @@ def check_events_resume_by_their_id(site):
     path = f"/topics/{topic}/records"
     proxy.fill(topic, ["old"])
     with events(web, path) as next_event:
-        expect(next_event(), {"id": "0:1,1:0"}, "the start")
+        start = next_event()
+        id = start["id"].split("@")[1]
+        expect(start, {"id": f"0:1,1:0@{id}"}, "the start")
         proxy.fill(topic, ["a", "b"], 1)
         first = next_event()
-        expect((first["id"], json.loads(first["data"])["value"]["data"]), ("0:1,1:1", "a"), first)
+        expect(first["id"], f"0:1,1:1@{id}", first)
+        expect(json.loads(first["data"])["value"]["data"], "a", first)
     proxy.fill(topic, ["c"])
     with events(web, f"{path}?offset=earliest", {"Last-Event-ID": first["id"]}) as next_event:
         expect(next_event(), {"id": first["id"]}, "the start")
@@ -280,5 +330,5 @@ def check_a_reader_that_pauses_misses_nothing(site):
     with events(web, path) as next_event:
         for _ in range(6):
             proxy.fill(topic, ["x" * 50_000] * 10)
-        ids = [event["id"] for event in iter(next_event, {})]
+        ids = [offsets(event["id"]) for event in iter(next_event, {})]
     expect(ids, [f"0:{offset}" for offset in range(61)], "the ids")

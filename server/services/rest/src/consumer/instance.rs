@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use corelog_client::nonblocking::member::{Event, Member, Subscription};
 use corelog_client::nonblocking::{Caller, Client, EARLIEST, LATEST};
 use corelog_http_listener::{ApiError, LogGate};
@@ -65,20 +64,6 @@ pub(crate) struct Instance {
     membership: Mutex<Membership>,
     /// Held during a commit, so that an older one cannot overtake a newer one.
     committing: Mutex<()>,
-    /// Each `Sending` has a clone.
-    responses: Arc<()>,
-}
-
-/// Records on their way to the client.
-struct Sending {
-    records: Bytes,
-    _count: Arc<()>,
-}
-
-impl AsRef<[u8]> for Sending {
-    fn as_ref(&self) -> &[u8] {
-        &self.records
-    }
 }
 
 impl Instance {
@@ -91,18 +76,7 @@ impl Instance {
             client,
             membership: Mutex::default(),
             committing: Mutex::default(),
-            responses: Arc::new(()),
         }
-    }
-
-    /// The same bytes. The instance is sending until the connection drops them.
-    pub(super) fn track(&self, records: Bytes) -> Bytes {
-        Bytes::from_owner(Sending { records, _count: Arc::clone(&self.responses) })
-    }
-
-    /// Whether the positions are ahead of what the client can have received.
-    pub(super) fn is_sending(&self) -> bool {
-        Arc::strong_count(&self.responses) > 1
     }
 
     pub(super) fn update<T>(&self, change: impl FnOnce(&mut Positions) -> T) -> T {
@@ -123,6 +97,7 @@ impl Instance {
     pub(crate) async fn subscribe(self: &Arc<Self>, subscription: Subscription) -> Result<()> {
         let mut membership = self.membership.lock().await;
         membership.check_alive()?;
+        self.update(Positions::acknowledge);
         if let (Membership::Running(wishes, _), Subscription::Topics(new)) =
             (&*membership, &subscription)
             && matches!(&*wishes.borrow(), Subscription::Topics(old) if old == new)
@@ -145,6 +120,7 @@ impl Instance {
     }
 
     pub(crate) async fn assign(self: &Arc<Self>, partitions: BTreeSet<Partition>) -> Result<()> {
+        self.update(Positions::acknowledge);
         if partitions.is_empty() {
             self.release(false).await;
             return Ok(());
@@ -157,8 +133,14 @@ impl Instance {
         Ok(())
     }
 
+    /// A release at the request of the client, which is then done with its records.
+    pub(crate) async fn close(self: &Arc<Self>, is_deleted: bool) {
+        self.update(Positions::acknowledge);
+        self.release(is_deleted).await;
+    }
+
     /// Gives up all partitions and leaves the group, even if the request is cancelled.
-    pub(crate) async fn release(self: &Arc<Self>, is_deleted: bool) {
+    pub(super) async fn release(self: &Arc<Self>, is_deleted: bool) {
         let this = Arc::clone(self);
         let task = tokio::spawn(async move {
             let mut membership = this.membership.lock().await;
@@ -218,7 +200,7 @@ impl Instance {
         self.commit_moved().await;
     }
 
-    /// Commits what was delivered since the last commit, if the instance commits automatically.
+    /// Commits what was acknowledged since the last commit, if the instance commits automatically.
     pub(super) async fn auto_commit(&self) {
         let is_rebalancing = self.positions.borrow().is_rebalancing();
         if !is_rebalancing {
@@ -231,7 +213,7 @@ impl Instance {
         if !self.config.auto_commits {
             return;
         }
-        let commit = Box::pin(self.commit_once(&self.client, |known| known.to_commit(true), false));
+        let commit = Box::pin(self.commit_once(&self.client, Positions::to_auto_commit, false));
         let why = match timeout(AUTO_COMMIT, commit).await {
             Ok(Ok(())) => return,
             Ok(Err(error)) => error.message,
@@ -244,7 +226,10 @@ impl Instance {
 
     /// Commits these offsets, or else the positions. Waits for a rebalance to end.
     pub(crate) async fn commit(&self, client: &Client, given: Option<Offsets>) -> Result<()> {
-        let choose = |known: &Positions| given.clone().unwrap_or_else(|| known.to_commit(false));
+        let choose = |known: &Positions| given.clone().unwrap_or_else(|| known.to_commit());
+        if given.is_none() {
+            self.update(Positions::acknowledge);
+        }
         let mut attempts = 1..;
         loop {
             self.settle().await?;

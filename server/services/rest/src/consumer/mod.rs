@@ -14,6 +14,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 pub(crate) use instance::{Config, Instance, Reset};
+use positions::Positions;
 pub(crate) use reader::Demand;
 use reader::Reader;
 
@@ -24,9 +25,6 @@ use crate::limits;
 
 /// The time between two automatic commits, as Kafka's `auto.commit.interval.ms`.
 const UPKEEP: Duration = Duration::from_secs(5);
-
-/// The time between two looks at a response that holds up an automatic commit.
-const SENDING_POLL: Duration = Duration::from_millis(10);
 
 /// How long an unused instance keeps the batches that it has fetched ahead.
 const UNREAD: Duration = Duration::from_secs(10);
@@ -50,6 +48,7 @@ impl Consumer {
         else {
             return Ok(Body::from("[]"));
         };
+        self.instance.update(Positions::acknowledge);
         let reader = Reader::of(&mut slot, context, &self.instance);
         // Positions move only in a read's last step, so a read that ends here skips nothing.
         tokio::select! {
@@ -126,16 +125,13 @@ impl Consumers {
         self.get(context, group, name).await?;
         let removed = self.table().remove(&key(context, group, name));
         let (consumer, _) = removed.ok_or_else(|| self.missing(group, name))?;
-        consumer.instance.release(true).await;
+        consumer.instance.close(true).await;
         Ok(())
     }
 
-    /// The same for every instance. One whose response the stop cuts commits nothing.
+    /// The same for every instance. The records of each last response are not committed.
     pub(crate) async fn delete_all(&self) {
         let all = Vec::from_iter(self.table().drain().map(|(_, (consumer, _))| consumer));
-        for cut in all.iter().filter(|one| one.instance.is_sending()) {
-            cut.instance.update(|positions| positions.lose(None));
-        }
         let releases = Vec::from_iter(all.iter().map(|one| one.instance.release(true)));
         join_all(releases).await;
     }
@@ -170,9 +166,6 @@ impl Consumers {
                 {
                     *reader = None;
                 }
-            }
-            while instance.is_sending() {
-                sleep(SENDING_POLL).await;
             }
             instance.auto_commit().await;
         }

@@ -33,6 +33,8 @@ pub(super) enum Position {
 #[derive(Clone, Copy, Debug, Default)]
 struct Cursor {
     position: Position,
+    /// The offset after the records that the client has processed, for an automatic commit.
+    acknowledged: Option<i64>,
     /// The last position that this instance has committed or has read from a commit.
     committed: Option<i64>,
 }
@@ -97,7 +99,7 @@ impl Positions {
         Ok(())
     }
 
-    /// Stops deliveries, so that what is committed next is all that was delivered.
+    /// Stops deliveries, so that the positions stay as they are committed next.
     pub(super) fn revoke(&mut self) {
         self.is_rebalancing = true;
         self.epoch += 1;
@@ -154,7 +156,8 @@ impl Positions {
     pub(super) fn seek(&mut self, offsets: &BTreeMap<Partition, i64>) -> Result<()> {
         self.check_owns(offsets.keys())?;
         for (partition, offset) in offsets {
-            self.cursors.entry(partition.clone()).or_default().position = Position::At(*offset);
+            let cursor = self.cursors.entry(partition.clone()).or_default();
+            (cursor.position, cursor.acknowledged) = (Position::At(*offset), Some(*offset));
         }
         self.epoch += 1;
         Ok(())
@@ -171,7 +174,7 @@ impl Positions {
         if let Some(cursor) = self.cursors.get_mut(partition).filter(|_| epoch == self.epoch)
             && !matches!(cursor.position, Position::At(_))
         {
-            cursor.position = Position::At(offset);
+            (cursor.position, cursor.acknowledged) = (Position::At(offset), Some(offset));
             cursor.committed = is_commit.then_some(offset);
         }
     }
@@ -182,20 +185,39 @@ impl Positions {
             return false;
         }
         for (partition, position) in next {
-            self.cursors.entry(partition).and_modify(|cursor| cursor.position = position);
+            self.cursors.entry(partition).and_modify(|cursor| {
+                cursor.position = position;
+                // The offset is of a deleted topic, or is not in the log.
+                cursor.acknowledged.take_if(|_| !matches!(position, Position::At(_)));
+            });
         }
         true
     }
 
-    /// The known positions: all, or those that have moved since their commit.
-    pub(super) fn to_commit(&self, only_moved: bool) -> Offsets {
-        let known = self.cursors.iter().filter_map(|(partition, cursor)| match cursor.position {
-            Position::At(offset) if !only_moved || cursor.committed != Some(offset) => {
-                Some((partition.clone(), (offset, "".into())))
+    /// The client has come back, as for its next read, so it has processed what was delivered.
+    pub(super) fn acknowledge(&mut self) {
+        for cursor in self.cursors.values_mut() {
+            if let Position::At(offset) = cursor.position {
+                cursor.acknowledged = Some(offset);
             }
-            _ => None,
+        }
+    }
+
+    /// The known positions.
+    pub(super) fn to_commit(&self) -> Offsets {
+        self.offsets(|cursor| if let Position::At(at) = cursor.position { Some(at) } else { None })
+    }
+
+    /// The acknowledged offsets that have moved since their commit.
+    pub(super) fn to_auto_commit(&self) -> Offsets {
+        self.offsets(|cursor| cursor.acknowledged.filter(|at| cursor.committed != Some(*at)))
+    }
+
+    fn offsets(&self, choose: impl Fn(&Cursor) -> Option<i64>) -> Offsets {
+        let chosen = self.cursors.iter().filter_map(|(partition, cursor)| {
+            choose(cursor).map(|offset| (partition.clone(), (offset, "".into())))
         });
-        known.collect()
+        chosen.collect()
     }
 
     pub(super) fn committed(&mut self, offsets: &Offsets) {
@@ -231,14 +253,16 @@ mod tests {
     }
 
     fn moved(positions: &Positions) -> Vec<(i32, i64)> {
-        positions.to_commit(true).iter().map(|(key, value)| (key.1, value.0)).collect()
+        positions.to_auto_commit().iter().map(|(key, value)| (key.1, value.0)).collect()
     }
 
     #[test]
-    fn only_what_was_delivered_is_committed_and_only_once() {
+    fn only_what_was_acknowledged_is_committed_and_only_once() {
         let mut positions = reading();
-        assert_eq!((moved(&positions), positions.to_commit(false).len()), (vec![(1, 8)], 2));
-        positions.committed(&positions.to_commit(true));
+        assert_eq!(moved(&positions), []);
+        positions.acknowledge();
+        assert_eq!((moved(&positions), positions.to_commit().len()), (vec![(1, 8)], 2));
+        positions.committed(&positions.to_auto_commit());
         assert_eq!(moved(&positions), []);
     }
 
@@ -255,6 +279,7 @@ mod tests {
             let epoch = positions.epoch();
             change(&mut positions);
             assert!(!positions.deliver(epoch, [(partition(1), Position::At(9))].into()));
+            positions.acknowledge();
             assert!(!moved(&positions).contains(&(1, 9)));
         }
     }
@@ -278,6 +303,7 @@ mod tests {
         for refused in [seek, positions.assign([partition(0)].into())] {
             assert_eq!(refused.map_err(|error| error.code), Err(ILLEGAL_STATE));
         }
+        positions.acknowledge();
         assert_eq!(moved(&positions), [(1, 8)]);
     }
 }

@@ -171,7 +171,7 @@ impl Reader {
         drop(gathering);
         let array = decode::array(&lines);
         drop(lines);
-        let body = Body::from(instance.track(charged_bytes(array)?));
+        let body = Body::from(charged_bytes(array)?);
         let is_current = instance.update(|positions| positions.deliver(epoch, next));
         Ok((is_current && count > 0).then_some(body))
     }

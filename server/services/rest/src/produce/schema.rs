@@ -89,6 +89,15 @@ pub(crate) async fn resolve(context: &Context, topic: &str, choice: &Choice) -> 
         }
     };
     let found = found.map_err(|error| refusal(choice, error))?;
+    if let Some(rule) = &found.writers_rule {
+        let message = format!(
+            "the {}'s schema has the rule `{}`, which may encrypt or check fields, and the proxy \
+             runs no rules; use Confluent's serializer",
+            choice.side.name(),
+            brief(rule)
+        );
+        return Err(ApiError::new(error::SCHEMA_UNUSABLE, message));
+    }
     let message = message(choice, &*found.schema)?;
     Ok(Chosen { subject, id: found.id, version: found.version, schema: found.schema, message })
 }

@@ -4,14 +4,24 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// The next offset in each partition, written as `0:17,1:4`.
+/// Written as `0:17,1:4@TOPIC_ID`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Cursor(pub(crate) BTreeMap<i32, i64>);
+pub(crate) struct Cursor {
+    /// The next offset in each partition.
+    pub(crate) offsets: BTreeMap<i32, i64>,
+    /// The topic in which the offsets count. A cursor that a person writes may leave it out.
+    pub(crate) topic_id: Option<String>,
+}
 
 impl FromStr for Cursor {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Cursor, &'static str> {
+        let (text, id) = text.split_once('@').map_or((text, None), |(text, id)| (text, Some(id)));
+        let is_digit = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+        if id.is_some_and(|id| id.len() != 22 || !id.bytes().all(is_digit)) {
+            return Err("expected a topic id of 22 characters after the @");
+        }
         let mut offsets = BTreeMap::new();
         for pair in text.split(',') {
             let pair = pair.split_once(':').and_then(|(partition, offset)| {
@@ -24,15 +34,16 @@ impl FromStr for Cursor {
                 return Err("a partition is named twice");
             }
         }
-        Ok(Cursor(offsets))
+        Ok(Cursor { offsets, topic_id: id.map(str::to_owned) })
     }
 }
 
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().enumerate().try_for_each(|(index, (partition, offset))| {
+        self.offsets.iter().enumerate().try_for_each(|(index, (partition, offset))| {
             write!(f, "{}{partition}:{offset}", if index == 0 { "" } else { "," })
-        })
+        })?;
+        self.topic_id.iter().try_for_each(|id| write!(f, "@{id}"))
     }
 }
 
@@ -45,6 +56,8 @@ mod tests {
         for (text, expected) in [
             ("0:17,1:4", Some("0:17,1:4")),
             ("3:0,2:9223372036854775807", Some("2:9223372036854775807,3:0")),
+            ("0:1@AAAAAAAAAAAAAAAAAAAA-Q", Some("0:1@AAAAAAAAAAAAAAAAAAAA-Q")),
+            ("0:1@", None),
             ("", None),
             ("17", None),
             ("0:1,", None),

@@ -117,8 +117,8 @@ async fn follow(
 fn events(mut cursor: Cursor, lines: &[Line]) -> Vec<u8> {
     let mut text = Vec::new();
     for (index, line) in lines.iter().enumerate() {
-        cursor.0.insert(line.partition, line.offset + 1);
-        if cursor.0.len() <= FEW_PARTITIONS || index + 1 == lines.len() {
+        cursor.offsets.insert(line.partition, line.offset + 1);
+        if cursor.offsets.len() <= FEW_PARTITIONS || index + 1 == lines.len() {
             writeln!(text, "id: {cursor}").expect("memory takes every write");
         }
         text.extend_from_slice(b"data: ");
@@ -137,9 +137,10 @@ mod tests {
         let line =
             |(partition, offset)| Line { topic: "t".into(), partition, offset, json: "{}".into() };
         let lines = [(1, 4), (0, 9)].map(line);
-        let few = events(Cursor([(0, 7), (1, 4)].into()), &lines);
+        let few = events(Cursor { offsets: [(0, 7), (1, 4)].into(), topic_id: None }, &lines);
         assert_eq!(few, b"id: 0:7,1:5\ndata: {}\n\nid: 0:10,1:5\ndata: {}\n\n");
-        let many = events(Cursor((0..65).map(|index| (index, 0)).collect()), &lines);
+        let offsets = (0..65).map(|index| (index, 0)).collect();
+        let many = events(Cursor { offsets, topic_id: None }, &lines);
         assert!(many.starts_with(b"data: {}\n\nid: 0:10,1:5,2:0,"));
     }
 }

@@ -65,7 +65,7 @@ pub(crate) async fn records(call: Call) -> Reply {
         topic: call.path("topic_name").to_owned(),
         partition: call.has("partition_id").then(|| call.id("partition_id")).transpose()?,
         layout: Layout { shape: Shape::V3, key, value, names_messages },
-        is_read_committed: call.choice("isolation_level", &ISOLATION_LEVELS)?.unwrap_or(false),
+        is_read_committed: call.choice("isolation_level", &ISOLATION_LEVELS)?.unwrap_or(true),
     };
     let start = start(&call, follows)?;
     let count = |name| Ok(call.query::<std::num::NonZeroU32>(name)?.map(|n| n.get() as usize));
@@ -132,6 +132,7 @@ async fn page(call: &Call, mut scan: Scan, mut gathering: Gathering, timeout: Du
         .with("kind", "KafkaRecordList")
         .with_object("metadata", Object::new().with("self", own).with("next", next))
         .with("cursor", cursor)
+        .with("held_back", scan.held_back())
         .with_json("data", &decode::array(&lines));
     drop(lines);
     Ok(respond(StatusCode::OK, media::JSON, charged_body(page.finish())?))

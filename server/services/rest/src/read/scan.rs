@@ -1,6 +1,7 @@
 //! Reads a topic or one of its partitions without a group.
 
 use std::mem;
+use std::ops::Range;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -63,11 +64,22 @@ pub(super) struct Scan {
 impl Scan {
     pub(super) async fn open(source: Source, start: &Start) -> Result<Scan> {
         let (client, topic) = (&source.context.client, source.topic.as_str());
+        let described = topics::describe(client, topic, false).await?;
+        let topic_id = described.topic_id.to_string();
+        if let Start::Cursor(Cursor { topic_id: Some(given), .. }) = start
+            && *given != topic_id
+        {
+            let message = format!(
+                "the cursor is of another topic, or `{topic}` was deleted and created again; start \
+                 with offset=earliest"
+            );
+            return Err(ApiError::new(error::REFUSED_BY_KAFKA, message));
+        }
         let indexes = match source.partition {
             Some(index) => {
                 vec![topics::partition(client, topic, index, error::PARTITION_NOT_FOUND).await?]
             }
-            None => topics::describe(client, topic, false).await?.partitions,
+            None => described.partitions,
         };
         let named = Vec::from_iter(indexes.iter().map(|one| (topic, one.partition_index)));
         let earliest = match start {
@@ -75,17 +87,21 @@ impl Scan {
             _ => topics::offsets(client, &named, EARLIEST).await?,
         };
         let latest = topics::offsets(client, &named, LATEST).await?;
-        let (mut cursor, mut ends) = (Cursor::default(), Vec::new());
+        let mut cursor = Cursor { topic_id: Some(topic_id), ..Cursor::default() };
+        let (mut ends, mut missed) = (Vec::new(), Vec::new());
         for ((&(_, index), first), end) in named.iter().zip(earliest).zip(latest) {
             let offset = match start {
+                Start::Offset(0) | Start::Time(_) => first,
                 Start::Offset(offset) => *offset,
-                Start::BeforeEnd(count) => end.saturating_sub(*count),
-                Start::Time(_) => first,
-                Start::Cursor(given) => given.0.get(&index).copied().unwrap_or(0),
+                Start::BeforeEnd(count) => end.saturating_sub(*count).max(first),
+                Start::Cursor(given) => given.offsets.get(&index).copied().unwrap_or(first),
             };
-            cursor.0.insert(index, within(topic, index, offset, first, end)?);
+            check_end(topic, index, offset, end)?;
+            missed.extend((offset < first).then_some((index, offset..first)));
+            cursor.offsets.insert(index, offset.max(first));
             ends.push((index, end));
         }
+        check_missed(topic, &missed, &cursor)?;
         let fetcher = gather::fetcher(client, source.is_read_committed);
         let mut scan = Scan { source, fetcher, cursor, ends };
         scan.align();
@@ -108,7 +124,7 @@ impl Scan {
     }
 
     fn align(&mut self) {
-        for (&index, &offset) in &self.cursor.0 {
+        for (&index, &offset) in &self.cursor.offsets {
             if self.fetcher.position(&self.source.topic, index) != Some(offset) {
                 self.fetcher.seek(&self.source.topic, index, offset);
             }
@@ -121,14 +137,14 @@ impl Scan {
             topics::partition_count(&self.source.context.client, &self.source.topic).await?;
         if self.source.partition.is_none() {
             for index in 0..count {
-                self.cursor.0.entry(index).or_insert(0);
+                self.cursor.offsets.entry(index).or_insert(0);
             }
             self.align();
         }
         Ok(())
     }
 
-    /// Fetches once. Skips what retention has deleted.
+    /// Fetches once. Fails if records that were still to be read have been deleted.
     pub(super) async fn poll(&mut self, gathering: &mut Gathering, wait: Duration) -> Result<()> {
         gathering.poll(&mut self.fetcher, wait).await?;
         let (client, topic) = (&self.source.context.client, self.source.topic.as_str());
@@ -136,13 +152,30 @@ impl Scan {
             let message = format!("topic `{topic}` was deleted");
             return Err(ApiError::new(error::UNKNOWN_TOPIC_OR_PARTITION, message));
         }
+        let (mut resumed, mut missed) = (None, Vec::new());
         for (_, index) in mem::take(&mut gathering.out_of_range) {
             let first = topics::offsets(client, &[(topic, index)], EARLIEST).await?[0];
             let end = topics::offsets(client, &[(topic, index)], LATEST).await?[0];
-            let offset = self.fetcher.position(topic, index).unwrap_or(self.cursor.0[&index]);
-            self.fetcher.seek(topic, index, within(topic, index, offset, first, end)?);
+            let taken = self.cursor.offsets[&index];
+            let offset = self.fetcher.position(topic, index).unwrap_or(taken);
+            check_end(topic, index, offset, end)?;
+            if offset < first {
+                missed.push((index, taken..first));
+                resumed.get_or_insert_with(|| self.cursor.clone()).offsets.insert(index, first);
+            }
+            self.fetcher.seek(topic, index, offset);
         }
-        Ok(())
+        resumed.map_or(Ok(()), |resumed| check_missed(topic, &missed, &resumed))
+    }
+
+    /// The partitions in which an open transaction hides records that were there at the beginning.
+    pub(super) fn held_back(&self) -> Vec<i32> {
+        let is_held = |&&(index, end): &&(i32, i64)| {
+            let stable = self.fetcher.last_stable_offset(&self.source.topic, index);
+            stable.is_some_and(|stable| stable.max(self.cursor.offsets[&index]) < end)
+        };
+        let ends = self.ends.iter().filter(|_| self.source.is_read_committed);
+        ends.filter(is_held).map(|(index, _)| *index).collect()
     }
 
     /// Decodes what was gathered, and moves the cursor behind the records that are returned.
@@ -152,19 +185,31 @@ impl Scan {
         let lines = decode::lines(&self.source.context, self.source.layout, records);
         let lines = Box::pin(lines).await?;
         if lines.len() == count && !gathering.has_dropped {
-            for (&index, offset) in &mut self.cursor.0 {
+            for (&index, offset) in &mut self.cursor.offsets {
                 *offset = self.fetcher.position(&self.source.topic, index).unwrap_or(*offset);
             }
         } else {
-            self.cursor.0.extend(lines.iter().map(|line| (line.partition, line.offset + 1)));
+            self.cursor.offsets.extend(lines.iter().map(|line| (line.partition, line.offset + 1)));
             self.align();
         }
         Ok(lines)
     }
 }
 
-/// The first offset from `offset` on that the log has. An offset after the end is an error.
-fn within(topic: &str, index: i32, offset: i64, first: i64, end: i64) -> Result<i64> {
+/// Refuses to skip offsets that were deleted. `resumed` is the place after them.
+fn check_missed(topic: &str, missed: &[(i32, Range<i64>)], resumed: &Cursor) -> Result<()> {
+    let Some((index, Range { start, end })) = missed.first() else { return Ok(()) };
+    let others = if missed.len() > 1 { ", and offsets of other partitions too" } else { "" };
+    let message = format!(
+        "offsets {start} to {} of {topic}-{index} were deleted before they were read{others}; to \
+         go on without them, use cursor={resumed}",
+        end - 1
+    );
+    Err(ApiError::new(error::REFUSED_BY_KAFKA, message))
+}
+
+/// Refuses an offset after the end.
+fn check_end(topic: &str, index: i32, offset: i64, end: i64) -> Result<()> {
     if offset > end {
         let message = format!(
             "{topic}-{index} ends at offset {end}, before offset {offset}; if the topic was \
@@ -172,5 +217,5 @@ fn within(topic: &str, index: i32, offset: i64, first: i64, end: i64) -> Result<
         );
         return Err(ApiError::new(error::REFUSED_BY_KAFKA, message));
     }
-    Ok(offset.max(first))
+    Ok(())
 }

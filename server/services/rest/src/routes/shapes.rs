@@ -54,7 +54,10 @@ const SHAPES: &[(&str, &str)] = &[
     ),
     ("View", "=auto/schema/json/string/binary"),
     ("Type", "=BINARY/JSON/STRING/AVRO/JSONSCHEMA/PROTOBUF"),
-    ("Page", "kind:=KafkaRecordList metadata:ListMetadata cursor:Cursor data:[Read]"),
+    (
+        "Page",
+        "kind:=KafkaRecordList metadata:ListMetadata cursor:Cursor held_back:[int] data:[Read]",
+    ),
     (
         "Read",
         "topic_name:string partition_id:int offset:long timestamp:text headers:[Header] \
@@ -215,7 +218,9 @@ impl Schemas {
             "Permission" => of_acl(Field::Permission),
             "Source" => one_of(SOURCES[1..].iter().copied()),
             "Start" => matching("^(earliest|latest|[-+]?[0-9]{1,19})$"),
-            "Cursor" => matching("^[0-9]{1,10}:[0-9]{1,19}(,[0-9]{1,10}:[0-9]{1,19})*$"),
+            "Cursor" => matching(
+                "^[0-9]{1,10}:[0-9]{1,19}(,[0-9]{1,10}:[0-9]{1,19})*(@[A-Za-z0-9_-]{22})?$",
+            ),
             _ => match name.strip_prefix('*') {
                 Some(item) => {
                     let (kind, data) = (format!("=Kafka{item}List"), format!("[{item}]"));

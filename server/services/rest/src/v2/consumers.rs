@@ -143,7 +143,7 @@ pub(crate) async fn subscribe(call: Call) -> Reply {
             return Err(ApiError::new(error::UNPROCESSABLE, "give `topics` or `topic_pattern`"));
         }
         (Some(topics), None) if topics.is_empty() => {
-            consumer.instance.release(false).await;
+            consumer.instance.close(false).await;
             return Ok(no_content());
         }
         (Some(topics), None) => {
@@ -172,7 +172,7 @@ pub(crate) async fn subscription(call: Call) -> Reply {
 }
 
 pub(crate) async fn unsubscribe(call: Call) -> Reply {
-    find(&call).await?.instance.release(false).await;
+    find(&call).await?.instance.close(false).await;
     Ok(no_content())
 }
 
