@@ -55,7 +55,8 @@ def has(text, *parts):
 def check_register_show_check_diff_delete(site):
     node, subject = site.plain, "cli life/100%-value"
     first = register(node, subject, record(ID))
-    expect(register(node, subject, record(ID)), first, "a repeated registration")
+    expect(first["existed"], False, "a first registration")
+    expect(register(node, subject, record(ID)), first | {"existed": True}, "a repeated one")
     expect(register(node, subject, record(ID, NOTE))["version"], 2, "the version")
     expect(schema(node, "list", "--prefix", "cli life").stdout, f"{subject}\n", "the list")
     shown = found(node, "show", f"{subject}@1")

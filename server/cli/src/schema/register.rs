@@ -8,11 +8,12 @@ use clap::Args;
 use super::arguments::{RegistryArguments, subject};
 use super::file::FileFlags;
 use super::meaning;
-use super::submit::{add, test};
+use super::submit::{add, look_up, test};
 use super::tree::{self, TreeFlags};
 use crate::cluster::print_verdict;
 use crate::failure::Failure;
 use crate::output::print;
+use crate::progress;
 use crate::registry::Name;
 
 #[derive(Debug, Args)]
@@ -67,12 +68,21 @@ impl Candidate {
 pub(super) fn run(arguments: &RegisterArguments) -> Result<(), Failure> {
     let RegisterArguments { subject, candidate } = arguments;
     let (mut registry, query) = (candidate.registry.open()?, candidate.query());
+    if let Some(subject) = subject.as_ref().filter(|subject| subject.trim() != *subject) {
+        progress::warn(format_args!(
+            "the subject `{subject}` begins or ends with a space, so no topic's serializer finds it"
+        ));
+    }
     let name = subject.clone().map(|subject| Name { subject, version: None });
     let root = name.as_ref().zip(candidate.file.as_deref());
     if let Some((name, file)) = root.filter(|_| !candidate.tree.has_include()) {
         let draft = candidate.flags.read(file, &name.subject, &mut registry)?;
         meaning::warn(&mut registry, &draft, None);
-        return print(candidate.registry.output, &add(&mut registry, &draft, query)?);
+        // Whatever fails here is left to the registration.
+        let before = registry.numbers(&draft.subject, false).unwrap_or_default();
+        let mut added = add(&mut registry, &draft, query)?;
+        added.existed = added.version.is_some_and(|version| before.contains(&version));
+        return print(candidate.registry.output, &added);
     }
     let mut report = candidate.tree.test(&mut registry, root, &candidate.flags, query)?;
     tree::register(&mut registry, &mut report, query)?;
@@ -87,7 +97,8 @@ pub(super) fn check(arguments: &CheckArguments) -> Result<ExitCode, Failure> {
     let root = name.as_ref().zip(candidate.file.as_deref());
     if let Some((name, file)) = root.filter(|_| !candidate.tree.has_include()) {
         let draft = candidate.flags.read(file, &name.subject, &mut registry)?;
-        let verdict = test(&mut registry, &draft, name.version, query)?;
+        let mut verdict = test(&mut registry, &draft, name.version, query)?;
+        verdict.version = look_up(&mut registry, &draft, query)?.map(|known| known.version);
         meaning::warn(&mut registry, &draft, name.version);
         return print_verdict(candidate.registry.output, &verdict, verdict.is_compatible);
     }

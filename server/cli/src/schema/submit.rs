@@ -15,6 +15,9 @@ pub(super) struct Registered {
     /// Only Confluent 8 and Corelog respond with the version.
     pub(super) version: Option<i32>,
     pub(super) id: i32,
+    /// Whether the subject had the schema before, so that nothing has changed.
+    #[serde(skip_deserializing)]
+    pub(super) existed: bool,
 }
 
 #[derive(Deserialize)]
@@ -30,6 +33,9 @@ pub(super) struct Verdict {
     exists: bool,
     pub(super) is_compatible: bool,
     pub(super) reasons: Vec<String>,
+    /// The version that has the schema already.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) version: Option<i32>,
 }
 
 /// The registry's verdict by the subject's level, or against one version.
@@ -49,7 +55,25 @@ pub(super) fn test(
     let Response { is_compatible, messages } = registry.post(&path, &draft.request())?;
     let exists = found(registry.version(&subject, None))?.is_some();
     let reasons = messages.iter().flatten().filter_map(|message| reason(message)).collect();
-    Ok(Verdict { subject, exists, is_compatible, reasons })
+    Ok(Verdict { subject, exists, is_compatible, reasons, version: None })
+}
+
+/// The version of the draft's subject that has the draft's schema.
+pub(super) fn look_up(
+    registry: &mut Registry,
+    draft: &Version,
+    query: &str,
+) -> Result<Option<Version>, Failure> {
+    let path = format!("/subjects/{}{query}", encoded(&draft.subject));
+    let known: Version = match registry.post(&path, &draft.request()) {
+        Err(Failure::RegistryRefused(it)) if matches!(it.status, 404 | 422) => return Ok(None),
+        other => other?,
+    };
+    // A lookup follows an alias, but also goes on to other contexts.
+    let is_own = known.subject == draft.subject
+        || Some(&known.subject)
+            == found(registry.version(&draft.subject, None))?.map(|it| it.subject).as_ref();
+    Ok(is_own.then_some(known))
 }
 
 /// A message in Confluent's notation as a sentence. `None` for the old schema's text.
@@ -103,7 +127,9 @@ pub(super) fn add(
 impl fmt::Display for Registered {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let version = self.version.map_or("a version".to_owned(), |it| format!("version {it}"));
-        write!(f, "the schema is {version} of `{}`, with id {}", Escaped(&self.subject), self.id)
+        let (subject, already) =
+            (Escaped(&self.subject), if self.existed { "already " } else { "" });
+        write!(f, "the schema is {already}{version} of `{subject}`, with id {}", self.id)
     }
 }
 
@@ -113,7 +139,11 @@ impl fmt::Display for Verdict {
         match (self.is_compatible, self.exists) {
             (true, true) => write!(f, "compatible with `{subject}`")?,
             (true, false) => write!(f, "valid; `{subject}` has no version to compare with")?,
+            (false, _) if self.version.is_some() => write!(f, "incompatible with `{subject}`")?,
             (false, _) => write!(f, "`{subject}` would refuse the schema")?,
+        }
+        if let Some(version) = self.version {
+            write!(f, "; the schema is already version {version}")?;
         }
         self.reasons.iter().try_for_each(|reason| write!(f, "\n- {}", Escaped(reason)))
     }

@@ -8,10 +8,10 @@ use super::graph::{Import, Node};
 use super::predict::Predictor;
 use super::report::{Entry, Report, State};
 use crate::failure::Failure;
-use crate::registry::{Reference, Registry, Version, encoded, found, within};
+use crate::registry::{Reference, Registry, Version, found, within};
 use crate::schema::file::latest_reference;
 use crate::schema::meaning;
-use crate::schema::submit::test;
+use crate::schema::submit::{look_up, test};
 
 /// The number of a version that is still to be registered.
 pub(super) const PENDING: i32 = i32::MAX;
@@ -107,7 +107,7 @@ impl<'a> Trial<'a> {
         let live = found(self.registry.numbers(&draft.subject, false))?.unwrap_or_default();
         let is_pending = draft.references.iter().any(|it| it.version == PENDING);
         let may_exist = !is_pending && !live.is_empty() && only.is_none();
-        if may_exist && let Some(known) = self.look_up(draft)? {
+        if may_exist && let Some(known) = look_up(self.registry, draft, self.query)? {
             entry.state = State::Unchanged;
             (entry.version, entry.id) = (Some(known.version), Some(known.id));
             return Ok(());
@@ -134,18 +134,5 @@ impl<'a> Trial<'a> {
             meaning::warn_of_parsed(self.registry, &*reader, &draft.subject, only);
         }
         Ok(())
-    }
-
-    /// The version of the draft's subject that has the draft's schema.
-    fn look_up(&mut self, draft: &Version) -> Result<Option<Version>, Failure> {
-        let path = format!("/subjects/{}{}", encoded(&draft.subject), self.query);
-        let known: Version = match self.registry.post(&path, &draft.request()) {
-            Err(Failure::RegistryRefused(it)) if matches!(it.status, 404 | 422) => return Ok(None),
-            other => other?,
-        };
-        // A lookup follows an alias, but also goes on to other contexts.
-        let is_own = known.subject == draft.subject
-            || known.subject == self.registry.version(&draft.subject, None)?.subject;
-        Ok(is_own.then_some(known))
     }
 }
