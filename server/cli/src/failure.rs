@@ -98,6 +98,8 @@ pub(super) enum Failure {
          offset {before} are lost, as after an unclean leader election"
     )]
     Truncated { topic: String, partition: i32, end: i64, before: i64 },
+    #[error("topic `{0}` was deleted and created again; read it from its start")]
+    Recreated(String),
     #[error("an offset is one of a partition, and `{topic}` has {count} of them: add --partition")]
     WhichPartition { topic: String, count: usize },
     /// What is stored, or came over the network, is not a record batch.
@@ -193,7 +195,7 @@ impl Failure {
         match self {
             Failure::Refused { code, .. } => kind_of(*code),
             Failure::RegistryRefused(RegistryRefusal { status: 403, .. }) => FailureKind::Denied,
-            Failure::NoTopic(_) => FailureKind::NoTopic,
+            Failure::NoTopic(_) | Failure::Recreated(_) => FailureKind::NoTopic,
             Failure::NoGroup(_) | Failure::NoShareGroup(_) => FailureKind::NoGroup,
             Failure::NoTransactionalId(_) => FailureKind::NoTransactionalId,
             Failure::Console(error) => error.kind,

@@ -67,7 +67,7 @@ pub(super) fn milliseconds(text: &str) -> Option<i64> {
 }
 
 /// Since 1970. With March as the first month, leap days come last.
-fn days(Date { year, month, day }: Date) -> i64 {
+pub(super) fn days(Date { year, month, day }: Date) -> i64 {
     let (year, month) = match month {
         1 | 2 => (i64::from(year) - 1, i64::from(month) + 9),
         _ => (i64::from(year), i64::from(month) - 3),

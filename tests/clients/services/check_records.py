@@ -3,13 +3,15 @@
 import base64
 import contextlib
 import csv
+import functools
 import io
 import json
 import secrets
+from concurrent.futures import ThreadPoolExecutor
 
 from broker import free_port
 from confluent_kafka import Producer
-from console_support import Console, await_commands, first
+from console_support import Console, await_commands, export_path, first
 from report import eventually, expect
 
 START = 1_700_000_000_000
@@ -207,6 +209,38 @@ def check_a_live_view_skips_to_the_newest_and_ends_when_closed(site):
     await_commands(node, 0)
 
 
+def check_following_reads_new_partitions_and_notices_a_new_topic(site):
+    node, topic = site.plain, "records-changing"
+    create(node, topic)
+    produce(node, topic, [{"value": "0"}])
+    follow = functools.partial(Console.of(node).stream, "consume", topic, "--follow")
+
+    def record(lines):
+        return next(it["value"] for it in lines if "offset" in it.get("value", {}))
+
+    with follow() as plain, follow("--newest=9", "--cursors") as paged:
+        expect(numbers(map(record, (plain, paged))), [0, 0], "the first record")
+        id = first(paged, "value")["value"]["cursors"]["topic_id"]
+        node.cli("topic", "grow", topic, "--partitions=2")
+        produce(node, topic, [{"partition": 1, "value": "1"}])
+        expect(numbers(map(record, (plain, paged))), [1, 1], "the new partition's record")
+        node.cli("topic", "delete", topic)
+        create(node, topic)
+        expect([first(it, "exit")["kind"] for it in (plain, paged)], ["no_topic"] * 2, "the ends")
+    assert "created again" in Console.of(node).failure("consume", topic, f"--topic-id={id}")
+
+
+def check_a_cursor_before_the_start_gets_a_warning(site):
+    node, topic = site.plain, "records-trimmed"
+    create(node, topic)
+    produce(node, topic, numbered(4, 1))
+    node.cli("topic", "delete-records", topic, "--before=3", "--partition=0")
+    for flags in ([], ["--oldest=9"]):
+        done = node.attempt("consume", topic, "--from=0:1", *flags)
+        expect(done.stdout, "3\n", done.stderr)
+        assert "offsets 1 to 2 of partition 0 have been deleted" in done.stderr, done.stderr
+
+
 def check_the_console_outlives_batches_that_expand_hugely(site):
     node, topic = site.plain, "records-expanding"
     create(node, topic)
@@ -253,7 +287,6 @@ def check_offline_partitions_are_skipped_on_request(site):
 
 def check_read_committed_omits_aborted_and_open_transactions(site):
     node, topic = site.plain, "records-isolation"
-    committed = "--isolation-level=read_committed"
     create(node, topic)
     first_writer, second_writer = writers = [
         Producer(node.kafka_config() | {"transactional.id": f"{topic}-{n}"}) for n in range(2)]
@@ -273,11 +306,29 @@ def check_read_committed_omits_aborted_and_open_transactions(site):
     first_writer.commit_transaction(60)
     begin(second_writer, 3)
     produce(node, topic, [{"value": "4"}])
-    eventually(lambda: numbers(consume(node, topic, committed)), [1, 2], "committed", wait_s=60)
-    expect(numbers(consume(node, topic)), [0, 1, 2, 3, 4], "the default")
-    for end, warns in ("end", True), ("99", True), ("2100-01-01", True), ("2", False):
-        done = node.attempt("consume", topic, committed, f"--to={end}")
-        expect("open transaction" in done.stderr, warns, f"the warning with --to={end}")
+    eventually(lambda: numbers(consume(node, topic, "--oldest=2", "--cursors")[:-1]), [1, 2],
+               "committed", wait_s=60)
+    uncommitted = consume(node, topic, "--isolation-level=read_uncommitted")
+    expect(numbers(uncommitted), [0, 1, 2, 3, 4], "all records")
+    # Each waits for the transaction, so they run side by side.
+    cases = [
+        ([], "1 2", 1, True),
+        (["--to=2100-01-01"], "1 2", 1, True),
+        (["--to=2"], "1", 0, False),
+        (["--from=7"], "", 1, True),
+        (["--count=2"], "1 2", 0, False),
+        (["--count=3"], "1 2", 1, True),
+        (["--newest=1"], "2", 1, True),
+        (["--newest=1", "--cursors"], "2", 0, True),
+    ]
+    with ThreadPoolExecutor(len(cases) + 1) as pool:
+        export = pool.submit(node.console.get, export_path("consume", topic) + "&ticket=held")
+        runs = pool.map(lambda case: node.attempt("consume", topic, *case[0]), cases)
+        for done, (flags, values, code, tells) in zip(runs, cases, strict=True):
+            found = done.stdout.split(), done.returncode, "open transaction" in done.stderr
+            expect(found, (values.split(), code, tells), f"{flags}: {done.stderr}")
+        assert export.exception(), "the export looks whole"
+    assert "open transaction" in node.console.get("/api/export/held").ok()["error"]
     second_writer.abort_transaction(60)
     for flags, expected in [
         (["--follow", "--count=3"], [1, 2, 4]),
@@ -286,5 +337,5 @@ def check_read_committed_omits_aborted_and_open_transactions(site):
         (["--from=2"], [2, 4]),
         (["--to=1"], []),
     ]:
-        expect(numbers(consume(node, topic, committed, *flags)), expected, flags)
-    assert "open transaction" not in node.attempt("consume", topic, committed).stderr
+        expect(numbers(consume(node, topic, *flags)), expected, flags)
+    assert "open transaction" not in node.attempt("consume", topic).stderr

@@ -23,7 +23,6 @@ from value_cases import Avro, JsonSchema
 SEEDS = range(*map(int, os.environ.get("VALUE_SEEDS", "0:10").split(":")))
 MONEY = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
 MILLIS = {"type": "long", "logicalType": "timestamp-millis"}
-KEEP = ("--json", "--keep-version")
 PAYMENT = record({"name": "amount", "type": MONEY})
 EVENTS = """syntax = "proto3"; package shop;
 message Opened { string id = 1; }
@@ -62,7 +61,7 @@ class Topic:
 
     def expect_copy(self):
         before = self.stored()
-        expect(self.produce(self.consume("-o", "json"), *KEEP), "", "warnings")
+        expect(self.produce(self.consume("-o", "json"), "--json"), "", "warnings")
         expect(self.stored(), before * 2, "the records and their copies")
 
 
@@ -74,8 +73,13 @@ def check_text_is_no_decimal(site):
         has(topic.produce('{\n  "amount": 12.50\n}', *flags, code=1), "each record on one line")
     topic.produce('{"amount":12.5}\n{"amount":"\\u0004â"}')
     topic.produce('{"amount":"5"}', "--avro-json")
-    for amount, code in (("12.50", 400), ("", 400), ("5", 200), (5, 200)):
-        expect(topic.post(data={"amount": amount})["error_code"], code, f"the amount {amount}")
+    for amount in ("12.50", "9.5", "5", "n/a", ""):
+        has(topic.post(data={"amount": amount})["message"], "'amount'", "without quotes")
+        records = [{"value": {"amount": amount}}]
+        refusal = topic.proxy.produce(topic.name, records, "avro", value_schema_id=topic.id)
+        has(refusal.error(400), "without quotes")
+    for amount in (topic.page("format=schema")[2]["value"]["data"]["amount"], 5):
+        expect(topic.post(data={"amount": amount})["error_code"], 200, f"the amount {amount}")
     amounts = ("12.50", "12.50", "0.53", "0.53", "5.00")
     expect(topic.consume().split(), [f'{{"amount":{it}}}' for it in amounts], "the amounts")
     topic.expect_copy()
@@ -91,6 +95,55 @@ def check_another_scale_gets_a_warning(site):
     expect(run_schema(topic.node, "check", topic.subject, file).stderr, "", "the same scale")
 
 
+def check_a_level_refuses_another_scale(site):
+    topic, registry = Topic(site, PAYMENT), site.plain.registry
+    registry.delete(f"/config/{topic.subject}").ok()
+    body = {"schema": record({"name": "amount", "type": MONEY | {"scale": 4}})}
+    refusal = registry.post(f"/subjects/{topic.subject}/versions", body).error(409)
+    has(refusal, "LOGICAL_TYPE_CHANGED", "'amount'", "a decimal of scale 4")
+
+
+def check_the_proxy_skips_no_rule(site):
+    topic, rule = Topic(site), {"name": "hide", "type": "ENCRYPT", "tags": ["PII"]}
+    body = {"schema": '"string"', "ruleSet": {"domainRules": [rule]}}
+    topic.node.registry.post(f"/subjects/{topic.subject}/versions", body).ok()
+    has(topic.post(data="secret").get("message", ""), "the rule `hide`", "runs no rules")
+    expect(topic.stored(), [], "the records")
+
+
+def check_filters_see_decoded_values(site):
+    topic = Topic(site, record({"name": "amount", "type": MONEY}, {"name": "at", "type": MILLIS}))
+    topic.produce('{"amount":12.5,"at":1706745540000}')
+    topic.register('"string"')
+    topic.produce('"failed"')
+    for condition, offsets, hint in (
+        ("value.amount=12.50", "0", ""),
+        ("value.amount!=12.50", "1", ""),
+        ("value.at>2024-01-31", "0", ""),
+        ("value.at>0", "", "is a time, not a number"),
+        ("value=failed", "1", ""),
+        ('value="failed"', "1", ""),
+    ):
+        flags = ("--decode=value", "-f%o", "--filter", condition)
+        done = client(topic.node, "consume", topic.name, *flags)
+        expect((done.stdout, bool(done.stderr)), (offsets, bool(hint)), condition)
+        has(done.stderr, hint)
+
+
+def check_a_decoded_copy_keeps_keys_headers_times_and_tombstones(site):
+    topic, other = Topic(site, record(ID)), Topic(site)
+    flags = ("--key=k", "--header=app=shop", "--tombstone", "--schema-header")
+    topic.produce('{"id":1}\n\n', *flags)
+    lines = topic.consume("-o", "json")
+    client(topic.node, "produce", other.name, "--json", input=lines)
+    copies = client(topic.node, "consume", other.name, "-o", "json").stdout.splitlines()
+    headers = [{"name": "app", "value": "shop"}]
+    for line, copy, value in zip(lines.splitlines(), copies, ('{"id":1}', None), strict=True):
+        expected = {"key": "k", "value": value, "headers": headers}
+        expected["timestamp"] = json.loads(line)["timestamp"]
+        expect({name: json.loads(copy)[name] for name in expected}, expected, "a copy")
+
+
 def check_a_copy_keeps_the_branch_and_filters_need_not_name_it(site):
     topic = Topic(site, record({"name": "v", "type": ["string", MILLIS]}))
     topic.produce('{"v":{"long":0}}')
@@ -103,17 +156,17 @@ def check_a_copy_keeps_the_branch_and_filters_need_not_name_it(site):
     topic.expect_copy()
 
 
-def check_a_copy_takes_the_latest_version_by_default_or_if_it_must(site):
+def check_a_copy_takes_the_latest_version_only_on_request_or_if_it_must(site):
     topic, other = Topic(site, record(ID)), Topic(site, record(ID, NOTE))
     topic.produce('{"id":1}')
     line, prefix = topic.consume("-o", "json"), topic.register(record(ID, NOTE))["id"].to_bytes(5)
     topic.produce(line, "--json")
-    topic.produce(line, *KEEP, f"--value-schema={topic.subject}")
+    topic.produce(line, "--json", f"--value-schema={topic.subject}")
     for edit in ({"value": '{"id":1,"note":null}'}, {"value_schema": None}):
-        topic.produce(json.dumps(json.loads(line) | edit), *KEEP)
-    other.produce(line, *KEEP)
+        topic.produce(json.dumps(json.loads(line) | edit), "--json")
+    other.produce(line, "--json")
     other.node.cli("produce", other.name, "--json", input=line)
-    expected = [prefix + b"\2\0"] * 5 + [b'{"id":1}']
+    expected = [topic.id.to_bytes(5) + b"\2"] + [prefix + b"\2\0"] * 4 + [b'{"id":1}']
     expect(topic.stored()[1:] + other.stored(), expected, "the copies")
 
 
@@ -128,7 +181,7 @@ def check_a_copy_keeps_the_message(site):
     first = json.loads(lines.splitlines()[0])
     names = first["key_schema"]["message"], first["value_schema"]["message"]
     expect(names, ("shop.Closed.Why", "shop.Closed"), "the messages")
-    topic.produce(lines, *KEEP, "--encode=key")
+    topic.produce(lines, "--json", "--encode=key")
     expect((topic.stored("key"), topic.stored()), (keys * 2, values * 2), "the copies")
 
     other = Topic(site, EVENTS.replace("shop", "moved"), "protobuf")
@@ -188,7 +241,7 @@ def generated_values(site, cases, kind):
         origin = {"id": topic.register(schema, kind)["id"]}
         lines += [json.dumps({"value": text, "value_schema": origin}) for text, _ in values]
         pairs += values
-    topic.produce("\n".join(lines), *KEEP)
+    topic.produce("\n".join(lines), "--json")
     stored, shown = topic.stored(), [one["value"] for one in topic.page("format=schema")]
     subprocess.run([INSTALLER, CACHE, "services-python"], check=True)
     reader = [PYTHON, ADAPTERS / "read_values.py", topic.node.registry.url, kind, topic.name]

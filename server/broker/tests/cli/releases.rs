@@ -87,7 +87,8 @@ fn is_empty(broker: &BrokerProcess, topic: &str) -> bool {
 }
 
 pub(crate) fn records(broker: &BrokerProcess, topic: &str, partition: usize) -> Vec<String> {
-    let flags = ["consume", topic, "-p", &partition.to_string(), "--format", r"%o %T %k %h %v\n"];
+    let (partition, all) = (partition.to_string(), "--isolation-level=read_uncommitted");
+    let flags = ["consume", topic, all, "-p", &partition, "--format", r"%o %T %k %h %v\n"];
     printed(broker.ask(&flags)).lines().map(str::to_owned).collect()
 }
 

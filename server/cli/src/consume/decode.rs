@@ -11,6 +11,7 @@ use corelog_schema::Schema;
 use corelog_schema::framing::{self, KEY_HEADER, SchemaId, VALUE_HEADER};
 use serde::Serialize;
 
+use super::path;
 use crate::failure::Failure;
 use crate::registry::{Part, Registry, RegistryFlag};
 
@@ -62,7 +63,7 @@ pub(super) struct SchemaName {
 #[derive(Debug)]
 pub(super) struct Value {
     json: String,
-    /// The JSON without the names of Avro's branches, if it has any.
+    /// The JSON without the names of Avro's branches, or a string without its quotes.
     bare: Option<String>,
     schema: Arc<SchemaName>,
     message: Option<String>,
@@ -94,7 +95,7 @@ pub(super) enum Decoded {
 }
 
 impl Decoded {
-    /// The JSON without the names of Avro's branches, if it has any.
+    /// The other spelling that filters see, if there is one.
     pub(super) fn bare(&self) -> Option<&[u8]> {
         if let Decoded::Json(value) = self {
             value.bare.as_deref().map(str::as_bytes)
@@ -181,6 +182,7 @@ impl Decoder {
         let decoded = self.schema(part, id)?.and_then(|(schema, name)| {
             let payload = header.map_or(Cow::Borrowed(rest), |_| [rest, bytes].concat().into());
             let (json, bare) = schema.decode_plain(&payload).map_err(|error| error.to_string())?;
+            let bare = path::string(bare.as_ref().unwrap_or(&json)).map(String::from).or(bare);
             Ok(Value { json, bare, schema: name, message: schema.message_name(&payload) })
         });
         Ok(match decoded {

@@ -2,21 +2,24 @@
 
 use std::cmp::Ordering;
 use std::str::FromStr;
+use std::sync::Arc;
+use std::sync::atomic::{self, AtomicBool};
 
-use corelog_console::log_refusal;
+use corelog_console::{log_refusal, shortened};
 use corelog_core::record::Record;
 use regex::bytes::{Regex, RegexBuilder};
-use serde_json::Value;
 
+use super::operand::{Operand, Time};
 use super::path;
 use crate::embedded::is_terminal_forbidden;
 use crate::place::Place;
+use crate::progress;
 
 /// For `--help` and the man page.
 pub(super) const HELP: &str = "Filters:
-  FIELD=TEXT   FIELD!=TEXT    it is this text, or is not
+  FIELD=TEXT   FIELD!=TEXT    it is this text, or is not; within JSON, 12.5 is also 12.50
   FIELD~REGEX  FIELD!~REGEX   it contains a match, or does not
-  FIELD<N, <=, >, >=          it is such a number; a timestamp may be a time
+  FIELD<N, <=, >, >=          it is such a number, or such a time: 2026-01-31T12:00:00Z, @-15m
   FIELD        !FIELD         it is there, or is null or missing: !value finds tombstones
   FIELD is key, value, header.NAME, timestamp, or a path into JSON: value.items.0.price";
 
@@ -24,8 +27,8 @@ const FIELDS: &str = "key, value, key.PATH, value.PATH, header.NAME, timestamp";
 /// Each before those that it begins with.
 const OPERATORS: [&str; 8] = ["!=", "!~", "<=", ">=", "=", "~", "<", ">"];
 
-/// In the console, a longer object or array is tested as it is written, not in compact form.
-const COMPACTED_BYTES: usize = 256 << 10;
+/// Of a field in a warning.
+const SHOWN_BYTES: usize = 40;
 
 /// The compiled regular expressions of a search in the console, and what each is sure to get.
 const SEARCH_REGEX_BYTES: usize = 10 << 20;
@@ -37,6 +40,10 @@ pub(super) struct Filter {
     field: Field,
     test: Test,
     negated: bool,
+    /// As it was written.
+    text: String,
+    /// Whether a field that cannot be compared has been reported.
+    has_warned: Arc<AtomicBool>,
 }
 
 /// Keys and values have a path into JSON, which is empty for their bytes as they are.
@@ -51,11 +58,23 @@ enum Field {
 #[derive(Clone, Debug)]
 enum Test {
     Exists,
-    Equals(String),
+    /// The text as written, the same without its quotes, and its value if it has one.
+    Equals(String, Option<String>, Option<Operand>),
     Matches(Regex),
     /// A pattern that exceeds `REGEX_BYTES`, until `compiled` gives it a share of the rest.
     Large(String),
-    Compares(fn(Ordering) -> bool, f64),
+    Compares(fn(Ordering) -> bool, Operand),
+}
+
+/// What a test looks at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    /// A whole key, value or header, or a timestamp.
+    Bytes,
+    /// The content of a string within JSON.
+    String,
+    /// Any other value within JSON, as it is written.
+    Json,
 }
 
 impl FromStr for Filter {
@@ -66,19 +85,25 @@ impl FromStr for Filter {
             let operator = OPERATORS.into_iter().find(|one| text[at..].starts_with(one))?;
             Some((&text[..at], operator, &text[at + operator.len()..]))
         });
+        let filter = |field, test, negated| {
+            Ok(Filter { field, test, negated, text: text.to_owned(), has_warned: Arc::default() })
+        };
         let Some((name, operator, operand)) = found else {
-            let field = Field::named(text.strip_prefix('!').unwrap_or(text))?;
-            return Ok(Filter { field, test: Test::Exists, negated: text.starts_with('!') });
+            let name = text.strip_prefix('!').unwrap_or(text).trim_end();
+            return filter(Field::named(name)?, Test::Exists, text.starts_with('!'));
         };
         if name.ends_with(' ') {
             return Err(format!("leave out the spaces around `{operator}`"));
         }
         let field = Field::named(name)?;
-        let test = match (&field, operand.parse()) {
+        let test = match (&field, operand.trim().parse()) {
             (Field::Timestamp, Ok(Place::Time(time))) => Test::new(operator, &time.to_string()),
+            (Field::Timestamp, _) if Time::parse(operand.trim()).is_some() => {
+                Err("write a date and a zone, as in 2026-01-31T12:00:00Z".to_owned())
+            }
             _ => Test::new(operator, operand),
         }?;
-        Ok(Filter { field, test, negated: operator.starts_with('!') })
+        filter(field, test, operator.starts_with('!'))
     }
 }
 
@@ -94,16 +119,74 @@ impl Filter {
     }
 
     fn holds(&self, record: &Record<'_>) -> bool {
-        let test = &self.test;
         match &self.field {
-            Field::Key(steps) => test.holds_at(record.key, steps),
-            Field::Value(steps) => test.holds_at(record.value, steps),
+            Field::Key(steps) => self.holds_at(record.key, steps),
+            Field::Value(steps) => self.holds_at(record.value, steps),
             Field::Header(wanted) => {
                 let named = record.headers.filter(|(name, _)| *name == wanted.as_bytes());
-                named.filter_map(|(_, value)| value).any(|value| test.holds(value))
+                named.filter_map(|(_, value)| value).any(|value| self.passes(value, Kind::Bytes))
             }
-            Field::Timestamp => test.holds(record.timestamp.0.to_string().as_bytes()),
+            Field::Timestamp => self.passes(record.timestamp.0.to_string().as_bytes(), Kind::Bytes),
         }
+    }
+
+    fn holds_at(&self, bytes: Option<&[u8]>, steps: &[String]) -> bool {
+        let Some(bytes) = bytes else { return false };
+        if steps.is_empty() {
+            return self.passes(bytes, Kind::Bytes);
+        }
+        match path::find(bytes, steps) {
+            None | Some("null") => false,
+            Some(json) => match path::string(json) {
+                Some(text) => self.passes(text.as_bytes(), Kind::String),
+                None => self.passes(path::compact(json).as_bytes(), Kind::Json),
+            },
+        }
+    }
+
+    fn passes(&self, bytes: &[u8], kind: Kind) -> bool {
+        match &self.test {
+            Test::Exists => true,
+            Test::Equals(text, unquoted, value) => {
+                bytes == text.as_bytes()
+                    || unquoted.as_ref().is_some_and(|text| bytes == text.as_bytes())
+                    || value.as_ref().is_some_and(|value| self.has_value(bytes, kind, value))
+            }
+            Test::Matches(regex) => regex.is_match(bytes),
+            Test::Large(_) => unreachable!("a search compiles its filters"),
+            Test::Compares(accepts, operand) => self.order(bytes, operand).is_some_and(accepts),
+        }
+    }
+
+    /// Whether a field within JSON is the operand in another spelling. A string of digits is text,
+    /// so `007` is not `7`.
+    fn has_value(&self, bytes: &[u8], kind: Kind, operand: &Operand) -> bool {
+        let is_meant = match kind {
+            Kind::Bytes => false,
+            Kind::String => str::from_utf8(bytes).ok().and_then(Time::parse).is_some(),
+            Kind::Json => matches!(bytes.first(), Some(b'-' | b'0'..=b'9')),
+        };
+        is_meant && self.order(bytes, operand).is_some_and(Ordering::is_eq)
+    }
+
+    /// Warns of the first field that is of another kind than the operand.
+    fn order(&self, bytes: &[u8], operand: &Operand) -> Option<Ordering> {
+        let field = str::from_utf8(bytes).ok()?;
+        let order = operand.order_of(field);
+        // The record's other spelling may lack the quotes, or the name of a union's branch.
+        if order.is_none()
+            && !field.starts_with(['{', '"'])
+            && !self.has_warned.load(atomic::Ordering::Relaxed)
+        {
+            self.has_warned.store(true, atomic::Ordering::Relaxed);
+            progress::warn(format_args!(
+                "the filter `{}` cannot compare some records: `{}` {}",
+                self.text,
+                shortened(field, SHOWN_BYTES),
+                operand.advice(field)
+            ));
+        }
+        order
     }
 }
 
@@ -161,44 +244,25 @@ impl Test {
             "=" if operand.starts_with(['=', '~']) => {
                 return Err("write `=` or `~` alone; `~^=` finds text that begins so".to_owned());
             }
-            "=" | "!=" => return Ok(Test::Equals(operand.to_owned())),
+            "=" | "!=" if operand.trim() != operand => {
+                let why = "leave out the space before or after the text, or put the text in quotes";
+                return Err(why.to_owned());
+            }
+            "=" | "!=" => {
+                let within = |quote: char| operand.strip_prefix(quote)?.strip_suffix(quote);
+                let unquoted = path::string(operand).map(String::from);
+                let unquoted = unquoted.or_else(|| within('\'').map(str::to_owned));
+                return Ok(Test::Equals(operand.to_owned(), unquoted, Operand::parse(operand)));
+            }
             "~" | "!~" => return compile(operand, is_terminal_forbidden()),
             "<" => Ordering::is_lt,
             "<=" => Ordering::is_le,
             ">" => Ordering::is_gt,
             _ => Ordering::is_ge,
         };
-        let number = operand.parse().map_err(|_| format!("`{operand}` is not a number"))?;
-        Ok(Test::Compares(order, number))
-    }
-
-    fn holds_at(&self, bytes: Option<&[u8]>, steps: &[String]) -> bool {
-        let Some(bytes) = bytes else { return false };
-        if steps.is_empty() {
-            return self.holds(bytes);
-        }
-        let Some(json) = path::find(bytes, steps) else { return false };
-        if json.len() > COMPACTED_BYTES && !json.starts_with('"') && is_terminal_forbidden() {
-            return self.holds(json.as_bytes());
-        }
-        match serde_json::from_str::<Value>(json).unwrap_or_default() {
-            Value::Null => false,
-            Value::String(text) => self.holds(text.as_bytes()),
-            other => self.holds(other.to_string().as_bytes()),
-        }
-    }
-
-    fn holds(&self, bytes: &[u8]) -> bool {
-        match self {
-            Test::Exists => true,
-            Test::Equals(text) => bytes == text.as_bytes(),
-            Test::Matches(regex) => regex.is_match(bytes),
-            Test::Large(_) => unreachable!("a search compiles its filters"),
-            Test::Compares(order, operand) => {
-                let number = str::from_utf8(bytes).ok().and_then(|text| text.parse::<f64>().ok());
-                number.and_then(|number| number.partial_cmp(operand)).is_some_and(order)
-            }
-        }
+        let neither =
+            || format!("`{operand}` is not a number, or a time like 2026-01-31T12:00:00Z");
+        Ok(Test::Compares(order, Operand::parse(operand.trim()).ok_or_else(neither)?))
     }
 }
 
@@ -208,6 +272,7 @@ mod tests {
     use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Records};
 
     use super::*;
+    use crate::consume::fixture::with_record;
 
     #[test]
     fn filters_choose_records() {
@@ -249,11 +314,51 @@ mod tests {
     }
 
     #[test]
+    fn values_are_compared_exactly_or_with_a_warning() {
+        let json = r#"{"amount":12.50,"id":9007199254740993,"code":"007","status":"failed",
+            "padded":"a ","at":"2024-01-31T23:59:00.000001Z","day":"1969-12-31","ms":1706745540000,
+            "clock":"23:59:00.000","list":[1.50, "a b"]}"#;
+        for (text, is_met, warns) in [
+            ("amount=12.50", true, false),
+            ("amount=12.5", true, false),
+            ("amount!=12.50", false, false),
+            (r"amount~^12\.50$", true, false),
+            ("amount>12.499999999999999999", true, false),
+            ("amount<13 ", true, false),
+            ("id>9007199254740992", true, false),
+            ("id=9007199254740992", false, false),
+            ("code=7", false, false),
+            ("code>6", true, false),
+            (r#"status="failed""#, true, false),
+            ("status!='failed'", false, false),
+            ("status ", true, false),
+            ("status>1", false, true),
+            (r#"padded="a ""#, true, false),
+            ("at>2024-01-31", true, false),
+            ("at>2024-01-31T23:59:00Z", true, false),
+            ("at=2024-02-01T00:59:00.000001+01:00", true, false),
+            ("at>@0", true, false),
+            ("at>0", false, true),
+            ("at=1706745540000001", false, true),
+            ("day<1970-01-01", true, false),
+            ("ms>2024-01-31", false, true),
+            ("clock>12:00:00", true, false),
+            (r#"list=[1.50,"a b"]"#, true, false),
+        ] {
+            let filter: Filter = format!("value.{text}").parse().expect(text);
+            let record = NewRecord { value: Some(json.as_bytes()), ..Default::default() };
+            let found = with_record(0, record, |record| filter.accepts(record));
+            let has_warned = filter.has_warned.load(atomic::Ordering::Relaxed);
+            assert_eq!((found, has_warned), (is_met, warns), "{text}");
+        }
+    }
+
+    #[test]
     fn an_array_of_any_length_is_tested_in_compact_form() {
-        let test = Test::new("~", "1,2").expect("valid");
-        for length in [1, COMPACTED_BYTES] {
+        let filter: Filter = "value.a~1,2".parse().expect("valid");
+        for length in [1, 256 << 10] {
             let json = format!(r#"{{"a": [1, 2, "{}"]}}"#, "x".repeat(length));
-            assert!(test.holds_at(Some(json.as_bytes()), &["a".to_owned()]), "{length}");
+            assert!(filter.holds_at(Some(json.as_bytes()), &["a".to_owned()]), "{length}");
         }
     }
 
@@ -268,7 +373,7 @@ mod tests {
             (r"\w+@\w+", 10, true, true),
         ] {
             let test = compile(pattern, is_in_console).expect(pattern);
-            let filter = Filter { field: Field::Timestamp, test, negated: false };
+            let filter = Filter { test, .."key".parse().expect("valid") };
             assert_eq!(compiled(&vec![filter; count]).is_ok(), compiles, "{count} of {pattern}");
         }
     }
@@ -279,6 +384,8 @@ mod tests {
             ("", "is not one of key"),
             ("header=1", "`header` is not one of"),
             ("value.a = 1", "leave out the spaces"),
+            ("value.a=1 ", "leave out the space"),
+            ("timestamp>2026-01-31T12:00:00", "and a zone"),
             ("key==1", "write `=` or `~` alone"),
             ("key<x", "`x` is not a number"),
             ("key~(", "unclosed group"),

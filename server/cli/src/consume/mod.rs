@@ -11,17 +11,21 @@ mod fixture;
 mod job;
 mod json;
 mod merge;
+mod number;
+mod operand;
 mod path;
 mod positions;
 mod printer;
 mod reader;
 pub(super) mod short_flag;
 pub(crate) mod time;
+mod transactions;
 mod worker;
 
 use std::io::Write;
 use std::num::NonZeroU64;
 use std::ops::Range;
+use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use corelog_client::isolation::Isolation;
@@ -48,6 +52,9 @@ use worker::{Worker, WorkerArguments};
 const NAMED_PARTITIONS: usize = 20;
 /// The first fetch of a range, which may be a single record.
 const RANGE_FIRST_BYTES: i32 = 64 << 10;
+/// How long a read waits for open transactions. A view, which only warns of them, is less patient.
+const TRANSACTION_WAIT: Duration = Duration::from_secs(5);
+const VIEW_TRANSACTION_WAIT: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
 #[command(after_long_help = [format::HELP, filter::HELP].join("\n\n"))]
@@ -86,8 +93,13 @@ pub(super) struct ConsumeArguments {
     /// Leave out partitions that have no leader, with a warning, instead of waiting for them
     #[arg(long)]
     skip_offline: bool,
-    /// Which records of transactions to print
-    #[arg(long, value_name = "LEVEL", value_enum, default_value_t)]
+    /// Fail unless the topic has this id, which --cursors has in JSON. Offsets mean nothing in a
+    /// topic that was deleted and created again
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    topic_id: Option<String>,
+    /// Which records of transactions to print. With read_committed the command fails if a
+    /// transaction that hides records is still open after 5 s
+    #[arg(long, value_name = "LEVEL", value_enum, default_value_t = Isolation::ReadCommitted)]
     isolation_level: Isolation,
     /// Wait for more at the end, instead of ending there; -f without a format does the same
     #[arg(short = 'F', long, conflicts_with = "to")]
@@ -178,13 +190,12 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     let (style, selection) = (arguments.style()?, arguments.selection());
     let mut cluster = connect(&arguments.client.bootstrap)?;
     let topic = cluster.topic(&arguments.topic)?;
+    if arguments.topic_id.as_ref().is_some_and(|id| *id != topic.id.to_string()) {
+        return Err(Failure::Recreated(topic.name));
+    }
     if arguments.skip_offline {
         warn_of_offline(&topic, arguments.partition);
     }
-    if arguments.isolation_level == Isolation::ReadCommitted && !arguments.follow {
-        warn_of_open_transactions(&mut cluster, &topic, &selection)?;
-    }
-    cluster.set_isolation(arguments.isolation_level);
     let decoder = arguments.schemas.decoder(&topic.name, &arguments.client.bootstrap)?;
     let filters = filter::compiled(&arguments.filters).map_err(Failure::Usage)?;
     let renderer = Renderer::new(style, &filters, decoder);
@@ -197,21 +208,53 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
         Worker::new(cluster, names, &arguments.worker, arguments.count, &mut printer).run()?;
         return printer.finish();
     }
+    let held = await_transactions(arguments, &mut cluster, &topic)?;
+    cluster.set_isolation(arguments.isolation_level);
     match arguments.page() {
         Some(page) => {
             page.print(&mut Reader::new(&mut cluster, topic), &selection, &mut printer)?
         }
-        None if selection.follow && !selection.from.is_relative_to_end() => {
-            // The first wanted record may be behind an open transaction.
-            cluster.set_isolation(Isolation::ReadUncommitted);
+        None if selection.follow => {
+            if !selection.from.is_relative_to_end() {
+                // The first wanted record may be behind an open transaction.
+                cluster.set_isolation(Isolation::ReadUncommitted);
+            }
             let positions = Positions::find(&mut cluster, &topic, &selection)?;
             cluster.set_isolation(arguments.isolation_level);
             let mut reader = Reader::new(&mut cluster, topic);
+            reader.reads_new_partitions = selection.partition.is_none();
             reader.read(positions, None, PARTITION_MAX_BYTES, &mut printer)?;
         }
         None => read(&mut cluster, topic, &selection, &mut printer)?,
     }
-    printer.finish()
+    printer.finish()?;
+    // The newest records are the hidden ones, however many were printed.
+    let wanted = arguments.count.or(arguments.oldest.map(NonZeroU64::get));
+    match held.is_empty() || wanted == Some(printer.printed as u64) {
+        true => Ok(()),
+        false => Err(transactions::cut_short(&held)),
+    }
+}
+
+/// The partitions in which an open transaction cuts the output short. A view only warns of them:
+/// it follows, or says where the next page begins.
+fn await_transactions(
+    arguments: &ConsumeArguments,
+    cluster: &mut Cluster,
+    topic: &Topic,
+) -> Result<Vec<i32>, Failure> {
+    let ConsumeArguments { isolation_level, follow, cursors, .. } = *arguments;
+    if isolation_level == Isolation::ReadUncommitted || (follow && arguments.page().is_none()) {
+        return Ok(Vec::new());
+    }
+    let is_view = follow || cursors;
+    let patience = if is_view { VIEW_TRANSACTION_WAIT } else { TRANSACTION_WAIT };
+    let held = transactions::await_ends(cluster, topic, &arguments.selection(), patience)?;
+    if is_view && !held.is_empty() {
+        progress::warn(transactions::left_out(&held));
+        return Ok(Vec::new());
+    }
+    Ok(held)
 }
 
 fn warn_of_offline(topic: &Topic, only: Option<i32>) {
@@ -221,27 +264,6 @@ fn warn_of_offline(topic: &Topic, only: Option<i32>) {
         let (count, named) = (output::counted(offline.len(), "partition"), named(&offline));
         progress::warn(format_args!("left out {count} without a leader: {named}"));
     }
-}
-
-/// An open transaction also holds back the committed records after its start.
-fn warn_of_open_transactions(
-    cluster: &mut Cluster,
-    topic: &Topic,
-    selection: &Selection,
-) -> Result<(), Failure> {
-    // In this order, so that new records do not look like an open transaction.
-    let mut spans = positions::spans(cluster, topic, selection)?;
-    let partitions = Vec::from_iter(spans.iter().map(|it| it.partition));
-    let stable = cluster.stable_offsets(topic, &partitions)?;
-    spans.retain(|it| stable[&it.partition].is_some_and(|stable| stable.max(it.from) < it.to));
-    let held = Vec::from_iter(spans.iter().map(|it| it.partition));
-    if !held.is_empty() {
-        let (count, named) = (output::counted(held.len(), "partition"), named(&held));
-        progress::warn(format_args!(
-            "left out the records from an open transaction on, in {count}: {named}"
-        ));
-    }
-    Ok(())
 }
 
 fn named(partitions: &[i32]) -> String {

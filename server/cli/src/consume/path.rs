@@ -1,5 +1,6 @@
 //! Finds a value in JSON text without building the document, which could take 16 times its size.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
@@ -14,6 +15,29 @@ pub(super) fn find<'a>(json: &'a [u8], path: &[String]) -> Option<&'a str> {
         input.end().ok()?;
         found.map(RawValue::get)
     })
+}
+
+/// The content of a JSON string. `None` for any other text.
+pub(super) fn string(json: &str) -> Option<Cow<'_, str>> {
+    let content = json.strip_prefix('"')?.strip_suffix('"')?;
+    match content.contains('\\') {
+        true => serde_json::from_str(json).ok().map(Cow::Owned),
+        false => Some(content.into()),
+    }
+}
+
+/// Valid JSON without the white space between its tokens.
+pub(super) fn compact(json: &str) -> Cow<'_, str> {
+    if !json.bytes().any(|byte| byte.is_ascii_whitespace()) {
+        return json.into();
+    }
+    let (mut text, mut in_string, mut is_escaped) = (json.to_owned(), false, false);
+    text.retain(|character| {
+        in_string ^= character == '"' && !is_escaped;
+        is_escaped = character == '\\' && !is_escaped;
+        in_string || !character.is_ascii_whitespace()
+    });
+    text.into()
 }
 
 /// Visits an object or an array, and keeps the child with this name.

@@ -9,12 +9,13 @@ use corelog_client::isolation::Aborted;
 use corelog_core::record::Record;
 use corelog_core::record::batch::{BatchHeader, FrameError, crc_matches, split};
 
-use super::bound::Bound;
+use super::bound::{Bound, Offsets};
 use super::budget;
 use super::printer::Print;
 use crate::client::{Cluster, EARLIEST, Found, LATEST, Start, Topic};
 use crate::failure::Failure;
 use crate::place::Place;
+use crate::progress;
 
 /// Partitions in one fetch, unless following. A response has a size limit, so naming all partitions
 /// in each fetch would be quadratic in their number.
@@ -65,7 +66,12 @@ pub(super) fn spans(
     };
     let earliest = cluster.offsets(topic, &partitions, EARLIEST)?;
     if let Bound::At(Place::Offset(offset)) = arguments.from {
-        check_offset(topic, offset, &earliest, &latest)?;
+        // An offset behind an open transaction exists, though it cannot be read yet.
+        let mut ends = cluster.known_ends(topic, &partitions)?;
+        for (partition, end) in &mut ends {
+            *end = latest[partition].max(*end);
+        }
+        check_offset(topic, offset, &earliest, &ends)?;
     }
     let mut search = |bound: &Bound| match *bound {
         Bound::At(Place::Time(time)) => cluster.offsets(topic, &partitions, time),
@@ -81,6 +87,19 @@ pub(super) fn spans(
         Span { partition, earliest, latest, from, to }
     };
     Ok(partitions.iter().map(span).collect())
+}
+
+/// Warns of offsets that `from` names, and that retention or a user has deleted.
+pub(super) fn warn_of_deleted(from: &Bound, spans: &[Span]) {
+    let Bound::Each(Offsets(offsets)) = from else { return };
+    for Span { partition, earliest, .. } in spans {
+        if let Some(offset) = offsets.get(partition).filter(|offset| *offset < earliest) {
+            let last = earliest - 1;
+            progress::warn(format_args!(
+                "offsets {offset} to {last} of partition {partition} have been deleted"
+            ));
+        }
+    }
 }
 
 /// A partition being read.
@@ -122,8 +141,19 @@ impl Positions {
             end: (!arguments.follow).then_some(to),
             last_epoch: None,
         };
-        let positions = spans(cluster, topic, arguments)?.into_iter().map(position).collect();
-        Ok(Positions { positions, left: arguments.count })
+        let spans = spans(cluster, topic, arguments)?;
+        warn_of_deleted(&arguments.from, &spans);
+        Ok(Positions {
+            positions: spans.into_iter().map(position).collect(),
+            left: arguments.count,
+        })
+    }
+
+    /// Follows a partition that was added to the topic, from its start.
+    pub(super) fn add(&mut self, partition: i32) {
+        if let Err(at) = self.positions.binary_search_by_key(&partition, |one| one.partition) {
+            self.positions.insert(at, Position { partition, next: 0, end: None, last_epoch: None });
+        }
     }
 
     /// At the starts of these ranges of offsets, by partition.

@@ -16,6 +16,8 @@ use crate::{output, progress};
 pub(super) const PARTITION_MAX_BYTES: i32 = 4 << 20;
 /// How often `--follow` asks another broker for the leaders.
 const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
+/// How often it looks for new partitions, and for another topic of the same name.
+const TOPIC_MAX_AGE: Duration = Duration::from_secs(2);
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How far a scan is, in offsets.
@@ -30,8 +32,12 @@ pub(super) struct Extent {
 pub(super) struct Reader<'a> {
     pub(super) cluster: &'a mut Cluster,
     pub(super) topic: Topic,
+    /// Whether following includes the partitions that are added to the topic.
+    pub(super) reads_new_partitions: bool,
     /// When the leaders were last looked up.
     checked: Instant,
+    /// When the topic's id and partitions were.
+    looked: Instant,
     /// When the progress was last shown.
     shown: Instant,
     _membership: Membership,
@@ -40,7 +46,15 @@ pub(super) struct Reader<'a> {
 impl<'a> Reader<'a> {
     pub(super) fn new(cluster: &'a mut Cluster, topic: Topic) -> Reader<'a> {
         let now = Instant::now();
-        Reader { cluster, topic, checked: now, shown: now, _membership: Membership::new() }
+        Reader {
+            cluster,
+            topic,
+            reads_new_partitions: false,
+            checked: now,
+            looked: now,
+            shown: now,
+            _membership: Membership::new(),
+        }
     }
 
     /// Without an `extent` it follows. The first fetch asks for `bytes` of each partition, and
@@ -56,6 +70,7 @@ impl<'a> Reader<'a> {
         let mut retries = Retries::of_records(self.cluster);
         // While one leader has records, the others must not hold up the next round.
         let mut is_idle = true;
+        let mut known = self.topic.partitions.len();
         while !positions.are_finished() {
             let (starts, round_bytes) = (positions.unfinished(), budget::round_bytes());
             let fetched = self.cluster.fetch(&self.topic, starts, bytes, round_bytes, is_idle)?;
@@ -76,23 +91,55 @@ impl<'a> Reader<'a> {
             budget::check_cancelled()?;
             self.show_progress(&positions, extent, printer.counts());
             if follows {
-                self.check_leaders();
+                self.check_topic()?;
             }
             match refused {
                 None => retries.reset(),
-                Some(failure) => {
-                    self.topic = retries.refresh(self.cluster, &self.topic, failure)?
-                }
+                Some(failure) => self.refresh(&mut retries, failure)?,
+            }
+            if self.reads_new_partitions {
+                self.topic.partitions.iter().skip(known).for_each(|new| positions.add(new.index));
+                known = known.max(self.topic.partitions.len());
             }
         }
         Ok(())
     }
 
-    /// Asks another broker for the leaders, if it is time.
-    pub(super) fn check_leaders(&mut self) {
+    /// Waits a moment after a failure, and looks up the leaders again.
+    pub(super) fn refresh(
+        &mut self,
+        retries: &mut Retries,
+        failure: Failure,
+    ) -> Result<(), Failure> {
+        let found = retries.refresh(self.cluster, &self.topic, failure)?;
+        self.check_id(&found)?;
+        self.topic = found;
+        Ok(())
+    }
+
+    /// Looks for new partitions, and asks another broker for the leaders, each if it is time.
+    pub(super) fn check_topic(&mut self) -> Result<(), Failure> {
         if self.checked.elapsed() > METADATA_MAX_AGE {
             self.topic = self.cluster.cross_check(self.topic.clone());
             self.checked = Instant::now();
+        }
+        if self.looked.elapsed() > TOPIC_MAX_AGE {
+            // The next read reports a topic that is gone, or a broker that is.
+            if let Ok(Some(found)) = self.cluster.find_topic(&self.topic.name) {
+                self.check_id(&found)?;
+                let known = self.topic.partitions.len();
+                self.topic.partitions.extend(found.partitions.into_iter().skip(known));
+            }
+            self.looked = Instant::now();
+        }
+        Ok(())
+    }
+
+    /// The positions mean nothing in another topic of the same name. An old broker has no ids.
+    fn check_id(&self, found: &Topic) -> Result<(), Failure> {
+        match found.id == self.topic.id || found.id.is_zero() || self.topic.id.is_zero() {
+            true => Ok(()),
+            false => Err(Failure::Recreated(found.name.clone())),
         }
     }
 

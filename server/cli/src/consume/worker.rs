@@ -24,8 +24,17 @@ use crate::progress;
 const HEADING: &str = "Queues";
 /// The flags that choose records, which a queue does itself. The flags that require `--share-group`
 /// conflict with them too, or clap would waive that requirement.
-const OF_READERS: [&str; 8] =
-    ["from", "to", "filters", "partition", "newest", "oldest", "skip_offline", "isolation_level"];
+const OF_READERS: [&str; 9] = [
+    "from",
+    "to",
+    "filters",
+    "partition",
+    "newest",
+    "oldest",
+    "skip_offline",
+    "isolation_level",
+    "topic_id",
+];
 /// Records in one poll, unless a command is run for each.
 const MAX_RECORDS: u64 = 500;
 /// Also the time in which an idle worker notices a signal.

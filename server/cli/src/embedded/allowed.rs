@@ -57,7 +57,7 @@ pub(super) const ALLOWED: &[Row] = {
             ReadsRecords,
             &[
                 "from to filter partition count follow decode schema-context isolation-level",
-                "newest oldest cursors skip-offline max-field-bytes base64 csv lenient",
+                "newest oldest cursors skip-offline max-field-bytes base64 csv lenient topic-id",
             ],
         ),
         ("feature list", Reads, &[]),
@@ -78,7 +78,6 @@ pub(super) const ALLOWED: &[Row] = {
                 "key-separator format key header timestamp tombstone partition compression acks",
                 "raw max-line-bytes json",
                 "encode value-schema key-schema value-message key-message schema-header avro-json",
-                "keep-version",
             ],
         ),
         ("quota list", Reads, &[ENTITY]),

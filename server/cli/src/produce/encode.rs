@@ -21,13 +21,10 @@ const HEADING: &str = "Schemas";
 
 #[derive(Debug, Args)]
 pub(super) struct EncodeArguments {
-    /// Read the value, the key or key,value as JSON, and encode each with the latest schema of
-    /// TOPIC-value or TOPIC-key
+    /// Read the value, the key or key,value as JSON, and encode each with a schema of TOPIC-value
+    /// or TOPIC-key: the one that a line of --json names, or else the latest
     #[arg(long, value_name = "PARTS", value_enum, value_delimiter = ',', help_heading = HEADING)]
     encode: Vec<Part>,
-    /// With --encode, prefer the version of the topic's subject that a line of --json names
-    #[arg(long, requires = "encode", help_heading = HEADING)]
-    keep_version: bool,
     /// Encode the value with this schema
     #[arg(long, value_name = "SUBJECT[@VERSION]", help_heading = HEADING)]
     value_schema: Option<Name>,
@@ -44,7 +41,7 @@ pub(super) struct EncodeArguments {
     #[arg(long, help_heading = HEADING)]
     schema_header: bool,
     /// Take every string for an Avro decimal, duration or fixed UUID as its bytes, as Avro's JSON
-    /// encoding and the REST proxy do
+    /// encoding does: "5" at scale 2 is then 0.53
     #[arg(long, help_heading = HEADING)]
     avro_json: bool,
     #[command(flatten)]
@@ -56,7 +53,7 @@ pub(super) struct Encoder {
     part: Part,
     /// The version that a flag names, or the latest.
     chosen: Parsed,
-    /// With `--keep-version`, unless a flag names the schema.
+    /// For copied records, unless a flag names the schema.
     versions: Option<Versions>,
     message: Option<String>,
     has_header: bool,
@@ -92,8 +89,7 @@ impl EncodeArguments {
             let encoder = Encoder {
                 part,
                 chosen: Parsed { schema: registry.parse(&version)?, version },
-                versions: (self.keep_version && name.is_none())
-                    .then(|| Versions::new(registry, of_topic)),
+                versions: name.is_none().then(|| Versions::new(registry, of_topic)),
                 message: message.clone(),
                 has_header: self.schema_header,
                 is_avro_json: self.avro_json,
@@ -183,7 +179,7 @@ impl Encoder {
         let guid = version.guid.as_deref().filter(|_| self.has_header).and_then(guid_bytes);
         let mut out = if guid.is_some() { Vec::new() } else { framing::prefix(version.id).into() };
         let encoded = match self.is_avro_json {
-            true => schema.encode(json, message.as_deref(), &mut out),
+            true => schema.encode_literal(json, message.as_deref(), &mut out),
             false => schema.encode_plain(json, message.as_deref(), &mut out),
         };
         encoded.map_err(|error| match serde_json::from_str::<IgnoredAny>(json) {

@@ -15,11 +15,13 @@ use std::io::Read;
 
 use clap::Args;
 use corelog_client::blocking::{Sender, producer_id};
+use corelog_client::failure::{Cause, Fault};
 use corelog_client::produce::{Acks, Batches, Partitioner, record_len};
 use corelog_config::setting::Unit;
 use corelog_config::units;
 use corelog_core::id::Timestamp;
 use corelog_core::record::{Codec, NewRecord};
+use corelog_wire::error_code::ErrorCode;
 
 use super::client::{ClientArguments, connect};
 use super::clock::now;
@@ -191,11 +193,17 @@ impl Producer<'_> {
         }
         self.encoders.iter_mut().try_for_each(|encoder| encoder.encode(&mut record))?;
         record.check_encoded()?;
+        // A part that stays JSON must not claim a schema.
+        let InputRecord { headers, decoded, .. } = &mut record;
+        headers.retain(|(name, _)| decoded.iter().all(|(part, _)| name != part.header()));
         if self.arguments.partition.is_some() {
             record.partition = None;
         }
         match record.partition.map(|index| self.sender.topic.partition(index)) {
-            Some(Err(failure)) => Err(format!("cannot be written: {failure}")),
+            Some(Err(failure)) => Err(format!(
+                "cannot be written: {failure}; give the topic as many partitions as the source \
+                 with `corelog topic grow`, or choose one with --partition"
+            )),
             _ => Ok(record),
         }
     }
@@ -230,7 +238,7 @@ impl Producer<'_> {
     fn flush(&mut self) -> Result<(), Failure> {
         let batches = self.batches.take()?;
         if !batches.is_empty() {
-            self.summary.add(&self.sender.send(batches)?);
+            self.summary.add(&self.sender.send(batches).map_err(with_doubt)?);
             self.partitioner.next_batch();
             progress::set(format_args!("{} sent", counted(self.summary.records(), "record")));
         }
@@ -238,9 +246,35 @@ impl Producer<'_> {
     }
 }
 
+/// A broker that has not answered, or whose followers have not, may have the records all the same.
+fn with_doubt(failure: Failure) -> Failure {
+    use ErrorCode::{NotEnoughReplicasAfterAppend, RequestTimedOut};
+    match failure.cause() {
+        Cause::Client(_) | Cause::Code(RequestTimedOut | NotEnoughReplicasAfterAppend) => {
+            Failure::Declined(format!(
+                "{failure}; the last records may have been written, so check the topic before you \
+                 send them again"
+            ))
+        }
+        _ => failure,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failure_says_if_the_records_may_have_been_written() {
+        for (code, is_in_doubt) in [
+            (ErrorCode::RequestTimedOut, true),
+            (ErrorCode::NotEnoughReplicasAfterAppend, true),
+            (ErrorCode::MessageTooLarge, false),
+        ] {
+            let failure = with_doubt(Failure::Refused { what: String::new(), code, message: None });
+            assert_eq!(failure.to_string().contains("may have been written"), is_in_doubt);
+        }
+    }
 
     #[test]
     fn codecs_have_kafkas_names() {

@@ -5,13 +5,14 @@ use std::io::{self, Write};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use corelog_wire::error_code::ErrorCode;
 use serde::Serialize;
 
 use super::{Merge, Order, Ranges, Source, len};
-use crate::client::Retries;
+use crate::client::{Retries, Topic};
 use crate::consume::bound::{Bound, Offsets};
 use crate::consume::budget;
-use crate::consume::positions::{Positions, Selection, Span, spans};
+use crate::consume::positions::{Positions, Selection, Span, spans, warn_of_deleted};
 use crate::consume::printer::{Print, Printer};
 use crate::consume::reader::{Extent, PARTITION_MAX_BYTES, Reader};
 use crate::failure::Failure;
@@ -71,12 +72,14 @@ impl Page {
                 true => spans(reader.cluster, &reader.topic, &first)?,
                 false => later_spans(reader, &round, &first, &unseen)?,
             };
+            warn_of_deleted(&round.from, &spans);
             let ranges: Ranges = spans.iter().map(|it| (it.partition, self.range(it))).collect();
             unseen.retain(|partition| !ranges.contains_key(partition));
             let rest = Merge::new(&mut *reader, &mut *printer, &ranges, self.order, self.count);
             let rest = rest.run()?;
             if self.has_cursors && (is_first || len(&ranges) > 0) {
-                write_cursors(printer, &self.cursors(&spans, &rest, &ends, printer.read))?;
+                let cursors = self.cursors(&spans, &rest, &ends, printer.read);
+                write_cursors(printer, &cursors, &reader.topic)?;
             } else if !is_first && len(&rest) > 0 {
                 progress::note(format_args!("skipped {} offsets to keep up", len(&rest)));
             }
@@ -91,7 +94,7 @@ impl Page {
                 thread::sleep(NAP);
                 budget::check_cancelled()?;
             }
-            reader.check_leaders();
+            reader.check_topic()?;
         }
     }
 
@@ -148,8 +151,12 @@ fn later_spans(
             with_unseen(found, unseen, || spans(reader.cluster, &reader.topic, first))
         });
         match found {
-            Err(failure) if reader.cluster.is_transient(&failure) => {
-                reader.topic = retries.refresh(reader.cluster, &reader.topic, failure)?;
+            // The next lookup tells what has become of an unknown topic.
+            Err(failure)
+                if reader.cluster.is_transient(&failure)
+                    || failure.has_code(ErrorCode::UnknownTopicOrPartition) =>
+            {
+                reader.refresh(&mut retries, failure)?;
             }
             other => return other,
         }
@@ -170,9 +177,21 @@ fn with_unseen(
     Ok(found)
 }
 
-fn write_cursors(printer: &mut Printer<impl Write>, cursors: &Cursors) -> io::Result<()> {
+fn write_cursors(
+    printer: &mut Printer<impl Write>,
+    cursors: &Cursors,
+    topic: &Topic,
+) -> io::Result<()> {
+    #[derive(Serialize)]
+    struct InTopic<'a> {
+        #[serde(flatten)]
+        cursors: &'a Cursors,
+        /// For `--topic-id`.
+        topic_id: String,
+    }
     if printer.renderer.is_json() {
-        serde_json::to_writer(&mut printer.out, &BTreeMap::from([("cursors", cursors)]))?;
+        let line = InTopic { cursors, topic_id: topic.id.to_string() };
+        serde_json::to_writer(&mut printer.out, &BTreeMap::from([("cursors", line)]))?;
         return printer.out.write_all(b"\n");
     }
     printer.flush()?;
