@@ -11,6 +11,7 @@ import {
   eventually,
   fill,
   HOSTILE,
+  node,
   once,
   open,
   openAction,
@@ -76,20 +77,155 @@ async function addFilter(page, filter) {
   await page.keyboard.press("Enter");
 }
 
-test("aborted records are omitted on request, also from an export", async () => {
+/** Downloads the export of a view, and returns its keys. */
+async function exportedKeys(page) {
+  await button(page, "Export").click();
+  const file = await download(page, () => page.getByRole("link", { name: "Download" }).click());
+  return String(file.bytes).match(/\bk\d+\b/g);
+}
+
+/** Starts the export of a view, and waits until the page says why it has failed. */
+async function seeFailedExport(page, reason) {
+  await button(page, "Export").click();
+  await page.getByRole("link", { name: "Download" }).click();
+  await see(page.locator(".toast.bad"), "failed", reason);
+}
+
+test("aborted records are shown and exported only on request", async () => {
   const topic = await newTopic();
   await (await transaction(unique("aborted"), topic, [{ key: "k0" }])).abort();
   await produce(topic, [{ key: "k1" }]);
-  const committed = () => cli(["consume", "--isolation-level=read_committed", "--", topic]);
-  await eventually(async () => (await committed()).length, 1);
+  await eventually(async () => (await stored(topic)).length, 1);
   const page = await open(`/records?topic=${topic}`);
-  await seeKeys(page, 1, 0);
-  await page.getByLabel("Committed records only").click();
   await seeKeys(page, 1, 1);
   await picture(page, "committed");
-  await button(page, "Export").click();
-  const file = await download(page, () => page.getByRole("link", { name: "Download" }).click());
-  assert.deepEqual(String(file.bytes).match(/\bk\d\b/g), ["k1"]);
+  assert.deepEqual(await exportedKeys(page), ["k1"]);
+  await see(page, `Exported ${topic}.csv`);
+  await page.getByLabel("Committed records only").click();
+  await seeKeys(page, 1, 0);
+  assert.deepEqual(await exportedKeys(page), ["k0", "k1"]);
+});
+
+test("a search says if it has more matches, and an export takes a typed filter", async () => {
+  const page = await open(`/records?topic=${await orders()}&size=25&filter=header.app%3Dshop`);
+  await see(page, "The first 25 matches");
+  await button(page, "Older").click();
+  await see(page, "5 matched on this page");
+  await fill(page, { Filter: "value.n=7.0" });
+  assert.deepEqual(await exportedKeys(page), ["k7"]);
+});
+
+test.long("an export that is cut midway says why", async () => {
+  const topic = await newTopic();
+  await cli(["produce", "--", topic], { input: `${"x".repeat(1000)}\n`.repeat(1000) });
+  await transaction(unique("open"), topic, [{ key: "k0" }]);
+  const page = await open(`/records?topic=${topic}`);
+  await see(page, "left out the records from an open transaction on");
+  await seeFailedExport(page, "the output is incomplete");
+});
+
+test.long("a live view reads new partitions, and a topic that is created again", async () => {
+  const on = await single({}, { isSecured: false });
+  const write = (partition, ...keys) =>
+    produce("t", keys.map((key) => ({ partition, key })), { on });
+  await on.cli(["topic", "create", "t", "--partitions=1"]);
+  await write(0, "k0");
+  const page = await open("/records?topic=t&mode=live", { on });
+  await seeKeys(page, 0, 0);
+  await on.cli(["topic", "grow", "t", "--partitions=2"]);
+  await write(1, "k1");
+  await seeKeys(page, 1, 0);
+  for (const [first, isPaused] of [[2, false], [5, true]]) {
+    if (isPaused) await button(page, "Pause").click();
+    await on.cli(["topic", "delete", "t"]);
+    await on.cli(["topic", "create", "t", "--partitions=1"]);
+    await write(0, `k${first}`, `k${first + 1}`, `k${first + 2}`);
+    if (isPaused) await button(page, "Resume").click();
+    await seeKeys(page, first + 2, first);
+    await see(page, "The topic was deleted");
+  }
+});
+
+test("a key chooses the partition, and a form changes no byte", async () => {
+  const topic = await newTopic(3);
+  const value = '{\r\n"a": 1\r\n}';
+  const keyed = await cli(["produce", "--key=k1", "--", topic], { input: "v" });
+  const own = keyed.partitions[0].partition;
+  const other = (own + 1) % 3;
+  await produce(topic, [{ partition: other, key: "k0", value }]);
+  const page = await open(`/records?topic=${topic}&partition=${other}&offset=0&record=${other}:0`);
+  const asText = { "Edit the record": true, "Value encoding": "text" };
+  await act(page, "Send again", { fields: asText });
+  await act(page, "Send again", { fields: { ...asText, Key: "k1" } });
+  const dialog = await openAction(page, "Produce", { Value: "w", Key: "k1" });
+  await page.keyboard.press("Enter");
+  await dialog.waitFor({ state: "detached" });
+  const read = async (partition) => {
+    const records = await cli(["consume", `--partition=${partition}`, "--", topic]);
+    return records.map((record) => `${record.key} ${record.value}`);
+  };
+  assert.deepEqual(await read(other), [`k0 ${value}`, `k0 ${value}`]);
+  assert.deepEqual(await read(own), ["k1 v", `k1 ${value}`, "k1 w"]);
+});
+
+test.long("a lost response to Produce is no failure", async () => {
+  const topic = await newTopic();
+  allowErrors(/ERR_CONNECTION_RESET/);
+  const page = await open(`/records?topic=${topic}`);
+  await page.route("/api/command", async (route) => {
+    if (route.request().postDataJSON().args[0] !== "produce") return route.fallback();
+    await route.fetch();
+    return route.abort("connectionreset");
+  });
+  const dialog = await openAction(page, "Produce", { Value: "v" });
+  await dialog.locator("button[type=submit]").click();
+  await see(dialog, "may have been");
+  assert.equal((await stored(topic)).length, 1);
+});
+
+test.long("Read allows an export, and Describe shows no record", async () => {
+  const topic = await newTopic();
+  await produce(topic, [{ key: "k0" }]);
+  await allow("carol", "--operation=read", `--topic=${topic}`);
+  await allow("dave", "--operation=describe", `--topic=${topic}`);
+  const reader = await open(`/records?topic=${topic}`, { user: "carol" });
+  await seeKeys(reader, 0, 0);
+  assert.deepEqual(await exportedKeys(reader), ["k0"]);
+  for (const mode of ["live", "newest"]) {
+    const page = await open(`/records?topic=${topic}&mode=${mode}`, { user: "dave" });
+    await see(page, "You may not read these records");
+    await seeFailedExport(page, "AUTHORIZATION_FAILED");
+    assert.deepEqual(await rows(page), []);
+  }
+});
+
+test.long("a partition without a leader is named, and fails an export", async () => {
+  const topic = await newTopic(3, "--replication-factor=1", "--config=min.insync.replicas=1");
+  const { partitions } = await cli(["topic", "describe", topic]);
+  const lost = partitions.find(({ leader }) => leader === 3).partition;
+  await produce(topic, [0, 1, 2].map((n) => ({ partition: n, key: `k${n}` })));
+  await (await node(3)).kill();
+  const leader = async () => (await cli(["topic", "describe", topic])).partitions[lost].leader;
+  await eventually(leader, null);
+  const page = await open(`/records?topic=${topic}`);
+  await see(page, `1 partition without a leader: ${lost}`);
+  assert.equal((await rows(page)).length, 2);
+  await seeFailedExport(page, "leader");
+});
+
+test.long("a mirrored topic is read and exported, and takes no record", async () => {
+  const [source, on] = [await single({}, { isSecured: false }), await single()];
+  await source.cli(["topic", "create", "t", "--partitions=1"]);
+  await (await transaction("aborted", "t", [{ key: "k0" }], { on: source })).abort();
+  await produce("t", [{ key: "k1" }], { on: source });
+  await on.cli(["mirror", "create", "east", `--from=${source.bootstrap}`, "--topics=t"]);
+  await eventually(async () => (await on.cli(["consume", "t"])).length, 1);
+  const page = await open("/records?topic=t&mode=live", { on });
+  await produce("t", [{ key: "k2" }], { on: source });
+  await seeKeys(page, 2, 1);
+  assert.deepEqual(await exportedKeys(page), ["k1", "k2"]);
+  const { error } = await act(page, "Produce", { fields: { Value: "v" }, fails: true });
+  assert.match(error, /mirror promote east/);
 });
 
 test("pages, places and filters are in the URL", async () => {
@@ -388,5 +524,6 @@ test.long("both tiers of a topic are read alike", async () => {
   await fill(page, { "From local time": "2026-01-31T12:00:20.02" });
   await button(page, "Search").click();
   await seeKeys(page, 20, 59);
+  assert.deepEqual(await exportedKeys(page), records.slice(20).map(({ key }) => key));
   assert.equal((await remote()).local_start, 30);
 });

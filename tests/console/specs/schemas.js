@@ -59,6 +59,24 @@ test("register, check, compare and delete", async () => {
   await see(page.locator("h1"), "Schemas");
 });
 
+test("a known schema, a padded subject and a corrected form are told apart", async () => {
+  const subject = unique("known");
+  for (const fields of [[ID], [ID, NOTE]]) await register(subject, record(fields));
+  const page = await open("/schemas");
+  const dialog = await openAction(page, "Register schema", { Subject: `${subject} ` });
+  await see(dialog, "ends with a space");
+  await fill(dialog, { Subject: subject, Schema: record([{ ...ID, type: "string" }]) });
+  await see(dialog, "TYPE_MISMATCH");
+  await dialog.locator("button[type=submit]").click();
+  await see(dialog, "The command failed");
+  await fill(dialog, { Schema: record([ID]) });
+  await see(dialog, "This is already version 1");
+  await dialog.getByText("The command failed").waitFor({ state: "detached" });
+  await submit(dialog);
+  await see(page.locator(".toasts"), "This is already version 1");
+  assert.equal((await versions(subject)).length, 2);
+});
+
 test("set the level and the mode", async () => {
   const subject = unique("level");
   await register(subject, record([ID]));
@@ -88,7 +106,8 @@ test("references lead both ways", async () => {
   await see(page, "as Part", `For the values of topic ${topic}`);
   await screenshot(page, "schemas-subject");
   // The form starts with the latest version's text and references.
-  await see(await openAction(page, "New version"), "Compatible", `--reference=Part=${part}@1`);
+  const dialog = await openAction(page, "New version");
+  await see(dialog, "already version 1", `--reference=Part=${part}@1`);
   await page.keyboard.press("Escape");
   await page.getByRole("link", { name: part }).click();
   const { error } = await act(page, "Delete subject", { confirm: part, fails: true });

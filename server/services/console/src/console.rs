@@ -11,6 +11,7 @@ use corelog_security::secret::Secret;
 use ring::rand::{self, SystemRandom};
 
 use crate::commands::{Commands, Dialers};
+use crate::exports::Exports;
 use crate::jobs::Jobs;
 use crate::pool::Pool;
 use crate::run::Run;
@@ -63,6 +64,7 @@ pub(crate) struct Console {
     pub(crate) pool: Arc<Pool>,
     sessions: Mutex<Sessions>,
     jobs: Mutex<Jobs<Arc<Run>>>,
+    exports: Mutex<Exports>,
 }
 
 impl Console {
@@ -70,12 +72,26 @@ impl Console {
         let Host { commands, dialers, registry, rights, report_stacks } = host;
         let expiry = Expiry { idle: settings.session_idle, lifetime: settings.session_lifetime };
         let (sessions, jobs) = (Mutex::new(Sessions::new(expiry)), Mutex::new(Jobs::new()));
-        let pool = Pool::new(report_stacks);
-        Arc::new(Console { settings, commands, dialers, registry, rights, pool, sessions, jobs })
+        let (pool, exports) = (Pool::new(report_stacks), Mutex::default());
+        Arc::new(Console {
+            settings,
+            commands,
+            dialers,
+            registry,
+            rights,
+            pool,
+            sessions,
+            jobs,
+            exports,
+        })
     }
 
     pub(crate) fn sessions(&self) -> MutexGuard<'_, Sessions> {
         self.sessions.lock().expect("a panic ends the process")
+    }
+
+    pub(crate) fn exports(&self) -> MutexGuard<'_, Exports> {
+        self.exports.lock().expect("a panic ends the process")
     }
 
     pub(crate) fn jobs(&self) -> MutexGuard<'_, Jobs<Arc<Run>>> {

@@ -21,6 +21,7 @@ mod run;
 mod assets;
 mod commands;
 mod cookie;
+mod exports;
 mod guard;
 mod jobs;
 mod limits;

@@ -37,6 +37,8 @@ pub(crate) const REGISTRY_BYTES: usize = 128 << 20;
 pub(crate) const ENDED_JOBS: usize = 256;
 pub(crate) const ENDED_JOBS_PER_USER: usize = 20;
 pub(crate) const ENDED_JOB_TIME: Duration = Duration::from_secs(3600);
+/// The exports whose outcome a page can ask for.
+pub(crate) const EXPORT_OUTCOMES: usize = 256;
 /// The words that a job remembers, and the bytes of each.
 pub(crate) const JOB_WORDS: usize = 64;
 pub(crate) const JOB_WORD_BYTES: usize = 512;

@@ -13,6 +13,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout_at};
 
 use crate::commands::{Effect, Exit, Terminal};
+use crate::exports::Report;
 use crate::limits::{TEXT_BYTES, shortened};
 use crate::messages::{CommandError, FailureKind, NoteKind, Progress};
 use crate::output::{Form, Next, Output};
@@ -180,14 +181,14 @@ impl Reader {
     }
 
     /// The command's failure, if that comes before the buffer is full and within `patience`.
-    pub(crate) async fn early_failure(&self, patience: Duration) -> Option<Exit> {
+    pub(crate) async fn early_failure(&self, patience: Duration) -> Option<String> {
         let is_settled = || {
             let output = self.run.output();
             output.is_full() || output.exit().is_some()
         };
         let deadline = Instant::now() + patience;
         while !is_settled() && timeout_at(deadline, self.run.has_output.notified()).await.is_ok() {}
-        self.run.output().exit().filter(|exit| exit.code != 0).cloned()
+        self.failure()
     }
 
     pub(crate) fn into_body(self) -> Body {
@@ -195,6 +196,26 @@ impl Reader {
             let chunk = reader.chunk().await?;
             Some((chunk, reader))
         }))
+    }
+
+    /// The same for a download, whose end goes into `report`.
+    pub(crate) fn into_download(self, report: Report) -> Body {
+        Body::from_stream(stream::unfold((self, report), |(mut reader, report)| async move {
+            let chunk = reader.chunk().await;
+            match &chunk {
+                Some(Ok(_)) => {}
+                Some(Err(_)) => report.end(Err(&reader.failure().unwrap_or_default())),
+                None => report.end(Ok(())),
+            }
+            Some((chunk?, (reader, report)))
+        }))
+    }
+
+    /// Why the command has failed, if it has.
+    fn failure(&self) -> Option<String> {
+        let Exit { code, error } = self.run.output().exit().filter(|it| it.code != 0)?.clone();
+        let unexplained = || format!("The command has ended with exit code {code}");
+        Some(error.map_or_else(unexplained, |error| error.message))
     }
 
     async fn chunk(&mut self) -> Option<io::Result<Vec<u8>>> {

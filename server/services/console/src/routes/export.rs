@@ -1,33 +1,41 @@
-//! `GET /api/export`: the output of a command that reads records, as a download.
+//! `GET /api/export`: the output of a command that reads records, as a download, and how
+//! that download has ended.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Extension;
-use axum::extract::{Query, State};
+use axum::extract::{Path, Query, State};
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::http::{HeaderMap, Uri};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use corelog_http_listener::{ApiError, Visitor};
 use serde::Deserialize;
+use serde_json::json;
 
-use crate::commands::{Effect, Exit};
+use super::reply::json_response;
+use crate::commands::Effect;
 use crate::console::Console;
+use crate::exports::Report;
 use crate::launch::{self, Prepared};
 use crate::limits::refusal;
 use crate::output::Form;
+use crate::run::Reader;
 use crate::user::{Presence, User};
 
 /// How long the response's head waits for a failure, which can then have a status and a message.
 const PATIENCE: Duration = Duration::from_secs(2);
 const NAME_CHARS: usize = 255;
+const TICKET_BYTES: usize = 64;
 
 #[derive(Deserialize)]
 struct Asked {
     args: String,
     #[serde(default)]
     name: String,
+    /// The name by which the page asks for the outcome.
+    ticket: Option<String>,
 }
 
 pub(super) async fn run(
@@ -37,27 +45,53 @@ pub(super) async fn run(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let user = User::require(&console, &visitor, &headers, Presence::Active).await?;
+    let Query(Asked { args, name, ticket }) = Query::try_from_uri(&uri)
+        .map_err(|error| ApiError::new(400, format!("Send ?args=JSON_ARRAY&name=FILE: {error}")))?;
+    let report = match ticket {
+        Some(ticket) if ticket.len() > TICKET_BYTES => {
+            return Err(ApiError::new(400, format!("A ticket has at most {TICKET_BYTES} bytes")));
+        }
+        Some(ticket) => console.exports().begin(user.caller.principal.clone(), ticket),
+        None => Report::default(),
+    };
+    let started = start(console, user, args).await;
+    let reader = started.inspect_err(|error| report.end(Err(&error.message)))?;
+    let disposition = format!("attachment; filename=\"{}\"", file_name(&name));
+    let head = [(CONTENT_TYPE, "application/octet-stream"), (CONTENT_DISPOSITION, &*disposition)];
+    Ok((head, reader.into_download(report)).into_response())
+}
+
+async fn start(console: Arc<Console>, user: User, args: String) -> Result<Reader, ApiError> {
     if !console.settings.may_export {
         return Err(refusal(40301, "Exports are off (console.export.enable)".to_owned()));
     }
-    let Query(Asked { args, name }) = Query::try_from_uri(&uri)
-        .map_err(|error| ApiError::new(400, format!("Send ?args=JSON_ARRAY&name=FILE: {error}")))?;
     let prepared =
         launch::on_thread(&console, &user, move |console| Prepared::parse(console, &args)).await?;
     if prepared.command.effect() != Effect::ReadsRecords {
         return Err(ApiError::new(400, "Only a command that reads records can be exported"));
     }
     let reader = launch::start(console, user, prepared, Bytes::new(), Form::Raw).await?;
-    if let Some(Exit { code, error }) = reader.early_failure(PATIENCE).await {
-        let why = error.map_or_else(
-            || format!("The command has ended with exit code {code}"),
-            |error| error.message,
-        );
-        return Err(ApiError::new(422, why));
+    match reader.early_failure(PATIENCE).await {
+        Some(why) => Err(ApiError::new(422, why)),
+        None => Ok(reader),
     }
-    let disposition = format!("attachment; filename=\"{}\"", file_name(&name));
-    let head = [(CONTENT_TYPE, "application/octet-stream"), (CONTENT_DISPOSITION, &*disposition)];
-    Ok((head, reader.into_body()).into_response())
+}
+
+/// A ticket is unknown until the browser has begun its download.
+pub(super) async fn outcome(
+    State(console): State<Arc<Console>>,
+    Extension(visitor): Extension<Visitor>,
+    Path(ticket): Path<String>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let user = User::require(&console, &visitor, &headers, Presence::Passive).await?;
+    let exports = console.exports();
+    Ok(json_response(&match exports.find(&user.caller.principal, &ticket).map(|it| it.get()) {
+        None => json!({"state": "unknown"}),
+        Some(None) => json!({"state": "running"}),
+        Some(Some(Ok(()))) => json!({"state": "complete"}),
+        Some(Some(Err(why))) => json!({"state": "failed", "error": why}),
+    }))
 }
 
 /// Records are anyone's text, so no link may have them saved as a page or a script.

@@ -34,6 +34,7 @@ pub fn router(settings: Settings, host: Host) -> Router {
         .route("/api/session", get(session::show).post(session::log_in).delete(session::log_out))
         .route("/api/command", post(command::run))
         .route("/api/export", get(export::run))
+        .route("/api/export/{ticket}", get(export::outcome))
         .route("/api/jobs", get(jobs::list))
         .route("/api/jobs/{id}", delete(jobs::cancel))
         .method_not_allowed_fallback(async |method: Method| wrong_method(&method))

@@ -38,7 +38,7 @@ import { toast } from "./toast.js";
  * @property {string[] | null} [preview] A command that reads, run before the change.
  * @property {(value: any) => View} [renderPreview]
  * @property {(value: any, outcome: Outcome) => View} [renderResult] Keeps the dialog open.
- * @property {string} [done] The message after a success.
+ * @property {string | ((outcome: Outcome) => string)} [done] The message after a success.
  * @property {() => void} [onOpen]
  * @property {(outcome: Outcome) => void} [onDone]
  * @property {boolean} [reads] The command changes nothing, so read-only mode offers it.
@@ -113,13 +113,13 @@ function ActionDialog(props) {
 
   const onSubmit = () => {
     if (!args || !isReady) return;
-    const view = location.href;
+    const [view, { done }] = [location.href, props];
     setStarted(props);
     change.start(args, input, (ended, isOpen) => {
       const staysOpen = isOpen && (props.renderResult || ended.exit !== 0 || ended.notes.length);
       if (isOpen && !staysOpen) onClose();
       if (ended.exit === 0 && !(staysOpen && props.renderResult))
-        toast(props.done ?? `${title}: done`);
+        toast((typeof done === "function" ? done(ended) : done) ?? `${title}: done`);
       else if (!isOpen) toast(ended.error ?? `${title}: not complete`, "warn");
       if (location.href === view) props.onDone?.(ended);
     });

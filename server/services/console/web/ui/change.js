@@ -108,7 +108,9 @@ export function useChange(reads) {
     refreshAll();
   }
 
-  const cancel = () =>
-    state.job && cancelJob(state.job).catch((error) => update({ problem: problemOf(error) }));
+  function cancel() {
+    if (state.job) cancelJob(state.job).catch((error) => update({ problem: problemOf(error) }));
+  }
+
   return { ...state, start, cancel };
 }

@@ -27,7 +27,7 @@ const MAX_OFFSET = 2n ** 63n - 1n;
 function useDraft(applied) {
   const [value, onChange] = useState(applied);
   useLayoutEffect(() => onChange(applied), [applied]);
-  return { value, onChange };
+  return { field: { value, onChange }, value, isApplied: value === applied };
 }
 
 /**
@@ -52,7 +52,7 @@ function ReadOptions({ view }) {
     <${CheckboxField}
       label="Committed records only"
       value=${view.isCommitted}
-      onChange=${(/** @type {boolean} */ isOn) => search({ committed: isOn ? "on" : null })}
+      onChange=${(/** @type {boolean} */ isOn) => search({ committed: isOn ? null : "off" })}
     />
     <${CheckboxField}
       label="Decode with the schema registry"
@@ -60,6 +60,12 @@ function ReadOptions({ view }) {
       onChange=${(/** @type {boolean} */ isOn) => search({ decode: isOn ? null : "off" })}
     />
   </div>`;
+}
+
+/** Applies a filter, an offset or a time that is typed, but not yet submitted. */
+export function applyDrafts() {
+  const form = document.querySelector(".records-controls.has-drafts");
+  if (form instanceof HTMLFormElement) form.requestSubmit();
 }
 
 /** @param {{view: RecordsView, partitions: Partition[], onReload: () => void}} props */
@@ -84,7 +90,9 @@ export function Controls({ view, partitions, onReload }) {
     setFilter("");
     if (location.href === before) onReload();
   };
-  return html`<form class="records-controls" role="search" aria-label="Records" onSubmit=${submit}>
+  const hasDrafts = filter !== "" || !offset.isApplied || !time.isApplied;
+  const classes = hasDrafts ? "records-controls has-drafts" : "records-controls";
+  return html`<form class=${classes} role="search" aria-label="Records" onSubmit=${submit}>
     <div class="toolbar">
       <${Segmented} label="Start at" options=${MODES} value=${mode} onChange=${chooseMode} />
       <${SelectField}
@@ -101,12 +109,17 @@ export function Controls({ view, partitions, onReload }) {
           max=${MAX_OFFSET}
           size="14"
           placeholder=${(latest ?? null) === null ? "" : `${earliest} to ${latest}`}
-          ...${offset}
+          ...${offset.field}
         />`
       }
       ${
         mode === "time" &&
-        html`<${TextField} label="From local time" type="datetime-local" step="0.001" ...${time} />`
+        html`<${TextField}
+          label="From local time"
+          type="datetime-local"
+          step="0.001"
+          ...${time.field}
+        />`
       }
       <${FilterField} value=${filter} onChange=${setFilter} />
       <${Button} type="submit" icon="search">Search<//>

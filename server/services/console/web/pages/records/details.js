@@ -1,12 +1,13 @@
 // The details of one record: its place, key, value and headers.
 
-import { exportUrl, useCommand } from "../../lib/api.js";
+import { useCommand } from "../../lib/api.js";
 import { integer, plural } from "../../lib/format.js";
 import { html, useLayoutEffect, useRef } from "../../lib/html.js";
 import { setParams } from "../../lib/router.js";
 import { useSession } from "../../lib/session.js";
 import { Button, CopyButton, Empty, Facts, Loaded, Time } from "../../ui/index.js";
 import { printed } from "./bytes.js";
+import { Download } from "./download.js";
 import { Payload } from "./payload.js";
 import { Inline } from "./rows.js";
 import { SendAgain } from "./send.js";
@@ -71,7 +72,7 @@ export function Details({ topic, place, decodes, onSent }) {
 /** @param {{topic: string, record: KafkaRecord, onSent: () => void}} props */
 function Content({ topic, record, onSent }) {
   const { partition, offset, timestamp } = record;
-  const url = exportUrl(recordCommand(topic, record, []), `${topic}-${partition}-${offset}.json`);
+  const [args, name] = [recordCommand(topic, record, []), `${topic}-${partition}-${offset}.json`];
   const facts = [
     ["Time", html`<${Time} ms=${timestamp} />`],
     ["Timestamp", String(timestamp)],
@@ -82,7 +83,7 @@ function Content({ topic, record, onSent }) {
       <${SendAgain} topic=${topic} record=${record} onDone=${onSent} />
       ${
         useSession().may_export &&
-        html`<${Button} small icon="download" href=${url} download="">Download record<//>`
+        html`<${Download} small args=${args} name=${name}>Download record<//>`
       }
     </div>
     <${Payload} topic=${topic} record=${record} part="key" />

@@ -2,7 +2,8 @@
 
 import { flag } from "../../lib/format.js";
 import { stringify } from "../../lib/json.js";
-import { editable, fromBase64, fromHex, isTruncated, toBase64, toText } from "./bytes.js";
+import { editable, fromBase64, fromHex, isTruncated } from "./bytes.js";
+import { toBase64, toBytes, toHex, toText } from "./bytes.js";
 import { DETAIL_BYTES } from "./view.js";
 
 /** @typedef {import("./bytes.js").KafkaRecord} KafkaRecord */
@@ -104,6 +105,41 @@ export function bytesOf({ encoding, text, kept }, part) {
   if (encoding === "text" || encoding === "schema") return text;
   const bytes = encoding === "hex" ? fromHex(text) : fromBase64(text);
   return bytes ? { base64: toBase64(bytes) } : undefined;
+}
+
+/**
+ * The draft in another encoding. Bytes that came from a record are spelled anew, and so are base64
+ * and hex that become text. Any other text is what the user has typed for the new encoding.
+ * @param {PartDraft} draft
+ * @param {string} encoding
+ * @returns {PartDraft}
+ */
+export function withEncoding(draft, encoding) {
+  const isBinary = (/** @type {string} */ name) => name === "base64" || name === "hex";
+  const changed = { ...draft, encoding, kept: undefined };
+  if (isBinary(encoding)) {
+    if (!draft.kept) return changed;
+    const spell = encoding === "hex" ? toHex : toBase64;
+    return { ...draft, encoding, text: spell(toBytes(draft.kept)) };
+  }
+  const bytes = isBinary(draft.encoding) && bytesOf(draft, "value");
+  if (!bytes) return changed;
+  // A field turns CR LF into LF and cannot show binary, so the bytes count until the first edit.
+  return { ...changed, text: toText(bytes), kept: encoding === "text" ? bytes : undefined };
+}
+
+/**
+ * Whether two drafts have the same key.
+ * @param {Draft} one
+ * @param {Draft} other
+ */
+export function haveSameKey({ key: one }, { key: other }) {
+  if (one.kept !== undefined && one.kept === other.kept) return true;
+  const spelled = (/** @type {PartDraft} */ key) => {
+    const bytes = bytesOf(key, "key");
+    return bytes && toBase64(toBytes(bytes));
+  };
+  return spelled(one) === spelled(other);
 }
 
 /**

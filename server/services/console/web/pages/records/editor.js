@@ -12,7 +12,7 @@ import {
   TextArea,
   TextField,
 } from "../../ui/index.js";
-import { bytesOf } from "./draft.js";
+import { bytesOf, withEncoding } from "./draft.js";
 
 /** @typedef {import("./draft.js").Draft} Draft */
 /** @typedef {import("./draft.js").PartDraft} PartDraft */
@@ -64,12 +64,22 @@ export function Editor({ topic, draft, onChange }) {
 /**
  * The properties of the field for one text of a key or a value.
  * @param {PartProps} props
- * @param {"encoding" | "text" | "subject" | "message"} name
+ * @param {"text" | "subject" | "message"} name
  */
 function field({ draft, onChange }, name) {
   /** @param {string} value */
   const change = (value) => onChange({ ...draft, kept: undefined, [name]: value });
   return { value: draft[name], onChange: change };
+}
+
+/**
+ * A key looks like a field of one line, and acts like one. Shift and Enter begin a new line.
+ * @param {KeyboardEvent & {currentTarget: HTMLTextAreaElement}} event
+ */
+function submitOnEnter(event) {
+  if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+  event.preventDefault();
+  event.currentTarget.form?.requestSubmit();
 }
 
 /** @param {PartProps} props */
@@ -88,13 +98,15 @@ function PartFields(props) {
       rows=${part === "key" ? 1 : 7}
       placeholder=${part === "key" && !draft.kept && draft.kept !== "" ? "No key" : undefined}
       error=${bytesOf(draft, part) === undefined && `This is not ${draft.encoding}.`}
+      onKeyDown=${part === "key" ? submitOnEnter : undefined}
       ...${field(props, "text")}
     />
     <div class="stack">
       <${SelectField}
         label="${label} encoding"
         options=${ENCODINGS}
-        ...${field(props, "encoding")}
+        value=${draft.encoding}
+        onChange=${(/** @type {string} */ encoding) => onChange(withEncoding(draft, encoding))}
       />
       ${draft.encoding === "schema" && html`<${SchemaFields} ...${props} label=${label} />`}
     </div>

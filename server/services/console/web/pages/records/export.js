@@ -1,10 +1,11 @@
 // The export of all results of a search, which the server streams as a file.
 
-import { exportUrl } from "../../lib/api.js";
 import { time, visible } from "../../lib/format.js";
 import { html, useState } from "../../lib/html.js";
 import { useSession } from "../../lib/session.js";
 import { Button, CommandLine, Dialog, Facts, Segmented } from "../../ui/index.js";
+import { applyDrafts } from "./controls.js";
+import { Download } from "./download.js";
 import { atTerminal, exportCommand } from "./view.js";
 
 /** @typedef {import("./view.js").RecordsView} RecordsView */
@@ -26,8 +27,12 @@ const HINTS = {
 export function Export({ view }) {
   const [isOpen, setOpen] = useState(false);
   if (!useSession().may_export) return null;
+  const open = () => {
+    applyDrafts();
+    setOpen(true);
+  };
   return html`
-    <${Button} icon="download" aria-haspopup="dialog" onClick=${() => setOpen(true)}>Export<//>
+    <${Button} icon="download" aria-haspopup="dialog" onClick=${open}>Export<//>
     ${isOpen && html`<${ExportDialog} view=${view} onClose=${() => setOpen(false)} />`}
   `;
 }
@@ -44,12 +49,11 @@ function ExportDialog({ view, onClose }) {
   const args = exportCommand(view, format === "csv");
   const footer = html`
     <${Button} onClick=${onClose}>Cancel<//>
-    <${Button}
+    <${Download}
       kind="primary"
-      icon="download"
-      href=${exportUrl(args, `${view.topic}.${format}`)}
-      download=""
-      onClick=${() => setTimeout(onClose)}
+      args=${args}
+      name="${view.topic}.${format}"
+      onStart=${() => setTimeout(onClose)}
       children="Download"
     />
   `;
@@ -57,7 +61,7 @@ function ExportDialog({ view, onClose }) {
     ["Partition", view.partition || "All"],
     ["From", beginning(view)],
     ["Filters", view.filters.map((filter) => visible(filter)).join(" and ") || "None"],
-    ["Transactions", view.isCommitted ? "Committed, up to the first open one" : "Also aborted"],
+    ["Transactions", view.isCommitted ? "Only committed" : "Also open and aborted"],
     ["Schemas", view.decodes ? "Decoded" : "Not decoded"],
   ];
   return html`<${Dialog} title="Export records" onClose=${onClose} footer=${footer}>

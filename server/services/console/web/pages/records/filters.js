@@ -11,6 +11,7 @@ const EXAMPLES = [
   ["value~(?i)error|fail", "The same, in upper or lower case"],
   ["value.status!=paid", "A field of JSON is not this text"],
   ["value.items.0.price>=100", "A number in JSON; also <, <= and >"],
+  ["value.paid_at>=2026-01-31", "A date or a time in JSON"],
   ["header.app!~^test", "A header contains no match"],
   ["header.trace-id", "The header is there"],
   ["!value", "The value is null: a tombstone"],
@@ -74,8 +75,8 @@ export function FilterList({ filters, onEdit }) {
 function Help({ onPick, onClose }) {
   return html`<${Dialog} title="Filters" wide onClose=${onClose}>
     <p>
-      A filter is a field, an operator and a text, without spaces or quotes. The server scans the
-      topic, and shows the records that meet all filters. Choose an example to start from.
+      A filter is a field, an operator and a text, without spaces between them. The server scans
+      the topic, and shows the records that meet all filters. Choose an example to start from.
     </p>
     <dl class="records-examples">
       ${EXAMPLES.map(
@@ -87,7 +88,7 @@ function Help({ onPick, onClose }) {
     </dl>
     <p class="hint">
       The fields are key, value, key.PATH, value.PATH, header.NAME and timestamp. Filters see whole
-      records, after decoding. Large numbers are exact with =, and compared to 15 digits otherwise.
+      records, after decoding. Numbers and times are compared exactly.
     </p>
   <//>`;
 }

@@ -19,7 +19,7 @@ export function Pages({ view, attempt, onReload }) {
   const scan = usePage(args, attempt);
   const isRunning = scan.status === "running";
   const tools = html`
-    <${PageStatus} scan=${scan} isFiltered=${view.filters.length > 0} />
+    <${PageStatus} view=${view} scan=${scan} />
     <span class="row">
       <${Button}
         small
@@ -48,18 +48,29 @@ export function Pages({ view, attempt, onReload }) {
   />`;
 }
 
-/** @param {{scan: Scan, isFiltered: boolean}} props */
-function PageStatus({ scan, isFiltered }) {
+/**
+ * A page ends when it is full, so only a search that fits one page knows how many records match.
+ * @param {RecordsView} view
+ * @param {Scan} scan
+ */
+function matches({ older, newer }, { rows, cursors }) {
+  const count = integer(rows.length);
+  if (older || newer) return `${count} matched on this page`;
+  return Number(cursors?.remaining ?? 0) > 0 ? `The first ${count} matches` : `${count} matched`;
+}
+
+/** @param {{view: RecordsView, scan: Scan}} props */
+function PageStatus({ view, scan }) {
   const { status, percent, read, remark } = scan;
   const count = scan.rows.length;
-  const counts = `${integer(count)} matched, ${plural(read, "record")} read`;
+  const counts = `${matches(view, scan)}, ${plural(read, "record")} read`;
   if (status === "running") {
     return html`<span class="row records-status">
       ${read > 0 && html`<${Meter} label="Scanned" value=${percent} max=${100} />`}
       <span>${remark || (read > 0 ? counts : "Reading…")}</span>
     </span>`;
   }
-  const total = isFiltered ? counts : plural(count, "record");
+  const total = view.filters.length > 0 ? counts : plural(count, "record");
   return html`<span class="records-status" role="status">
     ${status === "cancelled" ? `Cancelled at ${percent} %: ${counts}` : total}
   </span>`;
@@ -148,6 +159,12 @@ function Results({ view, scan, args, rows, tools, empty, footer, isBusy, onOpen,
   const { error, notes } = scan;
   return html`<section class="records-results stack" aria-label="Results">
     ${error && html`<${Failure} error=${error} ...${failure} />`}
+    ${
+      scan.hasRestarted &&
+      html`<${Notice} tone="warn" title="The topic was deleted">
+        This view shows only the records of a new topic with the same name.
+      <//>`
+    }
     ${
       notes.length > 0 &&
       html`<${Notice} tone="warn"><span class="lines">${notes.join("\n")}</span><//>`

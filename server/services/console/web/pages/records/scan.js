@@ -7,7 +7,7 @@ import { liveCommand } from "./view.js";
 /** @typedef {import("./bytes.js").KafkaRecord} KafkaRecord */
 /**
  * @typedef {{older: string, has_older: boolean, newer: string, has_newer: boolean,
- *   remaining: import("../../lib/api.js").Int, read: number}} Cursors
+ *   remaining: import("../../lib/api.js").Int, read: number, topic_id: string}} Cursors
  */
 
 /** Rows of a live view. */
@@ -36,6 +36,8 @@ export class Scan {
   remark = "";
   /** Offsets that a live view has passed over. */
   skipped = 0;
+  /** The topic of a live view was deleted, so the view has begun again. */
+  hasRestarted = false;
   #controller = new AbortController();
   #timer = 0;
   #isLive = false;
@@ -76,6 +78,10 @@ export class Scan {
       if (isAbort(error) || signal.aborted) return;
       this.error = error instanceof CommandError ? error : new CommandError(messageOf(error));
       this.status = "failed";
+      if (this.#isLive && this.cursors && this.error.kind === "no_topic") {
+        Object.assign(this, { cursors: null, hasRestarted: true });
+        this.clear();
+      }
     }
     this.#draw();
   }
@@ -159,7 +165,7 @@ export function useLive(view, isPaused, attempt) {
     let [timer, isWanted] = [0, true];
     /** @param {boolean} isBackground */
     const connect = async (isBackground) => {
-      await scan.start(liveCommand(view, scan.cursors?.newer), isBackground);
+      await scan.start(liveCommand(view, scan.cursors), isBackground);
       if (isWanted && mayRecover(scan)) timer = setTimeout(() => connect(true), RECONNECT_MS);
     };
     connect(false);
@@ -176,7 +182,7 @@ export function useLive(view, isPaused, attempt) {
  * Whether a live view that has worked before tries again by itself.
  * @param {Scan} scan
  */
-export function mayRecover({ cursors, error }) {
+export function mayRecover({ cursors, hasRestarted, error }) {
   const isRefused = error?.isDenied || Math.floor((error?.status ?? 0) / 100) === 4;
-  return cursors !== null && !isRefused;
+  return (cursors !== null || hasRestarted) && !isRefused;
 }

@@ -13,7 +13,7 @@ import {
   useForm,
 } from "../../ui/index.js";
 import { sizeOf } from "./bytes.js";
-import { draftOf, NEW_DRAFT, produceCommand } from "./draft.js";
+import { draftOf, haveSameKey, NEW_DRAFT, produceCommand } from "./draft.js";
 import { Editor } from "./editor.js";
 import { recordCommand } from "./view.js";
 
@@ -24,13 +24,16 @@ const CODECS = ["none", "gzip", "snappy", "lz4", "zstd"];
 // A larger record may have fitted its topic only because its batch was compressed.
 const COMPRESSED_FROM_BYTES = 1_000_000;
 
-/** @param {{form: {field: (name: "partition" | "compression") => object}}} props */
-function TargetFields({ form }) {
+/**
+ * @param {{form: {field: (name: "partition" | "compression") => object}, usual?: string}} props
+ *   `usual` is the partition unless the user chooses one.
+ */
+function TargetFields({ form, usual }) {
   return html`
     <${NumberField}
       label="To partition"
       min=${0}
-      placeholder="By the key"
+      placeholder=${usual ? `${usual}, as the original` : "By the key"}
       ...${form.field("partition")}
     />
     <${SelectField} label="Compression" options=${CODECS} ...${form.field("compression")} />
@@ -41,9 +44,9 @@ function TargetFields({ form }) {
  * The draft stays after a record is sent, for the next record.
  * @param {{view: import("./view.js").RecordsView, onDone: () => void}} props
  */
-export function Produce({ view: { topic, partition, mode }, onDone }) {
+export function Produce({ view: { topic, mode }, onDone }) {
   const [draft, setDraft] = useState(NEW_DRAFT);
-  const form = useForm({ partition, compression: "none" });
+  const form = useForm({ partition: "", compression: "none" });
   /** @param {import("../../lib/api.js").Outcome} outcome */
   const show = ({ value }) => {
     const [written] = value.partitions;
@@ -57,7 +60,7 @@ export function Produce({ view: { topic, partition, mode }, onDone }) {
     kind="primary"
     wide
     done="The record was written to ${topic}"
-    onOpen=${() => form.set({ partition })}
+    onOpen=${() => form.set({ partition: "" })}
     onDone=${show}
     ...${produceCommand(draft, { topic, ...form.values })}
   >
@@ -98,13 +101,16 @@ export function SendAgain({ topic, record, onDone }) {
   );
   const [edited, setEdited] = useState(/** @type {Draft | null} */ (null));
   const compression = sizeOf(record) > COMPRESSED_FROM_BYTES ? "gzip" : "none";
-  const partition = String(record.partition);
-  const form = useForm({ topic, partition, compression, keepsTime: false, isEdited: false });
+  const form = useForm({ topic, partition: "", compression, keepsTime: false, isEdited: false });
   const { values } = form;
   const draft = (values.isEdited && edited) || original.data;
   const timestamp = values.keepsTime ? record.timestamp : undefined;
+  // A key stays in its partition, whichever partitioner has chosen that.
+  const staysPut = values.topic === topic && draft && haveSameKey(draft, original.data ?? draft);
+  const usual = staysPut ? String(record.partition) : "";
+  const target = { ...values, partition: values.partition || usual, timestamp };
   const command = useMemo(
-    () => (draft ? produceCommand(draft, { ...values, timestamp }) : { args: null }),
+    () => (draft ? produceCommand(draft, target) : { args: null }),
     [draft, values],
   );
   const open = () => {
@@ -113,8 +119,7 @@ export function SendAgain({ topic, record, onDone }) {
     form.reset();
   };
   // Another topic may have fewer partitions.
-  const setTopic = (/** @type {string} */ name) =>
-    form.set({ topic: name, partition: name === topic ? partition : "" });
+  const setTopic = (/** @type {string} */ name) => form.set({ topic: name, partition: "" });
   return html`<${Action}
     label="Send again"
     submit="Send"
@@ -128,7 +133,7 @@ export function SendAgain({ topic, record, onDone }) {
   >
     <div class="fields">
       <${TopicField} value=${values.topic} onChange=${setTopic} />
-      <${TargetFields} form=${form} />
+      <${TargetFields} form=${form} usual=${usual} />
     </div>
     <${CheckboxField} label="Keep the timestamp" ...${form.field("keepsTime")} />
     <${CheckboxField}

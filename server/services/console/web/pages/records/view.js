@@ -34,6 +34,7 @@ export const DETAIL_BYTES = 256 * 1024;
 const ROW_BYTES = 256;
 // A live view takes this many records twice a second, and skips the others.
 const LIVE_ROUND = 100;
+const UNCOMMITTED = "--isolation-level=read_uncommitted";
 
 /**
  * @param {string} topic
@@ -54,7 +55,7 @@ export function useView(topic) {
     partition: digits("partition") || (mode === "offset" ? "0" : ""),
     filters: (params.get("filter") ?? "").split("\n").filter(Boolean),
     decodes: params.get("decode") !== "off",
-    isCommitted: params.get("committed") === "on",
+    isCommitted: params.get("committed") !== "off",
     size: SIZES.find((size) => size === params.get("size")) ?? DEFAULT_SIZE,
     older: params.get("older") ?? "",
     newer: params.get("newer") ?? "",
@@ -96,7 +97,7 @@ export function decodeFlags(decodes) {
  */
 function consume({ topic, partition, filters, decodes, isCommitted }, flags) {
   const chosen = [...flag("partition", partition), ...flag("filter", filters)];
-  if (isCommitted) chosen.push("--isolation-level=read_committed");
+  if (!isCommitted) chosen.push(UNCOMMITTED);
   return ["consume", ...flags, ...chosen, ...decodeFlags(decodes), "--", topic];
 }
 
@@ -127,10 +128,11 @@ export function pageCommand(view) {
 
 /**
  * @param {RecordsView} view
- * @param {string} [from] The cursor at which an earlier stream has ended.
+ * @param {{newer: string, topic_id: string} | null} [cursors] Where an earlier stream has ended.
  */
-export function liveCommand(view, from = `-${LIVE_ROUND}`) {
-  return consume(view, [`--newest=${LIVE_ROUND}`, "--follow", `--from=${from}`, ...ROW_FLAGS]);
+export function liveCommand(view, cursors) {
+  const from = [`--from=${cursors?.newer ?? -LIVE_ROUND}`, ...flag("topic-id", cursors?.topic_id)];
+  return consume(view, [`--newest=${LIVE_ROUND}`, "--follow", ...from, ...ROW_FLAGS]);
 }
 
 /**
@@ -143,14 +145,14 @@ export function exportCommand(view, isCsv) {
 }
 
 /**
- * Prints one record, or nothing if that record is gone.
+ * Prints one record, whatever has become of its transaction, or nothing if that record is gone.
  * @param {string} topic
  * @param {Place} place
  * @param {string[]} flags
  */
 export function recordCommand(topic, { partition, offset }, flags) {
   const range = [`--from=${partition}:${offset}`, `--to=${partition}:${BigInt(offset) + 1n}`];
-  return ["consume", `--partition=${partition}`, ...range, ...flags, "--", topic];
+  return ["consume", `--partition=${partition}`, ...range, UNCOMMITTED, ...flags, "--", topic];
 }
 
 /**

@@ -9,7 +9,12 @@ import { Notice, useForm } from "../../ui/index.js";
 import { endsLikeVersion, FORMATS, versionName } from "./model.js";
 
 /** @typedef {import("./model.js").Details} Details */
-/** @typedef {{exists: boolean, is_compatible: boolean, reasons: string[]}} Verdict */
+/**
+ * @typedef {{exists: boolean, is_compatible: boolean, reasons: string[], version?: number}} Verdict
+ */
+/** @typedef {import("../../lib/api.js").Outcome} Outcome */
+
+const PADDED = "This name begins or ends with a space, so no topic's serializer would find it.";
 
 /**
  * A form that starts from the latest version, and its commands, which are null while it is
@@ -44,6 +49,7 @@ function useDraft(subject, latest) {
 
 /** @param {{form: ReturnType<typeof useDraft>["form"], asksSubject?: boolean}} props */
 function Fields({ form, asksSubject }) {
+  const { subject } = form.values;
   return html`
     <div class="fields">
       ${
@@ -51,6 +57,7 @@ function Fields({ form, asksSubject }) {
         html`<${TextField}
           label="Subject"
           hint="TOPIC-value or TOPIC-key for a topic's records"
+          error=${subject !== subject.trim() && PADDED}
           mono
           required
           ...${form.field("subject")}
@@ -76,7 +83,13 @@ function Fields({ form, asksSubject }) {
 }
 
 /** @param {Verdict} verdict */
-function showVerdict({ exists, is_compatible, reasons }) {
+function showVerdict({ exists, is_compatible, reasons, version }) {
+  if (version !== undefined) {
+    return html`<${Notice} title="This is already version ${version}">
+      Registering it changes nothing.
+      ${!is_compatible && `As a new version it would be refused: ${reasons.join(". ")}.`}
+    <//>`;
+  }
   if (is_compatible) {
     const title = exists ? "Compatible with the subject" : "Valid, and the subject's first version";
     return html`<${Notice} tone="ok" title=${title} />`;
@@ -103,9 +116,10 @@ export function Register({ subject, latest }) {
     input=${input}
     preview=${check}
     renderPreview=${showVerdict}
-    done="Registered the schema"
+    done=${(/** @type {Outcome} */ { value }) =>
+      value.existed ? `This is already version ${value.version}` : "Registered the schema"}
     onOpen=${form.reset}
-    onDone=${(/** @type {import("../../lib/api.js").Outcome} */ { value }) =>
+    onDone=${(/** @type {Outcome} */ { value }) =>
       navigate(paths.subject(value.subject, value.version))}
   >
     <${Fields} form=${form} asksSubject=${!subject} />
