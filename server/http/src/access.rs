@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use corelog_core::acl::{CLUSTER, Decision, Operation, Policy, ResourceType, Subject, host_text};
+use corelog_core::acl::{
+    CLUSTER, Decision, Operation, Policy, ResourceType, Subject, WILDCARD_PRINCIPAL, host_text,
+};
 use corelog_core::metadata::Image;
 use corelog_http_listener::{LogGate, add_challenges};
 use corelog_metrics::monitor::Monitor;
@@ -89,17 +91,23 @@ impl Access {
     /// Kafka client.
     async fn may_describe(&self, peer: &Peer, header: Option<HeaderValue>, has_acls: bool) -> bool {
         let user = self.optional_login(peer, header).await;
-        let can_connect = user.is_some() || self.serves_anonymous_clients();
-        let Some(policy) = &self.policy else { return can_connect };
-        // Somebody who cannot connect gains nothing from a missing ACL.
-        let allows_without_acl = policy.allows_without_acl && can_connect;
-        let policy = Policy { super_users: policy.super_users.clone(), allows_without_acl };
+        let is_open = self.serves_anonymous_clients();
+        let Some(policy) = &self.policy else { return user.is_some() || is_open };
         let image = if has_acls { self.monitor.image().await } else { None };
-        let allows = |principal: &Principal| match &image {
-            Some(image) => describe_cluster(image, &policy, principal, peer).is_allowed(),
-            None => policy.super_users.contains(principal.as_str()),
+        let allows = |principal: &Principal, can_connect: bool| {
+            let Some(image) = &image else {
+                return policy.super_users.contains(principal.as_str());
+            };
+            let decision = describe_cluster(image, policy, principal, peer);
+            // Somebody who cannot connect gains nothing from what every client is allowed.
+            let is_for_everybody = match decision {
+                Decision::Acl(acl) => acl.principal == WILDCARD_PRINCIPAL,
+                Decision::NoAclOnResource { .. } => true,
+                Decision::SuperUser | Decision::NoMatchingAcl => false,
+            };
+            decision.is_allowed() && (can_connect || !is_for_everybody)
         };
-        user.iter().chain([&Principal::anonymous()]).any(allows)
+        user.is_some_and(|user| allows(&user, true)) || allows(&Principal::anonymous(), is_open)
     }
 
     /// The Kafka user of a caller on this host. From other hosts, a listener that is not set up for

@@ -186,6 +186,9 @@ fn top_logs_in_for_names_and_an_acl_opens_them_to_a_host() {
         assert_eq!(text(&output.stderr).contains("pseudonyms"), !has_login);
         assert_eq!(text(&output.stdout).contains(NAMES[0]), has_login);
     }
+    let for_users = "acl add --principal User:* --cluster --operation describe";
+    printed(secured.ask(ADMIN, &Vec::from_iter(for_users.split(' '))));
+    assert!(shows_names(&http, &basic("alice", &password("alice"))));
     for (host, expected) in [("192.0.2.1", false), (HOST, true)] {
         let line = "acl add --principal ANONYMOUS --cluster --operation describe --host";
         printed(secured.ask(ADMIN, &Vec::from_iter(line.split(' ').chain([host]))));
