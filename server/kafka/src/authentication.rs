@@ -19,7 +19,7 @@ pub(crate) struct Authentication {
     /// Only on a listener with SASL.
     sasl: Option<Box<Authenticator>>,
     is_authenticated: bool,
-    /// The version of the newest image that was seen to have the user.
+    /// Only an image with a higher version is searched for the user.
     checked_version: u64,
     /// Only on a listener without SASL.
     watch: RevocationWatch,
@@ -164,7 +164,8 @@ impl Authentication {
         }
         let mut sasl = self.sasl.take().expect("only SASL routes a frame here");
         let (credentials, now_ms) = (ImageCredentials(broker.image()), shard.now().wall.0);
-        self.checked_version = credentials.0.version();
+        // The credential may be from an earlier step, so the next frame looks for it in this image.
+        self.checked_version = credentials.0.version().saturating_sub(1);
         let step = move || (sasl.step(frame, &credentials, now_ms), sasl);
         let queue = AuthQueue::Listener(client.listener_index);
         let (Reply { frame, failure: error }, sasl) = shard.authenticate(queue, step).await;

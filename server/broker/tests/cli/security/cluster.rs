@@ -2,6 +2,7 @@
 
 mod mirrors;
 mod node_ids;
+mod sessions;
 
 use std::fs::{self, File};
 use std::path::PathBuf;

@@ -213,6 +213,27 @@ fn a_replayed_scram_login_fails() {
 }
 
 #[test]
+fn a_user_who_is_removed_during_a_login_is_not_served() {
+    let secured = start(&[]);
+    let file = secured.site.write("carol", &password("carol"));
+    printed(secured.ask(ADMIN, &["user", "add", "carol", "--password-file", &file]));
+    let mut settings = secured.site.client(SaslPlaintext, "carol");
+    settings.set("sasl.mechanism", "SCRAM-SHA-256");
+    let mut login = Login::new(&load(settings).sasl.expect("SASL"), HOST, "test");
+    let (mut stream, mut response) = (raw(&secured, SaslPlaintext), None);
+    // The handshake, the user's name, and the proof.
+    for is_last in [false, false, true] {
+        let Ok(LoginStep::Send(frame)) = login.step(response) else { panic!("no frame is due") };
+        if is_last {
+            printed(secured.ask(ADMIN, &["user", "remove", "carol"]));
+        }
+        stream.send_bytes(&framed(&frame)).expect("a reader");
+        response = Some(stream.receive_frame().expect("a frame"));
+    }
+    assert!(stream.call(12, &MetadataRequest::default()).is_err());
+}
+
+#[test]
 fn requests_around_a_reauthentication_are_judged_in_order() {
     let secured = start(&["connections.max.reauth.ms=3600000"]);
     let metadata = encoded(12, &MetadataRequest::default());

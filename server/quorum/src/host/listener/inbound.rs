@@ -210,6 +210,9 @@ impl Inbound<'_> {
                     () = self.closed() => None,
                 }
             }
+            Route::Serve if session.is_user_removed(&*self.server.service.credentials()) => {
+                return Err(unauthenticated("its user has been removed".to_owned()));
+            }
             Route::Serve => self.call_service(frame).await?,
         };
         self.send(response.ok_or(End::Closed)?).await
