@@ -263,9 +263,10 @@ impl Instance {
         if !chosen.is_empty() {
             offsets::commit(client, &self.group, &generation, &chosen, is_given).await?;
         }
-        if !is_given {
-            self.update(|positions| positions.committed(&chosen));
-        }
+        self.update(|positions| match is_given {
+            true => positions.overridden(&chosen),
+            false => positions.committed(&chosen),
+        });
         Ok(())
     }
 

@@ -227,6 +227,16 @@ impl Positions {
             }
         }
     }
+
+    /// The client has committed offsets of its own choice. What it acknowledged before is older, so
+    /// no automatic commit may replace them with that.
+    pub(super) fn overridden(&mut self, offsets: &Offsets) {
+        for partition in offsets.keys() {
+            if let Some(cursor) = self.cursors.get_mut(partition) {
+                cursor.acknowledged = None;
+            }
+        }
+    }
 }
 
 #[cfg(test)]
@@ -264,6 +274,17 @@ mod tests {
         assert_eq!((moved(&positions), positions.to_commit().len()), (vec![(1, 8)], 2));
         positions.committed(&positions.to_auto_commit());
         assert_eq!(moved(&positions), []);
+    }
+
+    #[test]
+    fn an_automatic_commit_does_not_undo_the_clients_own() {
+        let mut positions = reading();
+        positions.acknowledge();
+        assert!(positions.deliver(positions.epoch(), [(partition(1), Position::At(12))].into()));
+        positions.overridden(&[(partition(1), (11, "".into()))].into());
+        assert_eq!(moved(&positions), []);
+        positions.acknowledge();
+        assert_eq!(moved(&positions), [(1, 12)]);
     }
 
     #[test]
