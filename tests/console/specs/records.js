@@ -209,6 +209,7 @@ test.long("a partition without a leader is named, and fails an export", async ()
   await eventually(leader, null);
   const page = await open(`/records?topic=${topic}`);
   await see(page, `1 partition without a leader: ${lost}`);
+  await see(page, "3 partitions, an unknown number of records");
   assert.equal((await rows(page)).length, 2);
   await seeFailedExport(page, "leader");
 });

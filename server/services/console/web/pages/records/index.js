@@ -30,9 +30,10 @@ export default function Records() {
  */
 function summary(partitions, isLive) {
   const sizes = partitions.map(({ earliest, latest }) =>
-    earliest === null || latest === null ? 0 : BigInt(latest) - BigInt(earliest),
+    earliest === null || latest === null ? null : BigInt(latest) - BigInt(earliest),
   );
   const [count, records] = [plural(partitions.length, "partition"), sum(sizes)];
+  if (!isLive && sizes.includes(null)) return `${count}, an unknown number of records`;
   // Compaction and transaction markers leave offsets without a record.
   return isLive || !records ? count : `${count}, up to ${plural(records, "record")}`;
 }
