@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use corelog_core::io::dynamic::DynamicConfigs;
-use corelog_core::log::{Expiry, KeptSet, LogConfig};
+use corelog_core::log::{Expiry, KeptExpiry, LogConfig};
 use corelog_core::metadata::record::BrokerId;
 use corelog_drive::{Settings, kept_sets};
 use corelog_metrics::monitor::Monitor;
@@ -29,13 +29,14 @@ const GRACE: Duration = Duration::from_secs(3_600);
 /// No thread can be started.
 pub(crate) fn start(settings: &Settings, monitor: Arc<Monitor>) -> Result<(), Refusal> {
     let (directories, defaults) = (settings.data_dirs.clone(), settings.defaults.clone());
-    let (broker, began) = (BrokerId(settings.node_id), Instant::now());
+    let (broker, began) = (BrokerId(settings.node_id), (Instant::now(), wall_ms()));
     let run = async move || {
+        let mut all = Vec::from_iter(directories.iter().map(|path| (path, KeptExpiry::default())));
         loop {
             sleep(INTERVAL).await;
             // Until the broker is ready, its metadata may lack topics that exist.
-            for directory in directories.iter().filter(|_| monitor.has_started()) {
-                expire(directory, &monitor, (broker, &defaults), began.elapsed() >= GRACE).await;
+            for (directory, expiry) in all.iter_mut().filter(|_| monitor.has_started()) {
+                expire(directory, expiry, &monitor, (broker, &defaults), began).await;
             }
         }
     };
@@ -51,13 +52,20 @@ pub(crate) fn start(settings: &Settings, monitor: Arc<Monitor>) -> Result<(), Re
     })
 }
 
+fn wall_ms() -> u64 {
+    u64::try_from(now_ms()).unwrap_or(0)
+}
+
 async fn expire(
     directory: &Path,
+    expiry: &mut KeptExpiry,
     monitor: &Monitor,
     (broker, defaults): (BrokerId, &LogConfig),
-    is_grace_over: bool,
+    (began, began_ms): (Instant, u64),
 ) {
-    let now = u64::try_from(now_ms()).unwrap_or(0);
+    let running_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+    // A clock that jumps forward makes no file older.
+    let now = wall_ms().min(began_ms.saturating_add(running_ms));
     let (paths, sets): (Vec<_>, Vec<_>) = kept_sets(directory, now).into_iter().unzip();
     if sets.is_empty() {
         return;
@@ -65,10 +73,10 @@ async fn expire(
     // These metadata are newer than the listing, so they have every topic that still exists.
     let Some(image) = monitor.image().await else { return };
     let defaults = DynamicConfigs::of(&image, broker).log_defaults(defaults);
-    for (at, expiry) in KeptSet::expired(&sets, &image, &defaults) {
-        let why = match expiry {
+    for (at, cause) in expiry.expired(&sets, (&image, &defaults), running_ms) {
+        let why = match cause {
             Expiry::TopicDeleted => "their topic is deleted",
-            _ if !is_grace_over => continue,
+            _ if began.elapsed() < GRACE => continue,
             Expiry::Age => "they have expired",
             Expiry::Size => "newer ones need the room",
         };
