@@ -99,11 +99,12 @@ impl Log {
     }
 
     /// Whether compaction may have removed records in favour of those from `from` on. It never
-    /// reads the active segment.
+    /// reads the active segment, but another replica may have closed that one already.
     #[must_use]
     pub fn may_have_superseded(&self, from: Offset) -> bool {
         (self.config.compaction.compacts || self.cleaning.last > 0)
-            && self.segments.last().is_some_and(|active| from < active.base)
+            && (self.is_replicated() && from < self.watermarks.end().offset
+                || self.segments.last().is_some_and(|active| from < active.base))
     }
 
     /// Of a million bytes that could be cleaned, so many have not been.
