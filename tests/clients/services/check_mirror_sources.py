@@ -19,8 +19,8 @@ VALUE_AT = 67
 
 
 class Link(Relay):
-    """Has `change(api, request, response)` make the responses to a mirror. After one that is shorter
-    than it claims, the connection is closed."""
+    """Has `change(api, request, response)` make the responses to a mirror. After one that is
+    shorter than it claims, the connection is closed."""
 
     def __init__(self):
         super().__init__()

@@ -68,6 +68,9 @@ export function applyDrafts() {
   if (form instanceof HTMLFormElement) form.requestSubmit();
 }
 
+/** @param {boolean} hasDrafts */
+const formClasses = (hasDrafts) => `records-controls${hasDrafts ? " has-drafts" : ""}`;
+
 /** @param {{view: RecordsView, partitions: Partition[], onReload: () => void}} props */
 export function Controls({ view, partitions, onReload }) {
   const { mode, filters } = view;
@@ -90,8 +93,7 @@ export function Controls({ view, partitions, onReload }) {
     setFilter("");
     if (location.href === before) onReload();
   };
-  const hasDrafts = filter !== "" || !offset.isApplied || !time.isApplied;
-  const classes = hasDrafts ? "records-controls has-drafts" : "records-controls";
+  const classes = formClasses(filter !== "" || !offset.isApplied || !time.isApplied);
   return html`<form class=${classes} role="search" aria-label="Records" onSubmit=${submit}>
     <div class="toolbar">
       <${Segmented} label="Start at" options=${MODES} value=${mode} onChange=${chooseMode} />
