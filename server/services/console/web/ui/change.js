@@ -108,9 +108,7 @@ export function useChange(reads) {
     refreshAll();
   }
 
-  function cancel() {
-    if (state.job) cancelJob(state.job).catch((error) => update({ problem: problemOf(error) }));
-  }
-
+  const cancel = () =>
+    state.job && cancelJob(state.job).catch((error) => update({ problem: problemOf(error) }));
   return { ...state, start, cancel };
 }
