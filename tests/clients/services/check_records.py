@@ -339,3 +339,23 @@ def check_read_committed_omits_aborted_and_open_transactions(site):
     ]:
         expect(numbers(consume(node, topic, *flags)), expected, flags)
     assert "open transaction" not in node.attempt("consume", topic).stderr
+
+
+def check_the_oldest_records_are_incomplete_if_an_older_one_is_hidden(site):
+    node, topic = site.plain, "records-hidden"
+    create(node, topic, partitions=2)
+    produce(node, topic, [{"partition": 0, "timestamp": START + n, "value": str(n)}
+                          for n in (0, 2, 3)])
+    writer = Producer(node.kafka_config() | {"transactional.id": topic})
+    writer.init_transactions(60)
+    writer.begin_transaction()
+    writer.produce(topic, "1", partition=1, timestamp=START + 1)
+    expect(writer.flush(60), 0, "unsent records")
+    cases = [("--oldest=1", "0", 0), ("--oldest=2", "0 2", 1), ("--oldest=4", "0 2 3", 1)]
+    with ThreadPoolExecutor(len(cases)) as pool:
+        runs = pool.map(lambda case: node.attempt("consume", topic, case[0]), cases)
+        for done, (flag, values, code) in zip(runs, cases, strict=True):
+            found = done.stdout.split(), done.returncode, "open transaction" in done.stderr
+            expect(found, (values.split(), code, bool(code)), f"{flag}: {done.stderr}")
+    writer.commit_transaction(60)
+    expect(numbers(consume(node, topic, "--oldest=2")), [0, 1], "the records after the commit")

@@ -46,6 +46,7 @@ use positions::{Positions, Selection};
 pub(super) use printer::Print;
 use printer::{Printer, Renderer, Style, TextStyle};
 use reader::{Extent, PARTITION_MAX_BYTES, Reader};
+use transactions::{Held, Reach};
 use worker::{Worker, WorkerArguments};
 
 /// Partitions that a warning names.
@@ -210,9 +211,9 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     }
     let held = await_transactions(arguments, &mut cluster, &topic)?;
     cluster.set_isolation(arguments.isolation_level);
-    match arguments.page() {
+    let reach = match arguments.page() {
         Some(page) => {
-            page.print(&mut Reader::new(&mut cluster, topic), &selection, &mut printer)?
+            page.print(&mut Reader::new(&mut cluster, topic.clone()), &selection, &mut printer)?
         }
         None if selection.follow => {
             if !selection.from.is_relative_to_end() {
@@ -221,18 +222,22 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
             }
             let positions = Positions::find(&mut cluster, &topic, &selection)?;
             cluster.set_isolation(arguments.isolation_level);
-            let mut reader = Reader::new(&mut cluster, topic);
+            let mut reader = Reader::new(&mut cluster, topic.clone());
             reader.reads_new_partitions = selection.partition.is_none();
             reader.read(positions, None, PARTITION_MAX_BYTES, &mut printer)?;
+            Reach::default()
         }
-        None => read(&mut cluster, topic, &selection, &mut printer)?,
-    }
+        None => read(&mut cluster, topic.clone(), &selection, &mut printer)?,
+    };
     printer.finish()?;
-    // The newest records are the hidden ones, however many were printed.
-    let wanted = arguments.count.or(arguments.oldest.map(NonZeroU64::get));
-    match held.is_empty() || wanted == Some(printer.printed as u64) {
+    let (printed, mut hidden) = (Some(printer.printed as u64), reach.hidden(held));
+    if arguments.oldest.map(NonZeroU64::get) == printed {
+        hidden = reach.older(&mut cluster, &topic, hidden)?;
+    }
+    // With --newest the hidden records are the wanted ones, however many were printed.
+    match hidden.is_empty() || arguments.count == printed {
         true => Ok(()),
-        false => Err(transactions::cut_short(&held)),
+        false => Err(transactions::cut_short(&hidden)),
     }
 }
 
@@ -242,17 +247,17 @@ fn await_transactions(
     arguments: &ConsumeArguments,
     cluster: &mut Cluster,
     topic: &Topic,
-) -> Result<Vec<i32>, Failure> {
+) -> Result<Held, Failure> {
     let ConsumeArguments { isolation_level, follow, cursors, .. } = *arguments;
     if isolation_level == Isolation::ReadUncommitted || (follow && arguments.page().is_none()) {
-        return Ok(Vec::new());
+        return Ok(Held::new());
     }
     let is_view = follow || cursors;
     let patience = if is_view { VIEW_TRANSACTION_WAIT } else { TRANSACTION_WAIT };
     let held = transactions::await_ends(cluster, topic, &arguments.selection(), patience)?;
     if is_view && !held.is_empty() {
         progress::warn(transactions::left_out(&held));
-        return Ok(Vec::new());
+        return Ok(Held::new());
     }
     Ok(held)
 }
@@ -283,7 +288,7 @@ pub(super) fn newest(
     let (from, to) = (Bound::BeforeEnd(share), Bound::At(Place::End));
     let (partition, count) = (None, Some(count));
     let selection = Selection { from, to, partition, count, follow: false, skips_offline: false };
-    read(cluster, topic, &selection, printer)
+    read(cluster, topic, &selection, printer).map(drop)
 }
 
 /// Reads these offsets of one partition, which its log must have.
@@ -304,8 +309,10 @@ fn read(
     topic: Topic,
     selection: &Selection,
     printer: &mut impl Print,
-) -> Result<(), Failure> {
+) -> Result<Reach, Failure> {
     let positions = Positions::find(cluster, &topic, selection)?;
+    let reach = Reach { ends: positions.ends(), ..Reach::default() };
     let extent = positions.remaining().map(|total| Extent { total, elsewhere: 0 });
-    Reader::new(cluster, topic).read(positions, extent, PARTITION_MAX_BYTES, printer)
+    Reader::new(cluster, topic).read(positions, extent, PARTITION_MAX_BYTES, printer)?;
+    Ok(reach)
 }

@@ -171,6 +171,11 @@ impl Positions {
         self.left == Some(0) || self.positions.iter().all(Position::is_finished)
     }
 
+    /// Where reading is to stop, by partition.
+    pub(super) fn ends(&self) -> BTreeMap<i32, i64> {
+        self.positions.iter().filter_map(|one| Some((one.partition, one.end?))).collect()
+    }
+
     /// How many offsets are still to be read, if there is an end.
     pub(super) fn remaining(&self) -> Option<u64> {
         self.positions.iter().try_fold(0u64, |sum, Position { next, end, .. }| {

@@ -146,6 +146,11 @@ impl Lane {
         self.found.front().map(|found| found.rank).or(bound)
     }
 
+    /// Whether no record is left, and a further one could have come before `rank`.
+    pub(super) fn ends_before(&self, rank: i64) -> bool {
+        self.rank().is_none() && self.rank < rank
+    }
+
     /// Whether the next record is at hand.
     pub(super) fn is_ready(&self) -> bool {
         !self.found.is_empty()

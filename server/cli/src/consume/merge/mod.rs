@@ -56,6 +56,8 @@ struct Merge<'a, S, W> {
     bytes: usize,
     /// Offsets in all ranges.
     total: u64,
+    /// The rank of the last record whose turn has come.
+    reached: i64,
 }
 
 impl<'a, S: Source, W: Write> Merge<'a, S, W> {
@@ -72,11 +74,19 @@ impl<'a, S: Source, W: Write> Merge<'a, S, W> {
         let lanes: Vec<Lane> =
             ranges.iter().map(|(at, range)| Lane::new(*at, order, range.clone(), width)).collect();
         let bytes = (budget::kept_bytes() / used).max(LEAST_KEPT_BYTES);
-        Merge { source, printer, total: unread(&lanes), lanes, left: count, bytes }
+        Merge {
+            source,
+            printer,
+            total: unread(&lanes),
+            lanes,
+            left: count,
+            bytes,
+            reached: i64::MIN,
+        }
     }
 
     /// Prints the records, and returns the offsets that remain.
-    fn run(mut self) -> Result<Ranges, Failure> {
+    fn run(&mut self) -> Result<Ranges, Failure> {
         while self.left > 0 && self.lanes.iter().any(|lane| lane.rank().is_some()) {
             self.read_windows()?;
             self.print_ready()?;
@@ -86,6 +96,13 @@ impl<'a, S: Source, W: Write> Merge<'a, S, W> {
             show_progress(Some(percent), self.printer.counts());
         }
         Ok(self.lanes.iter().map(|lane| (lane.partition, lane.rest())).collect())
+    }
+
+    /// The partitions that have run out of records before the rank that was reached, with that
+    /// rank. For the oldest records a rank is a timestamp.
+    fn passed(&self) -> BTreeMap<i32, i64> {
+        let lanes = self.lanes.iter().filter(|lane| lane.ends_before(self.reached));
+        lanes.map(|lane| (lane.partition, self.reached)).collect()
     }
 
     /// Reads on in each partition that may have a record before the next one of a partition that
@@ -121,9 +138,10 @@ impl<'a, S: Source, W: Write> Merge<'a, S, W> {
         let mut heap: BinaryHeap<_> =
             self.lanes.iter().enumerate().filter_map(|(index, lane)| entry(index, lane)).collect();
         while self.left > 0
-            && let Some(Reverse((_, index))) = heap.pop()
+            && let Some(Reverse((rank, index))) = heap.pop()
             && let Some(found) = self.lanes[index].take()
         {
+            self.reached = rank;
             let (partition, before) = (self.lanes[index].partition, self.printer.printed);
             match found.output {
                 Output::Line(line) => self.printer.line(&line)?,

@@ -15,6 +15,7 @@ use crate::consume::budget;
 use crate::consume::positions::{Positions, Selection, Span, spans, warn_of_deleted};
 use crate::consume::printer::{Print, Printer};
 use crate::consume::reader::{Extent, PARTITION_MAX_BYTES, Reader};
+use crate::consume::transactions::Reach;
 use crate::failure::Failure;
 use crate::progress;
 
@@ -56,7 +57,7 @@ impl Page {
         reader: &mut Reader<'_>,
         selection: &Selection,
         printer: &mut Printer<impl Write>,
-    ) -> Result<(), Failure> {
+    ) -> Result<Reach, Failure> {
         let first = Selection { follow: false, ..selection.clone() };
         let mut round = first.clone();
         // A partition that is added later is not among these, and is read from its start.
@@ -75,8 +76,9 @@ impl Page {
             warn_of_deleted(&round.from, &spans);
             let ranges: Ranges = spans.iter().map(|it| (it.partition, self.range(it))).collect();
             unseen.retain(|partition| !ranges.contains_key(partition));
-            let rest = Merge::new(&mut *reader, &mut *printer, &ranges, self.order, self.count);
-            let rest = rest.run()?;
+            let mut merge =
+                Merge::new(&mut *reader, &mut *printer, &ranges, self.order, self.count);
+            let (rest, passed) = (merge.run()?, merge.passed());
             if self.has_cursors && (is_first || len(&ranges) > 0) {
                 let cursors = self.cursors(&spans, &rest, &ends, printer.read);
                 write_cursors(printer, &cursors, &reader.topic)?;
@@ -85,7 +87,8 @@ impl Page {
             }
             printer.flush()?;
             if !selection.follow {
-                return Ok(());
+                let ends = spans.iter().map(|it| (it.partition, it.to)).collect();
+                return Ok(Reach { ends, passed });
             }
             ends.extend(ranges.iter().map(|(partition, range)| (*partition, range.end)));
             (round.from, is_first) = (Bound::Each(Offsets(ends.clone())), false);

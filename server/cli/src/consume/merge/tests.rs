@@ -95,7 +95,7 @@ impl Logs {
         let style = Style::Text(TextStyle { format, topic: String::new(), null: String::new() });
         let filter = format!("value~{pattern}").parse().expect("a filter");
         let mut printer = Printer::new(Vec::new(), Renderer::new(style, &[filter], None));
-        let merge = Merge { bytes, ..Merge::new(self, &mut printer, ranges, order, count) };
+        let mut merge = Merge { bytes, ..Merge::new(self, &mut printer, ranges, order, count) };
         let rest = merge.run().expect("memory takes all");
         let lines = String::from_utf8_lossy(&printer.out).lines().map(str::to_owned).collect();
         (lines, rest, printer.read)
