@@ -224,7 +224,24 @@ def check_a_cursor_skips_no_record_in_silence(site):
     proxy.web.delete(f"{proxy.v3}/topics/{topic}").ok(204)
     proxy.topic(topic_name=topic)
     proxy.fill(topic, range(5))
-    assert "created again" in read(f"cursor={cursor}").error(40002)
+    refusal = read(f"cursor={cursor}").error(40002)
+    assert "created again" in refusal and f"leave out @{cursor.split('@')[1]}" in refusal, refusal
+    expect(read(f"cursor={offsets(cursor)}").ok()["data"][0]["offset"], 1, "without the id")
+
+
+def check_a_cursor_skips_no_record_of_a_partition_that_it_lacks(site):
+    proxy = Proxy(site.plain)
+    topic = proxy.topic(2)
+    proxy.fill(topic, range(5), 1)
+
+    def read(query):
+        return proxy.web.get(f"/topics/{topic}/records?max_records=1&{query}")
+
+    expect(read("cursor=0:0").ok()["data"][0]["offset"], 0, "the other partition's first record")
+    site.plain.cli("topic", "delete-records", topic, "--before=3", "--partition=1")
+    refusal = read("cursor=0:0").error(40002)
+    assert f"offsets 0 to 2 of {topic}-1 were deleted" in refusal, refusal
+    expect(read(refusal.split()[-1]).ok()["data"][0]["offset"], 3, refusal)
 
 
 def check_readers_can_leave_out_aborted_and_open_transactions(site):

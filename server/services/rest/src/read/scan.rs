@@ -22,7 +22,7 @@ pub(super) enum Start {
     /// So many offsets before the end.
     BeforeEnd(i64),
     Time(i64),
-    /// A partition that the cursor lacks is new, and is read from its beginning.
+    /// A partition that the cursor lacks is new, and is read from offset 0.
     Cursor(Cursor),
 }
 
@@ -71,7 +71,8 @@ impl Scan {
         {
             let message = format!(
                 "the cursor is of another topic, or `{topic}` was deleted and created again; start \
-                 with offset=earliest"
+                 with offset=earliest. If `{topic}` is a mirror's copy of that topic, leave out \
+                 @{given} to continue at the same offsets"
             );
             return Err(ApiError::new(error::REFUSED_BY_KAFKA, message));
         }
@@ -94,7 +95,7 @@ impl Scan {
                 Start::Offset(0) | Start::Time(_) => first,
                 Start::Offset(offset) => *offset,
                 Start::BeforeEnd(count) => end.saturating_sub(*count).max(first),
-                Start::Cursor(given) => given.offsets.get(&index).copied().unwrap_or(first),
+                Start::Cursor(given) => given.offsets.get(&index).copied().unwrap_or(0),
             };
             check_end(topic, index, offset, end)?;
             missed.extend((offset < first).then_some((index, offset..first)));
