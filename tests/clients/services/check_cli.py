@@ -275,6 +275,23 @@ def check_an_undecodable_record_loses_no_other(site):
     assert done.stderr.endswith("corelog: a fault (error 400)\n"), done.stderr
 
 
+def check_a_verdict_needs_no_right_to_look_up(site):
+    node, subject = site.plain, "cli-no-lookup"
+    register(node, subject, record(ID))
+
+    def forward(request, body):
+        if (request.command, request.path) == ("POST", f"/subjects/{subject}"):
+            return 403, {"error_code": 40301, "message": "denied"}
+        response = node.registry.request(request.command, request.path, body)
+        return response.status, response.json
+
+    with serving(forward) as url:
+        for field, code, verdict in ((ID, 0, "compatible with"),
+                                     (ID | {"type": "string"}, 10, "TYPE_MISMATCH")):
+            done = schema(node, "check", subject, "-", url=url, input=record(field), code=code)
+            has(done.stdout, verdict)
+
+
 def check_a_delete_survives_a_lost_response(site):
     node, seen = site.plain, set()
     register(node, "cli-twice", record(ID))

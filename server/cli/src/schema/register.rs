@@ -98,7 +98,11 @@ pub(super) fn check(arguments: &CheckArguments) -> Result<ExitCode, Failure> {
     if let Some((name, file)) = root.filter(|_| !candidate.tree.has_include()) {
         let draft = candidate.flags.read(file, &name.subject, &mut registry)?;
         let mut verdict = test(&mut registry, &draft, name.version, query)?;
-        verdict.version = look_up(&mut registry, &draft, query)?.map(|known| known.version);
+        verdict.version = match look_up(&mut registry, &draft, query) {
+            // A registry may allow the check alone, and the verdict does not need the lookup.
+            Err(Failure::RegistryRefused(it)) if it.status == 403 => None,
+            known => known?.map(|known| known.version),
+        };
         meaning::warn(&mut registry, &draft, name.version);
         return print_verdict(candidate.registry.output, &verdict, verdict.is_compatible);
     }
