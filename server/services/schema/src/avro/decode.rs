@@ -1,8 +1,8 @@
 //! From Avro's binary encoding to JSON.
 //!
 //! Every value adds to the text, so the limit on the text also bounds the work. No length or
-//! count in the payload causes an allocation. Like Java, the decoder ignores bytes after the
-//! record and replaces invalid UTF-8.
+//! count in the payload causes an allocation. Unlike Java, the decoder refuses bytes after the
+//! record and invalid UTF-8: with either, the JSON would not be what was stored.
 
 use std::fmt::{self, Write};
 
@@ -37,6 +37,12 @@ pub(super) fn decode(
     let mut decoder = Decoder { model, is_plain, trials, has_label: false, rest, out, depth: 0 };
     decoder.value(model.root)?;
     decoder.make_room(0)?;
+    if !decoder.rest.is_empty() {
+        let (used, all) = (rest.len() - decoder.rest.len(), rest.len());
+        return Err(SchemaError::Invalid(format!(
+            "the record ends after {used} of its {all} bytes; it may have another schema"
+        )));
+    }
     Ok((decoder.out, decoder.has_label))
 }
 
@@ -92,7 +98,10 @@ impl<'a> Decoder<'a> {
     fn string(&mut self) -> Result<(), Fault> {
         let bytes = self.bytes()?;
         self.make_room(bytes.len())?;
-        self.push(Quoted(&String::from_utf8_lossy(bytes)));
+        let text = str::from_utf8(bytes).map_err(|_| {
+            Fault::invalid("a string is not UTF-8; the record may have another schema")
+        })?;
+        self.push(Quoted(text));
         Ok(())
     }
 

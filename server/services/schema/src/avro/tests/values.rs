@@ -56,6 +56,19 @@ fn text_is_not_taken_for_bytes() {
 }
 
 #[test]
+fn no_stored_byte_is_dropped_or_replaced() {
+    for (text, stored, part) in [
+        ("'int'", &b"\x02\x04"[..], "ends after 1 of its 2 bytes"),
+        ("'string'", b"\x02\xe9", "is not UTF-8"),
+        ("{'type':'map','values':'null'}", b"\x02\x02\xe9\x00", "is not UTF-8"),
+    ] {
+        for style in [Standard, Plain] {
+            assert_refused(schema(text).decode(stored, style), part);
+        }
+    }
+}
+
+#[test]
 fn bytes_that_spell_a_number_are_printed_in_a_form_that_does_not() {
     let pair = fixed(2, "'decimal','precision':4,'scale':1");
     for (text, stored, standard, value) in [
