@@ -178,7 +178,9 @@ class Generator(random.Random):
                 limit = 2 ** self.choice((3, 31) if node["type"] == "int" else (3, 40, 63))
                 return self.choice((-limit, limit - 1, self.randrange(-limit, limit)))
         simple = {"null": [None], "boolean": [True, False], "string": TEXTS}
-        return self.choice(node.get("symbols") or simple.get(node["type"], FLOATS))
+        value = self.choice(node.get("symbols") or simple.get(node["type"], FLOATS))
+        is_uuid = node["type"] == "string" and node.get("logicalType") == "uuid"
+        return "123e4567-e89b-12d3-a456-426614174000" if wraps and is_uuid else value
 
     def edit(self, root):
         """Changes one type in `root`, compatibly or not."""

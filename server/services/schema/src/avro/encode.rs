@@ -188,7 +188,10 @@ impl Encoder<'_> {
             }
             (Kind::Int | Kind::Long, _) => self.integer(defined, json),
             (Kind::Float | Kind::Double, _) => self.float(&defined.kind, json),
-            (Kind::String, Json::String(text)) => return self.string(text),
+            (Kind::String, Json::String(text)) => {
+                self.check_uuid(defined, json)?;
+                return self.string(text);
+            }
             (Kind::Bytes, _) => {
                 self.spend(0, length)?;
                 return self.binary(id, json, None);
@@ -214,6 +217,19 @@ impl Encoder<'_> {
             _ => None,
         };
         written.ok_or_else(|| self.mismatch(id, json))
+    }
+
+    /// A default stays as it is, since every reader fills it in so.
+    fn check_uuid(&self, defined: &Type, json: &Json) -> Result<(), Fault> {
+        let is_exempt = self.in_default || self.style == Strings::Literal;
+        let is_checked = defined.logical == Some(Logical::Uuid) && !is_exempt;
+        if !is_checked || Logical::Uuid.read_bytes(json, None).is_some() {
+            return Ok(());
+        }
+        Err(Fault::invalid(format!(
+            "the string \"{}\" is no UUID like \"123e4567-e89b-12d3-a456-426614174000\"",
+            Clipped(json.as_str().unwrap_or_default())
+        )))
     }
 
     fn integer(&mut self, defined: &Type, json: &Json) -> Option<()> {

@@ -100,6 +100,28 @@ fn every_short_decimal_comes_back_from_the_standard_style() {
 }
 
 #[test]
+fn a_uuid_of_type_string_is_one() {
+    let uuid = "{'type':'string','logicalType':'uuid'}";
+    for (value, is_valid) in [
+        ("'123e4567-e89b-12d3-a456-426614174000'", true),
+        ("'123E4567-E89B-12D3-A456-426614174000'", true),
+        ("'123e4567e89b12d3a456426614174000'", false),
+        ("'n/a'", false),
+        ("''", false),
+    ] {
+        let stored = literal(&*schema(uuid), value).expect(value);
+        for outcome in [plain(&*schema(uuid), value), encode(&*schema(uuid), value)] {
+            match is_valid {
+                true => assert_eq!(outcome.expect(value), stored),
+                false => assert_refused(outcome, "is no UUID"),
+            }
+        }
+    }
+    let with_default = schema(&with_field(&format!("'type':{uuid},'default':''")));
+    assert_eq!(plain(&*with_default, "{}"), Ok(vec![0]));
+}
+
+#[test]
 fn bytes_and_defaults_keep_their_meaning() {
     let (wide, nines) = (MONEY.replace('9', "76"), format!("-{}.99", "9".repeat(74)));
     for (text, value, printed) in [
