@@ -11,7 +11,7 @@ import pickle
 import subprocess
 
 import avro_pairs
-from check_cli import ID, NOTE, client, has, record, register
+from check_cli import ID, NOTE, client, has, record, register, run, serving
 from check_cli import schema as run_schema
 from check_serializers import ADAPTERS, INSTALLER, PYTHON
 from clients import CACHE
@@ -168,6 +168,32 @@ def check_a_copy_takes_the_latest_version_only_on_request_or_if_it_must(site):
     other.node.cli("produce", other.name, "--json", input=line)
     expected = [topic.id.to_bytes(5) + b"\2"] + [prefix + b"\2\0"] * 4 + [b'{"id":1}']
     expect(topic.stored()[1:] + other.stored(), expected, "the copies")
+
+
+def check_a_copy_trusts_no_id_of_another_registry(site):
+    topic = Topic(site, record(ID))
+    node = topic.node
+    topic.produce('{"id":1}')
+    own, latest = topic.stored()[0], topic.register(record(ID, NOTE))["id"].to_bytes(5) + b"\2\0"
+
+    def without_guids(request, body):
+        response = node.registry.request(request.command, request.path, body)
+        found = response.json
+        return response.status, found | {"guid": None} if isinstance(found, dict) else found
+
+    with serving(without_guids) as old:
+        read = node.command("consume", topic.name, "--decode=value", "--registry", old)
+        line = json.loads(run([*read, "-o", "json"]).stdout)
+        origin = line["value_schema"]
+        for url, edit, expected in (
+            (old, {}, own),
+            (node.registry.url, {}, own),
+            (node.registry.url, {"checksum": origin["checksum"] ^ 1}, latest),
+            (old, {"guid": "123e4567-e89b-12d3-a456-426614174000", "checksum": None}, latest),
+        ):
+            write = ("produce", topic.name, "--json", "--encode=value", "--registry", url)
+            run(node.command(*write), input=json.dumps(line | {"value_schema": origin | edit}))
+            expect(topic.stored()[-1], expected, f"the copy with {edit} through {url}")
 
 
 def check_a_copy_keeps_the_message(site):

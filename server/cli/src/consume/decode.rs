@@ -50,6 +50,9 @@ pub(crate) fn schema_header<'a>(record: &Record<'a>, name: &str) -> Option<&'a [
 pub(super) struct SchemaName {
     id: Option<i32>,
     guid: Option<String>,
+    /// Of the schema's text, if the registry has no GUIDs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    checksum: Option<i32>,
     /// Registries before Confluent 8 do not say.
     subject: Option<String>,
     version: Option<i32>,
@@ -231,6 +234,7 @@ impl Decoder {
         self.cached_bytes += version.schema.len();
         let name = SchemaName {
             id: Some(version.id).filter(|id| *id > 0),
+            checksum: version.guid.is_none().then(|| version.checksum()),
             guid: version.guid,
             subject: Some(version.subject).filter(|_| version.version > 0),
             version: Some(version.version).filter(|number| *number > 0),

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::input::InputRecord;
 use super::json::{ONE_LINE, Origin};
-use super::versions::{Parsed, Versions, is_origin};
+use super::versions::{Parsed, Versions};
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::progress;
@@ -86,10 +86,12 @@ impl EncodeArguments {
                 Some(Name { subject, version }) => registry.version(subject, *version)?,
                 None => registry.version(&of_topic, None)?,
             };
+            let schema = registry.parse(&version)?;
+            let versions = name.is_none().then(|| Versions::new(registry, of_topic, &version));
             let encoder = Encoder {
                 part,
-                chosen: Parsed { schema: registry.parse(&version)?, version },
-                versions: name.is_none().then(|| Versions::new(registry, of_topic)),
+                chosen: Parsed { schema, version },
+                versions,
                 message: message.clone(),
                 has_header: self.schema_header,
                 is_avro_json: self.avro_json,
@@ -141,8 +143,7 @@ impl Encoder {
 
     /// The version before the latest that a copied record names.
     fn earlier(&mut self, origin: &Origin) -> Result<Option<Rc<Parsed>>, Failure> {
-        let versions = self.versions.as_mut().filter(|_| !is_origin(&self.chosen.version, origin));
-        let Some(versions) = versions else { return Ok(None) };
+        let Some(versions) = self.versions.as_mut() else { return Ok(None) };
         Ok(versions.find(origin)?.filter(|parsed| self.obstacle(parsed).is_none()))
     }
 

@@ -48,6 +48,7 @@ pub(super) struct Record {
 pub(super) struct Origin {
     pub(super) id: Option<i32>,
     pub(super) guid: Option<String>,
+    pub(super) checksum: Option<i32>,
     pub(super) message: Option<String>,
     /// The JSON may also be written as it is.
     pub(super) optional: bool,

@@ -24,25 +24,46 @@ pub(super) struct Versions {
     registry: Registry,
     subject: String,
     unread: Option<BTreeSet<i32>>,
-    /// Only the number, the id and the GUID of each.
-    read: Vec<Version>,
+    latest: Known,
+    read: Vec<Known>,
     parsed: HashMap<i32, Rc<Parsed>>,
 }
 
-/// The GUID decides, since the record may come from another registry.
-pub(super) fn is_origin(version: &Version, origin: &Origin) -> bool {
-    match (&version.guid, &origin.guid) {
-        (Some(one), Some(other)) => one == other,
-        _ => origin.id == Some(version.id),
+/// What identifies a version.
+struct Known {
+    number: i32,
+    id: i32,
+    guid: Option<String>,
+    checksum: i32,
+}
+
+impl Known {
+    fn new(version: &Version) -> Known {
+        let (guid, checksum) = (version.guid.clone(), version.checksum());
+        Known { number: version.version, id: version.id, guid, checksum }
+    }
+
+    /// The record may come from another registry, in which the id means another schema. Only a
+    /// line that a person has written has an id alone.
+    fn is_origin(&self, origin: &Origin) -> bool {
+        if origin.guid.is_some() {
+            return origin.guid == self.guid;
+        }
+        origin.id == Some(self.id) && origin.checksum.is_none_or(|it| it == self.checksum)
     }
 }
 
 impl Versions {
-    pub(super) fn new(registry: Registry, subject: String) -> Versions {
-        Versions { registry, subject, unread: None, read: Vec::new(), parsed: HashMap::new() }
+    pub(super) fn new(registry: Registry, subject: String, latest: &Version) -> Versions {
+        let (latest, parsed) = (Known::new(latest), HashMap::new());
+        Versions { registry, subject, unread: None, latest, read: Vec::new(), parsed }
     }
 
+    /// The version that a record names, unless that is the latest.
     pub(super) fn find(&mut self, origin: &Origin) -> Result<Option<Rc<Parsed>>, Failure> {
+        if self.latest.is_origin(origin) {
+            return Ok(None);
+        }
         let Some(number) = self.number(origin)? else { return Ok(None) };
         if !self.parsed.contains_key(&number) {
             let sizes = self.parsed.values().map(|parsed| parsed.version.schema.len());
@@ -61,16 +82,14 @@ impl Versions {
             self.unread = Some(self.registry.numbers(&self.subject, false)?);
         }
         loop {
-            if let Some(known) = self.read.iter().find(|version| is_origin(version, origin)) {
-                return Ok(Some(known.version));
+            if let Some(known) = self.read.iter().find(|known| known.is_origin(origin)) {
+                return Ok(Some(known.number));
             }
             let Some(number) = self.unread.as_mut().and_then(BTreeSet::pop_last) else {
                 return Ok(None);
             };
             let next = found(self.registry.version(&self.subject, Some(number)))?;
-            if let Some(Version { id, guid, .. }) = next {
-                self.read.push(Version { version: number, id, guid, ..Version::default() });
-            }
+            self.read.extend(next.map(|version| Known { number, ..Known::new(&version) }));
         }
     }
 }

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use corelog_schema::framing::SchemaId;
 use corelog_schema::references::{Dependencies, Link, Target};
 use corelog_schema::{Format, Schema};
+use corelog_wire::keys::partition_of;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -124,6 +125,11 @@ impl Version {
             }
         }
         body
+    }
+
+    /// Tells two schemas with one id apart. Kafka's hash of keys is the same in every release.
+    pub(crate) fn checksum(&self) -> i32 {
+        partition_of(self.schema.as_bytes(), i32::MAX)
     }
 
     /// The subjects and the versions that this version refers to directly.
