@@ -13,26 +13,16 @@ use corelog_core::io::lifecycle::ClusterFailure;
 use corelog_core::io::notice::observer::ObserverNotice;
 use corelog_core::io::peer::{PeerFailure, PeerResponse};
 use corelog_core::metadata::record::Broker;
-use corelog_drive::{MetadataSource, RunError, Settings, Stop, find_kept};
+use corelog_drive::{MetadataSource, RunError, Settings, Stop};
 use corelog_kafka::{BlockingLink, fetch_metadata};
-use corelog_metrics::monitor::Monitor;
 use corelog_wire::api::Request;
 
 /// Lets a cluster's broker salvage its directories. `settings` has the cluster's id.
-pub(crate) fn enable(
-    settings: &mut Settings,
-    security: &ClientSecurity,
-    stop: &Stop,
-    monitor: &Monitor,
-) {
+pub(crate) fn enable(settings: &mut Settings, security: &ClientSecurity, stop: &Stop) {
     let Some(cluster) = settings.limits.cluster.clone() else { return };
     let cluster_id = settings.cluster_id.clone().expect("the cluster is identified");
-    let (security, stop, directories) =
-        (security.clone(), stop.clone(), settings.data_dirs.clone());
+    let (security, stop) = (security.clone(), stop.clone());
     settings.metadata_source = Some(Arc::new(Controllers { cluster, cluster_id, security, stop }));
-    monitor.add_findings(Arc::new(move |findings| {
-        directories.iter().for_each(|directory| find_kept(directory, findings));
-    }));
 }
 
 struct Controllers {

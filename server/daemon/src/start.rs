@@ -169,7 +169,7 @@ impl Node {
             Some(_) => "recovering the data, then registering with the controllers",
             None => "recovering the data",
         });
-        salvage::enable(&mut settings, &self.security.to_controllers, stop, monitor);
+        salvage::enable(&mut settings, &self.security.to_controllers, stop);
         super::scrub::start(config.topics.scrub_period_ms, monitor.clone())?;
         super::truncated::start(&settings, monitor.clone())?;
         super::recorder::start(config, monitor, &self.security)?;

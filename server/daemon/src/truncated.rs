@@ -1,4 +1,4 @@
-//! The thread that deletes the records in `truncated/` when they are due.
+//! Reports the files that were set aside, and deletes those in `truncated/` when they are due.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::{fs, thread};
 use corelog_core::io::dynamic::DynamicConfigs;
 use corelog_core::log::{Expiry, KeptExpiry, LogConfig};
 use corelog_core::metadata::record::BrokerId;
-use corelog_drive::{Settings, kept_sets};
+use corelog_drive::{Settings, find_kept, kept_sets};
 use corelog_metrics::monitor::Monitor;
 use corelog_security::clock::now_ms;
 use tokio::runtime;
@@ -23,11 +23,15 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// operator may have started the node to read the files.
 const GRACE: Duration = Duration::from_secs(3_600);
 
-/// Starts the thread.
+/// Adds the findings, and starts the thread that deletes.
 ///
 /// # Errors
 /// No thread can be started.
 pub(crate) fn start(settings: &Settings, monitor: Arc<Monitor>) -> Result<(), Refusal> {
+    let reported = settings.data_dirs.clone();
+    monitor.add_findings(Arc::new(move |findings| {
+        reported.iter().for_each(|directory| find_kept(directory, findings));
+    }));
     let (directories, defaults) = (settings.data_dirs.clone(), settings.defaults.clone());
     let (broker, began) = (BrokerId(settings.node_id), (Instant::now(), wall_ms()));
     let run = async move || {

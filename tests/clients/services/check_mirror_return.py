@@ -183,6 +183,8 @@ def check_only_the_divergent_end_is_set_aside(site):
         go_back(east, west)
         expect(offsets(east, "plain", "local"), [500], "a group that only this site has")
         expect(kept(east).count(b"stray"), 2, "the records in truncated/")
+        status = east.attempt("cluster", "status", "-o", "json")
+        assert status.returncode == 10 and "committed_records_truncated" in status.stdout, status
         assert east.metric("corelog_mirror_copied_bytes_total") < 1000, "a topic was copied again"
         expect(work(east, "empty", "-n", "1", "--idle=60s", group="q"), ["new"], "its successor")
         east.broker.restart()
