@@ -100,7 +100,10 @@ pub(super) enum Failure {
     Truncated { topic: String, partition: i32, end: i64, before: i64 },
     #[error("topic `{0}` was deleted and created again; read it from its start")]
     Recreated(String),
-    #[error("an offset is one of a partition, and `{topic}` has {count} of them: add --partition")]
+    #[error(
+        "an offset is one of a partition, and `{topic}` has {count} of them: add --partition, or \
+         give one for each, as in 0:10,1:4"
+    )]
     WhichPartition { topic: String, count: usize },
     /// What is stored, or came over the network, is not a record batch.
     #[error("the batch at offset {offset} of partition {partition} cannot be read: {why}")]

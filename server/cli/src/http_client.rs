@@ -36,7 +36,7 @@ pub(super) const LARGEST_BODY: usize = 256 << 20;
 
 const HIDDEN_NAMES: &str = "the node is secured, so pseudonyms stand for the names of topics, \
     groups and clients; run this on its host with the --command-config of a SASL user who has \
-    DESCRIBE on the cluster";
+    DESCRIBE on the cluster. If you did, check that user's password and ACLs";
 
 /// What the commands that watch a broker are told.
 #[derive(Debug, Args)]
