@@ -77,7 +77,7 @@ def kafka_letter(name, offset, value=None, **more):
 
 
 def values(node, name, first):
-    return node.cli("consume", name).splitlines()[first:]
+    return node.cli("consume", name, "--isolation-level=read_uncommitted").splitlines()[first:]
 
 
 def redrive(node, name, *flags, sent=0, **skipped):
