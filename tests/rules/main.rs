@@ -4,7 +4,6 @@
 mod circles;
 mod crates;
 mod layers;
-mod methods;
 mod source;
 
 use std::collections::{BTreeMap, BTreeSet};

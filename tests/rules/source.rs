@@ -55,7 +55,7 @@ fn code_of(line: &str) -> &str {
     if line.trim_start().starts_with("#[doc") { "" } else { line }
 }
 
-pub(crate) fn function_name(line: &str) -> Option<&str> {
+fn function_name(line: &str) -> Option<&str> {
     let code = code_of(line).trim_start();
     let at = code.find("fn ").filter(|at| {
         let before = &code[..*at];
