@@ -53,9 +53,9 @@ def work(history: History, count: int) -> list[Record]:
     return sorted(found)
 
 
-def through_proxy(history: History) -> list[tuple[int, bytes]]:
+def through_proxy(history: History, flags: str) -> list[tuple[int, bytes]]:
     address, found = history.stage.cluster.broker(1).settings["rest.listener"], []
-    url = f"http://{address}/topics/{history.topic}/records?format=string"
+    url = f"http://{address}/topics/{history.topic}/records?format=string{flags}"
     while True:
         with build_opener(ProxyHandler({})).open(url, timeout=PATIENCE_S) as response:
             page = json.load(response)
@@ -79,7 +79,8 @@ def readers(stage: Stage) -> None:
     for start in (0, aborted[-7].offset):
         expect_records(history.read(history.consumer(COMMITTED, start)),
                        [one for one in committed if one.offset >= start])
-    assert through_proxy(history) == [(one.offset, one.value) for one in history.records]
+    for flags, wanted in (("", committed), ("&isolation_level=read_uncommitted", history.records)):
+        assert through_proxy(history, flags) == [(one.offset, one.value) for one in wanted], flags
     with contextlib.closing(history.consumer()) as consumer:
         # The markers have later times than all records.
         for one in history.records[:2 * RECORDS:13]:
