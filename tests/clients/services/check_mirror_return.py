@@ -87,7 +87,8 @@ def check_a_first_copy_that_retention_overtakes_starts_again(site):
         east.cli("topic", "delete-records", "t", "--before", "4")
         mirror(west, "limit m none")
         await_copy(east, west, "t")
-        eventually(lambda: len(committed(west, "t")), 1, "the records")
+        # A read fails if the start moves while it runs.
+        eventually(lambda: len(west.attempt("consume", "t").stdout.split()), 1, "the records")
 
 
 def check_offsets_that_the_source_deletes_are_deleted(site):
