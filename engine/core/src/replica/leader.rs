@@ -377,7 +377,7 @@ impl Leader {
             Err(error) => error,
         };
         match error {
-            // The controller has not changed the state.
+            // The controller has not changed the ISR. Corelog's has also voided earlier attempts.
             PeerError::IneligibleReplica | PeerError::OperationNotAttempted => self.pending = None,
             // It has a newer state, perhaps from an earlier attempt of this proposal. The maximal
             // ISR must not shrink until the metadata tell which (KAFKA-12686).

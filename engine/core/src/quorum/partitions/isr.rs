@@ -3,7 +3,9 @@
 use crate::id::{BrokerEpoch, TopicPartition};
 use crate::io::peer::{CommittedIsr, IsrChange, PeerError};
 use crate::metadata::image::PartitionState;
-use crate::metadata::record::{BrokerId, ConfigResource, DirectoryId, LeaderRecovery};
+use crate::metadata::record::{
+    BrokerId, ConfigResource, DirectoryId, LeaderRecovery, PartitionChange,
+};
 use crate::metadata::{Image, Record, holds};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::brokers::is_online;
@@ -26,7 +28,10 @@ pub fn alter_isr(
     let planner = Planner::new(draft);
     let partition = Partition::get(planner.image, change.partition)?;
     check_epochs(&partition.state, leader, change)?;
-    let isr = checked_isr(planner.image, &partition.state, change)?;
+    let isr = match checked_isr(planner.image, &partition.state, change) {
+        Err(error @ PeerError::IneligibleReplica) => return Err(refuse_isr(draft, change, error)),
+        checked => checked?,
+    };
     let target = Target {
         election: planner.election(partition.topic),
         isr: &isr,
@@ -51,6 +56,17 @@ pub fn alter_isr(
         isr: state.isr.to_vec(),
         recovery: state.recovery,
     })
+}
+
+/// Refuses a current change for a reason that can pass. Its leader then stops waiting for the
+/// replicas that it adds, so a new partition epoch voids the attempts that are still on their way.
+pub fn refuse_isr(draft: &mut Draft<'_>, change: &IsrChange, error: PeerError) -> PeerError {
+    let TopicPartition { topic, index } = change.partition;
+    let state = draft.image().partition(change.partition);
+    if state.is_some_and(|state| change.isr.iter().any(|(id, _)| !state.isr.contains(id))) {
+        draft.write(Record::PartitionChange(PartitionChange::of(topic, index)));
+    }
+    error
 }
 
 /// Whether a current change resizes an ISR to below its minimum, with replicas left in the ELR.

@@ -32,7 +32,7 @@ pub use departure::{
 };
 pub use elections::{balance_leaders, elect, elect_for_leaderless, elect_uncleanly};
 pub use handover::hand_over_unfit;
-pub use isr::{alter_isr, assign_directory, changes_minimum, relies_on_minimum};
+pub use isr::{alter_isr, assign_directory, changes_minimum, refuse_isr, relies_on_minimum};
 pub use planner::has_elr;
 pub use reassignment::reassign;
 pub use shrinks::Shrinks;

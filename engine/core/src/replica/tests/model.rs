@@ -36,6 +36,7 @@ struct Model {
     /// The durable log end offsets of the followers, by broker id.
     durable: [i64; 4],
     network: Vec<Packet>,
+    delayed: Vec<IsrChange>,
     isr_changes: u64,
 }
 
@@ -45,8 +46,18 @@ impl Model {
         let brokers = rig.facts.brokers.clone();
         let metadata =
             Metadata { isr: REPLICAS.into(), eligible: vec![], partition_epoch: 0, brokers };
-        let (published, durable, network, isr_changes) = Default::default();
-        Model { seed, random: seed, rig, metadata, published, durable, network, isr_changes }
+        let (published, durable, network, delayed, isr_changes) = Default::default();
+        Model {
+            seed,
+            random: seed,
+            rig,
+            metadata,
+            published,
+            durable,
+            network,
+            delayed,
+            isr_changes,
+        }
     }
 
     fn below(&mut self, bound: u64) -> u64 {
@@ -70,7 +81,14 @@ impl Model {
                 let ms = self.below(LAG_MS / 2);
                 self.rig.pass(ms);
             }
-            94..98 => self.set_fenced(id, false),
+            94..98 => {
+                self.set_fenced(id, false);
+                if self.below(4) == 0
+                    && let Some(late) = self.delayed.pop()
+                {
+                    _ = self.alter(&late);
+                }
+            }
             98 => self.set_fenced(id, true),
             99 => self.wipe(id),
             _ => {}
@@ -97,6 +115,12 @@ impl Model {
                     self.durable[id] = self.durable[id].max(end);
                 }
             }
+            Packet::Alter(change) if is_lost => {
+                // It times out, and may still arrive at any time.
+                let timeout = Err(PeerError::RequestTimedOut);
+                self.rig.leader.on_response(&change, timeout, &self.rig.facts.view());
+                self.delayed.push(change);
+            }
             Packet::Alter(change) => {
                 let result = self.alter(&change);
                 self.network.push(Packet::Altered(change, result));
@@ -117,6 +141,10 @@ impl Model {
             broker.is_active() && [BrokerEpoch::NONE, broker.epoch].contains(epoch)
         };
         if !change.isr.iter().all(is_eligible) {
+            if members(change).iter().any(|id| !self.metadata.isr.contains(id)) {
+                self.metadata.partition_epoch += 1;
+                self.published.push_back(self.metadata.clone());
+            }
             return Err(PeerError::IneligibleReplica);
         }
         self.isr_changes += 1;

@@ -113,7 +113,8 @@ impl Leadership {
         self.decide(cx, |draft, _| {
             let results = changes.iter().map(|one| {
                 if is_behind && partitions::relies_on_minimum(draft, one) {
-                    return Err(PeerError::OperationNotAttempted);
+                    let error = PeerError::OperationNotAttempted;
+                    return Err(partitions::refuse_isr(draft, one, error));
                 }
                 partitions::alter_isr(draft, leader, one)
             });

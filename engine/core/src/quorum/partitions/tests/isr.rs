@@ -94,7 +94,23 @@ fn an_isr_change_is_checked_in_kafkas_order() {
         let mut cluster = Cluster::new("fenced=3 stopping=4", &[before]);
         let response = cluster.decide(|draft| alter_isr(draft, BrokerId(sender), &change(request)));
         assert_eq!(response, Err(error), "{request}");
-        cluster.expect(before, "", request);
+        cluster.expect(before, if error == IneligibleReplica { before } else { "" }, request);
+    }
+}
+
+#[test]
+fn a_refused_addition_cannot_be_accepted_later() {
+    // A late removal is harmless: its leader waits for more replicas than it must.
+    for (before, request, late) in [
+        ("123 isr=12 leader=1", "isr=123", Err(InvalidUpdateVersion)),
+        ("123 isr=123 leader=1", "isr=13", Ok(())),
+    ] {
+        let (mut cluster, change) = (Cluster::new("fenced=3", &[before]), change(request));
+        assert_eq!(cluster.decide(|draft| alter_isr(draft, ONE, &change)), Err(IneligibleReplica));
+        assert_eq!(cluster.show(0), before);
+        cluster.set_fenced(BrokerId(3), false);
+        let result = cluster.decide(|draft| alter_isr(draft, ONE, &change));
+        assert_eq!(result.map(drop), late, "{request}");
     }
 }
 
