@@ -150,11 +150,12 @@ impl Partitions {
             (Replica::Leader(leader), Offsets::Assigned) => {
                 let view = self.replication.view(log, &self.placement, cx);
                 let needs_isr = Level::of(append, waiter, log) == Level::Replicated;
-                if needs_isr && leader.is_under_min_isr(&view) {
+                let is_under_min_isr = leader.is_under_min_isr(&view);
+                if needs_isr && is_under_min_isr {
                     log.put_off(&append.header, cx.now);
                     return Err(AppendError::NotEnoughReplicas);
                 }
-                partition.is_deferring |= needs_isr && leader.awaits_reconciliation(&view);
+                partition.is_deferring |= !is_under_min_isr && leader.awaits_reconciliation(&view);
             }
             _ => return Err(AppendError::NotLeader),
         }

@@ -259,13 +259,15 @@ impl Ledger {
         Rc::new(batch)
     }
 
-    /// K18: when an `acks=all` batch begins an epoch, no candidate has an earlier epoch's record in
-    /// its place. If that record were committed, any rollback to this moment would outrank it.
+    /// K18: when a batch begins an epoch, no candidate has an earlier epoch's record in its place.
+    /// If that record were committed, any rollback to this moment would outrank it.
     fn check_first_of_epoch(&self, batch: &Batch) -> Step<()> {
         let ((epoch, base), state) = (batch.id(), &self.state);
         let is_first = self.written.range((epoch, Offset::ZERO)..).next().is_none();
         let is_acks_all = batch.header.producer().is_some() || self.topic.is_internal();
-        if !is_first || !is_acks_all || !self.is_clean() {
+        // Another batch does not wait if its leader sees too few replicas in sync.
+        let has_waited = is_acks_all || self.topic.min_isr == 1;
+        if !is_first || !has_waited || !self.is_clean() {
             return Ok(());
         }
         for id in state.isr.iter().chain(&state.eligible) {

@@ -100,7 +100,9 @@ fn a_former_leader_drops_its_own_records_and_epochs() {
         // Broker 2 has more records of epoch 0, and none of epoch 1.
         pair.produce(0, 4, 10);
         pair.theirs(0).epoch = LeaderEpoch(1);
-        pair.assign(0, 1, &[2, 1], &[2, 1]);
+        // Below its minimum a leader neither commits nor waits for a fetch.
+        pair.configure(ConfigResource::Topic, "min.insync.replicas", Some("2"));
+        pair.assign(0, 1, &[2, 1], &[1]);
         pair.world.disk = disk;
         for _ in 0..own_records {
             let own = Append { partition: pair.own[0], acks: Acks::Leader, ..append(0, 30) };

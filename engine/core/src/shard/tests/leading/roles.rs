@@ -158,6 +158,7 @@ fn an_epoch_starts_after_the_truncation_of_the_previous_role() {
     cluster.world.disk = Disk::Works;
     cluster.world.pass(5_000);
     assert_eq!((cluster.world.shard.role(own()), cluster.high()), (leads(2), 1));
+    cluster.reach(2, 1);
     assert_eq!(cluster.world.produce(batch(Acks::Leader, 10)), Some(Ok(())));
     let end = cluster.look_up(
         LookupReader::Consumer,
@@ -273,6 +274,21 @@ fn the_first_record_of_an_epoch_waits_until_the_isr_has_dropped_its_divergent_re
             assert_eq!(cluster.fetch(follower(2), 1), Ok(vec![1, 2]), "{name}");
         }
         assert_eq!(tickets.map(|one| cluster.world.answer(one)), [first, Some(second)], "{name}");
+    }
+}
+
+#[test]
+fn an_epochs_first_record_waits_whatever_its_acks_unless_the_isr_is_too_small() {
+    for (min_isr, waits) in [("2", true), ("3", false)] {
+        let mut cluster = Cluster::new(&[1, 2, 3], &[1, 2]);
+        cluster.configure(ConfigResource::Topic, "min.insync.replicas", min_isr);
+        cluster.assign((1, 1), &[1, 2, 3], &[1, 2]);
+        let ticket = cluster.produce(batch(Acks::Leader, 10));
+        cluster.world.pass(10);
+        assert_eq!(cluster.fetch(follower(3), 0).map(|all| all.is_empty()), Ok(waits));
+        cluster.reach(2, 0);
+        cluster.world.pass(10);
+        assert_eq!(cluster.world.answer(ticket), Some(Ok(())), "{min_isr}");
     }
 }
 
