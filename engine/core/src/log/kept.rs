@@ -25,14 +25,14 @@ pub struct KeptRecords {
     pub offset: Offset,
     /// The piece.
     pub bytes: Range<u64>,
-    /// Whether the truncation is known to remove no committed record.
+    /// Whether the truncation removes no record that is known to be committed.
     pub is_uncommitted: bool,
 }
 
 impl KeptRecords {
     /// All bytes that a settled log loses when a truncation from offset `from` makes it `after`;
-    /// none if no record of them is known to be acknowledged. `acknowledged` is the end of the last
-    /// batch that this replica has acknowledged by itself.
+    /// none if no record of them can be acknowledged. `acknowledged` is the end of the last batch
+    /// that this replica may have acknowledged by itself.
     #[must_use]
     pub fn of(
         log: &Log,

@@ -154,7 +154,7 @@ struct Partition {
     follower_watchers: BTreeSet<OwnerCall>,
     /// Deletions of records that are not durable.
     deleting: Vec<Deleting>,
-    /// The end of the last batch that this replica took as a leader without waiting for the ISR.
+    /// The end of the last batch that this replica may have taken without waiting for the ISR.
     unreplicated_end: Offset,
     /// The first is under way.
     cuts: VecDeque<Cut>,

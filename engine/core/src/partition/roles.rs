@@ -180,11 +180,15 @@ impl Partitions {
         !self.is_replicated(partition) || self.all[&slot].replica.follows()
     }
 
-    /// In a cluster, an adopted log stays at its stored high watermark until it has a role.
+    /// In a cluster, an adopted log stays at its stored high watermark until it has a role. An
+    /// earlier run or another shard may have acknowledged any of its records.
     pub(super) fn resume_replicated(&mut self, slot: LogSlot, partition: TopicPartition) {
         self.replication.update_hold(partition, false, &self.placement);
         if self.is_replicated(partition) {
-            self.storage.any_log_mut(slot).resume_replicated();
+            let log = self.storage.any_log_mut(slot);
+            log.resume_replicated();
+            let held = self.all.get_mut(&slot).expect("it has a log");
+            held.unreplicated_end = log.watermarks().end().offset;
         }
     }
 

@@ -154,7 +154,7 @@ pub fn find_kept(directory: &Path, findings: &mut Findings) {
         let finding = match name.ends_with(UNREPLICATED) {
             true => Finding::note(
                 "unreplicated_records_truncated",
-                format!("a new leader lacked records with acks=1, which are kept in {path}"),
+                format!("a new leader lacked records that may have had acks=1; see {path}"),
                 remedy,
             ),
             false => Finding::fault(

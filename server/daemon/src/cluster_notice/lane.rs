@@ -87,9 +87,9 @@ fn kept_unreplicated(name: &str, offsets: &Range<Offset>) -> (Severity, String, 
     (
         Severity::Warn,
         format!(
-            "the new leader of {name} lacks offsets {first} to {last}, written with acks=1 or 0"
+            "the new leader of {name} lacks offsets {first} to {last}, which may be acknowledged"
         ),
-        "this former leader keeps them in truncated/ of its data directory for up to 7 days; read \
+        "this replica keeps them in truncated/ of its data directory for up to 7 days; read \
          them with `corelog log dump`, and use acks=all for records that must survive a failover",
     )
 }

@@ -27,7 +27,7 @@ pub enum LaneNotice {
     Follower(TopicPartition, BrokerId, FollowerEvent),
     /// A follower must truncate these offsets, which were committed, and has kept their bytes.
     Kept(TopicPartition, Range<Offset>),
-    /// The same for offsets that it has acknowledged as a leader, and that were never committed.
+    /// The same for offsets above its high watermark that it may have acknowledged as a leader.
     KeptUnreplicated(TopicPartition, Range<Offset>),
     /// A leader has kept these offsets aside, which the source of its mirror lacks.
     SetAside(TopicPartition, Range<Offset>),

@@ -334,7 +334,7 @@ fn a_replaced_leader_keeps_its_unreplicated_records_until_the_topic_is_deleted()
     status_when(&first, is_led_by_third);
     signal(&second, Signal::CONT);
 
-    await_status(&first, true, "t-0: a new leader lacked records with acks=1");
+    await_status(&first, true, "t-0: a new leader lacked records that may have had acks=1");
     let kept = cluster.data(2).join("truncated");
     let mut dump = corelog();
     dump.args(["log", "dump", "--records"]).args(files(&kept));

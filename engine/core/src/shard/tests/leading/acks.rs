@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::id::{ProducerEpoch, ProducerId};
+use crate::io::handover::{HandoverMessage, HandoverStep, Receipt};
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::replica::ReplicaNotice;
 use crate::io::request::{Delete, DeletedRange, Deletion};
@@ -195,6 +196,40 @@ fn restarted(mut old: Cluster) -> Cluster {
     new.world.stored = old.world.stored;
     new.tell(Message::Registered(BrokerEpoch(1)));
     new
+}
+
+/// The same cluster, in which another shard has handed the log over.
+fn moved(mut old: Cluster) -> Cluster {
+    let slot = old.world.shard.partitions.slot(own()).expect("it is hosted");
+    let log = old.world.shard.partitions.storage_mut().any_log_mut(slot).hand_over([].into());
+    let plan = ShardSetup { image: old.image.clone().into(), partitions: Vec::new(), ..plan() };
+    let mut new = Cluster { world: World::new(plan), image: old.image };
+    new.world.stored = old.world.stored;
+    new.tell(Message::Registered(BrokerEpoch(1)));
+    let step = HandoverStep::Log(Box::new(log), LeaderEpoch(0), Receipt(1));
+    new.tell(Message::Handover(HandoverMessage::Step { partition: own(), version: 0, step }));
+    new
+}
+
+#[test]
+fn a_former_leader_keeps_its_unreplicated_records_after_a_restart_or_a_move() {
+    type Change = fn(Cluster) -> Cluster;
+    for (name, change) in [("restarted", restarted as Change), ("moved", moved)] {
+        let mut cluster = Cluster::new(&[1, 2], &[1, 2]);
+        (0..3).for_each(|_| _ = cluster.produce(batch(Acks::Leader, 10)));
+        cluster.reach(2, 1);
+        cluster.world.step(Event::Stop(Ticket(0)));
+        cluster.world.pass(10_000);
+        let mut cluster = change(cluster);
+        cluster.assign((2, 2), &[1, 2], &[2]);
+        let parts = vec![Deletion { partition: own(), range: DeletedRange::From(Offset(1)) }];
+        let deadline = cluster.world.now.instant.plus_ms(1_000);
+        cluster.world.ask(Request::Delete(Delete { parts, deadline }));
+        cluster.world.pass(100);
+        let len = batch(Acks::Leader, 10).batch.len() as u64;
+        let kept = Vec::from_iter(cluster.world.kept.iter().flat_map(|piece| piece.bytes.clone()));
+        assert_eq!(kept, Vec::from_iter(len..3 * len), "{name}");
+    }
 }
 
 #[test]
