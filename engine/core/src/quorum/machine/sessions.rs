@@ -2,12 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use crate::finding::{Finding, Findings};
 use crate::id::{Instant, Offset};
 use crate::metadata::Image;
 use crate::metadata::image::RegisteredBroker;
 use crate::metadata::record::BrokerId;
 use crate::quorum::io::ConnectionId;
 use crate::quorum::settings::{CORELOG_VERSION, ControllerSettings};
+
+/// Milliseconds after which a broker that applies no metadata is a finding.
+const STALLED_MS: u64 = 30_000;
 
 /// The leader's knowledge of one registration, beyond the metadata.
 #[derive(Clone, Copy, Debug)]
@@ -22,12 +26,23 @@ pub(super) struct Session {
     pub(super) connection: Option<ConnectionId>,
     /// The last record that the broker has applied.
     pub(super) metadata_offset: Offset,
+    /// Since when that offset has stood still behind the log end.
+    stalled_since: Option<Instant>,
     /// The offset of its registration record.
     pub(super) registered_at: Offset,
     /// In a controlled shutdown, the last record that the other brokers must apply.
     pub(super) shutdown_offset: Option<Offset>,
     /// The end of the last decision about the broker.
     pub(super) decided_until: Offset,
+}
+
+impl Session {
+    /// A heartbeat names the last record that the broker has applied, of a log that ends at `end`.
+    pub(super) fn note_applied(&mut self, offset: Offset, end: Offset, now: Instant) {
+        let is_stalled = offset == self.metadata_offset && offset < end.plus(-1);
+        self.stalled_since = is_stalled.then(|| self.stalled_since.unwrap_or(now));
+        self.metadata_offset = offset;
+    }
 }
 
 /// The sessions by broker.
@@ -69,6 +84,7 @@ impl Sessions {
             is_claimed: false,
             connection: None,
             metadata_offset: Offset(-1),
+            stalled_since: None,
             registered_at: Offset(broker.epoch.0),
             shutdown_offset: None,
             decided_until: Offset::ZERO,
@@ -115,6 +131,25 @@ impl Sessions {
             session => Some(session.map_or(Offset(-1), |session| session.metadata_offset)),
         });
         offsets.min().unwrap_or(Offset(i64::MAX))
+    }
+
+    /// Adds the brokers whose heartbeats keep them unfenced, although no metadata reach them.
+    pub(super) fn add_findings(&self, findings: &mut Findings, image: &Image, now: Instant) {
+        for broker in image.brokers().filter(|broker| !broker.is_fenced) {
+            let since = self.all.get(&broker.id).and_then(|session| session.stalled_since);
+            let Some(ms) = since.map(|at| now.ms_since(at)).filter(|ms| *ms >= STALLED_MS) else {
+                continue;
+            };
+            let (id, seconds) = (broker.id.0, ms / 1_000);
+            findings.add(Finding::fault(
+                "metadata_stalled",
+                format!(
+                    "broker {id} has applied no metadata for {seconds} s, and misleads clients"
+                ),
+                "check its log, its disk and the MTU of its way to the controllers; stop it until \
+                 that is fixed",
+            ));
+        }
     }
 
     /// Another node has sent a heartbeat or a fetch. Only a heartbeat starts the timer, so leaders

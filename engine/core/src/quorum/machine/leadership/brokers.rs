@@ -79,7 +79,7 @@ impl Leadership {
             let session = self.sessions.of(broker);
             session.expires = Some(cx.now.instant.plus_ms(timeout_ms(broker, cx.settings)));
             (session.is_heard, session.connection) = (true, Some(connection));
-            session.metadata_offset = heartbeat.metadata_offset;
+            session.note_applied(heartbeat.metadata_offset, cx.node.log.end().end, cx.now.instant);
             cx.node.probes.clear(id);
             let (now, session_ms) = (cx.now.instant, timeout_ms(broker, cx.settings));
             if self.fitness.on_heartbeat(broker, &heartbeat.fitness, session_ms, now) {

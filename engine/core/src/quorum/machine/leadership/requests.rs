@@ -73,7 +73,9 @@ impl Leadership {
             Request::FetchSnapshot(fetch) => return Observers::fetch_snapshot(call, &fetch, cx),
             Request::DescribeQuorum => {
                 let mut description = Box::new(self.observers.describe(cx));
-                self.comparisons.add_findings(&mut description.findings, cx.now.instant);
+                let (findings, now) = (&mut description.findings, cx.now.instant);
+                self.comparisons.add_findings(findings, now);
+                self.sessions.add_findings(findings, self.pipeline.image(), now);
                 return cx.respond(call, Ok(Response::DescribeQuorum(description)));
             }
             Request::ChangeVoters(change, timeout_ms) => {

@@ -260,3 +260,24 @@ fn the_broker_of_a_silent_leader_gets_a_shorter_first_session() {
         assert_eq!(rig.fenced(), expected, "{silent_ms}");
     }
 }
+
+#[test]
+fn an_unfenced_broker_that_applies_no_metadata_is_a_finding() {
+    // The records that broker 1 lacks, and whether it asks to be fenced.
+    for (lag, wants_fence, is_found) in [(0, false, false), (1, false, true), (1, true, false)] {
+        let mut rig = Rig::cluster(settings());
+        let applied = rig.end().plus(-1 - lag);
+        for round in 0..64 {
+            assert!(round > 58 || comparisons::findings(&mut rig).is_empty(), "too early");
+            rig.beat(1, |beat| {
+                beat.wants_fence = wants_fence;
+                beat.metadata_offset = if lag > 0 { applied } else { beat.metadata_offset };
+            });
+            rig.run(500, &[2, 3]);
+        }
+        let expected = Vec::from_iter(is_found.then_some("metadata_stalled"));
+        assert_eq!(comparisons::findings(&mut rig), expected, "{lag} {wants_fence}");
+        rig.beat(1, |_| {});
+        assert!(comparisons::findings(&mut rig).is_empty(), "it has caught up");
+    }
+}

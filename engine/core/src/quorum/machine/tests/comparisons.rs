@@ -61,7 +61,7 @@ fn restart(rig: &mut Rig, word: &str) -> i32 {
     id
 }
 
-fn findings(rig: &mut Rig) -> Vec<&'static str> {
+pub(super) fn findings(rig: &mut Rig) -> Vec<&'static str> {
     let Ok(Response::DescribeQuorum(all)) = rig.call(Request::DescribeQuorum) else { panic!() };
     all.findings.kinds().map(|(examples, _)| examples[0].kind).collect()
 }
