@@ -198,7 +198,7 @@ pub fn describe_topic_keys(
     table::topic().filter(|row| is_wanted(row.name)).filter(is_shown).map(describe).collect()
 }
 
-/// Gives an unset `min.insync.replicas` among a topic's settings the value that its replicas imply.
+/// Gives an unset `min.insync.replicas` among some settings the value that the replicas imply.
 pub fn show_default_min_isr(entries: &mut [ConfigEntry], min_isr: u32) {
     for entry in entries.iter_mut().filter(|entry| entry.name == "min.insync.replicas") {
         if entry.source == Source::Default {

@@ -28,6 +28,8 @@ pub(crate) const RESOURCES_PER_REQUEST: usize = 200;
 
 /// Kafka's number of the source of a broker's own dynamic config.
 const DYNAMIC_BROKER: i8 = 2;
+/// The same for a dynamic config of all brokers.
+const DYNAMIC_DEFAULT: i8 = 3;
 
 /// By Kafka's numbers. The broker without a name has the defaults of all brokers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,6 +79,17 @@ impl Configs {
     /// Whether it is a dynamic config of this one broker.
     pub(super) fn is_per_broker(&self, name: &str) -> bool {
         self.0.get(name).is_some_and(|entry| entry.source == DYNAMIC_BROKER)
+    }
+
+    /// Whether its value is a dynamic config of all brokers.
+    pub(super) fn is_cluster_wide(&self, name: &str) -> bool {
+        self.0.get(name).is_some_and(|entry| entry.source == DYNAMIC_DEFAULT)
+    }
+
+    #[cfg(test)]
+    pub(super) fn inherited(name: &str, value: &str) -> Configs {
+        let entry = Entry { value: Some(value.to_owned()), source: DYNAMIC_DEFAULT };
+        Configs([(name.to_owned(), entry)].into())
     }
 
     #[cfg(test)]

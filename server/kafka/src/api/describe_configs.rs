@@ -197,7 +197,11 @@ fn broker(config: &Arc<Config>, image: &Image, name: &str) -> Result<Vec<ConfigE
         return Ok(describe_cluster(config).into_iter().chain(describe_mirrors(&stored)).collect());
     }
     if name.parse() == Ok(config.node_id) {
-        return Ok(describe_broker(config));
+        let mut entries = describe_broker(config);
+        // That of a topic with the default number of replicas.
+        let replicas = image.brokers().count().min(config.topics.replication_factor as usize);
+        show_default_min_isr(&mut entries, replica_defaults::min_isr(replicas));
+        return Ok(entries);
     }
     let why = format!("This is broker {}; ask broker '{name}' for its settings.", config.node_id);
     Err(ApiError::new(ErrorCode::InvalidRequest, why))

@@ -2,7 +2,7 @@
 
 use super::links::{is_replicated, until};
 use super::nodes::{Cluster, eventually};
-use super::operating::{ask, finding};
+use super::operating::{ask, finding, status_when};
 use crate::{printed, text};
 
 #[test]
@@ -14,16 +14,17 @@ fn three_brokers_give_a_topic_three_replicas_and_a_minimum_of_two() {
     let [one, two, three] = cluster.start([1, 2, 3]);
     assert!(printed(ask(&one, "topic create t")).contains("replication factor 3"));
     printed(ask(&one, "topic create pair --replication-factor 2"));
-    let has_minimum = |topic: &str, minimum: &str| {
-        let line = format!("config get topic {topic} min.insync.replicas -o json");
+    let has_minimum = |of: &str, minimum: &str| {
+        let line = format!("config get {of} min.insync.replicas -o json");
         until(&line, || {
             text(&ask(&one, &line).stdout)
                 .replace(' ', "")
                 .contains(&format!("\"value\":\"{minimum}\""))
         });
     };
-    has_minimum("t", "2");
-    has_minimum("pair", "1");
+    has_minimum("topic t", "2");
+    has_minimum("topic pair", "1");
+    has_minimum("broker 1", "2");
 
     three.terminate();
     assert!(printed(ask(&one, "topic create later")).contains("replication factor 3"));
@@ -33,8 +34,12 @@ fn three_brokers_give_a_topic_three_replicas_and_a_minimum_of_two() {
     assert!(!is_replicated(&one, "t"));
 
     printed(ask(&one, "config set broker all min.insync.replicas=1"));
-    has_minimum("t", "1");
+    has_minimum("topic t", "1");
     until("one replica suffices", || is_replicated(&one, "t"));
-    printed(ask(&one, "config set broker all --unset min.insync.replicas"));
-    has_minimum("t", "2");
+    let status = finding(&one, "low_min_isr").to_string();
+    let remedy = "config set broker all --unset min.insync.replicas";
+    assert!(status.contains("of 1: later, t\"") && status.contains(remedy), "{status}");
+    printed(ask(&one, remedy));
+    has_minimum("topic t", "2");
+    status_when(&one, |status| !status.to_string().contains("low_min_isr"));
 }

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use corelog_core::metadata::replica_defaults;
+
 use super::{Finding, disks};
-use crate::cluster::configs::THROTTLED_RATES;
+use crate::cluster::configs::{MIN_ISR, THROTTLED_RATES};
 use crate::cluster::moves::plan::{Goal, Plan, Share};
 use crate::cluster::moves::throttle::Throttle;
 use crate::cluster::reassignments::Move;
@@ -28,6 +30,7 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     findings.extend(hidden_configs(survey));
     findings.extend(internal_topics(survey));
     findings.extend(unreplicated(survey));
+    findings.extend(low_min_isr(survey));
     findings.extend(reassignments(survey));
     // A broker that is away makes any placement look wrong.
     let is_settled = survey.reassignments.as_ref().is_some_and(|open| open.0.is_empty())
@@ -137,18 +140,52 @@ fn unreplicated(survey: &Survey) -> Option<Finding> {
         !topic.internal && topic.partitions.iter().any(|one| one.replicas.len() == 1)
     });
     let names = Vec::from_iter(topics.map(|topic| topic.name.as_str()));
-    let (first, shown) = (names.first()?, names[..names.len().min(NAMED_TOPICS)].join(", "));
-    let more = match names.len().saturating_sub(NAMED_TOPICS) {
-        0 => String::new(),
-        rest => format!(" and {rest} more, which `corelog topic list` shows"),
-    };
+    let first = names.first()?;
     Some(Finding::note(
         "unreplicated",
-        format!("{} with only one replica: {shown}{more}", counted(names.len(), "topic")),
+        topics_with("only one replica", &names),
         format!(
             "replicate each, as with `corelog topic alter {first} --replication-factor {possible}`"
         ),
     ))
+}
+
+/// Names the topics that the cluster's minimum keeps below their default of 2. Kafka and earlier
+/// releases store that minimum unasked, so only a topic's own value counts as a choice.
+fn low_min_isr(survey: &Survey) -> Option<Finding> {
+    let topics = survey.topics.iter().filter(|topic| {
+        let configs = survey.topic_configs.get(&topic.name);
+        configs.is_some_and(|all| all.is_cluster_wide(MIN_ISR) && all.get(MIN_ISR) == Some("1"))
+            && topic.partitions.iter().any(|one| replica_defaults::min_isr(one.replicas.len()) > 1)
+    });
+    let names = Vec::from_iter(topics.map(|topic| topic.name.as_str()));
+    let first = names.first()?;
+    let raise = match survey.has_corelog_controllers() {
+        // They refuse to remove the value.
+        Some(false) => format!("run `corelog config set broker all {MIN_ISR}=2`"),
+        _ => format!(
+            "remove the setting from any node's file, and run `corelog config set broker all \
+             --unset {MIN_ISR}`"
+        ),
+    };
+    Some(Finding::note(
+        "low_min_isr",
+        topics_with("three replicas or more, but the cluster's min.insync.replicas of 1", &names),
+        format!(
+            "acks=all may rest on one disk: {raise}; or keep the value for each topic, as with \
+             `corelog config set topic {first} {MIN_ISR}=1`"
+        ),
+    ))
+}
+
+/// Counts the topics that have something in common, and names the first.
+fn topics_with(what: &str, names: &[&str]) -> String {
+    let shown = names[..names.len().min(NAMED_TOPICS)].join(", ");
+    let more = match names.len().saturating_sub(NAMED_TOPICS) {
+        0 => String::new(),
+        rest => format!(" and {rest} more, which `corelog topic list` shows"),
+    };
+    format!("{} with {what}: {shown}{more}", counted(names.len(), "topic"))
 }
 
 fn reassignments(survey: &Survey) -> Vec<Finding> {

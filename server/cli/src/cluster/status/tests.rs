@@ -5,7 +5,7 @@ use corelog_wire::uuid::Uuid;
 
 use super::findings;
 use super::page::Page;
-use crate::cluster::configs::{Configs, TEMPORARY_THROTTLE, THROTTLED_RATES};
+use crate::cluster::configs::{Configs, MIN_ISR, TEMPORARY_THROTTLE, THROTTLED_RATES};
 use crate::cluster::nodes::View;
 use crate::cluster::quorum::{Replica, State};
 use crate::cluster::reassignments::{Move, Open};
@@ -175,6 +175,23 @@ fn notes_leave_a_cluster_healthy() {
         ),
     ];
     check(&cases, false);
+}
+
+#[test]
+fn only_a_minimum_of_one_that_three_replicas_inherit_is_a_note() {
+    for (name, replicas, configs, is_noted) in [
+        ("inherited", &[1, 2, 3][..], Configs::inherited(MIN_ISR, "1"), true),
+        ("its own", &[1, 2, 3], Configs::of(&[(MIN_ISR, "1")]), false),
+        ("higher", &[1, 2, 3], Configs::inherited(MIN_ISR, "2"), false),
+        ("two replicas", &[1, 2], Configs::inherited(MIN_ISR, "1"), false),
+    ] {
+        let mut survey = Survey::healthy();
+        survey.add_topic("u", &[replicas]);
+        survey.topic_configs.insert("u".to_owned(), configs);
+        let found = findings(&survey);
+        let found = Vec::from_iter(found.iter().map(|one| (&*one.kind, one.is_fault)));
+        assert_eq!(found, Vec::from_iter(is_noted.then_some(("low_min_isr", false))), "{name}");
+    }
 }
 
 fn report(survey: &mut Survey, broker: i32, kind: &str, topic_id: Uuid) {

@@ -20,6 +20,7 @@ const OF_TOPICS = [
   "under_min_isr",
   "under_replicated",
   "internal_topic_factor",
+  "low_min_isr",
   "unreplicated"
 ];
 const OF_NODES = /^(no_|voter_|even_voters|not_a_voter|reassigning|imbalance|rack_|.*throttle)/;
