@@ -133,6 +133,8 @@ impl Cluster {
         };
         let plan = if workloads.has_mirrors { plan.with_mirrors(seed) } else { plan };
         let plan = if workloads.has_tiers { plan.with_tiers(seed) } else { plan };
+        // Not with damage, which needs two copies even after a reassignment to two replicas.
+        let plan = if matches!(seed % 8, 1 | 3 | 4) { plan.with_default_minimum() } else { plan };
         let mut cluster = Cluster::with_plan(plan, (seed, setup), detail);
         cluster.env.tiering = workloads.has_tiers.then(|| Tiering::new(seed, TIERING_PACE_MS));
         cluster

@@ -11,6 +11,7 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::settings::ControllerSettings;
 use corelog_core::share::settings::DEAD_LETTER_TOPIC_CONFIG;
 
+use super::controller::Partition;
 use super::faults::Fault;
 use super::links::HalfBroken;
 use super::network::{Weather, address};
@@ -21,6 +22,8 @@ use crate::sim::mirror::draw_configs;
 use crate::sim::rng::Rng;
 use crate::sim::scenario::{BatchSizes, Geometry};
 use crate::sim::tiers::plan as tiers;
+
+const MIN_ISR: &str = "min.insync.replicas";
 
 pub(super) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 /// Keeps all its records.
@@ -71,6 +74,8 @@ pub(crate) struct TopicPlan {
     pub(super) replicas: usize,
     /// At most `replicas`.
     pub(super) min_isr: usize,
+    /// Whether no config sets that.
+    pub(super) has_default_minimum: bool,
     pub(super) configs: BTreeMap<String, String>,
 }
 
@@ -205,12 +210,24 @@ impl Plan {
         Plan { heal_at: self.heal_at + 1_000_000, ..self }
     }
 
+    /// Leaves the minimum ISR unset where the default gives the same. Kafka's controllers do not
+    /// know that default.
+    pub(super) fn with_default_minimum(mut self) -> Plan {
+        for topic in self.topics.iter_mut().filter(|_| self.quorum.is_some()) {
+            if topic.min_isr == default_minimum(topic.replicas) {
+                topic.has_default_minimum = true;
+                topic.configs.remove(MIN_ISR);
+            }
+        }
+        self
+    }
+
     /// Chance alone rarely elects a replica that lacks uploaded records.
     fn aim_at_stale_leaders(&mut self) {
         self.topics.retain(|topic| !topic.is_internal());
         let topic = &mut self.topics[0];
         (topic.replicas, topic.min_isr) = (2, 1);
-        topic.configs.insert("min.insync.replicas".to_owned(), "1".to_owned());
+        topic.configs.insert(MIN_ISR.to_owned(), "1".to_owned());
         self.faults.extend(vec![Fault::StaleLeader; 3 * self.faults.len() + 6]);
         (self.fault_gap_us, self.heal_at) = (400_000, self.heal_at.max(4_000_000));
     }
@@ -240,7 +257,8 @@ impl Plan {
         limits.retention_check_ms = 700;
         limits.cleaner.backoff_ms = 300;
         let segment_bytes = rng.spread(2 << 10..=64 << 10);
-        let mut defaults = LogConfig { segment_bytes, ..LogConfig::clone(&defaults) };
+        let mut defaults =
+            LogConfig { segment_bytes, min_isr: None, ..LogConfig::clone(&defaults) };
         // With followers, `log.write.caching` must weaken none of the audited guarantees.
         let keeps_followers = |topic: &TopicPlan| topic.replicas > 2 || topic.min_isr > 1;
         defaults.caching.is_requested =
@@ -248,6 +266,10 @@ impl Plan {
         let defaults = Arc::new(defaults);
         Geometry { shards: rng.pick(&[1, 1, 2, 3]), limits, defaults }
     }
+}
+
+fn default_minimum(replicas: usize) -> usize {
+    if replicas >= 3 { 2 } else { 1 }
 }
 
 fn draw_settings(voters: &[BrokerId], rng: &mut Rng) -> ClusterSettings {
@@ -285,7 +307,7 @@ impl TopicPlan {
             CONSUMER_OFFSETS | TRANSACTION_STATE | SHARE_GROUP_STATE | DEAD_LETTERS => (3, 2),
             _ => rng.pick(&[(3, 2), (3, 2), (3, 2), (3, 1), (3, 3), (2, 1), (2, 2), (1, 1)]),
         };
-        let mut configs = vec![("min.insync.replicas", min_isr.to_string())];
+        let mut configs = vec![(MIN_ISR, min_isr.to_string())];
         match name {
             COMPACTED | CONSUMER_OFFSETS | TRANSACTION_STATE => configs.extend([
                 ("cleanup.policy", "compact".to_owned()),
@@ -306,7 +328,16 @@ impl TopicPlan {
             _ => {}
         }
         let configs = configs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        TopicPlan { name, partitions: rng.within(1..=2) as u32, replicas, min_isr, configs }
+        let partitions = rng.within(1..=2) as u32;
+        TopicPlan { name, partitions, replicas, min_isr, has_default_minimum: false, configs }
+    }
+
+    /// The minimum ISR of one of its partitions. A reassignment can change an unset one.
+    pub(super) fn min_isr_of(&self, state: &Partition) -> usize {
+        match self.has_default_minimum {
+            true => default_minimum(state.replicas.len() - state.adding.len()),
+            false => self.min_isr,
+        }
     }
 
     pub(super) fn allows_unclean_election(&self) -> bool {

@@ -73,9 +73,10 @@ pub(crate) struct Ledger {
 impl Ledger {
     pub(super) fn new(topic: TopicPlan, state: Partition) -> Ledger {
         let (replicas, written, committed, sequences, wiped) = Default::default();
+        let is_sufficient = state.isr.len() >= topic.min_isr_of(&state);
         Ledger {
             leaders: [(state.leader_epoch, (state.leader, None))].into(),
-            sufficient_epoch: if state.isr.len() >= topic.min_isr { state.epoch } else { -1 },
+            sufficient_epoch: if is_sufficient { state.epoch } else { -1 },
             topic,
             state,
             replicas,
@@ -141,7 +142,7 @@ impl Ledger {
             let is_candidate = state.isr.contains(id) || state.eligible.contains(id);
             is_candidate || state.last_leader == Some(*id) || !is_registered(id)
         });
-        if state.isr.len() >= self.topic.min_isr {
+        if state.isr.len() >= self.topic.min_isr_of(state) {
             self.sufficient_epoch = state.epoch;
         }
         self.leaders.entry(state.leader_epoch).or_insert((state.leader, None));
@@ -266,7 +267,7 @@ impl Ledger {
         let is_first = self.written.range((epoch, Offset::ZERO)..).next().is_none();
         let is_acks_all = batch.header.producer().is_some() || self.topic.is_internal();
         // Another batch does not wait if its leader sees too few replicas in sync.
-        let has_waited = is_acks_all || self.topic.min_isr == 1;
+        let has_waited = is_acks_all || self.topic.min_isr == 1 && !self.topic.has_default_minimum;
         if !is_first || !has_waited || !self.is_clean() {
             return Ok(());
         }
