@@ -55,7 +55,7 @@ pub struct RemoteLog {
     pub end: Offset,
     /// The bytes of the batches of all objects that end after `start`.
     pub bytes: u64,
-    /// When the last upload was planned.
+    /// The time up to which the objects have the committed records, as of the last upload.
     pub saved: Timestamp,
     /// The leader's log end when tiering began. A log without a tiered start may have deleted
     /// records up to here before that.

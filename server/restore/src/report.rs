@@ -104,6 +104,6 @@ pub struct PartitionReport {
     pub end_offset: i64,
     /// The size of its batches.
     pub bytes: u64,
-    /// The time of its last upload.
+    /// The time up to which its last upload has saved it.
     pub saved_ms: Option<i64>,
 }

@@ -182,7 +182,7 @@ impl Leader {
     }
 
     fn upload(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
-        if self.uploader.as_ref().is_some_and(|uploader| uploader.is_overtaken(v.log())) {
+        if self.uploader.as_ref().is_some_and(|uploader| uploader.is_overtaken(v)) {
             self.abandon_uploads();
         }
         let is_claimed = self.writer.is_settled();
@@ -265,15 +265,17 @@ impl Leader {
         if !self.agrees() {
             self.saved = Offset::ZERO;
         }
-        let copy = match self.uploader.as_ref().filter(|uploader| uploader.is_replacement()) {
+        let copy = match self.uploader.as_mut().filter(|uploader| uploader.is_replacement()) {
             _ if !v.policy.uploads || v.log().is_behind_epoch_start() => return Ok(()),
             _ if v.policy.tail_ms.is_none() => RemoteLog::starting_at(v.local_start()),
-            Some(uploader) if uploader.is_ready() => {
+            Some(uploader) => {
+                let Some(prefix) = uploader.listable(self.schedule.planned(), v) else {
+                    return Ok(());
+                };
                 let mut copy = RemoteLog::starting_at(uploader.unlisted_from());
-                uploader.append_to(&mut copy, self.schedule.planned());
+                uploader.append_to(&mut copy, prefix);
                 copy
             }
-            Some(_) => return Ok(()),
             None => {
                 self.abandon_uploads();
                 self.uploader = Some(Box::new(Uploader::replacing(v)));
@@ -295,10 +297,12 @@ impl Leader {
             self.uploader = Some(Box::new(Uploader::extending(remote, is_backup, v)));
             v.wake_in(0);
         }
+        let plan = self.schedule.planned();
+        let prefix = self.uploader.as_mut().and_then(|uploader| uploader.listable(plan, v));
         let uploader = self.uploader.as_deref();
         self.saved = uploader.map_or(remote.end, Uploader::listed_until);
         self.position = uploader.and_then(Uploader::position).or(self.position);
-        let uploads = uploader.filter(|one| one.is_ready()).zip(Some(self.schedule.planned()));
+        let uploads = uploader.zip(prefix);
         if uploads.is_some() {
             v.wait_until(self.writer.next_write())?;
         }

@@ -4,7 +4,7 @@ use crate::id::{AgingTime, Offset};
 use crate::io::remote::RemoteLimits;
 use crate::log::{Log, Spans, Tiers};
 use crate::metadata::Image;
-use crate::metadata::name::TRANSACTION_STATE;
+use crate::metadata::name::{TRANSACTION_STATE, is_internal};
 use crate::position::Boundary;
 use crate::tiered;
 
@@ -19,6 +19,8 @@ pub(super) struct Policy {
     pub(super) drops_history: bool,
     /// The time between two uploads of the tail.
     pub(super) tail_ms: Option<u64>,
+    /// The log has the offsets of groups, or the state of queues.
+    pub(super) has_positions: bool,
     pub(super) is_restoring: bool,
 }
 
@@ -31,7 +33,8 @@ impl Policy {
         if !(Tiers(log).is_tiered() || backup_ms.is_some() || (was_tiered && store.is_some())) {
             return None;
         }
-        let tail_ms = match &*image.topic_by_id(log.partition().topic)?.name {
+        let name = &*image.topic_by_id(log.partition().topic)?.name;
+        let tail_ms = match name {
             TRANSACTION_STATE => return None,
             // Records may name a schema as soon as it is registered.
             "_schemas" => backup_ms.map(|_| 0),
@@ -46,8 +49,20 @@ impl Policy {
             uploads,
             drops_history: !is_tiered && config.deletes_on_disable,
             tail_ms: tail_ms.filter(|_| uploads),
+            has_positions: is_internal(name),
             is_restoring,
         })
+    }
+
+    /// The time between an object's upload and its listing. A position vouches for output that
+    /// other leaders save: each needs an interval to plan its upload, and has another to finish it.
+    pub(super) fn delay_ms(self) -> u64 {
+        self.tail_ms.filter(|_| self.has_positions).map_or(0, |ms| ms.saturating_mul(2))
+    }
+
+    /// How long a record may wait on purpose: a replacement starts the delay again.
+    pub(super) fn longest_wait_ms(self) -> u64 {
+        self.delay_ms().saturating_mul(2)
     }
 }
 

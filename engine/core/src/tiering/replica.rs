@@ -116,9 +116,10 @@ impl Replica {
         Some(facts)
     }
 
-    /// Whether a change has been unsaved for two intervals.
+    /// Whether a change has been unsaved for two intervals, beyond the time that it must wait.
     pub(super) fn is_late(&self, interval_ms: u64, now: Instant) -> bool {
         let most = interval_ms.saturating_mul(2).max(LEAST_LATE_MS);
+        let most = most.saturating_add(self.tenure.policy.longest_wait_ms());
         matches!(&self.duties, Duties::Leader(leader) if leader.schedule().unsaved_ms(now) > most)
     }
 

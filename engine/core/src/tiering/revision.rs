@@ -2,12 +2,12 @@
 
 use std::borrow::Cow;
 
-use crate::id::{Offset, Timestamp};
+use crate::id::Offset;
 use crate::log::Tiers;
 use crate::remote::manifest::{Manifest, Purpose, RemoteLog};
 use crate::tiering::objects::PageReader;
 use crate::tiering::policy;
-use crate::tiering::upload::Uploader;
+use crate::tiering::upload::{Prefix, Uploader};
 use crate::tiering::visit::{Step, Visit};
 
 /// Whether the objects of a tiered log are a part of that log no more.
@@ -27,9 +27,10 @@ pub(super) fn is_outdated(copy: &RemoteLog, is_extended: bool, v: &Visit<'_, '_>
         return copy.start > v.local_start() || (is_compacted && !copy.objects.is_empty());
     }
     let misses_purged = !is_extended && copy.end < log.purged_offset();
-    let is_bloated = log.config().compaction.compacts
+    let misses_pruned = !is_extended && v.policy.has_positions && copy.end < v.local_start();
+    let is_bloated = (log.config().compaction.compacts || v.policy.has_positions)
         && copy.bytes > 2 * log.size() + u64::from(v.limits().interval_bytes);
-    !copy.objects.is_empty() && (misses_purged || is_bloated)
+    !copy.objects.is_empty() && (misses_purged || misses_pruned || is_bloated)
 }
 
 /// Makes `copy` the manifest's log, and keeps the replaced one.
@@ -69,6 +70,10 @@ fn begin_tiering(manifest: &mut Manifest, v: &Visit<'_, '_>) {
 pub(super) fn due_start(manifest: &Manifest, v: &Visit<'_, '_>) -> Offset {
     match manifest.purpose {
         Purpose::Tiered => Tiers(v.log()).tiered_start().unwrap_or(manifest.log.start),
+        // The copy may lack the records that have made the pruned ones redundant.
+        Purpose::Backup if v.policy.has_positions && !manifest.log.objects.is_empty() => {
+            manifest.log.start
+        }
         Purpose::Backup => v.local_start(),
     }
 }
@@ -76,13 +81,13 @@ pub(super) fn due_start(manifest: &Manifest, v: &Visit<'_, '_>) -> Offset {
 /// The changes of a manifest that agrees with the log; `None` if there are none.
 pub(super) fn continued(
     old: &Manifest,
-    uploads: Option<(&Uploader, Timestamp)>,
+    uploads: Option<(&Uploader, Prefix)>,
     pages: &mut PageReader,
     v: &mut Visit<'_, '_>,
 ) -> Step<Option<Manifest>> {
     let mut next = Cow::Borrowed(old);
-    if let Some((uploader, planned)) = uploads {
-        uploader.append_to(&mut next.to_mut().log, planned);
+    if let Some((uploader, prefix)) = uploads {
+        uploader.append_to(&mut next.to_mut().log, prefix);
     }
     let start = due_start(old, v);
     if start > old.log.start

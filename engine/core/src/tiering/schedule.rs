@@ -14,10 +14,13 @@ const MARKS: usize = 32;
 struct Marks(VecDeque<(Offset, Instant)>);
 
 impl Marks {
-    fn note(&mut self, offset: Offset, since: Instant) {
+    /// An offset that comes within `spacing_ms` of the last mark counts as old as that mark.
+    fn note(&mut self, offset: Offset, since: Instant, spacing_ms: u64) {
         let is_full = self.0.len() == MARKS;
         match self.0.back_mut() {
-            Some((last, _)) if is_full || *last >= offset => *last = offset.max(*last),
+            Some((last, at)) if is_full || *last >= offset || since.ms_since(*at) < spacing_ms => {
+                *last = offset.max(*last);
+            }
             _ => self.0.push_back((offset, since)),
         }
     }
@@ -31,10 +34,17 @@ impl Marks {
     }
 }
 
+/// When a target was set, and the end of the committed records then.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Plan {
+    pub(super) time: Timestamp,
+    pub(super) committed: Offset,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
     target: Offset,
-    planned: Timestamp,
+    planned: Plan,
     next_tail: Instant,
     due: Marks,
     unsaved: Marks,
@@ -46,8 +56,7 @@ impl Schedule {
         self.target
     }
 
-    /// When the target was set.
-    pub(super) fn planned(&self) -> Timestamp {
+    pub(super) fn planned(&self) -> Plan {
         self.planned
     }
 
@@ -66,7 +75,7 @@ impl Schedule {
         let mut target = if waits { Offset::ZERO } else { policy::closed_due(log, v.time) };
         if let Some(ms) = v.policy.tail_ms {
             let stable = policy::stable(log);
-            self.unsaved.note(stable, now);
+            self.unsaved.note(stable, now, v.policy.delay_ms() / 8);
             if self.next_tail <= now {
                 // A new leader's high watermark has yet to cover its predecessor's records.
                 let ms = if log.is_behind_epoch_start() { ms.min(1_000) } else { ms };
@@ -76,10 +85,12 @@ impl Schedule {
                 v.wake_at(self.next_tail);
             }
         }
+        let log = v.log();
         if target > self.target {
-            (self.target, self.planned) = (target, v.time.wall);
+            self.planned = Plan { time: v.time.wall, committed: policy::committed(log) };
+            self.target = target;
         }
-        self.due.note(self.target, now);
+        self.due.note(self.target, now.plus_ms(v.policy.longest_wait_ms()), 0);
     }
 
     /// The records below this offset are in the manifest, or deleted.

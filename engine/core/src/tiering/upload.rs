@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::id::{LeaderEpoch, Offset, Timestamp};
+use crate::id::{Instant, LeaderEpoch, Offset, Timestamp};
 use crate::io::event::Event;
 use crate::io::job::{Finished, Job, RunJob};
 use crate::io::packing::{Draft, Pack, Packed, Packing};
@@ -16,6 +16,7 @@ use crate::tiering::local::{SpanReader, unreadable};
 use crate::tiering::objects::read_state;
 use crate::tiering::policy;
 use crate::tiering::pool::{Charge, Receiver};
+use crate::tiering::schedule::Plan;
 use crate::tiering::visit::{Halt, Step, Visit, failure};
 
 /// Bytes of one read and one job. A commit or a producer's job may wait behind either.
@@ -47,12 +48,23 @@ struct Flight {
     receiver: Receiver,
 }
 
+/// The stored objects up to an end at which a copy is complete in itself.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Prefix {
+    end: Offset,
+    saved: Timestamp,
+    compacted: Offset,
+    /// When it may be listed.
+    due: Instant,
+}
+
 /// The objects that follow a manifest's, or replace them: `stored`, `flights`, `making`.
 #[derive(Debug, Default)]
 pub(super) struct Uploader {
     is_replacement: bool,
     is_backup: bool,
     stored: VecDeque<Made>,
+    prefixes: VecDeque<Prefix>,
     flights: VecDeque<Flight>,
     making: Option<Making>,
     /// The base of the next object, and the producers there.
@@ -69,6 +81,8 @@ pub(super) struct Uploader {
     horizon: Offset,
     /// When the horizon, or a replacement's target, was last taken from the log.
     sighted: Timestamp,
+    /// The time up to which the manifest has the records.
+    listed_time: Timestamp,
     /// The log's purged offset at the beginning.
     purged: Offset,
     compacted: Offset,
@@ -140,7 +154,12 @@ impl Uploader {
     }
 
     /// Whether the log has lost records, or a backup's tombstones, before they were read.
-    pub(super) fn is_overtaken(&self, log: &Log) -> bool {
+    pub(super) fn is_overtaken(&self, v: &Visit<'_, '_>) -> bool {
+        // A busy share coordinator prunes its log sooner than a finished copy is listed.
+        if v.policy.has_positions && self.is_replacement && !self.prefixes.is_empty() {
+            return false;
+        }
+        let log = v.log();
         let misses_purged = log.purged_offset() > self.cursor.max(self.purged);
         self.cursor < log.watermarks().log_start() || (self.is_backup && misses_purged)
     }
@@ -151,28 +170,56 @@ impl Uploader {
         if !self.is_replacement {
             let listed = self.stored.partition_point(|made| made.object.end <= remote.end);
             self.stored.drain(..listed);
+            self.listed_time = remote.saved;
+            let next = self.stored.front().map(|made| made.object.end);
+            self.prefixes.retain(|prefix| next.is_some_and(|end| end <= prefix.end));
         }
         // The sweep deletes a predecessor that has expired or was given up.
         self.predecessor.take_if(|_| remote.objects.is_empty());
         self.is_replacement || self.unlisted_from() == remote.end
     }
 
-    /// Whether the stored objects may be listed.
-    pub(super) fn is_ready(&self) -> bool {
+    /// Whether the stored objects make a prefix.
+    fn is_ready(&self) -> bool {
         let end = self.stored_until();
         end >= self.horizon
             && if self.is_replacement { end >= self.target } else { !self.stored.is_empty() }
     }
 
-    /// `planned` is the time of the schedule's target, beyond which a compacted copy may reach.
-    pub(super) fn append_to(&self, remote: &mut RemoteLog, planned: Timestamp) {
-        remote.saved = match self.stored_until() > self.target {
+    /// The longest prefix that may be listed now.
+    pub(super) fn listable(&mut self, plan: Plan, v: &mut Visit<'_, '_>) -> Option<Prefix> {
+        let (end, now) = (self.stored_until(), v.now());
+        if self.is_ready() && self.prefixes.back().is_none_or(|last| last.end < end) {
+            let (saved, due) = (self.saved(plan), now.plus_ms(v.policy.delay_ms()));
+            self.prefixes.push_back(Prefix { end, saved, compacted: self.compacted, due });
+        }
+        let count = self.prefixes.partition_point(|prefix| prefix.due <= now);
+        if let Some(next) = self.prefixes.get(count) {
+            v.wake_at(next.due);
+        }
+        self.prefixes.drain(..count.checked_sub(1)?);
+        self.prefixes.front().copied()
+    }
+
+    /// The time up to which the stored objects have the committed records. A compacted copy may
+    /// reach beyond the plan. Short of the plan, only their timestamps tell.
+    fn saved(&self, plan: Plan) -> Timestamp {
+        let end = self.stored_until();
+        let newest = self.stored.back().map_or(Timestamp::NONE, |last| last.object.aged_from);
+        match end > self.target {
             _ if self.is_replacement => self.sighted,
-            true => self.sighted.max(planned),
-            false => planned,
-        };
-        self.stored.iter().for_each(|made| remote.push(made.object, &made.epochs));
-        remote.compacted = remote.compacted.max(self.compacted);
+            true if end >= plan.committed => self.sighted.max(plan.time),
+            true => self.sighted,
+            false if end >= plan.committed => plan.time,
+            false => newest.max(self.listed_time).min(plan.time),
+        }
+    }
+
+    pub(super) fn append_to(&self, remote: &mut RemoteLog, prefix: Prefix) {
+        let listed = self.stored.iter().take_while(|made| made.object.end <= prefix.end);
+        listed.for_each(|made| remote.push(made.object, &made.epochs));
+        remote.saved = prefix.saved;
+        remote.compacted = remote.compacted.max(prefix.compacted);
     }
 
     /// `Ok` if an object has been stored, or nothing is left to do.

@@ -1,6 +1,7 @@
 //! Tails, and copies of untiered logs.
 
 use super::*;
+use crate::metadata::name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 
 const COMPACT: [(&str, &str); 2] =
     [("min.cleanable.dirty.ratio", "0"), ("cleanup.policy", "compact")];
@@ -24,13 +25,74 @@ fn a_tail_is_saved_each_interval_and_a_late_one_is_a_fault() {
     }
 }
 
-#[test]
-fn schemas_are_saved_after_each_change() {
+/// A node with backups, and its partition of a second topic.
+fn with_topic(name: &str) -> (Node, TopicPartition) {
     let (mut node, topic) = (Node::with(with_backups(), &[]), TopicId([8; 16]));
     let both = [0, 1].map(|index| TopicPartition { topic, index: PartitionIndex(index) });
     let [first, second] = both.map(|one| Record::Partition(state(one, 1, &[1], &[1])));
-    node.cluster.publish(&[Record::Topic { name: "_schemas".into(), id: topic }, first, second]);
-    let schemas = both[usize::from(owner(both[0], 2) == ShardId(0))];
+    node.cluster.publish(&[Record::Topic { name: name.into(), id: topic }, first, second]);
+    (node, both[usize::from(owner(both[0], 2) == ShardId(0))])
+}
+
+#[test]
+fn positions_are_listed_only_once_earlier_output_has_had_two_intervals() {
+    for name in [CONSUMER_OFFSETS, SHARE_GROUP_STATE] {
+        let (mut node, positions) = with_topic(name);
+        // A commit follows each output, four times in an interval.
+        for written in 1..=24 {
+            node.write(1);
+            node.write_to(positions, 1);
+            node.run(BACKUP_MS / 4);
+            let listed = node.manifest_of(positions).log.end.0;
+            let expected = (written - 13).max(0)..=(written - 8).max(0);
+            assert!(expected.contains(&listed), "{name}: {listed} of {written}");
+            assert!(listed <= node.manifest().log.end.0 && node.findings().is_empty(), "{name}");
+        }
+        node.run(3 * BACKUP_MS);
+        assert_eq!(node.manifest_of(positions).log.end.0, 24, "{name}");
+    }
+}
+
+#[test]
+fn a_pruned_share_state_stays_in_its_copy_until_a_newer_copy_is_listed() {
+    let (mut node, partition) = with_topic(SHARE_GROUP_STATE);
+    node.write_to(partition, 1);
+    node.run(4 * BACKUP_MS);
+    // Each record is a snapshot, which makes all earlier ones redundant.
+    for newest in 1..=16 {
+        node.write_to(partition, 1);
+        node.delete_in(partition, newest);
+        node.run(BACKUP_MS / 2);
+        let RemoteLog { start, end, .. } = node.manifest_of(partition).log;
+        assert!(start < end && end.0 >= newest - 10, "{start}..{end} at {newest}");
+        assert_eq!(node.findings(), [""; 0]);
+    }
+    node.run(5 * BACKUP_MS);
+    assert_eq!(node.manifest_of(partition).log.end.0, 17);
+}
+
+#[test]
+fn a_partly_uploaded_backlog_is_saved_only_up_to_its_last_record() {
+    let limits = RemoteLimits { copy_bytes_per_second: 2_000, ..with_backups() };
+    let mut node = Node::without_owner(Some(limits), &[]);
+    let first = node.cluster.world.now.wall;
+    node.write(12);
+    node.run(BACKUP_MS - 1_000);
+    let last = node.cluster.world.now.wall;
+    node.write(1);
+    node.run(2_000);
+    node.own(MemoryStore::default());
+    node.run(3_000);
+    let log = node.manifest().log;
+    assert!((1..12).contains(&log.end.0) && log.saved == first, "{log:?}");
+    node.run(10_000);
+    let log = node.manifest().log;
+    assert!(log.end.0 == 13 && log.saved > last, "{log:?}");
+}
+
+#[test]
+fn schemas_are_saved_after_each_change() {
+    let (mut node, schemas) = with_topic("_schemas");
     for end in 1..=3 {
         node.write_to(schemas, 1);
         node.run(limits().manifest_interval_ms);

@@ -161,8 +161,12 @@ impl Node {
     }
 
     fn delete_before(&mut self, offset: i64) {
+        self.delete_in(own(), offset);
+    }
+
+    fn delete_in(&mut self, partition: TopicPartition, offset: i64) {
         let range = DeletedRange::Before(Some(Offset(offset)));
-        let parts = vec![Deletion { partition: own(), range }];
+        let parts = vec![Deletion { partition, range }];
         let deadline = self.cluster.world.now.instant.plus_ms(1_000);
         self.cluster.world.ask(Request::Delete(Delete { parts, deadline }));
     }
