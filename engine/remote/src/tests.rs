@@ -19,8 +19,12 @@ use crate::{Malformed, page};
 const TOPIC: TopicId = TopicId([7; 16]);
 const PARTITION: TopicPartition = TopicPartition { topic: TOPIC, index: PartitionIndex(1) };
 const EPOCH: LeaderEpoch = LeaderEpoch(2);
-const SETTINGS: Settings =
-    Settings { interval_bytes: 100, max_producers: 10, producer_expiration_ms: 1_000 };
+const SETTINGS: Settings = Settings {
+    interval_bytes: 100,
+    max_producers: 10,
+    producer_expiration_ms: 1_000,
+    recent: Offset(i64::MAX),
+};
 
 fn name(base: i64) -> Name {
     Name { base: Offset(base), epoch: EPOCH, nonce: 3 }

@@ -100,6 +100,24 @@ impl Producers {
         true
     }
 
+    /// Expiry for a state that is rebuilt from batches, which do not say when they were appended.
+    /// Forgets by timestamps, a parked producer after [`RETRY_MS`], but nobody who has written from
+    /// `recent` on.
+    pub fn expire_below(&mut self, recent: Offset, wall: Timestamp, max_age_ms: i64) {
+        let now = Now { wall, ..Now::default() };
+        let is_over = |last: Offset, timestamp, max_age_ms| {
+            last < recent && has_expired(timestamp, Instant::default(), now, max_age_ms)
+        };
+        let expired = self.entries.iter().filter(|(_, one)| {
+            one.open().is_none() && is_over(one.latest().offset, one.latest().timestamp, max_age_ms)
+        });
+        Vec::from_iter(expired.map(|(id, _)| *id)).into_iter().for_each(|id| self.forget(id));
+        let parked_ms = max_age_ms.min(RETRY_MS.cast_signed());
+        while self.parked.oldest().is_some_and(|one| is_over(one.last, one.timestamp, parked_ms)) {
+            self.dirty.extend(self.parked.pop_oldest());
+        }
+    }
+
     pub(super) fn knows(&self, id: ProducerId) -> bool {
         self.entries.contains_key(&id) || self.parked.contains(id)
     }

@@ -24,7 +24,7 @@ pub(super) struct Parked {
 #[derive(Clone, Debug)]
 pub(super) struct Chunk {
     bytes: Vec<u8>,
-    last: Offset,
+    pub(super) last: Offset,
     pub(super) timestamp: Timestamp,
     pub(super) written: Instant,
 }

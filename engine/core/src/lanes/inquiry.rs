@@ -194,8 +194,12 @@ mod tests {
     fn store(missing: Option<i64>) -> MemoryStore {
         let (mut store, mut log, epoch) =
             (MemoryStore::default(), RemoteLog::default(), LeaderEpoch(1));
-        let settings =
-            Settings { interval_bytes: 100, max_producers: 1, producer_expiration_ms: 1 };
+        let settings = Settings {
+            interval_bytes: 100,
+            max_producers: 1,
+            producer_expiration_ms: 1,
+            recent: Offset(i64::MAX),
+        };
         for nonce in 0..8 {
             let name = Name { base: log.end, epoch, nonce };
             let mut batch = BatchBuilder::new(Codec::None).base_offset(log.end).leader_epoch(epoch);

@@ -191,7 +191,7 @@ impl Leader {
         if is_claimed {
             uploader.aim_at(self.schedule.target());
         }
-        let step = uploader.poll(v);
+        let step = uploader.poll(self.schedule.recent(), v);
         let is_backup = self.writer.manifest().is_some_and(|one| one.purpose == Purpose::Backup);
         if is_claimed && is_backup && matches!(step, Err(Halt::Stall(Stall::Object(..)))) {
             // The copy has lost its last object, and the log has all that a new copy needs.

@@ -3,11 +3,16 @@
 use std::collections::VecDeque;
 
 use crate::id::{Instant, Offset, Timestamp};
+use crate::log::Spans;
+use crate::producer::RETRY_MS;
 use crate::tiering::policy;
 use crate::tiering::visit::Visit;
 
 /// Beyond so many marks, later offsets count as old as the last mark.
 const MARKS: usize = 32;
+
+/// The precision with which a leader knows when its batches were appended.
+const APPEND_SPACING_MS: u64 = 60_000;
 
 /// Ascending offsets, each with the time since which the records below it have waited.
 #[derive(Debug, Default)]
@@ -48,6 +53,9 @@ pub(super) struct Schedule {
     next_tail: Instant,
     due: Marks,
     unsaved: Marks,
+    /// The log's ends from `recent` on.
+    appended: Marks,
+    recent: Offset,
 }
 
 impl Schedule {
@@ -58,6 +66,11 @@ impl Schedule {
 
     pub(super) fn planned(&self) -> Plan {
         self.planned
+    }
+
+    /// No producer retries a batch below this offset any more.
+    pub(super) fn recent(&self) -> Offset {
+        self.recent
     }
 
     pub(super) fn lag_ms(&self, now: Instant) -> u64 {
@@ -91,6 +104,28 @@ impl Schedule {
             self.target = target;
         }
         self.due.note(self.target, now.plus_ms(v.policy.longest_wait_ms()), 0);
+        self.age_appends(v);
+    }
+
+    /// By this broker's clocks, since a producer may backdate its records.
+    fn age_appends(&mut self, v: &Visit<'_, '_>) {
+        let (log, now) = (v.log(), v.now());
+        let is_old =
+            |mark: &mut (Offset, Instant)| now.ms_since(mark.1) >= RETRY_MS + APPEND_SPACING_MS;
+        while let Some((end, _)) = self.appended.0.pop_front_if(is_old) {
+            self.recent = self.recent.max(end);
+        }
+        let end = log.watermarks().end().offset;
+        if end > self.recent {
+            self.appended.note(end, now, APPEND_SPACING_MS);
+        }
+        // Only the segments tell the age of a history from before this leadership.
+        let old = Spans(log).segments().iter().rev().find_map(|one| {
+            let is_old =
+                one.appended > Timestamp::NONE && v.time.elapsed_ms(one.appended) >= RETRY_MS;
+            one.end.filter(|_| is_old)
+        });
+        self.recent = self.recent.max(old.map_or(Offset::ZERO, |end| end.next_offset));
     }
 
     /// The records below this offset are in the manifest, or deleted.

@@ -222,10 +222,11 @@ impl Uploader {
         remote.compacted = remote.compacted.max(prefix.compacted);
     }
 
-    /// `Ok` if an object has been stored, or nothing is left to do.
-    pub(super) fn poll(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
+    /// `Ok` if an object has been stored, or nothing is left to do. The producers of the batches
+    /// from `recent` on may still retry.
+    pub(super) fn poll(&mut self, recent: Offset, v: &mut Visit<'_, '_>) -> Step<()> {
         let before = self.stored.len();
-        let step = self.land(v).and_then(|()| self.make(v));
+        let step = self.land(v).and_then(|()| self.make(recent, v));
         match step {
             Err(Halt::Stall(_)) => {
                 (self.making, self.cursor) = (None, self.base);
@@ -255,14 +256,14 @@ impl Uploader {
         Ok(())
     }
 
-    fn make(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
+    fn make(&mut self, recent: Offset, v: &mut Visit<'_, '_>) -> Step<()> {
         loop {
             let Some(making) = &mut self.making else {
                 let until = self.target.max(self.horizon).min(policy::stable(v.log()));
                 if self.cursor >= until {
                     return Ok(());
                 }
-                self.making = Some(self.begin(until, v)?);
+                self.making = Some(self.begin(until, recent, v)?);
                 continue;
             };
             let Packed { next, is_compacted, object } = making.pack(self.cursor, v)?;
@@ -285,7 +286,7 @@ impl Uploader {
         }
     }
 
-    fn begin(&mut self, until: Offset, v: &mut Visit<'_, '_>) -> Step<Making> {
+    fn begin(&mut self, until: Offset, recent: Offset, v: &mut Visit<'_, '_>) -> Step<Making> {
         if self.state.is_none() {
             self.state = Some(read_state(&mut self.receiver, self.predecessor.as_ref(), v)?);
         }
@@ -300,6 +301,7 @@ impl Uploader {
             interval_bytes: limits.interval_bytes,
             max_producers: producers.most,
             producer_expiration_ms: producers.expiration_ms,
+            recent,
         };
         let name = Name { base: self.base, epoch, nonce: v.nonce() };
         let state = self.state.clone().expect("the state has been read");

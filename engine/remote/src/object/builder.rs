@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use corelog_base::id::{LeaderEpoch, Now, Offset, Timestamp};
+use corelog_base::id::{LeaderEpoch, Offset, Timestamp};
 use corelog_base::little_endian::length_of;
 use corelog_base::position::Position;
-use corelog_base::producer::{AbortedTransaction, Producers, RETRY_MS};
+use corelog_base::producer::{AbortedTransaction, Producers};
 use corelog_base::record::batch::crc_matches;
 use corelog_base::record::{BatchHeader, Marker, TransactionEnd, split};
 
@@ -27,6 +27,8 @@ pub struct Settings {
     pub max_producers: usize,
     /// `producer.id.expiration.ms`.
     pub producer_expiration_ms: i64,
+    /// Batches from this offset on may still be retried, whatever their timestamps.
+    pub recent: Offset,
 }
 
 /// An unfinished object. It must be dropped after an error.
@@ -55,14 +57,6 @@ pub struct Built {
 }
 
 impl Builder {
-    /// Every object repeats the producers, so it has parked ones only while they may retry.
-    fn expire_producers(&mut self, wall: Timestamp) {
-        let max_age_ms = self.settings.producer_expiration_ms;
-        while !self.producers.expire(wall, max_age_ms) {}
-        let now = Now { wall, ..Now::default() };
-        while !self.producers.expire_parked(now, max_age_ms.min(RETRY_MS as i64), usize::MAX) {}
-    }
-
     /// Starts at `name.base`, where the producers were `previous`.
     pub fn new(name: Name, previous: &EndState, settings: Settings) -> Result<Builder, Malformed> {
         let producers = previous.producers(settings.max_producers)?;
@@ -157,7 +151,9 @@ impl Builder {
             .collect();
         aborted.sort_unstable_by_key(|one| one.last);
         aborted.dedup();
-        self.expire_producers(now);
+        // Every object repeats the producers, so it has parked ones only while they may retry.
+        let Settings { recent, producer_expiration_ms, .. } = self.settings;
+        self.producers.expire_below(recent, now, producer_expiration_ms);
         let state = EndState {
             open: self.outcomes(&aborted),
             snapshot: self.producers.take_all(end).into(),

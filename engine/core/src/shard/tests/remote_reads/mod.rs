@@ -124,8 +124,12 @@ impl Tiered {
 
     fn upload(&mut self, partitions: u32, end: i64) {
         let (mut log, all) = (RemoteLog::default(), || (0..partitions).map(partition));
-        let settings =
-            Settings { interval_bytes: 4 * BATCH, max_producers: 10, producer_expiration_ms: 1 };
+        let settings = Settings {
+            interval_bytes: 4 * BATCH,
+            max_producers: 10,
+            producer_expiration_ms: 1,
+            recent: Offset(i64::MAX),
+        };
         let page_entries = if end < 1_000 { 2 } else { 16 };
         while log.end.0 < end {
             let name = name(log.end.0 / OBJECT);

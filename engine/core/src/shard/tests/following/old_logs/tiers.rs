@@ -19,8 +19,12 @@ impl Pair {
     fn offload(&mut self) -> (MemoryStore, Vec<String>) {
         let (mut store, mut log, mut all) = (MemoryStore::default(), RemoteLog::default(), vec![]);
         let (partition, epoch) = (self.own[0], LeaderEpoch(0));
-        let settings =
-            Settings { interval_bytes: 100, max_producers: 1, producer_expiration_ms: 1 };
+        let settings = Settings {
+            interval_bytes: 100,
+            max_producers: 1,
+            producer_expiration_ms: 1,
+            recent: Offset(i64::MAX),
+        };
         for batch in self.theirs(0).batches.clone() {
             let name = Name { base: log.end, epoch, nonce: 1 };
             let mut builder = Builder::new(name, &EndState::default(), settings).expect("a state");

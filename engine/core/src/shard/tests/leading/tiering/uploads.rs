@@ -1,7 +1,9 @@
 //! What is uploaded, when, and within which limits.
 
 use super::*;
+use crate::id::Timestamp;
 use crate::io::job::Job;
+use crate::producer::{RETRY_MS, Verdict};
 
 #[test]
 fn closed_segments_are_uploaded_as_the_configs_say() {
@@ -284,4 +286,39 @@ fn a_late_read_of_a_recycled_file_is_not_uploaded() {
     node.run(3_000);
     node.assert_stored(4..8, "after the read");
     assert!(node.findings().is_empty() && node.log().damage().next().is_none());
+}
+
+#[test]
+fn an_object_has_the_producers_that_may_retry_whatever_their_timestamps() {
+    // How long ago a producer has written, and whether the next object has it.
+    for (silent_ms, is_known) in [(RETRY_MS - 2 * BACKUP_MS, true), (RETRY_MS + 70_000, false)] {
+        let mut plan = plan();
+        let producers = &mut Arc::make_mut(&mut plan.defaults).producers;
+        (producers.most, producers.expiration_ms) = (1, 1_000);
+        let mut node = Node::of_plan(plan, Some(with_backups()), &[("retention.ms", "-1")]);
+        node.own(MemoryStore::default());
+        node.run(5_000);
+        // The first one is parked.
+        let batches = [1, 2].map(|id| {
+            let builder = BatchBuilder::new(Codec::None);
+            let mut builder = builder.producer(ProducerId(id), ProducerEpoch(0), Sequence(0));
+            builder.append(NewRecord { timestamp: Timestamp(1), ..NewRecord::default() });
+            let batch = builder.build().expect("a batch");
+            let header = BatchHeader::parse(&batch).expect("a header");
+            let result = node.cluster.world.produce(Append::new(own(), header, batch));
+            assert_eq!(result, Some(Ok(())));
+            header
+        });
+        node.run(silent_ms);
+        node.write(1);
+        node.run(BACKUP_MS + 1_000);
+        let last = *node.manifest().log.objects.last().expect("an object");
+        let bytes = &node.store.objects[&keys::object(own(), last.name)];
+        let (_, state) = object::verify(&last, bytes).expect("a sound object");
+        let seeded = state.producers(1).expect("a state");
+        let found = batches.map(|retry| {
+            matches!(seeded.check(&retry, Decision::default()), Verdict::Duplicate(_))
+        });
+        assert_eq!((last.end.0, found), (3, [is_known; 2]), "{silent_ms}");
+    }
 }
