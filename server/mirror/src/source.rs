@@ -7,6 +7,7 @@ use corelog_client::escape::Escaped;
 use corelog_client::nonblocking::{BoxFuture, Broker, Connection, Connector, Error, Identity};
 use corelog_client::{ClientError, Options};
 use corelog_config::mirror::Mirror;
+use corelog_core::metadata::record::HIDDEN;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::metadata::MetadataRequest;
@@ -50,7 +51,11 @@ impl Source {
     pub fn new(mirror: &Mirror) -> Result<Source, Problem> {
         let mut options = options(TIMEOUT);
         if let Some(stored) = &mirror.credentials {
-            options.security = credentials::load(stored, &mirror.bootstrap).map_err(|why| {
+            let loaded = match stored.expose() {
+                HIDDEN => Err("a backup does not have them".to_owned()),
+                _ => credentials::load(stored, &mirror.bootstrap),
+            };
+            options.security = loaded.map_err(|why| {
                 let problem = format!("the stored credentials cannot be used: {}", Escaped(why));
                 let remedy =
                     format!("run `corelog mirror create {}` with --from-config", mirror.name);

@@ -4,6 +4,7 @@ mod world;
 
 use bytes::Bytes;
 use corelog_base::id::Timestamp;
+use corelog_metadata::metadata::record::HIDDEN;
 use corelog_metadata::tiered::{self, grace::Grace};
 
 use self::world::{World, id};
@@ -146,6 +147,31 @@ fn older_metadata_delete_and_replace_nothing() {
     assert_eq!(world.status(), (true, problems[1..].to_vec()));
     assert!(world.saved().topic("0").is_some());
     assert_eq!((world.count(id(0)), world.count(id(1))), (5, 5));
+}
+
+#[test]
+fn a_snapshot_names_passwords_and_does_not_have_them() {
+    let rows = [
+        ("mirror.m.credentials", "hunter2", HIDDEN),
+        ("mirror.m.credentials.1", "hunter2", HIDDEN),
+        ("listener.name.tls.ssl.keystore.password", "hunter2", HIDDEN),
+        ("listener.name.tls.ssl.keystore.key", "hunter2", HIDDEN),
+        ("listener.name.tls.plain.sasl.jaas.config", "hunter2", HIDDEN),
+        ("mirror.secrets.topics", "a", "a"),
+        ("mirror.credentials.topics", "a", "a"),
+        ("log.retention.ms", "5", "5"),
+    ];
+    let mut world = running();
+    for (name, value, _) in rows {
+        world.set("", name, Some(value));
+    }
+    world.run(10);
+    let saved = world.saved().broker_configs(None);
+    for (name, _, expected) in rows {
+        assert_eq!(saved[name], expected, "{name}");
+    }
+    let mut objects = world.store.objects.values();
+    assert!(objects.all(|bytes| !String::from_utf8_lossy(bytes).contains("hunter2")));
 }
 
 #[test]

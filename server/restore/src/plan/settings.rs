@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use corelog_config::mirror::{names, split_key};
+use corelog_config::mirror::{Mirror, State, is_continuation, names, split_key};
 use corelog_core::acl::{
     Acl, CLUSTER, Decision, Operation, PatternType, Permission, Policy, ResourceType, Subject,
 };
 use corelog_core::id::ProducerId;
 use corelog_core::metadata::image::acl_record;
-use corelog_core::metadata::record::{BrokerId, ConfigRecord, ConfigResource, NO_BROKER_EPOCH};
+use corelog_core::metadata::record::{
+    BrokerId, ConfigRecord, ConfigResource, HIDDEN, NO_BROKER_EPOCH,
+};
 use corelog_core::metadata::{Image, Record};
 use corelog_core::mirror::NAME;
 
@@ -49,6 +51,12 @@ impl Settings<'_> {
             let mut value = value.clone();
             let is_lowered = name == MIN_ISR && lower(&mut value, brokers);
             match own.get(name) {
+                _ if value == HIDDEN && (own.contains_key(name) || split_key(name).is_some()) => {}
+                _ if value == HIDDEN => {
+                    report
+                        .lost
+                        .insert(format!("the secret {name}; set it with `corelog config set`"));
+                }
                 Some(own) if *own != value => {
                     report.changed.insert(format!("{name} keeps this cluster's value"));
                 }
@@ -81,22 +89,43 @@ impl Settings<'_> {
         records
     }
 
-    /// The mirrors, which start to copy once they exist.
+    /// The mirrors, which start to copy once they exist. One whose login was not saved keeps the
+    /// stand-in, or it would connect without TLS.
     pub(crate) fn mirrors(self) -> Vec<Record> {
         let (old, own) = (self.old.broker_configs(None), self.new.broker_configs(None));
         let new = old.iter().filter(|(key, _)| split_key(key).is_some() && !own.contains_key(*key));
+        let new = new.filter(|(key, value)| !is_continuation(key) || *value != HIDDEN);
         new.map(|(name, value)| config(ConfigResource::Broker, "", name, Some(value))).collect()
+    }
+
+    /// The mirrors that wait for their login. Reports them.
+    fn without_login(self, report: &mut Report) -> BTreeSet<String> {
+        let mut configs = (*self.old.broker_configs(None)).clone();
+        configs.retain(|key, _| !is_continuation(key));
+        configs.extend((*self.new.broker_configs(None)).clone());
+        let mut waiting = BTreeSet::new();
+        for Mirror { name, state, credentials, .. } in Mirror::all(&configs).into_values().flatten()
+        {
+            if state != State::Sealed && credentials.is_some_and(|it| it.expose() == HIDDEN) {
+                report.lost.insert(format!(
+                    "the login of the mirror {name}; it copies nothing until \
+                     `corelog mirror create {name} --from-config FILE`"
+                ));
+                waiting.insert(name);
+            }
+        }
+        waiting
     }
 
     /// Enters the mirrored topics. The store may have a topic and lack its mirror.
     pub(crate) fn describe_mirrors(self, topics: &[Planned], report: &mut Report) {
         let (old, own) = (self.old.broker_configs(None), self.new.broker_configs(None));
         let known = BTreeSet::from_iter(names(&old).chain(names(&own)));
-        let mut continued = Vec::new();
+        let (waiting, mut continued) = (self.without_login(report), Vec::new());
         for topic in topics {
             let Some(mirror) = topic.configs.get(NAME) else { continue };
             if known.contains(mirror.as_str()) {
-                continued.push(topic.name());
+                continued.extend((!waiting.contains(mirror)).then(|| topic.name()));
             } else {
                 report.lost.insert(format!(
                     "the mirror {mirror}; its topics are read-only until `corelog mirror create`"

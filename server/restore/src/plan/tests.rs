@@ -10,7 +10,7 @@ use corelog_core::id::{
     TopicPartition,
 };
 use corelog_core::metadata::image::{StoredCredential, acl_record};
-use corelog_core::metadata::record::{BrokerId, ConfigResource};
+use corelog_core::metadata::record::{BrokerId, ConfigResource, HIDDEN};
 use corelog_core::metadata::{Image, Record};
 use corelog_core::mirror::GROUP;
 use corelog_core::record::{
@@ -324,6 +324,31 @@ fn a_mirror_that_the_store_lacks_is_lost() {
             (planned("t", "mirror.name=m", Purpose::Backup), Report::default());
         Settings { old, new }.describe_mirrors(&[topic], &mut report);
         assert_eq!((report.changed.len(), report.lost.len()), expected);
+    }
+}
+
+#[test]
+fn secrets_that_were_not_saved_are_named_and_those_of_an_older_backup_return() {
+    let (address, login) = (set("mirror.m.bootstrap.servers", "a:1"), "mirror.m.credentials");
+    let secrets = [login, "mirror.m.credentials.1", "plugin.password"].map(|name| set(name, "x"));
+    let whole = image(secrets.iter().cloned().chain([address.clone()]));
+    let stripped = [address.clone(), set(login, HIDDEN)];
+    for (old, mirrors, configs, lost) in [
+        (
+            whole.clone().without_secrets(),
+            &stripped[..],
+            &[][..],
+            &["mirror m;", "plugin.password"][..],
+        ),
+        (whole, &[address, secrets[0].clone(), secrets[1].clone()][..], &secrets[2..], &[][..]),
+    ] {
+        let (both, mut report) =
+            (Settings { old: &old, new: &Image::default() }, Report::default());
+        assert_eq!(both.mirrors(), mirrors);
+        assert_eq!(both.configs(1, &mut report), configs);
+        both.describe_mirrors(&[planned("t", "mirror.name=m", Purpose::Backup)], &mut report);
+        assert_eq!((report.lost.len(), report.changed.is_empty()), (lost.len(), !lost.is_empty()));
+        assert!(report.lost.iter().zip(lost).all(|(line, part)| line.contains(part)), "{report:?}");
     }
 }
 

@@ -15,7 +15,8 @@ use crate::metadata::record::table::{
     USER_SCRAM_CREDENTIAL,
 };
 use crate::metadata::record::{
-    AnyRecord, BrokerId, ConfigRecord, ConfigResource, NO_BROKER_EPOCH, Record, Value,
+    AnyRecord, BrokerId, ConfigRecord, ConfigResource, HIDDEN, NO_BROKER_EPOCH, Record, Value,
+    is_secret_config,
 };
 use crate::sorted::Sorted;
 
@@ -223,6 +224,18 @@ impl Image {
     pub fn without_controllers(mut self) -> Image {
         for record in Vec::from_iter(self.kept.of_type(REGISTER_CONTROLLER).cloned()) {
             self.kept.forget(REGISTER_CONTROLLER, &record);
+        }
+        self
+    }
+
+    /// This image with [`HIDDEN`] for each password and key among the configs of brokers.
+    pub fn without_secrets(mut self) -> Image {
+        let secrets = self.kept.configs.iter().filter(|config| {
+            config.resource == ConfigResource::Broker && is_secret_config(&config.name)
+        });
+        for config in Vec::from_iter(secrets.cloned()) {
+            let value = Some(HIDDEN.to_owned());
+            self.replay_config(&ConfigRecord { value, ..ConfigRecord::clone(&config) });
         }
         self
     }

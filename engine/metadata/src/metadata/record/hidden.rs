@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// The text that stands for a secret.
-pub(super) const HIDDEN: &str = "[hidden]";
+pub const HIDDEN: &str = "[hidden]";
 
 /// Bytes that `Debug` does not print: a salt or a key.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,7 +23,10 @@ impl fmt::Debug for Hidden {
 
 /// Whether the value of a config may be a secret: Kafka's type `PASSWORD`, also after a listener's
 /// prefix, and the like in the configs of plugins.
-pub(super) fn is_secret_config(name: &str) -> bool {
+pub(in crate::metadata) fn is_secret_config(name: &str) -> bool {
+    // The user chooses the name of a mirror.
+    let of_mirror = name.strip_prefix("mirror.").and_then(|rest| rest.get(rest.find('.')?..));
+    let name = of_mirror.unwrap_or(name);
     let endings = [".key", "jaas.config", "certificate.chain", "truststore.certificates"];
     name.contains("password")
         || name.contains("secret")
