@@ -60,7 +60,13 @@ impl Defaults {
             };
             let before = stored.get(name).map(|value| normal(value, 1));
             let before = before.or_else(|| dynamic(old, None));
-            let before = before.unwrap_or_else(|| unknown.to_owned());
+            let mut before = before.unwrap_or_else(|| unknown.to_owned());
+            // The configs of single brokers are not restored, and any broker may have led a topic.
+            for own in old.brokers().filter_map(|broker| dynamic(old, Some(broker.id))) {
+                if !deletes_more(name, &own, &before) {
+                    before = own;
+                }
+            }
             let shared = dynamic(new, None).or_else(|| dynamic(old, None));
             let values = brokers.iter().filter_map(|(id, described)| {
                 let set = dynamic(new, Some(*id)).or_else(|| shared.clone());

@@ -7,7 +7,9 @@ use corelog_core::acl::{
     Acl, CLUSTER, Decision, Operation, PatternType, Permission, Policy, ResourceType, Subject,
 };
 use corelog_core::id::ProducerId;
-use corelog_core::metadata::image::acl_record;
+use corelog_core::metadata::image::{
+    GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION, acl_record,
+};
 use corelog_core::metadata::record::{
     BrokerId, ConfigRecord, ConfigResource, HIDDEN, NO_BROKER_EPOCH,
 };
@@ -24,6 +26,9 @@ const PRODUCER_LEAP: i64 = 1_000_000_000;
 
 /// The rights that a restore needs. With them the operator can grant all others.
 const RIGHTS: [Operation; 3] = [Operation::Describe, Operation::Alter, Operation::AlterConfigs];
+
+/// The features whose levels matter to clients.
+const FEATURES: [&str; 4] = [GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION];
 
 /// The metadata of the lost cluster, and of this one.
 #[derive(Clone, Copy)]
@@ -83,10 +88,28 @@ impl Settings<'_> {
             _ => false,
         }));
         report.quotas = old.quotas().count();
-        if old.brokers().any(|broker| !old.broker_configs(Some(broker.id)).is_empty()) {
-            report.lost.insert("the dynamic configs of single brokers".to_owned());
-        }
         records
+    }
+
+    /// Enters what belongs to the nodes of the lost cluster, and so is not restored.
+    pub(crate) fn describe_nodes(self, report: &mut Report) {
+        for id in self.old.brokers().map(|broker| broker.id) {
+            let configs = self.old.broker_configs(Some(id));
+            if !configs.is_empty() {
+                let names = Vec::from_iter(configs.keys().map(String::as_str)).join(", ");
+                report.lost.insert(format!("the dynamic configs of broker {}: {names}", id.0));
+            }
+        }
+        // Without a snapshot, the old levels are unknown.
+        for name in FEATURES.into_iter().filter(|_| self.old.metadata_version().is_some()) {
+            let [old, new] =
+                [self.old, self.new].map(|one| one.features().get(name).copied().unwrap_or(0));
+            if old != new {
+                report
+                    .changed
+                    .insert(format!("{name} keeps this cluster's level {new}; it was {old}"));
+            }
+        }
     }
 
     /// The mirrors, which start to copy once they exist. One whose login was not saved keeps the

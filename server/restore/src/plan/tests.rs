@@ -11,6 +11,7 @@ use corelog_core::id::{
 };
 use corelog_core::metadata::image::{StoredCredential, acl_record};
 use corelog_core::metadata::record::{BrokerId, ConfigResource, HIDDEN};
+use corelog_core::metadata::registration::Registration;
 use corelog_core::metadata::{Image, Record};
 use corelog_core::mirror::GROUP;
 use corelog_core::record::{
@@ -222,6 +223,33 @@ fn a_topic_keeps_each_old_default_that_deletes_less() {
         assert_eq!(topics[0].configs, pairs(&format!("{own} {added}")), "{case}");
         let records = missing(&topics, &image([topic("t", 7)])).len();
         assert_eq!([report.changed.len(), records], [pairs(added).len(); 2], "{case}");
+    }
+}
+
+#[test]
+fn a_single_brokers_longer_retention_is_kept_and_what_is_not_restored_is_named() {
+    let level = |name: &str, level| Record::FeatureLevel { name: name.to_owned(), level };
+    let new = &image([level("share.version", 2), level("group.version", 1)]);
+    for (own, added) in [("-1", "retention.ms=-1"), ("9", "retention.ms=9"), ("1", "")] {
+        let mut old = image([level("metadata.version", 30), level("group.version", 1)]);
+        let registered = Registration::default().record(&old, 2, BrokerId(2), [2; 16], &[]);
+        old.replay(&registered.expect("a new broker")).expect("a valid record");
+        let own = config(ConfigResource::Broker, "2", "log.retention.ms", Some(&own.to_owned()));
+        old.replay(&own).expect("a valid record");
+        let (both, mut report) = (Settings { old: &old, new }, Report::default());
+        both.describe_nodes(&mut report);
+        assert_eq!(
+            Vec::from_iter(&report.lost),
+            ["the dynamic configs of broker 2: log.retention.ms"]
+        );
+        assert_eq!(
+            Vec::from_iter(&report.changed),
+            ["share.version keeps this cluster's level 2; it was 0"]
+        );
+        let brokers = [(BrokerId(1), pairs("log.retention.ms=5"))];
+        let mut topics = [planned("t", "", Purpose::Backup)];
+        Defaults::new(&pairs("retention.ms=5"), both, &brokers).pin(&mut topics, new, &mut report);
+        assert_eq!(topics[0].configs, pairs(added));
     }
 }
 

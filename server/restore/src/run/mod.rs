@@ -137,6 +137,7 @@ async fn plan(cx: &Context, operator: &Operator, cluster: &ClusterObject) -> Res
         let mut records = acls.map_err(Error::Final)?;
         records.extend(both.users(report));
         records.extend(both.configs(to.brokers, report));
+        both.describe_nodes(report);
         records.extend(both.producer_ids(to.generation.saturating_sub(saved.revision.generation)));
         let setting = "remote.log.backup.interval.ms";
         let is_set = [both.old, both.new].map(|one| one.broker_configs(None).contains_key(setting));
