@@ -65,6 +65,9 @@ async fn begin(
     request: &InitProducerIdRequest,
 ) -> Result<InitProducerIdResponse, TransactionError> {
     let had = (ProducerId(request.producer_id), ProducerEpoch(request.producer_epoch));
+    if tiered::predates_restore(&broker.image(), had.0) {
+        return Err(TransactionError::ProducerFenced);
+    }
     let question = Question::Init(InitRequest {
         id: transactions::id(name),
         timeout_ms: request.transaction_timeout_ms,

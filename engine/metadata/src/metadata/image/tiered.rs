@@ -72,6 +72,13 @@ pub fn first_producer_id(image: &Image) -> ProducerId {
     ProducerId(image.tiering.get(FIRST_PRODUCER_ID).and_then(|id| id.parse().ok()).unwrap_or(0))
 }
 
+/// Whether a producer has its id from before a restore. Its successors may be unknown here, and
+/// some of its transactions lost.
+#[must_use]
+pub fn predates_restore(image: &Image, producer: ProducerId) -> bool {
+    (0..first_producer_id(image).0).contains(&producer.0)
+}
+
 /// Whether the store may have records of a topic that its replicas lack.
 #[must_use]
 pub fn has_remote_log(image: &Image, topic: TopicId) -> bool {
