@@ -241,17 +241,21 @@ impl BucketStore {
             None => client.list(Some(&path)),
         };
         let mut found: Vec<(String, u64)> = Vec::new();
+        let mut last: Option<usize> = None;
         while !is_over(&found) {
             let Some(object) = self.timeout.limit(0, all.next()).await? else { break };
             let object = object.map_err(of_bucket)?;
             let key = object.location.as_ref().strip_prefix(self.bucket.prefix.as_str());
             if let Some(key) = key.filter(|_| key > after.as_deref()) {
+                // Other tools store a folder as an empty object, whose key loses its slash here.
+                if object.size > 0
+                    && last.replace(found.len()).is_some_and(|at| *found[at].0 >= *key)
+                {
+                    let why = "the store does not list its keys in order";
+                    return Err(outage(Outage::Unordered, why));
+                }
                 found.push((key.to_owned(), object.size));
             }
-        }
-        // Other tools store a folder as an empty object, whose key loses its slash here.
-        if !found.iter().filter(|(_, bytes)| *bytes > 0).is_sorted() {
-            return Err(outage(Outage::Unordered, "the store does not list its keys in order"));
         }
         Ok(found)
     }

@@ -60,9 +60,9 @@ fn s3(bucket: &Bucket, environment: &Environment, via: Transport) -> Result<Clie
         .fold(AmazonS3Builder::new(), |builder, (key, value)| builder.with_config(key, value))
         .with_bucket_name(&bucket.name)
         .with_retry(one_retry())
-        .with_http_connector(via);
+        .with_http_connector(via.for_credentials());
     let credentials = explained(builder.clone().build().map_err(unusable)?.credentials());
-    let builder = builder.with_credentials(credentials);
+    let builder = builder.with_credentials(credentials).with_http_connector(via);
     let build = |builder: AmazonS3Builder| -> Result<Arc<dyn ObjectStore>, StoreError> {
         Ok(Arc::new(builder.build().map_err(unusable)?))
     };
@@ -89,9 +89,14 @@ fn google(
         .fold(GoogleCloudStorageBuilder::new(), |it, (key, value)| it.with_config(key, value))
         .with_bucket_name(&bucket.name)
         .with_retry(one_retry())
-        .with_http_connector(via);
+        .with_http_connector(via.for_credentials());
     let credentials = explained(builder.clone().build().map_err(unusable)?.credentials());
-    builder.with_credentials(credentials).build().map(Clients::single).map_err(unusable)
+    builder
+        .with_credentials(credentials)
+        .with_http_connector(via)
+        .build()
+        .map(Clients::single)
+        .map_err(unusable)
 }
 
 fn azure(
@@ -120,9 +125,14 @@ fn azure(
         .fold(MicrosoftAzureBuilder::new(), |it, (key, value)| it.with_config(key, value))
         .with_container_name(&bucket.name)
         .with_retry(one_retry())
-        .with_http_connector(via);
+        .with_http_connector(via.for_credentials());
     let credentials = explained(builder.clone().build().map_err(unusable)?.credentials());
-    builder.with_credentials(credentials).build().map(Clients::single).map_err(unusable)
+    builder
+        .with_credentials(credentials)
+        .with_http_connector(via)
+        .build()
+        .map(Clients::single)
+        .map_err(unusable)
 }
 
 /// Checks that the options have one complete set of credentials.

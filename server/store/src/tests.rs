@@ -471,6 +471,43 @@ async fn a_credential_service_is_quoted_without_the_secret() {
     }
 }
 
+#[tokio::test]
+async fn only_an_object_may_be_long_and_no_listing_repeats_itself() {
+    if !is_isolated("tests::only_an_object_may_be_long_and_no_listing_repeats_itself") {
+        return;
+    }
+    let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = server.local_addr().unwrap();
+    let keys = environment(&format!(
+        "AZURE_STORAGE_ACCOUNT_NAME=a AZURE_CLIENT_ID=b AZURE_TENANT_ID=c \
+         AZURE_CLIENT_SECRET={SECRET} AZURE_AUTHORITY_HOST=http://{address} \
+         AZURE_MSI_ENDPOINT=http://{address}"
+    ));
+    let with_token = BucketStore::new(bucket(Cloud::Azure, address), keys, LONG);
+    let stores = Cloud::ALL.map(|cloud| with_keys(cloud, &server, LONG));
+    let s3 = with_keys(Cloud::S3, &server, LONG);
+    let (long, refused) = ("x".repeat(5_000), "more than 4096 bytes");
+    let page = "<ListBucketResult><Contents><Key>p/t/a</Key><Size>1</Size>\
+                <LastModified>2020-01-01T00:00:00Z</LastModified></Contents>\
+                <NextContinuationToken>1</NextContinuationToken></ListBucketResult>";
+    let mut rows = vec![
+        (&with_token, get("a", None), long.as_str(), refused),
+        (&s3, list("t", None, 3), page, "Unordered"),
+    ];
+    for store in &stores {
+        rows.push((store, get("a", None), long.as_str(), long.as_str()));
+        rows.push((store, list("t", None, 1), long.as_str(), refused));
+        rows.push((store, Operation::Folders("t".into()), long.as_str(), refused));
+    }
+    for (store, operation, body, expected) in rows {
+        let result = tokio::select! {
+            result = store.perform(operation.clone()) => result,
+            result = serve(&server, 200, body) => result,
+        };
+        assert!(format!("{result:?}").contains(expected), "{operation:?}: {result:?}");
+    }
+}
+
 #[test]
 fn a_key_in_place_of_its_path_is_hidden() {
     let encoded = SECRET.repeat(30);

@@ -1,5 +1,7 @@
 //! The HTTP client under `object_store`: HTTP/1 on our TLS, with errors that can be classified.
 
+use std::error::Error;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,9 +25,16 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// A longer explanation of an error is not read.
 const EXPLANATION_BYTES: usize = 64 << 10;
 
+/// The limit of a response that is no object, since `object_store` reads those whole. The longest
+/// page of a listing, with 5,000 keys of 1 KiB, has half as much.
+const RESPONSE_BYTES: usize = if cfg!(test) { 4 << 10 } else { 16 << 20 };
+
 /// Clones share their connections.
 #[derive(Clone, Debug)]
-pub(crate) struct Transport(reqwest::Client);
+pub(crate) struct Transport {
+    client: reqwest::Client,
+    has_objects: bool,
+}
 
 impl Transport {
     /// Trusts the authorities in `ca_file`, or else the system's. A plain endpoint needs none.
@@ -42,7 +51,20 @@ impl Transport {
             .connect_timeout(CONNECT_TIMEOUT)
             .pool_idle_timeout(IDLE_TIMEOUT)
             .user_agent("corelog");
-        client.build().map(Transport).map_err(|error| error.to_string())
+        let client = client.build().map_err(|error| error.to_string())?;
+        Ok(Transport { client, has_objects: true })
+    }
+
+    /// The same for a credential service.
+    pub(crate) fn for_credentials(&self) -> Transport {
+        Transport { client: self.client.clone(), has_objects: false }
+    }
+
+    /// Whoever reads an object checks its size.
+    fn reads_object(&self, request: &HttpRequest) -> bool {
+        let mut query = request.uri().query().unwrap_or_default().split('&');
+        let is_listing = query.any(|pair| pair == "list-type=2" || pair == "comp=list");
+        self.has_objects && request.method() == http::Method::GET && !is_listing
     }
 }
 
@@ -63,12 +85,16 @@ impl HttpConnector for Transport {
 #[async_trait::async_trait]
 impl HttpService for Transport {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let most = if self.reads_object(&request) { usize::MAX } else { RESPONSE_BYTES };
         let request = reqwest::Request::try_from(request.map(reqwest::Body::wrap));
-        let response = self.0.execute(request.map_err(unanswered)?).await.map_err(unanswered)?;
+        let response =
+            self.client.execute(request.map_err(unanswered)?).await.map_err(unanswered)?;
         let response = http::Response::<reqwest::Body>::from(response);
         let status = response.status();
         if status.is_success() {
-            return Ok(response.map(|body| HttpResponseBody::new(body.map_err(interrupted))));
+            let limited =
+                |body| HttpResponseBody::new(Limited::new(body, most).map_err(unfinished));
+            return Ok(response.map(limited));
         }
         let kind = match status.is_server_error() {
             true => HttpErrorKind::Interrupted,
@@ -86,7 +112,13 @@ fn unanswered(error: reqwest::Error) -> HttpError {
     HttpError::new(HttpErrorKind::Request, error.without_url())
 }
 
-/// After an error of this kind `object_store` repeats only an idempotent request.
-fn interrupted(error: reqwest::Error) -> HttpError {
-    HttpError::new(HttpErrorKind::Interrupted, error.without_url())
+/// After an interruption `object_store` repeats only an idempotent request.
+fn unfinished(error: Box<dyn Error + Send + Sync>) -> HttpError {
+    match error.downcast::<reqwest::Error>() {
+        Ok(error) => HttpError::new(HttpErrorKind::Interrupted, error.without_url()),
+        Err(_) => {
+            let why = format!("a response that is no object has more than {RESPONSE_BYTES} bytes");
+            HttpError::new(HttpErrorKind::Unknown, io::Error::other(why))
+        }
+    }
 }
