@@ -21,7 +21,7 @@ TOPICS = {
     "table": "cleanup.policy=compact",
     "tiered": "remote.storage.enable=true",
 }
-NOT_LEADER, TIMED_OUT, LOADING = 6, 7, 14
+NOT_LEADER, TIMED_OUT, LOADING, FENCED = 6, 7, 14, 90
 
 
 def settings(site, name):
@@ -178,6 +178,45 @@ def check_a_shorter_default_retention(site):
     fill(new, "later", "a")
     eventually(lambda: earliest(new, "later"), 1, "the start of a new topic")
     expect(records(new, "plain"), before, "the restored records")
+    new.kill()
+
+
+def initialize(node, producer=-1, epoch=-1):
+    """The error, producer id and epoch that a producer gets for a transactional id."""
+    send = Connection(("127.0.0.1", node.ports["client"])).send
+    request = {"TransactionalId": "ledger", "TransactionTimeoutMs": 60_000}
+    send("FindCoordinator", 3, Key="ledger", KeyType=1)
+    response = send("InitProducerId", 4, ProducerId=producer, ProducerEpoch=epoch, **request)
+    return response["ErrorCode"], response["ProducerId"], response["ProducerEpoch"]
+
+
+def check_what_is_not_saved(site):
+    """A mirror's login, a broker's own config, and the holder of a transactional id."""
+    store, own = site.directory / "partial", settings(site, "partial")
+    source, old = site.secured, site.node("partial-old", own)
+    source.cli("topic", "create", "far", "--partitions", "1")
+    fill(source, "far", "a")
+    create = ("mirror", "create", "m", "--from-config", source.command()[-1])
+    old.cli(*create, "--from", source.bootstrap, "--topics", "far")
+    old.cli("config", "set", "broker", str(old.id), "message.max.bytes=5000000")
+    old.cli("topic", "create", "plain", "--partitions", "1")
+    eventually(lambda: initialize(old)[0], 0, "the transactional id")
+    zombie, _ = initialize(old)[1:], initialize(old)
+    eventually(lambda: len(records(old, "far")), 1, "the mirrored records")
+    new = site.node("partial-new", own)
+    await_backup(old, new)
+    old.kill()
+    for path in store.glob("metadata/*.snapshot"):
+        data = path.read_bytes()
+        expect(data.count(b"[hidden]"), data.count(b"mirror.m.credentials"), "the hidden logins")
+
+    has(new.cli(*RESTORE), "login of the mirror m", f"broker {old.id}: message.max.bytes")
+    eventually(lambda: initialize(new, *zombie)[0], FENCED, "the answer to a zombie")
+    eventually(lambda: initialize(new)[0], 0, "the answer to a new producer")
+    eventually(lambda: "--from-config" in new.attempt("mirror", "status").stdout, True, "a remedy")
+    fill(source, "far", "b")
+    new.cli(*create)
+    eventually(lambda: len(records(new, "far")), 2, "the mirrored records")
     new.kill()
 
 
