@@ -106,12 +106,13 @@ class Site(Cluster):
         for old in self.controllers:
             if isinstance(old, CorelogNode):
                 new: Node = ApacheController(old.id, self.directory / f"returned-{old.id}")
-                new.settings = old.settings | {"controller.quorum.bootstrap.servers": self.quorum}
-                new.settings.pop("controller.quorum.voters", None)
+                new.settings = dict(old.settings)
             else:
                 new = CorelogController(old.id, self.directory / f"migrated-{old.id}", self.binary)
                 new.settings = old.settings | {
                     "http.listener": f"{new.host}:{old.controller_port + 1}"}
+            new.settings["controller.quorum.bootstrap.servers"] = self.quorum
+            new.settings.pop("controller.quorum.voters", None)
             new.jvm = old.jvm
             new.port = new.controller_port = old.controller_port
             new.settings["log.dirs"] = new.data

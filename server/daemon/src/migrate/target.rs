@@ -57,12 +57,19 @@ impl Target {
     /// A Corelog controller.
     ///
     /// # Errors
-    /// The settings are another kind of node's.
+    /// The settings are another kind of node's, or list static voters.
     pub fn corelog(config: Config) -> Result<Target, Refusal> {
         if config.controller.as_ref().is_none_or(|own| own.has_broker) {
             return Err(not_dedicated());
         }
-        let Options { endpoints, controller, .. } = controller::options(&config, None);
+        let Options { endpoints, controller, voters, .. } = controller::options(&config, None);
+        if !voters.is_empty() {
+            return Err(Refusal::new(
+                "the new quorum is dynamic, and static voters that start too early would form an \
+                 empty cluster",
+                "set controller.quorum.bootstrap.servers in place of controller.quorum.voters",
+            ));
+        }
         Ok(Target {
             node: config.node_id,
             directory: absolute(&config.data_dirs[0])?,
