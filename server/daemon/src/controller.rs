@@ -107,8 +107,9 @@ impl Controller {
         let (failed, main, has_broker) = (failure.clone(), thread::current(), own.has_broker);
         let on_failure = move |error: QuorumError| {
             let error: &QuorumError = failed.get_or_init(|| error);
-            if error.is_clone {
-                // Its broker would take the node id at the original's next restart.
+            if error.is_copy {
+                // A clone's broker would take the node id at the original's next restart, and an
+                // old copy's would take records that the cluster never gets.
                 stop.request();
             } else if has_broker {
                 tracing::error!("the controller has stopped, and the broker goes on: {error}");
@@ -205,11 +206,11 @@ impl Controller {
         self.failure.get().cloned().map_or(Ok(()), |error| Err(error.into()))
     }
 
-    /// Fails if the node has stopped because it is a clone.
+    /// Fails if the node has stopped because it is a copy.
     pub(crate) fn stop(self) -> Result<(), Refusal> {
         self.running.stop();
-        let clone = self.failure.get().filter(|error| error.is_clone);
-        clone.map_or(Ok(()), |error| Err(error.clone().into()))
+        let copy = self.failure.get().filter(|error| error.is_copy);
+        copy.map_or(Ok(()), |error| Err(error.clone().into()))
     }
 }
 
@@ -360,6 +361,10 @@ impl Quorum for LocalQuorum {
 
     fn disconnected(&self, connection: ConnectionId) {
         self.handle.disconnected(connection);
+    }
+
+    fn note_follower(&self, broker: BrokerId) {
+        self.handle.note_follower(broker);
     }
 
     fn cluster_id(&self) -> Option<Arc<str>> {

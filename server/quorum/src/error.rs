@@ -8,13 +8,14 @@ pub struct QuorumError {
     pub fault: String,
     /// The operator's remedy.
     pub remedy: String,
-    /// Whether the node is a clone of a running one, so that its broker must stop too.
-    pub is_clone: bool,
+    /// Whether the node is a clone of a running one, or an old copy that has forked its cluster.
+    /// Its broker must then stop too.
+    pub is_copy: bool,
 }
 
 impl QuorumError {
     pub(crate) fn new(fault: impl Into<String>, remedy: impl Into<String>) -> QuorumError {
-        QuorumError { fault: fault.into(), remedy: remedy.into(), is_clone: false }
+        QuorumError { fault: fault.into(), remedy: remedy.into(), is_copy: false }
     }
 
     /// An I/O error in the quorum directory, whose text names the file.

@@ -42,6 +42,9 @@ pub trait Quorum: Send + Sync {
     /// Drops the requests of a connection that it has not begun to decide.
     fn disconnected(&self, connection: ConnectionId);
 
+    /// Tells it of a broker that has the metadata of a quorum, so that it forms no new one.
+    fn note_follower(&self, _: BrokerId) {}
+
     /// The cluster's id, once it is known.
     fn cluster_id(&self) -> Option<Arc<str>>;
 

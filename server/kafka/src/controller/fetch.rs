@@ -36,6 +36,10 @@ impl ControllerHandler for FetchRequest {
     }
 
     async fn answer(&self, call: &ControllerCall) -> Result<FetchResponse, ApiError> {
+        let replica = replica_id::of_fetch(call.version, self);
+        if self.topics.iter().flat_map(|topic| &topic.partitions).any(|it| it.fetch_offset > 0) {
+            call.quorum.note_follower(BrokerId(replica));
+        }
         call.check_cluster_id(self.cluster_id.as_deref())?;
         let topic = only(&self.topics)?;
         let part = only(&topic.partitions)?;
@@ -49,7 +53,6 @@ impl ControllerHandler for FetchRequest {
             let status = call.status().await?;
             return Ok(fetched(call, &status.leader, Err(PeerError::InvalidRequest)));
         }
-        let replica = replica_id::of_fetch(call.version, self);
         let fetch = MetadataFetch {
             epoch: LeaderEpoch(part.current_leader_epoch),
             offset: Offset(part.fetch_offset),

@@ -364,6 +364,11 @@ impl Handle {
         self.0.cluster_id()
     }
 
+    /// See [`Client::note_follower`].
+    pub fn note_follower(&self, broker: BrokerId) {
+        self.0.note_follower(broker);
+    }
+
     /// See [`Client::initial_voters`].
     #[must_use]
     pub fn initial_voters(&self) -> &[(BrokerId, Address)] {

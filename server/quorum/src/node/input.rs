@@ -1,7 +1,7 @@
 //! The queue of a controller's driver, and the way to send it requests.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use corelog_core::io::peer::PeerError;
 use corelog_core::metadata::image::Address;
@@ -11,7 +11,7 @@ use corelog_core::quorum::request::{Refused, Request, Response};
 use corelog_core::quorum::voters::Voter;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::platform::Boxed;
+use crate::platform::{Boxed, lock};
 use crate::store::Applied;
 
 pub(super) type Responder = oneshot::Sender<Result<Response, Refused>>;
@@ -40,13 +40,14 @@ pub struct Client {
     cluster_id: Arc<OnceLock<Arc<str>>>,
     initial_voters: Arc<OnceLock<Vec<(BrokerId, Address)>>>,
     is_ready: Arc<AtomicBool>,
+    follower: Arc<Mutex<Option<BrokerId>>>,
 }
 
 impl Client {
     pub(super) fn new() -> (Client, mpsc::UnboundedReceiver<Input>) {
         let (inputs, receiver) = mpsc::unbounded_channel();
-        let (cluster_id, initial_voters, is_ready) = Default::default();
-        (Client { inputs, cluster_id, initial_voters, is_ready }, receiver)
+        let (cluster_id, initial_voters, is_ready, follower) = Default::default();
+        (Client { inputs, cluster_id, initial_voters, is_ready, follower }, receiver)
     }
 
     /// Drops the input if the controller has stopped.
@@ -75,6 +76,15 @@ impl Client {
     /// Tells the controller that a connection has ended, so that it drops its waiting requests.
     pub fn disconnected(&self, connection: ConnectionId) {
         self.send(Input::Event(Event::Disconnected(connection)));
+    }
+
+    /// Tells the controller of a broker that has the metadata of a quorum.
+    pub fn note_follower(&self, broker: BrokerId) {
+        *lock(&self.follower) = Some(broker);
+    }
+
+    pub(super) fn take_follower(&self) -> Option<BrokerId> {
+        lock(&self.follower).take()
     }
 
     /// The cluster's id, once the settings, the directory or a member of the quorum has given it.

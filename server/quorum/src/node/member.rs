@@ -13,7 +13,7 @@ use openraft::SnapshotPolicy;
 
 use super::input::Input;
 use super::shared::{Raft, Shared, Timing, millis};
-use super::{restart, watch};
+use super::{fork, restart, watch};
 use crate::error::QuorumError;
 use crate::network::Network;
 use crate::platform::{Platform, Thread, random_id};
@@ -59,11 +59,14 @@ pub(super) async fn decoded<P: Platform>(
 
 /// Starts openraft if the store has a quorum.
 pub(super) async fn start<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), QuorumError> {
-    let Standing { cluster_id: Some(cluster_id), quorum: Some(quorum), .. } =
+    let Standing { cluster_id: Some(cluster_id), quorum: Some(quorum), is_lost } =
         shared.store.standing()
     else {
         return Ok(());
     };
+    if is_lost {
+        return Err(fork::error());
+    }
     shared.client.learn_cluster_id(cluster_id.clone());
     if let Some(stored) = shared.store.snapshot() {
         let failed = |why| QuorumError::bug(format!("cannot read the quorum's snapshot: {why}"));
@@ -169,7 +172,8 @@ pub(super) async fn found<P: Platform>(
     let nodes: Vec<String> = voters.iter().map(|voter| voter.id.node.0.to_string()).collect();
     let failed = |why| QuorumError::bug(format!("cannot write the quorum's first snapshot: {why}"));
     let snapshot = seed(shared, voters).await.map_err(failed)?;
-    match shared.store.found(cluster_id.clone(), QuorumId(random()), snapshot).await {
+    let quorum = QuorumId::founded_by(shared.own.id, random());
+    match shared.store.found(cluster_id.clone(), quorum, snapshot).await {
         Err(error) if error.kind() == io::ErrorKind::StorageFull => return Ok(Err(error)),
         result => result.map_err(QuorumError::io)?,
     }

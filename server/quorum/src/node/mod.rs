@@ -4,11 +4,13 @@
 //! - `moves`, `changes`, `watch`: members' addresses; voter changes; the leadership
 //! - `large_packets`: the end of a leadership whose entries reach no majority
 //! - `restart`, `rejoin`: the return of a voter whose disk may be rolled back, or is lost
+//! - `fork`: the end of a sole voter that has led on a rolled-back disk
 //! - `member`, `survey`, `receive`: joining and founding; the search for a leader; peers' requests
 //! - `proposer`, `tasks`, `progress`, `driver`: the core's controller and its effects
 
 mod changes;
 mod driver;
+mod fork;
 mod input;
 mod large_packets;
 mod member;

@@ -14,7 +14,7 @@ use openraft::raft::{
 use tokio::sync::oneshot;
 
 use super::shared::{Config, Contact, Raft, Shared};
-use super::{changes, member, moves, restart};
+use super::{changes, fork, member, moves, restart};
 use crate::error::QuorumError;
 use crate::message::{Append, Envelope, Message, Piece, Reply, Rpc};
 use crate::platform::Platform;
@@ -62,6 +62,11 @@ fn status<P: Platform>(shared: &Arc<Shared<P>>, asker: Option<(Voter, Option<Quo
         let is_voter = changes::voter_ids(shared).contains(&shared.own.id);
         if quorum.is_some() && (own.is_none() || own == quorum) && !is_voter {
             shared.volatile().caller = Some(asker.address_on(shared.listener()).clone());
+        }
+        match (quorum, own) {
+            (Some(_), None) => shared.volatile().calling_member = Some(asker.id.node),
+            (Some(quorum), Some(_)) => fork::ask_back(shared, &asker, quorum),
+            (None, _) => {}
         }
         if quorum.is_none() || quorum == own {
             restart::ask_back(shared, &asker);
@@ -115,6 +120,8 @@ async fn dispatch<P: Platform>(
     envelope: Envelope,
     rpc: Rpc,
 ) -> Outcome {
+    note_calling_member(shared, &envelope);
+    fork::check(shared, &envelope, &rpc)?;
     check(shared, &envelope)?;
     if shared.raft.get().is_none() {
         let (task, cluster_id, quorum) =
@@ -164,6 +171,13 @@ async fn dispatch<P: Platform>(
             response.await.map_err(stopped)?.map_err(|_| "it cannot take the leadership")?;
             Ok(Reply::Accepted)
         }
+    }
+}
+
+/// A request for this node id, under any directory id, shows that its cluster has a quorum.
+fn note_calling_member<P: Platform>(shared: &Shared<P>, envelope: &Envelope) {
+    if shared.raft.get().is_none() && envelope.to.0.node == shared.own.id.node {
+        shared.volatile().calling_member = Some(envelope.from.0.node);
     }
 }
 

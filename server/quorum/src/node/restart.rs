@@ -22,7 +22,7 @@ const POLL_MS: u64 = 2;
 /// The time after the start from which on a wait is logged.
 const QUIET_MS: u64 = 2_000;
 
-fn position(last: Option<LogId>) -> (u64, u64) {
+pub(super) fn position(last: Option<LogId>) -> (u64, u64) {
     last.map_or((0, 0), |last| (last.leader_id.term, last.index))
 }
 
@@ -35,10 +35,10 @@ pub(super) fn abstention<P: Platform>(shared: &Shared<P>, term: u64) -> Option<V
 }
 
 pub(super) fn begin<P: Platform>(shared: &Shared<P>, configured: Vec<Address>) {
-    // A status is up to an election timeout old when it arrives.
-    let expiry = shared.instant().plus_ms(shared.timing.lease_ms + shared.timing.election_ms);
+    let expiry = shared.instant().plus_ms(shared.timing.listen_ms());
     let wait_ms = shared.options.restart_wait_ms;
-    let check = RestartCheck::new(&shared.status(), configured, expiry, wait_ms);
+    let has_bootstrap = !shared.options.bootstrap.is_empty();
+    let check = RestartCheck::new(&shared.status(), configured, has_bootstrap, expiry, wait_ms);
     shared.volatile().restart.check = Some(check);
 }
 
@@ -134,7 +134,8 @@ fn step<P: Platform>(shared: &Shared<P>) -> Option<Floor> {
                     "this node is the only voter by its own disk, and waits for the controllers \
                      at {silent} to confirm that the disk is no old copy. Start them; if they are \
                      gone for good, remove them from controller.quorum.voters and \
-                     controller.quorum.bootstrap.servers, and restart this node"
+                     controller.quorum.bootstrap.servers, and restart this node. If one of them is \
+                     this node, list its advertised address instead"
                 );
             }
             None
@@ -199,7 +200,7 @@ pub(super) async fn refuse_clone<P: Platform>(shared: Arc<Shared<P>>) {
                 format!("this is a copy of the voter {}, which runs at {address}", shared.id()),
                 "give this node its own node.id and empty directories, or stop the original first",
             );
-            return shared.fail(QuorumError { is_clone: true, ..error });
+            return shared.fail(QuorumError { is_copy: true, ..error });
         }
         if leader.is_some() {
             return;

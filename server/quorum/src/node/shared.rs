@@ -48,6 +48,12 @@ impl Timing {
         let election_ms = election_ms.clamp(10, 3_600_000);
         Timing { election_ms, heartbeat_ms: election_ms / 4, lease_ms: election_ms * 8 / 5 }
     }
+
+    /// The time after a start within which every other voter calls, and every lease that rests on
+    /// an earlier run ends. A status is up to an election timeout old when it arrives.
+    pub(super) fn listen_ms(self) -> u64 {
+        self.lease_ms + self.election_ms
+    }
 }
 
 pub(super) fn millis(ms: u64) -> Duration {
@@ -94,6 +100,8 @@ pub(super) struct Volatile {
     pub(super) was_asked: bool,
     /// That controller's address, if this node is no voter and may join the controller's quorum.
     pub(super) caller: Option<Address>,
+    /// A member of a quorum that has called since that step, while this node has no quorum.
+    pub(super) calling_member: Option<BrokerId>,
     /// The requests for its status that this process has responded to.
     pub(super) statuses: u64,
     /// The controllers that have asked lately, without being members.

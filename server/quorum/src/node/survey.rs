@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use corelog_core::metadata::image::Address;
-use corelog_core::quorum::forming::{Action, Forming, NodeStatus, Step, rivalry};
+use corelog_core::quorum::forming::{Action, Caller, Forming, NodeStatus, Step, rivalry};
 use corelog_core::quorum::request::Leader;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -106,7 +106,8 @@ async fn ask<P: Platform>(
 
 /// Returns when the node has a leader.
 async fn survey<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), QuorumError> {
-    let mut forming = Forming::new(shared.instant(), configured(&shared.options));
+    let listen_ms = shared.timing.listen_ms();
+    let mut forming = Forming::new(shared.instant(), configured(&shared.options), listen_ms);
     let mut requests = FuturesUnordered::new();
     while shared.view().leader.is_none() {
         if std::mem::take(&mut shared.volatile().was_asked) {
@@ -115,8 +116,12 @@ async fn survey<P: Platform>(shared: &Arc<Shared<P>>) -> Result<(), QuorumError>
         if let Some(caller) = shared.volatile().caller.take() {
             forming.called_from(caller);
         }
-        let Step { ask: addresses, mut verdict, deadline } =
-            forming.step(shared.instant(), &shared.status());
+        let (now, own) = (shared.instant(), shared.status());
+        let member = shared.volatile().calling_member.take().map(Caller::Controller);
+        for caller in member.into_iter().chain(shared.client.take_follower().map(Caller::Broker)) {
+            forming.called_by(now, caller, &own);
+        }
+        let Step { ask: addresses, mut verdict, deadline } = forming.step(now, &own);
         for address in addresses {
             requests.push(ask(shared, address));
         }

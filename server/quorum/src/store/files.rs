@@ -69,7 +69,8 @@ fields!(SeedFile: id, timestamp, epoch, checksum);
 pub(crate) struct Standing {
     pub(crate) cluster_id: Option<Arc<str>>,
     pub(crate) quorum: Option<QuorumId>,
-    /// Whether the cluster has had a quorum without this identity.
+    /// Whether the cluster has had a quorum without this identity. With a `quorum`: whether the
+    /// cluster has a history that this directory contradicts, so that it must not be used.
     pub(crate) is_lost: bool,
 }
 fields!(Standing: cluster_id, quorum, is_lost);

@@ -172,6 +172,10 @@ impl Cluster {
 
     /// An empty disk gets a new identity.
     pub(super) async fn start_with(&self, options: Options) {
+        self.try_start(options).await.unwrap();
+    }
+
+    pub(super) async fn try_start(&self, options: Options) -> Result<(), QuorumError> {
         let address = options.endpoints[0].1.clone();
         let node = address.host[1..].parse().unwrap();
         let disk = self.disk(node);
@@ -182,8 +186,9 @@ impl Cluster {
         }
         let contents = load(&disk).await.unwrap();
         let platform = Arc::new(Machine(self.clone(), node));
-        let started = Node::start(platform, Arc::new(disk), contents, options).await.unwrap();
+        let started = Node::start(platform, Arc::new(disk), contents, options).await?;
         self.world().nodes.insert(node, (address, started));
+        Ok(())
     }
 
     /// Starts the nodes 1 to 3, and returns the leader and the followers once all have caught up.

@@ -7,6 +7,7 @@ mod faults;
 mod large_packets;
 mod messages;
 mod restarts;
+mod sole_voters;
 mod voters;
 
 use corelog_core::metadata::image::Address;

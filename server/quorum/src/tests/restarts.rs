@@ -1,6 +1,5 @@
 //! Voters that return with a rolled-back disk, or with an empty one.
 
-use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::request::{Request, VoterChange};
 
 use super::cluster::{Cluster, simulate, sleep};
@@ -34,72 +33,6 @@ fn a_rolled_back_voter_and_a_lagging_one_wait_for_the_third() {
             assert_eq!(cluster.active_within(200).await, intact);
             sleep(500).await;
             cluster.expect(restored, 0..5).await;
-        });
-    }
-}
-
-#[test]
-fn a_voter_that_is_restored_to_when_it_was_alone_does_not_lead_alone() {
-    // Whether its settings list the others, and for how long those are down at its start.
-    for (lists_others, down_ms) in [(true, 60_000), (true, 0), (false, 0)] {
-        simulate(async |cluster| {
-            let alone = || Options { voters: vec![(BrokerId(1), address(1))], ..options(1) };
-            let joining = |node| Options {
-                voters: Vec::new(),
-                auto_join: Some(true),
-                bootstrap: vec![address(1)],
-                ..options(node)
-            };
-            cluster.start_with(alone()).await;
-            cluster.active_within(200).await;
-            cluster.write(1, 0..2).await;
-            let copy = cluster.disk(1).state().files.clone();
-            for node in 2..=3 {
-                cluster.start_with(joining(node)).await;
-                sleep(2_000).await;
-                assert!(is_voter(&cluster, 1, node).await);
-            }
-            cluster.write(1, 2..5).await;
-            cluster.kill(1);
-            sleep(3_000).await;
-            let down = if down_ms > 0 { &[2, 3][..] } else { &[] };
-            down.iter().for_each(|node| cluster.kill(*node));
-            let leaderships = cluster.world().leaderships.len();
-            cluster.disk(1).state().files = copy;
-            cluster.start_with(if lists_others { options(1) } else { alone() }).await;
-            sleep(down_ms).await;
-            assert_eq!(cluster.world().leaderships.len(), leaderships, "it has led alone");
-            for node in down {
-                cluster.start_with(joining(*node)).await;
-            }
-            sleep(5_000).await;
-            cluster.expect(1, 0..5).await;
-        });
-    }
-}
-
-#[test]
-fn a_sole_voter_leads_again_once_most_of_its_listed_controllers_respond() {
-    // The nodes that run besides, and whether it leads after 2 s and after the wait.
-    for (others, leads) in [(&[2, 3][..], [true; 2]), (&[2], [false, true]), (&[], [false; 2])] {
-        simulate(async |cluster| {
-            let own = || Options {
-                voters: vec![(BrokerId(1), address(1))],
-                bootstrap: (1..=3).map(address).collect(),
-                ..options(1)
-            };
-            cluster.start_with(own()).await;
-            cluster.active_within(200).await;
-            cluster.kill(1);
-            sleep(100).await;
-            for node in others {
-                cluster.start_with(Options { voters: Vec::new(), ..options(*node) }).await;
-            }
-            cluster.start_with(own()).await;
-            for (ms, leads) in [2_000, 10_000].into_iter().zip(leads) {
-                sleep(ms).await;
-                assert_eq!(cluster.active().await, leads.then_some(1), "{others:?} {ms}");
-            }
         });
     }
 }

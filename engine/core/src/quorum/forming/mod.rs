@@ -4,8 +4,10 @@
 //!
 //! Only forming and the [`RestartCheck`] bear on safety. A quorum is seeded when every listed voter
 //! has none, and each node joins at most one, so at most one gets a majority of them. A campaign is
-//! only a pre-vote.
+//! only a pre-vote. Empty nodes may also stand in the place of a cluster's controllers, so no
+//! quorum is seeded while that cluster's nodes call.
 
+mod fork;
 mod notice;
 mod restart;
 mod status;
@@ -15,7 +17,8 @@ mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-pub use notice::{Asked, FormingNotice};
+pub use fork::SoleVoter;
+pub use notice::{Asked, Caller, FormingNotice};
 pub use restart::{Checked, Floor, RestartCheck};
 pub use status::{Member, NodeStatus, QuorumId, Stage};
 use verdict::Responses;
@@ -42,12 +45,20 @@ pub const LASTING_OUTAGE_MS: u64 = 30_000;
 /// The most callers that are asked in return.
 const MAX_CALLERS: usize = 8;
 
+/// The time after a call of an existing cluster for which no quorum is seeded. It is longer than
+/// the pauses of any caller.
+const CALLED_MS: u64 = 5_000;
+
 /// One period without a leader.
 #[derive(Debug)]
 pub struct Forming {
     configured: Vec<Address>,
     /// The last members of a quorum that have asked this node.
     callers: VecDeque<Address>,
+    /// The time for which a node that would be the only voter first waits to be called.
+    listen_ms: u64,
+    /// A node of an existing cluster that has called, and the time of the last such call.
+    called: Option<(Caller, Instant)>,
     since: Instant,
     /// The last time at which no majority was known to be missing.
     had_majority: Instant,
@@ -73,11 +84,13 @@ pub struct Step {
 impl Forming {
     /// Begins a period. `configured` has the other controllers of the settings.
     #[must_use]
-    pub fn new(now: Instant, configured: Vec<Address>) -> Forming {
+    pub fn new(now: Instant, configured: Vec<Address>, listen_ms: u64) -> Forming {
         let (responses, due, notices) = Default::default();
         Forming {
             configured,
             callers: VecDeque::new(),
+            listen_ms,
+            called: None,
             since: now,
             had_majority: now,
             responses,
@@ -109,6 +122,20 @@ impl Forming {
         self.callers.truncate(MAX_CALLERS);
     }
 
+    /// A node of an existing cluster has taken the node `own` for one of its controllers.
+    pub fn called_by(&mut self, now: Instant, caller: Caller, own: &NodeStatus) {
+        // The seed is the history that such a broker has.
+        let has_seed = matches!(own.stage, Stage::Unformed { has_seed: true, .. });
+        if !(has_seed && matches!(caller, Caller::Broker(_))) {
+            // The log names one caller, not each in turn.
+            self.called = Some((self.recent_caller(now).unwrap_or(caller), now));
+        }
+    }
+
+    fn recent_caller(&self, now: Instant) -> Option<Caller> {
+        self.called.filter(|(_, at)| now.ms_since(*at) < CALLED_MS).map(|(caller, _)| caller)
+    }
+
     /// Decides for a node with this status.
     pub fn step(&mut self, now: Instant, own: &NodeStatus) -> Step {
         let addresses = self.addresses(own);
@@ -120,6 +147,12 @@ impl Forming {
             due.take_if(|due| *due <= now).is_some()
         });
         let mut verdict = verdict::verdict(own, &addresses, &self.responses);
+        if let Some(Action::Found(_, voters)) = &verdict.action {
+            let is_early = voters.len() == 1 && now.ms_since(self.since) < self.listen_ms;
+            let caller = self.recent_caller(now);
+            verdict.notices.extend(caller.map(FormingNotice::Called));
+            verdict.action.take_if(|_| is_early || caller.is_some());
+        }
         if verdict.action == Some(Action::Campaign) {
             let is_silent = addresses.iter().any(|address| !self.responses.contains_key(address));
             let waits_from = self.campaigned.or(is_silent.then_some(self.since));

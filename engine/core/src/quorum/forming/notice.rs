@@ -10,6 +10,15 @@ use crate::quorum::notice::Severity;
 /// A node, and the address at which it was asked.
 pub type Asked = (BrokerId, Address);
 
+/// A node that shows that a cluster exists already.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Caller {
+    /// A member of a quorum.
+    Controller(BrokerId),
+    /// A broker that has the metadata of a quorum.
+    Broker(BrokerId),
+}
+
 /// One line of the log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FormingNotice {
@@ -33,6 +42,8 @@ pub enum FormingNotice {
     VoterLost(Asked),
     /// These nodes each have the metadata of a single node.
     SeveralSeeds(Vec<BrokerId>),
+    /// This node would form a new cluster, but a node of an existing one calls it.
+    Called(Caller),
     /// This node only joins an existing quorum, and none of these addresses has one.
     NoQuorum(Vec<Address>),
     /// This node has lost its quorum directory, and has found no quorum.
@@ -64,7 +75,7 @@ impl FormingNotice {
             | LastingOutage
             | NoMajority(..) => Severity::Warning,
             WrongNode(..) | OtherVoters(..) | OtherCluster(..) | OtherQuorum(_) | OnlyJoins(_)
-            | UnusedSeed(_) | SeveralSeeds(_) => Severity::Error,
+            | UnusedSeed(_) | SeveralSeeds(_) | Called(_) => Severity::Error,
         }
     }
 
@@ -101,6 +112,29 @@ fn node((id, address): &Asked) -> String {
 
 fn ids(ids: &[BrokerId]) -> String {
     ids.iter().map(|id| id.0.to_string()).collect::<Vec<_>>().join(", ")
+}
+
+fn called(caller: Caller) -> String {
+    let (kind, id, remedy) = match caller {
+        Caller::Controller(id) => (
+            "controller",
+            id,
+            "To rejoin that cluster, list all its voters in this node's settings, and restart",
+        ),
+        Caller::Broker(id) => (
+            "broker",
+            id,
+            "To keep that cluster, start its controllers, restore this node's directories, or \
+             follow docs/failures.md for a majority that is lost for good; in a migration, stop \
+             this node, empty its directories and run `corelog migrate controllers`",
+        ),
+    };
+    format!(
+        "{NOT_FORMED}: the {kind} {} of an existing cluster takes this node for one of its \
+         controllers, and a new quorum would lack that cluster's topics. {remedy}. To start a new \
+         cluster, stop all nodes of the old one",
+        id.0
+    )
 }
 
 impl FormingNotice {
@@ -143,6 +177,7 @@ impl FormingNotice {
                 voters / 2 + 1,
                 missing.iter().map(node).collect::<Vec<_>>().join(", ")
             ),
+            Called(caller) => called(*caller),
             _ => self.disagreement(),
         }
     }

@@ -73,6 +73,9 @@ pub struct RestartCheck {
     untried: Vec<Address>,
     /// The addresses of the settings, but this node's, and whether each has responded.
     configured: BTreeMap<Address, bool>,
+    /// Whether the node has yet to find itself among its bootstrap servers, so that one of them may
+    /// be its own address under a name that it cannot reach.
+    may_have_alias: bool,
     /// The other nodes that have responded, and whether at an address of the settings.
     responders: BTreeMap<BrokerId, bool>,
     /// Whether the node has started with a quorum.
@@ -87,14 +90,22 @@ pub struct RestartCheck {
 }
 
 impl RestartCheck {
-    /// Begins the check of a node that starts with the status `own`.
+    /// Begins the check of a node that starts with the status `own`. Some of the `configured`
+    /// addresses may be bootstrap servers, which have no node ids.
     #[must_use]
-    pub fn new(own: &NodeStatus, configured: Vec<Address>, expiry: Instant, wait_ms: u64) -> Self {
+    pub fn new(
+        own: &NodeStatus,
+        configured: Vec<Address>,
+        has_bootstrap: bool,
+        expiry: Instant,
+        wait_ms: u64,
+    ) -> Self {
         let listed = match &own.stage {
             Stage::Unformed { voters, .. } => voters.iter().map(|(id, _)| *id).collect(),
             Stage::Joining | Stage::Lost | Stage::Member(_) => Vec::new(),
         };
         let is_own = |address: &Address| own.voter.endpoints.iter().any(|(_, at)| at == address);
+        let may_have_alias = has_bootstrap && !configured.iter().any(is_own);
         let others = configured.iter().filter(|address| !is_own(address));
         let others = others.map(|address| (address.clone(), false)).collect();
         let (untried, (witnesses, blocks_since, needed, progressed)) =
@@ -107,6 +118,7 @@ impl RestartCheck {
             listed,
             untried,
             configured: others,
+            may_have_alias,
             responders: BTreeMap::new(),
             was_member: own.member().is_some(),
             witnesses,
@@ -121,6 +133,7 @@ impl RestartCheck {
         self.untried.retain(|address| address != at);
         if status.is_some_and(|it| it.voter.id.node == self.node) {
             self.configured.remove(at);
+            self.may_have_alias = false;
         }
         if let Some(status) = status.filter(|it| it.voter.id.node != self.node) {
             let listed = self.configured.get_mut(at).map(|has_responded| *has_responded = true);
@@ -164,7 +177,7 @@ impl RestartCheck {
         let is_known = !others.is_empty();
         others.remove(&own.voter.id.node);
         if is_known && others.is_empty() {
-            return self.step_alone(now, member);
+            return self.step_alone(now, own.voter.id, member);
         }
         let is_up = |node: &BrokerId| self.of_node(*node).any(|it| it.address.is_some());
         let mut down = Vec::from_iter(others.iter().copied().filter(|node| !is_up(node)));
@@ -197,14 +210,17 @@ impl RestartCheck {
     }
 
     /// Decides while no known log has another voter.
-    fn step_alone(&mut self, now: Instant, own: &Member) -> Checked {
+    fn step_alone(&mut self, now: Instant, id: VoterId, own: &Member) -> Checked {
         let silent = self.configured.iter().filter(|(_, has_responded)| !**has_responded);
         let silent = Vec::from_iter(silent.map(|(address, _)| address.clone()));
         // A controller that has moved calls from its new address.
         let moved = self.responders.values().filter(|is_listed| !**is_listed).count();
         // A quorum without an entry was just founded or recovered, in the absence of the others.
-        let missing = if own.last_entry.1 == 0 { 0 } else { silent.len().saturating_sub(moved) };
-        let has_majority = missing * 2 <= self.configured.len();
+        // If an earlier run has founded it, the disk may be a copy from that moment.
+        let is_new = own.last_entry.1 == 0 && !(self.was_member && own.quorum.is_founded_by(id));
+        let missing = if is_new { 0 } else { silent.len().saturating_sub(moved) };
+        let aliases = usize::from(self.may_have_alias).min(missing);
+        let has_majority = (missing - aliases) * 2 <= self.configured.len() - aliases;
         self.blocks_since = has_majority.then(|| self.blocks_since.unwrap_or(now));
         let is_overdue = self.blocks_since.is_some_and(|at| now.ms_since(at) >= self.wait_ms);
         // Only a voter sends the requests that the check holds up, and this node cannot reach it.

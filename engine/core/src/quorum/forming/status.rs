@@ -5,11 +5,25 @@ use std::sync::Arc;
 use crate::id::LeaderEpoch;
 use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId};
-use crate::quorum::voters::{Voter, position_of};
+use crate::quorum::voters::{Voter, VoterId, position_of};
 
 /// The random id of a quorum. A cluster gets a new one when it is recovered from a survivor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct QuorumId(pub [u8; 16]);
+
+impl QuorumId {
+    /// The id of a cluster's first quorum. It ends like the directory id of its founder, which
+    /// tells it from the id of a recovered quorum.
+    #[must_use]
+    pub fn founded_by(founder: VoterId, mut random: [u8; 16]) -> QuorumId {
+        random[8..].copy_from_slice(&founder.directory.0[8..]);
+        QuorumId(random)
+    }
+
+    pub(super) fn is_founded_by(self, voter: VoterId) -> bool {
+        self == QuorumId::founded_by(voter, self.0)
+    }
+}
 
 /// The status of one controller.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -230,7 +230,7 @@ fn the_voter_with_the_longest_log_campaigns_once_a_majority_has_no_leader() {
 #[test]
 fn a_campaign_waits_briefly_for_a_silent_voter_and_for_the_previous_campaign() {
     let at = |ms| Instant(0).plus_ms(ms);
-    let mut forming = Forming::new(at(0), Vec::new());
+    let mut forming = Forming::new(at(0), Vec::new(), 0);
     assert_eq!(forming.step(at(0), &idle(1)).ask, [address(2), address(3)]);
     forming.responded(at(1), address(2), Ok(idle(2)));
     for (ms, campaigns) in [(1, false), (39, false), (40, true), (41, false), (80, true)] {
@@ -241,7 +241,7 @@ fn a_campaign_waits_briefly_for_a_silent_voter_and_for_the_previous_campaign() {
 
 #[test]
 fn a_wait_is_logged_after_a_second_and_every_minute_and_a_request_ends_a_pause() {
-    let mut forming = Forming::new(Instant(0), Vec::new());
+    let mut forming = Forming::new(Instant(0), Vec::new(), 0);
     let (own, mut now, mut logged) = (listing(1, &[1, 2], false), Instant(0), Vec::new());
     while now < Instant(0).plus_ms(130_000) {
         let step = forming.step(now, &own);
@@ -261,7 +261,7 @@ fn a_wait_is_logged_after_a_second_and_every_minute_and_a_request_ends_a_pause()
 #[test]
 fn a_caller_is_asked_in_return_only_by_a_node_that_knows_its_cluster() {
     for (own, is_asked) in [(of("a", wiped(1)), true), (wiped(1), false)] {
-        let mut forming = Forming::new(Instant(0), Vec::new());
+        let mut forming = Forming::new(Instant(0), Vec::new(), 0);
         forming.called_from(address(7));
         assert_eq!(forming.step(Instant(0), &own).ask.contains(&address(7)), is_asked);
     }
@@ -270,7 +270,7 @@ fn a_caller_is_asked_in_return_only_by_a_node_that_knows_its_cluster() {
 #[test]
 fn a_recovery_is_advised_only_after_a_majority_has_been_missing_for_long() {
     for (returns_at_s, expected) in [(2, &[][..]), (29, &[]), (100, &[30, 90])] {
-        let mut forming = Forming::new(Instant(0), Vec::new());
+        let mut forming = Forming::new(Instant(0), Vec::new(), 0);
         let mut advised = Vec::new();
         for second in 0..130 {
             let now = Instant(0).plus_ms(second * 1_000);
@@ -282,5 +282,91 @@ fn a_recovery_is_advised_only_after_a_majority_has_been_missing_for_long() {
             }
         }
         assert_eq!(advised, expected, "a second voter returns after {returns_at_s} s");
+    }
+}
+
+#[test]
+fn no_quorum_is_seeded_while_an_existing_cluster_calls() {
+    let (controller, broker) = (Caller::Controller(BrokerId(7)), Caller::Broker(BrokerId(7)));
+    let (alone, grown) = (|| listing(1, &[1], false), || listing(1, &[1], true));
+    // The node, who calls it in its first 2 s, and the time at which it seeds a quorum.
+    let rows = [
+        (alone(), None, 1_300),
+        (alone(), Some(controller), 7_000),
+        (alone(), Some(broker), 7_000),
+        (grown(), Some(controller), 7_000),
+        (grown(), Some(broker), 1_300),
+        (listing(1, &[1, 2], false), None, 0),
+        (listing(1, &[1, 2], false), Some(broker), 7_000),
+    ];
+    for (row, (own, caller, expected)) in rows.into_iter().enumerate() {
+        let (mut forming, mut notices) = (Forming::new(Instant(0), Vec::new(), 1_300), Vec::new());
+        let seeded = (0..10_000).step_by(100).find(|ms| {
+            let now = Instant(0).plus_ms(*ms);
+            if let Some(caller) = caller.filter(|_| *ms <= 2_000) {
+                forming.called_by(now, caller, &own);
+            }
+            forming.responded(now, address(2), Ok(listing(2, &[1, 2], false)));
+            let verdict = forming.step(now, &own).verdict;
+            notices.extend(verdict.notices);
+            verdict.action.is_some()
+        });
+        assert_eq!(seeded, Some(expected), "row {row}");
+        let named = caller.filter(|_| expected == 7_000).map(FormingNotice::Called);
+        assert_eq!(notices, Vec::from_iter(named), "row {row}");
+    }
+}
+
+#[test]
+fn only_a_recovered_quorum_without_an_entry_restarts_without_the_listed_controllers() {
+    let (founded, recovered) = (QuorumId::founded_by(voter(1).id, [9; 16]), QuorumId([9; 16]));
+    for (quorum, passes) in [(founded, false), (recovered, true)] {
+        let own = member(1, |it| {
+            (it.quorum, it.voters, it.last_entry) = (quorum, vec![voter(1)], (0, 0));
+        });
+        let listed = Vec::from_iter((1..=3).map(address));
+        let mut check = RestartCheck::new(&own, listed.clone(), true, Instant(0), 0);
+        listed.iter().for_each(|at| check.responded(Instant(0), at, None));
+        assert_eq!(matches!(check.step(Instant(0), &own), Checked::Passed(_)), passes);
+    }
+}
+
+#[test]
+fn a_sole_voter_is_refuted_only_by_a_history_that_it_has_forgotten() {
+    let (id, recovered) = (voter(1).id, QuorumId([8; 16]));
+    let [founded, earlier] = [7, 9].map(|byte| QuorumId::founded_by(id, [byte; 16]));
+    let leader = SoleVoter {
+        id,
+        quorum: founded,
+        members: vec![id],
+        since: (3, 5),
+        applied: (4, 8),
+        leads: true,
+    };
+    let waiting = SoleVoter { leads: false, ..leader.clone() };
+    let adding = SoleVoter { members: vec![id, voter(2).id], ..leader };
+    let survivor = SoleVoter { quorum: recovered, ..leader.clone() };
+    let other = |quorum, last_entry, voters: &[i32]| {
+        let voters = Vec::from_iter(voters.iter().copied().map(voter));
+        member(2, |it| (it.quorum, it.last_entry, it.voters) = (quorum, last_entry, voters))
+    };
+    let follower = member(2, |it| (it.quorum, it.leader) = (founded, Some(voter(1))));
+    let rows = [
+        ("was added later", &leader, other(founded, (3, 9), &[1, 2]), true),
+        ("has replaced it", &leader, other(founded, (6, 9), &[2, 3]), true),
+        ("has missed its removal", &leader, other(founded, (3, 4), &[1, 2]), false),
+        ("was a deposed leader", &leader, other(founded, (2, 90), &[1, 2]), false),
+        ("knows of its removal", &leader, other(founded, (3, 9), &[1]), false),
+        ("is taking its removal", &leader, follower, false),
+        ("is being added", &adding, other(founded, (4, 9), &[1, 2]), false),
+        ("can still be followed", &waiting, other(founded, (5, 9), &[1, 2]), false),
+        ("contradicts applied entries", &waiting, other(founded, (4, 7), &[1, 2]), true),
+        ("is in its first quorum", &leader, other(earlier, (1, 9), &[1, 2]), true),
+        ("is in a stranger's quorum", &leader, other(earlier, (9, 9), &[2, 3]), false),
+        ("is in the quorum before a recovery", &survivor, other(earlier, (9, 9), &[1, 2]), false),
+        ("has no quorum", &leader, fresh(2), false),
+    ];
+    for (name, own, other, expected) in rows {
+        assert_eq!(own.is_refuted_by_status(&other), expected, "the other {name}");
     }
 }

@@ -126,6 +126,35 @@ fn a_controller_without_a_broker_serves_one() {
 }
 
 #[test]
+fn an_empty_controller_forms_no_cluster_while_a_broker_of_the_old_one_calls() {
+    let cluster = Cluster::new();
+    cluster.configure(1, "controller", &cluster.voters(1));
+    cluster.configure(2, "broker", &cluster.voters(1));
+    let [controller, broker] = cluster.start([1, 2]);
+    create(&broker, "t", 1);
+    stop([controller]);
+    let unmounted = cluster.data(1).with_extension("unmounted");
+    fs::rename(cluster.data(1), &unmounted).expect("it is ours");
+
+    // On a busy machine the broker may need longer than usual to call.
+    let patient = ["start", "--set", "controller.quorum.election.timeout.ms=10000"];
+    let mut start = cluster.command(1, &patient);
+    let mut child = start.stderr(Stdio::piped()).spawn().expect("the binary starts");
+    let log = BufReader::new(child.stderr.take().expect("piped")).lines();
+    let outcome = log.map_while(Result::ok).find(|it| it.contains(" the controller quorum"));
+    child.kill().and_then(|()| child.wait()).expect("our own child");
+    let outcome = outcome.expect("a line");
+    assert!(outcome.contains("the broker 2 of an existing cluster"), "{outcome}");
+
+    fs::remove_dir_all(cluster.data(1)).expect("it is ours");
+    let migrate = ["migrate", "controllers", "--founder", "1", "--from", "old", "--dry-run"];
+    refused(&cluster.run(1, &migrate), 2, &["in place of controller.quorum.voters"]);
+    fs::rename(unmounted, cluster.data(1)).expect("it is ours");
+    let _controller = cluster.start([1]);
+    has(&broker, "t");
+}
+
+#[test]
 fn the_controllers_threads_may_use_every_core() {
     let cluster = Cluster::new();
     cluster.configure(1, "broker,controller", &cluster.servers(1));
