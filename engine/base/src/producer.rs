@@ -80,6 +80,8 @@ pub struct Producers {
     now: Instant,
     /// When the new producers that this leader has taken no longer count against its rate.
     paid_at: Option<Instant>,
+    /// The first look for expired producers.
+    first_look: Option<Instant>,
 }
 
 /// A transaction that a marker has ended.
@@ -152,6 +154,7 @@ impl Producers {
             awaited: Awaited::default(),
             now: Instant::default(),
             paid_at: None,
+            first_look: None,
         }
     }
 
@@ -410,10 +413,11 @@ impl Producers {
     pub fn expire(&mut self, now: Timestamp, max_age_ms: i64) -> bool {
         self.awaited.expire(now, max_age_ms);
         let now = Now { instant: self.now, wall: now };
+        let spares = self.spares(now.instant, max_age_ms);
         let expired: Vec<ProducerId> = self
             .entries
             .iter()
-            .filter(|(_, entry)| entry.open().is_none())
+            .filter(|(_, entry)| entry.open().is_none() && !spares(entry.written))
             .filter(|(_, one)| has_expired(one.latest().timestamp, one.written, now, max_age_ms))
             .map(|(id, _)| *id)
             .take(EXPIRED_AT_ONCE)

@@ -85,8 +85,8 @@ impl Producers {
     /// that have been for [`RETRY_MS`]. It forgets about a thousand at most, and says whether those
     /// were all.
     pub fn expire_parked(&mut self, now: Now, max_age_ms: i64, kept: usize) -> bool {
-        let before = self.parked.len();
-        while let Some(oldest) = self.parked.oldest() {
+        let (before, spares) = (self.parked.len(), self.spares(now.instant, max_age_ms));
+        while let Some(oldest) = self.parked.oldest().filter(|one| !spares(one.written)) {
             let is_surplus =
                 self.parked.len() > kept && now.instant.ms_since(oldest.written) >= RETRY_MS;
             if !is_surplus && !has_expired(oldest.timestamp, oldest.written, now, max_age_ms) {
@@ -98,6 +98,19 @@ impl Producers {
             self.dirty.extend(self.parked.pop_oldest());
         }
         true
+    }
+
+    /// Tells by the time of its last write whether a producer stays. One from a snapshot has no
+    /// such time, and may have written just before the first look.
+    pub(super) fn spares(
+        &mut self,
+        now: Instant,
+        max_age_ms: i64,
+    ) -> impl Fn(Instant) -> bool + use<> {
+        let is_early = now != Instant::default()
+            && now.ms_since(*self.first_look.get_or_insert(now))
+                < RETRY_MS.min(max_age_ms.unsigned_abs());
+        move |written| is_early && written == Instant::default()
     }
 
     /// Expiry for a state that is rebuilt from batches, which do not say when they were appended.

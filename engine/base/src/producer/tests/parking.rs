@@ -71,6 +71,19 @@ fn a_parked_producer_is_forgotten_by_the_clock_of_the_broker() {
 }
 
 #[test]
+fn producers_from_a_snapshot_may_retry_however_old_their_timestamps_are() {
+    const DAY: u64 = 86_400_000;
+    let mut seeded = restored(&[written(1, 20).take_all(END)]);
+    seeded.set_limit(1);
+    for (ms, stays) in [(DAY, true), (DAY + RETRY_MS - 1, true), (DAY + RETRY_MS, false)] {
+        let now = Now { wall: at(9 * DAY).wall, ..at(ms) };
+        seeded.set_time(now.instant);
+        assert!(seeded.expire_parked(now, DAY as i64, 0) && seeded.expire(now.wall, DAY as i64));
+        assert_eq!([is_known(&seeded, 0), is_known(&seeded, 19)], [stays; 2], "{ms}");
+    }
+}
+
+#[test]
 fn a_leader_takes_no_more_new_producers_than_are_kept_but_goes_on_taking_them() {
     let new = batch(1_000, 0, 0, 1, 0);
     for (is_crowded, share) in [(false, 1), (true, 10)] {
