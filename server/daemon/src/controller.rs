@@ -95,6 +95,9 @@ impl Controller {
     ) -> Result<Controller, Vec<Refusal>> {
         let (path, mut options) = (home.quorum(), options(config, home.meta.as_ref()));
         options.controller.bootstrap = crate::bootstrap::read(config)?;
+        let own_login = security.to_controllers.sasl.as_ref().and_then(|sasl| sasl.scram_user());
+        options.controller.own_credential =
+            own_login.map(|(user, mechanism)| (user.to_owned(), mechanism as i8));
         let listeners = Listeners {
             addresses: run_settings::bound(config, &own.listeners)?,
             max_frame_bytes: config.connections.request_max_bytes as usize,

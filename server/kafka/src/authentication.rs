@@ -19,7 +19,7 @@ pub(crate) struct Authentication {
     /// Only on a listener with SASL.
     sasl: Option<Box<Authenticator>>,
     is_authenticated: bool,
-    /// Only an image with a higher version is searched for the user.
+    /// Only an image with a higher version is searched for the user or the token.
     checked_version: u64,
     /// Only on a listener without SASL.
     watch: RevocationWatch,
@@ -127,9 +127,9 @@ impl Authentication {
         };
         // Another shard, to which the connection has moved, may have an older image.
         if broker.shard.image_version() > self.checked_version {
-            if sasl.is_user_removed(&ImageCredentials(broker.image())) {
+            if let Some(why) = sasl.revocation(&ImageCredentials(broker.image())) {
                 client.meter.login(LoginEvent::Expired);
-                return Err(Close::because("its user has been removed".to_owned()));
+                return Err(Close::because(why.to_owned()));
             }
             self.checked_version = broker.shard.image_version();
         }

@@ -42,6 +42,8 @@ pub struct ControllerSettings {
     pub token_check_ms: u64,
     /// The SCRAM credentials with which a new cluster begins.
     pub bootstrap: Vec<Record>,
+    /// The user, and Kafka's number of the SCRAM mechanism, of this node's logins to controllers.
+    pub own_credential: Option<(String, i8)>,
     /// Producer ids in a block.
     pub producer_id_block: u32,
     /// Records after which a decision that need not be atomic continues in another batch.
@@ -65,6 +67,7 @@ impl Default for ControllerSettings {
             allows_unclean_election: false,
             token_check_ms: 3_600_000,
             bootstrap: Vec::new(),
+            own_credential: None,
             producer_id_block: 1_000,
             batch_records: 10_000,
             security_protocols: Vec::new(),

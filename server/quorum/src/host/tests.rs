@@ -15,7 +15,7 @@ use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::request::{ControllerStatus, VoterChange};
 use corelog_core::quorum::voters::Voter;
-use corelog_security::sasl::{Credentials, NoCredentials};
+use corelog_security::sasl::Credentials;
 
 use super::*;
 use crate::message::{Message, Reply};
@@ -81,7 +81,7 @@ impl Front for Echo {
     }
 
     fn credentials(&self) -> Box<dyn Credentials> {
-        Box::new(NoCredentials)
+        Box::new(security::Carol)
     }
 }
 

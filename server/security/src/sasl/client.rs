@@ -101,6 +101,17 @@ impl SaslClient {
         self.mechanism
     }
 
+    /// The user and the mechanism of its logins, if those need a stored SCRAM credential.
+    #[must_use]
+    pub fn scram_user(&self) -> Option<(&str, scram::ScramMechanism)> {
+        match &self.identity {
+            Identity::Password { user, is_token: false, .. } => {
+                Some((user.as_str(), self.mechanism.scram()?))
+            }
+            _ => None,
+        }
+    }
+
     /// Gets an OAuth token in the background, so that even the first login need not wait for one.
     pub fn prepare(&self) {
         if let Identity::Bearer(source) = &self.identity {

@@ -194,6 +194,12 @@ impl ServerExchange {
         if let State::Refused(error) = &self.state { Some(error) } else { None }
     }
 
+    /// The id of the delegation token whose proof the next step checks.
+    #[must_use]
+    pub fn token_id(&self) -> Option<&str> {
+        if let State::Scram(exchange) = &self.state { exchange.token_id() } else { None }
+    }
+
     fn first_step(
         &self,
         token: &[u8],

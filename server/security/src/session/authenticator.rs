@@ -88,6 +88,8 @@ pub struct Authenticator {
     principal: Option<Principal>,
     /// The mechanism of the first login.
     mechanism: Option<Mechanism>,
+    /// The id and the expiry of the delegation token of the last login.
+    token: Option<(String, i64)>,
     expiry_ms: Option<i64>,
     /// When the last re-authentication began.
     renewed_ms: Option<i64>,
@@ -120,6 +122,7 @@ impl Authenticator {
             state,
             principal,
             mechanism: None,
+            token: None,
             expiry_ms: None,
             renewed_ms: None,
         })
@@ -158,13 +161,19 @@ impl Authenticator {
         self.expiry_ms.is_some_and(|expiry| now_ms > expiry)
     }
 
-    /// Whether the session is that of a SCRAM user who has no credential left.
+    /// Why the session must end: its SCRAM user has no credential left, or its delegation token
+    /// is gone, or ends sooner than the client was told.
     #[must_use]
-    pub fn is_user_removed(&self, credentials: &dyn Credentials) -> bool {
+    pub fn revocation(&self, credentials: &dyn Credentials) -> Option<&'static str> {
+        if let Some((id, expiry_ms)) = &self.token {
+            let is_cut = credentials.token(id).is_none_or(|token| token.expiry_ms < *expiry_ms);
+            return is_cut.then_some("its delegation token has been removed or shortened");
+        }
         let is_scram = self.mechanism.is_some_and(|mechanism| mechanism.scram().is_some());
-        let user = self.principal.as_ref().filter(|it| is_scram && !it.is_token_authenticated);
+        let user = self.principal.as_ref().filter(|_| is_scram)?;
         let mut hashes = Mechanism::ALL.iter().filter_map(|mechanism| mechanism.scram());
-        user.is_some_and(|user| hashes.all(|hash| credentials.scram(user.name(), hash).is_none()))
+        let is_removed = hashes.all(|hash| credentials.scram(user.name(), hash).is_none());
+        is_removed.then_some("its user has been removed")
     }
 
     /// Decides on the next frame. It reads only the API key.
@@ -324,6 +333,7 @@ impl Authenticator {
         credentials: &dyn Credentials,
         now_ms: i64,
     ) -> Result<(Vec<u8>, i64), AuthError> {
+        let token_id = tokens.exchange.token_id().map(str::to_owned);
         let (token, principal, expiry_ms) =
             match tokens.exchange.step(token, credentials, now_ms)? {
                 ServerStep::Done { token, principal, expiry_ms } => (token, principal, expiry_ms),
@@ -348,7 +358,7 @@ impl Authenticator {
         let lifetime_ms = by_setting.into_iter().chain(by_credential).min();
         self.expiry_ms = lifetime_ms.map(|ms| now_ms.saturating_add(ms));
         (self.principal, self.mechanism) = (Some(principal), Some(tokens.mechanism));
-        self.state = State::Authenticated;
+        (self.token, self.state) = (token_id.zip(expiry_ms), State::Authenticated);
         Ok((token, lifetime_ms.unwrap_or(0)))
     }
 }

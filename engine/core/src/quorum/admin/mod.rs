@@ -17,7 +17,7 @@ mod tests;
 
 use crate::id::Timestamp;
 use crate::metadata::command::{MAX_RECORDS, Mode};
-use crate::metadata::security::SecurityCommand;
+use crate::metadata::security::{CredentialChange, SecurityCommand, SecurityRefusal};
 use crate::metadata::{Command, Outcome, Record, Refusal, create, delete, grow, quotas, security};
 use crate::quorum::draft::Draft;
 
@@ -35,6 +35,9 @@ const BATCH_OVERHEAD: usize = 61;
 
 /// The most bytes that a batch adds to a record's value.
 const RECORD_OVERHEAD: usize = 15;
+
+const OWN_CREDENTIAL: &str = "the request deletes the credential with which the active controller \
+    logs in to controllers; first restart the nodes, one by one, with another user";
 
 /// Decides an operator's command, as the only voter. Its records are one batch if the draft is new.
 ///
@@ -103,6 +106,9 @@ fn records(
             let (records, result) = features::decide(draft, updates, voters);
             (records, Outcome::Features(result))
         }
+        Command::Security(command) if deletes_own_credential(draft, command) => {
+            (Vec::new(), Outcome::Security(Err(SecurityRefusal::Credential(OWN_CREDENTIAL))))
+        }
         Command::Security(command) => {
             let (records, result) = security::decide(image, command);
             (records, Outcome::Security(result))
@@ -115,6 +121,16 @@ fn records(
         | Command::AllocateProducerIds { .. }
         | Command::RegisterBroker(_)
         | Command::ElectLeaders(_) => panic!("{command:?} is not an operator's command"),
+    })
+}
+
+/// The other voters would close this leader's sessions, and no quorum could add the user again.
+fn deletes_own_credential(draft: &Draft<'_>, command: &SecurityCommand) -> bool {
+    let SecurityCommand::AlterCredentials(changes) = command else { return false };
+    let own = draft.settings().own_credential.as_ref().map(|(user, mechanism)| (user, mechanism));
+    changes.iter().any(|change| match change {
+        CredentialChange::Delete(user, mechanism) => own == Some((user, mechanism)),
+        CredentialChange::Set(_) => false,
     })
 }
 

@@ -1,11 +1,12 @@
 //! Decides AlterUserScramCredentials (KIP-554).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use crate::metadata::image::{Image, StoredCredential};
 use crate::metadata::record::{MAX_STRING, Record, Value};
 use crate::metadata::security::refusal::SecurityRefusal::{self, Credential};
+use crate::metadata::security::tokens;
 
 /// The iterations that Kafka accepts, for both mechanisms.
 pub const SCRAM_ITERATIONS: RangeInclusive<i32> = 4096..=16384;
@@ -29,7 +30,8 @@ pub enum CredentialChange {
 
 type Altered = (Vec<Record>, Vec<(String, Result<(), SecurityRefusal>)>);
 
-/// A user's first refusal stays, and a second change of a user refuses both.
+/// A user's first refusal stays, and a second change of a user refuses both. The delegation
+/// tokens of a user go with its last credential.
 pub(super) fn alter(image: &Image, changes: &[CredentialChange]) -> Altered {
     let mut users: BTreeMap<&str, Result<Record, SecurityRefusal>> = BTreeMap::new();
     let mut count = image.scram_credential_count();
@@ -45,7 +47,14 @@ pub(super) fn alter(image: &Image, changes: &[CredentialChange]) -> Altered {
         };
         users.insert(user, result);
     }
-    let mut records = Vec::new();
+    let removed = changes.iter().filter_map(|change| match change {
+        CredentialChange::Delete(user, deleted) if users[user.as_str()].is_ok() => {
+            let is_kept = |one: i8| one != *deleted && image.scram_credential(user, one).is_some();
+            (!MECHANISMS.into_iter().any(is_kept)).then(|| format!("User:{user}"))
+        }
+        _ => None,
+    });
+    let mut records = tokens::remove_those_of(image, &BTreeSet::from_iter(removed));
     let results = users
         .into_iter()
         .map(|(user, result)| (user.to_owned(), result.map(|record| records.push(record))));

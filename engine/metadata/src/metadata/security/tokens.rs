@@ -1,5 +1,7 @@
 //! Decides the creation, renewal, expiry and removal of delegation tokens (KIP-48, KIP-373).
 
+use std::collections::BTreeSet;
+
 use crate::id::Timestamp;
 use crate::metadata::image::{DelegationToken, HmacCache, Image};
 use crate::metadata::record::{Record, Value};
@@ -103,6 +105,15 @@ pub(super) fn expire(image: &Image, update: &TokenUpdate) -> Changed {
 
 pub(super) fn remove_expired(image: &Image, now: Timestamp) -> Vec<Record> {
     image.tokens().filter(|token| token.end() < now).take(REMOVED_AT_ONCE).map(removal).collect()
+}
+
+/// Removes the tokens that these principals own, and those that they have requested for others,
+/// since a requester knows the token's HMAC.
+pub(super) fn remove_those_of(image: &Image, principals: &BTreeSet<String>) -> Vec<Record> {
+    let is_theirs = |token: &&DelegationToken| {
+        principals.contains(&token.owner) || principals.contains(&token.requester)
+    };
+    image.tokens().filter(is_theirs).map(removal).collect()
 }
 
 fn check_version(image: &Image) -> Result<(), SecurityRefusal> {

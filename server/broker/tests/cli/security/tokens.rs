@@ -9,6 +9,7 @@ use corelog_wire::messages::delegation_tokens::{
     CreateDelegationTokenRequest, CreateDelegationTokenResponse, DescribeDelegationTokenRequest,
     ExpireDelegationTokenRequest, RenewDelegationTokenRequest, TokenPrincipal,
 };
+use corelog_wire::messages::metadata::MetadataRequest;
 
 use super::credentials::{login_with, until};
 use super::{ADMIN, Site, acls};
@@ -84,6 +85,7 @@ fn a_token_has_its_owners_rights_until_it_expires() {
     assert_eq!(expire(&mut bob, &token, -1), Code::None);
     assert_eq!(renew(&mut bob, &token), Code::DelegationTokenNotFound);
     assert!(login(&secured.broker, &token).is_none());
+    until(|| by_token.call(&MetadataRequest::default()).err());
 
     create(&mut bob, None, &[], 1).expect("a token");
     until(|| (owners(&mut admin) == Ok(Vec::new())).then_some(()));

@@ -194,6 +194,9 @@ impl Inbound<'_> {
         let rest = BytesMut::from(&self.buffer[head.length..]);
         let frame = std::mem::replace(&mut self.buffer, rest).freeze().slice(..head.length);
         let session = self.session.as_mut().expect("no SASL step is in progress");
+        if let Some(why) = session.revocation(&*self.server.service.credentials()) {
+            return Err(unauthenticated(why.to_owned()));
+        }
         let response = match session.route(&frame, wall().0) {
             Route::Close(why) => return Err(unauthenticated(why)),
             Route::Authenticate => return self.sasl_step(frame).await,
@@ -209,9 +212,6 @@ impl Inbound<'_> {
                     response = server.respond(&peer, frame) => response,
                     () = self.closed() => None,
                 }
-            }
-            Route::Serve if session.is_user_removed(&*self.server.service.credentials()) => {
-                return Err(unauthenticated("its user has been removed".to_owned()));
             }
             Route::Serve => self.call_service(frame).await?,
         };

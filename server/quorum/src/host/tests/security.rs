@@ -1,6 +1,10 @@
 //! Listeners and connections with TLS and SASL.
 
+use std::sync::atomic::AtomicBool;
+
 use corelog_security::endpoint::{ClientSecurity, EndpointSettings, ListenerSecurity};
+use corelog_security::sasl::TokenOwner;
+use corelog_security::sasl::scram::{ScramCredential, ScramMechanism};
 use corelog_security::session::{Login, LoginStep};
 use corelog_security::tls::authority::Authority;
 
@@ -147,6 +151,41 @@ fn only_an_authenticated_and_authorized_peer_gets_a_status() {
             (other, _) => panic!("row {row}: {:?}", other.map(drop)),
         }
     }
+}
+
+/// The only SCRAM user of these tests.
+pub(super) struct Carol;
+
+static IS_CAROL_REMOVED: AtomicBool = AtomicBool::new(false);
+
+impl Credentials for Carol {
+    fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        let exists = user == "carol" && !IS_CAROL_REMOVED.load(Ordering::SeqCst);
+        exists.then(|| ScramCredential::from_password(mechanism, "right", b"salt", 4096))
+    }
+
+    fn token(&self, _: &str) -> Option<TokenOwner> {
+        None
+    }
+}
+
+#[test]
+fn the_requests_of_the_quorum_end_with_the_removal_of_their_user() {
+    let (mut cluster, ca) = (Cluster::new("removal", 1), Authority::new("ca"));
+    let mut settings = cluster.settings(SaslPlaintext, (&ca, &ca), NODE);
+    let module = "org.apache.kafka.common.security.scram.ScramLoginModule required \
+                  username=\"carol\" password=\"right\";";
+    settings.properties.set("scram-sha-256.sasl.jaas.config", module);
+    for name in ["sasl.enabled.mechanisms", "sasl.mechanism"] {
+        settings.properties.set(name, "SCRAM-SHA-256");
+    }
+    cluster.secure(&settings);
+    cluster.start(0);
+    let to = cluster.open(&cluster.connector(&settings)).unwrap();
+    let (to, status) = cluster.send(to, Message::Status(None).frame(1)).unwrap();
+    assert!(matches!(Reply::of_frame(status, 1), Ok(Reply::Status(_))));
+    IS_CAROL_REMOVED.store(true, Ordering::SeqCst);
+    assert!(cluster.send(to, Message::Status(None).frame(2)).is_err());
 }
 
 #[test]

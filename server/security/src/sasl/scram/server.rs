@@ -113,6 +113,11 @@ impl Challenged {
         Ok((exchange, challenge.into_bytes()))
     }
 
+    /// The id of the delegation token, if the client has named one in place of a user.
+    pub(in crate::sasl) fn token_id(&self) -> Option<&str> {
+        self.is_token.then_some(self.user.as_str())
+    }
+
     /// The credential for a user's proof, unless the user has been deleted. A proof depends on the
     /// challenge's salt, and storing even the same password again changes the salt.
     fn credential(&self, credentials: &dyn Credentials, now_ms: i64) -> Option<ScramCredential> {

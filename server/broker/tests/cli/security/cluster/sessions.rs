@@ -5,8 +5,8 @@ use corelog_security::protocol::SecurityProtocol::SaslSsl;
 use corelog_wire::messages::broker_registration::BrokerRegistrationRequest;
 
 use super::{ADMIN, AUTHORIZER, COMBINED, CONTROLLER, Nodes, TIMEOUT, load, until};
-use crate::printed;
 use crate::quorum::nodes::eventually;
+use crate::{printed, refused};
 
 #[test]
 fn a_controller_closes_the_session_of_a_removed_user() {
@@ -30,6 +30,7 @@ fn a_controller_closes_the_session_of_a_removed_user() {
     let mut session = Connection::open(&nodes.address(CONTROLLER + 1), options).expect("a login");
     let request = BrokerRegistrationRequest::default();
     session.call(&request).expect("a response");
+    refused(&nodes.ask(ADMIN, 1, "user remove node", ""), 1, &["active controller logs in"]);
     printed(nodes.ask(ADMIN, 1, "user remove carol", ""));
     until("the end of the session", || session.call(&request).err());
 }
