@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use corelog_core::acl::{
-    CLUSTER, Decision, Operation, Policy, ResourceType, Subject, WILDCARD_PRINCIPAL, host_text,
-};
+use corelog_core::acl::{CLUSTER, Decision, Operation, Policy, ResourceType, Subject, host_text};
 use corelog_core::metadata::Image;
 use corelog_http_listener::{LogGate, add_challenges};
 use corelog_metrics::monitor::Monitor;
@@ -60,16 +58,17 @@ impl Access {
         self.security.sasl.is_some() || client_auth(&self.security) != ClientAuth::None
     }
 
-    /// Whether a Kafka client can connect without a login. A controller has no such clients.
-    fn serves_anonymous_clients(&self) -> bool {
+    /// Whether a caller on this host, or else on any other, can surely connect without a login.
+    fn admits_anonymous(&self, is_local: bool) -> bool {
         let is_open =
             |it: &ListenerSecurity| it.sasl.is_none() && client_auth(it) != ClientAuth::Required;
-        self.kafka_listeners.is_empty() || self.kafka_listeners.iter().any(is_open)
+        let open = Vec::from_iter(self.kafka_listeners.iter().map(is_open));
+        reaches_open_listener(&open, self.policy.is_some(), is_local)
     }
 
     /// Whether some callers may not learn names.
     pub(crate) fn is_secured(&self) -> bool {
-        self.authenticates() || self.policy.is_some() || !self.serves_anonymous_clients()
+        self.authenticates() || self.policy.is_some() || !self.admits_anonymous(false)
     }
 
     /// Whether the caller gets names, or the response that refuses its request.
@@ -79,35 +78,39 @@ impl Access {
         header: Option<HeaderValue>,
     ) -> Result<Names, Box<Response>> {
         let has_acls = self.monitor.has_current_image();
-        if !self.authenticates() {
-            let may_describe = self.may_describe(peer, header, has_acls).await;
-            return Ok(if may_describe { Names::Shown } else { Names::Hidden });
+        if self.authenticates() {
+            let principal = self.login(peer, header.clone()).await?;
+            if let Some(denial) = self.denial(peer, &principal, has_acls).await {
+                return Err(denial.into());
+            }
+            if !principal.is_anonymous() {
+                return Ok(Names::Shown);
+            }
         }
-        let principal = self.login(peer, header).await?;
-        self.denial(peer, &principal, has_acls).await.map_or(Ok(Names::Shown), |it| Err(it.into()))
+        let may_describe = self.may_describe(peer, header, has_acls).await;
+        Ok(if may_describe { Names::Shown } else { Names::Hidden })
     }
 
-    /// Whether the caller of a listener that demands no login could describe the cluster as a
-    /// Kafka client.
+    /// Whether a caller who needed no login could describe the cluster as a Kafka client.
     async fn may_describe(&self, peer: &Peer, header: Option<HeaderValue>, has_acls: bool) -> bool {
         let user = self.optional_login(peer, header).await;
-        let is_open = self.serves_anonymous_clients();
-        let Some(policy) = &self.policy else { return user.is_some() || is_open };
+        let can_connect = self.admits_anonymous(peer.address.ip().to_canonical().is_loopback());
+        let Some(policy) = &self.policy else { return user.is_some() || can_connect };
         let image = if has_acls { self.monitor.image().await } else { None };
-        let allows = |principal: &Principal, can_connect: bool| {
-            let Some(image) = &image else {
-                return policy.super_users.contains(principal.as_str());
-            };
-            let decision = describe_cluster(image, policy, principal, peer);
-            // Somebody who cannot connect gains nothing from what every client is allowed.
-            let is_for_everybody = match decision {
-                Decision::Acl(acl) => acl.principal == WILDCARD_PRINCIPAL,
-                Decision::NoAclOnResource { .. } => true,
-                Decision::SuperUser | Decision::NoMatchingAcl => false,
-            };
-            decision.is_allowed() && (can_connect || !is_for_everybody)
+        let allows = |principal: &Principal| match &image {
+            Some(image) => describe_cluster(image, policy, principal, peer).is_allowed(),
+            None => policy.super_users.contains(principal.as_str()),
         };
-        user.is_some_and(|user| allows(&user, true)) || allows(&Principal::anonymous(), is_open)
+        let (anonymous, host) = (Principal::anonymous(), host_text(peer.address.ip()));
+        let subject = Subject { principal: anonymous.as_str(), host: &host };
+        // Somebody who cannot connect gains nothing from super.users, or from what everybody may.
+        let is_named = |image: &Arc<Image>| {
+            let acls = image.acls();
+            acls.allows_by_name(subject, Operation::Describe, ResourceType::Cluster, CLUSTER)
+        };
+        user.as_ref().is_some_and(allows)
+            || (can_connect && allows(&anonymous))
+            || image.as_ref().is_some_and(is_named)
     }
 
     /// The Kafka user of a caller on this host. From other hosts, a listener that is not set up for
@@ -198,6 +201,18 @@ impl Access {
     }
 }
 
+/// `open` says for each Kafka listener whether it admits a client without a login. Beside one that
+/// demands a login, such a listener is private, by its address or by a firewall, so only this host
+/// is known to reach it. A controller has no Kafka listener, and counts as open unless it has an
+/// authorizer.
+fn reaches_open_listener(open: &[bool], has_authorizer: bool, is_local: bool) -> bool {
+    match (open, is_local) {
+        ([], _) => is_local || !has_authorizer,
+        (_, true) => open.contains(&true),
+        (_, false) => !open.contains(&false),
+    }
+}
+
 fn client_auth(listener: &ListenerSecurity) -> ClientAuth {
     listener.tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth())
 }
@@ -230,4 +245,24 @@ fn forbid(peer: &Peer, why: &str) -> Response {
         tracing::warn!(peer = %peer.address, "denied an HTTP request: {why}");
     }
     (StatusCode::FORBIDDEN, format!("{why}\n")).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::reaches_open_listener;
+
+    #[test]
+    fn an_open_listener_beside_a_secured_one_is_taken_for_private() {
+        for (open, has_authorizer, from_here_and_from_afar) in [
+            (&[true, true][..], true, [true, true]),
+            (&[false, true], true, [true, false]),
+            (&[false, true], false, [true, false]),
+            (&[false], false, [false, false]),
+            (&[], true, [true, false]),
+            (&[], false, [true, true]),
+        ] {
+            let found = [true, false].map(|it| reaches_open_listener(open, has_authorizer, it));
+            assert_eq!(found, from_here_and_from_afar, "{open:?} {has_authorizer}");
+        }
+    }
 }

@@ -114,15 +114,30 @@ impl Acls {
         }
         if let Some(principal) = &subject.java_spelling()
             && let Decision::Acl(acl) =
-                self.decide(policy, Subject { principal, ..subject }, operation, of, name)
+                self.decide(policy, Subject { principal, ..subject }, operation, of, name, |_| true)
             && acl.permission == Permission::Deny
         {
             return Decision::Acl(acl);
         }
-        self.decide(policy, subject, operation, of, name)
+        self.decide(policy, subject, operation, of, name, |_| true)
     }
 
-    /// The decision of the ACLs for exactly this principal, and for everybody.
+    /// Whether an ALLOW that names this very principal applies, and no DENY. What everybody may
+    /// do does not count, nor does `super.users`.
+    #[must_use]
+    pub fn allows_by_name(
+        &self,
+        subject: Subject<'_>,
+        operation: Operation,
+        of: ResourceType,
+        name: &str,
+    ) -> bool {
+        let is_own = |acl: &Acl| acl.principal == subject.principal;
+        self.decide(&Policy::default(), subject, operation, of, name, is_own).is_allowed()
+    }
+
+    /// The decision of the ACLs for exactly this principal, and for everybody. An ALLOW is passed
+    /// over unless it `counts`.
     fn decide(
         &self,
         policy: &Policy,
@@ -130,6 +145,7 @@ impl Acls {
         operation: Operation,
         of: ResourceType,
         name: &str,
+        counts: impl Fn(&Acl) -> bool,
     ) -> Decision<'_> {
         let (keys, address) = (subject.keys(Hashed::new), self.address_for_ranges(subject.host));
         let (literal, wildcard) =
@@ -143,7 +159,7 @@ impl Acls {
                 for acl in rules.filter(|acl| acl.covers(operation)) {
                     match acl.permission {
                         Permission::Deny => return Decision::Acl(acl),
-                        Permission::Allow => allow = allow.or(Some(acl)),
+                        Permission::Allow => allow = allow.or(counts(acl).then_some(acl)),
                     }
                 }
             }
@@ -152,7 +168,7 @@ impl Acls {
             for acl in rules.filter(|acl| acl.covers(operation)) {
                 match acl.permission {
                     Permission::Deny => return Decision::Acl(acl),
-                    Permission::Allow => allow = allow.or(Some(acl)),
+                    Permission::Allow => allow = allow.or(counts(acl).then_some(acl)),
                 }
             }
         }

@@ -106,6 +106,24 @@ fn a_stored_range_denies_at_every_level_and_allows_once_the_level_is_raised() {
 }
 
 #[test]
+fn an_allow_for_everybody_neither_is_one_by_name_nor_masks_it() {
+    let all = Acl { principal: "User:*".into(), ..acl("t") };
+    let ranged = Acl { host: "10.0.0.0/8".into(), ..acl("t") };
+    let denial = Acl { permission: Permission::Deny, ..all.clone() };
+    for (acls, expected) in [
+        (vec![all.clone()], false),
+        (vec![all.clone(), ranged.clone()], true),
+        (vec![all, acl("*")], true),
+        (vec![denial, ranged], false),
+    ] {
+        let (mut image, ann) = (image(32), Subject { principal: "User:ann", host: "10.0.0.1" });
+        create(&mut image, acls.clone()).expect("results");
+        let found = image.acls().allows_by_name(ann, Operation::Read, ResourceType::Topic, "t");
+        assert_eq!(found, expected, "{acls:?}");
+    }
+}
+
+#[test]
 fn acls_have_limits() {
     let mut image = image(30);
     let numbered = |range: std::ops::Range<u8>| Vec::from_iter(range.map(|n| acl(&n.to_string())));
@@ -251,6 +269,28 @@ fn tokens_have_limits_and_expired_ones_are_removed_in_parts() {
     for (now, removed) in [(10, 0), (11, 2), (11, 2), (11, 1), (11, 0)] {
         let outcome = run(&mut image, SecurityCommand::RemoveExpiredTokens(Timestamp(now)));
         assert_eq!(outcome, Ok(SecurityOutcome::TokensRemoved(removed)));
+    }
+}
+
+#[test]
+fn the_tokens_of_an_owner_or_a_requester_end_with_its_last_credential() {
+    let set = |user, mechanism| CredentialChange::Set(credential(user, mechanism, 4096));
+    let delete = |user: &str, mechanism| CredentialChange::Delete(user.into(), mechanism);
+    let mut image = image(30);
+    for (id, requester) in [("1", "User:a"), ("2", "User:b"), ("3", "Group:a")] {
+        run(&mut image, new_token(id, requester, 1)).expect("created");
+    }
+    for (changes, kept) in [
+        (vec![set("a", 1), set("owner", 1), set("renewer", 1)], "123"),
+        (vec![set("a", 2), delete("b", 1)], "123"),
+        (vec![delete("a", 1), delete("renewer", 1)], "123"),
+        (vec![delete("a", 2), set("a", 1)], "123"),
+        (vec![delete("a", 2)], "23"),
+        (vec![delete("owner", 1)], ""),
+    ] {
+        run(&mut image, SecurityCommand::AlterCredentials(changes.clone())).expect("results");
+        let found = ["1", "2", "3"].into_iter().filter(|id| image.token(id).is_some());
+        assert_eq!(String::from_iter(found), kept, "{changes:?}");
     }
 }
 

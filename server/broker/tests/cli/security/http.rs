@@ -150,11 +150,13 @@ fn shows_names(http: &Http, login: &str) -> bool {
 #[test]
 fn an_open_listener_names_only_what_its_caller_could_describe() {
     let (no_acls, open) = ("authorizer.class.name=", "allow.everyone.if.no.acl.found=true");
+    let anonymous = "super.users=User:admin;User:ANONYMOUS";
     // Whether a caller without a login gets names, and whether a user without ACLs does.
     for (protocols, settings, expected) in [
         (&[SaslPlaintext][..], &[][..], [false, false]),
         (&[SaslPlaintext], &[open], [false, true]),
         (&[SaslPlaintext], &[no_acls], [false, true]),
+        (&[SaslPlaintext], &[anonymous], [false, false]),
         (&[SaslPlaintext, Plaintext], &[], [false, false]),
         (&[SaslPlaintext, Plaintext], &[open], [true, true]),
         (&[SaslPlaintext, Plaintext], &[no_acls], [true, true]),
@@ -189,7 +191,7 @@ fn top_logs_in_for_names_and_an_acl_opens_them_to_a_host() {
     let for_users = "acl add --principal User:* --cluster --operation describe";
     printed(secured.ask(ADMIN, &Vec::from_iter(for_users.split(' '))));
     assert!(shows_names(&http, &basic("alice", &password("alice"))));
-    for (host, expected) in [("192.0.2.1", false), (HOST, true)] {
+    for (host, expected) in [("192.0.2.1", false), ("127.0.0.0/8", true)] {
         let line = "acl add --principal ANONYMOUS --cluster --operation describe --host";
         printed(secured.ask(ADMIN, &Vec::from_iter(line.split(' ').chain([host]))));
         assert_eq!(shows_names(&http, ""), expected, "{host}");
