@@ -9,6 +9,8 @@ import metadata_records
 SETTING = "metadata.log.max.record.bytes.between.snapshots=4096"
 # Lists that Kafka holds in maps, or sorts.
 UNORDERED = ("end_points", "features", "entity", "log_dirs")
+# Corelog's dump does not show these.
+HIDDEN = ("stored_key", "server_key")
 # What Kafka's image has for each replica of a partition whose record names no directories.
 NO_DIRECTORY = "A" * 22
 
@@ -68,4 +70,6 @@ def neutral(value, name=None):
     if isinstance(value, list):
         items = [neutral(item) for item in value if item != NO_DIRECTORY]
         return sorted(comparable(items)) if name in UNORDERED else items
+    if name in HIDDEN:
+        return "(hidden)"
     return value.removesuffix("_RECORD").lower() if name == "type" else value

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use std::fs;
 use std::io::ErrorKind;
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,6 +57,15 @@ pub(crate) struct DataDirectory {
     pub(crate) lock: SharedFd,
 }
 
+/// Takes all rights on a directory from other users, whatever a umask or a copy has left in it. If
+/// its owner or its file system does not allow that, the files still have their own mode.
+fn close_to_others(directory: &Path) {
+    let mode = fs::metadata(directory).map_or(0, |metadata| metadata.permissions().mode());
+    if mode & 0o007 != 0 {
+        _ = fs::set_permissions(directory, fs::Permissions::from_mode(mode & 0o7770));
+    }
+}
+
 impl DataDirectory {
     /// Locks the directory, making it when it is missing, and finds the number of this start.
     pub(crate) fn open(path: &Path, settings: &Settings) -> Result<DataDirectory, RunError> {
@@ -73,7 +83,8 @@ impl DataDirectory {
         let why = why.filter(|_| settings.metadata_source.is_some());
         let damage = Vec::from_iter(why.map(|why| RunError::NotOurs { path: layout.meta(), why }));
         for directory in layout.directories() {
-            fs::create_dir_all(&directory).context("creating", directory)?;
+            fs::create_dir_all(&directory).context("creating", &directory)?;
+            close_to_others(&directory);
         }
         let sync = if is_fresh { sync_new_directory } else { sync_directory };
         sync(layout.root()).context("syncing", layout.root())?;

@@ -25,8 +25,7 @@ use crate::id::{LeaderEpoch, PartitionIndex, ProducerId, TopicId};
 pub use any::{AnyRecord, Fields, Value};
 use any::{FRAME_VERSION, read_header};
 pub use change::{PartitionChange, ReplicaChange};
-pub(super) use hidden::is_secret_config;
-pub use hidden::{HIDDEN, Hidden};
+pub use hidden::{HIDDEN, Hidden, is_secret_config};
 pub use quota::{ClientQuotaRecord, QuotaEntity, QuotaValue};
 
 /// The epoch of a broker that has not registered.

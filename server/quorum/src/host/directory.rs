@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -104,7 +104,13 @@ impl Directory {
         ))
     }
 
+    /// Other users lose all rights on it, whatever a umask or a copy has left in it. If that is not
+    /// allowed, the files still have their own mode.
     fn of(path: &Path, handle: File) -> Directory {
+        let mode = handle.metadata().map_or(0, |metadata| metadata.permissions().mode());
+        if mode & 0o007 != 0 {
+            _ = handle.set_permissions(fs::Permissions::from_mode(mode & 0o7770));
+        }
         Directory(Arc::new(Locked { path: path.to_owned(), handle, open: Mutex::default() }))
     }
 

@@ -23,7 +23,8 @@ impl fmt::Debug for Hidden {
 
 /// Whether the value of a config may be a secret: Kafka's type `PASSWORD`, also after a listener's
 /// prefix, and the like in the configs of plugins.
-pub(in crate::metadata) fn is_secret_config(name: &str) -> bool {
+#[must_use]
+pub fn is_secret_config(name: &str) -> bool {
     // The user chooses the name of a mirror.
     let of_mirror = name.strip_prefix("mirror.").and_then(|rest| rest.get(rest.find('.')?..));
     let name = of_mirror.unwrap_or(name);

@@ -11,6 +11,7 @@ use corelog_wire::error_code::ErrorCode as Code;
 use corelog_wire::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialDeletion, ScramCredentialUpsertion,
 };
+use corelog_wire::messages::metadata::MetadataRequest;
 
 use super::{ADMIN, Site, TIMEOUT, acls, load, tokens};
 use crate::broker::{BrokerProcess, corelog, run};
@@ -111,7 +112,9 @@ fn the_first_user_comes_from_format_and_only_once() {
         command.args(arguments).arg(&data);
         let dump = printed(run(command, b""));
         assert!(
-            dump.contains("stored_key") && dump.contains(salt) && !dump.contains("sesame"),
+            dump.contains(r#"stored_key="(hidden)" server_key="(hidden)""#)
+                && dump.contains(salt)
+                && !dump.contains("sesame"),
             "{dump}"
         );
     }
@@ -198,5 +201,10 @@ fn users_acls_and_tokens_survive_the_growth_of_a_single_node() {
     cluster.configure_three(&secured_node(&cluster.voters(3)));
     let nodes = cluster.start([1, 2, 3]);
     check_ann(&nodes[2], &token);
+    let mut by_token = tokens::login(&nodes[2], &token).expect("a login");
+    let mut root = until(|| login(&nodes[0], "root", "sesame"));
+    assert_eq!(alter(&mut root, "ann", None), Code::None);
+    until(|| by_token.call(&MetadataRequest::default()).err());
+    assert!(tokens::login(&nodes[2], &token).is_none());
     stop(nodes);
 }

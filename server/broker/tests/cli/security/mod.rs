@@ -3,6 +3,7 @@
 #![allow(dead_code, reason = "each module uses a part of the fixture")]
 
 mod acls;
+mod at_rest;
 mod audit;
 mod cluster;
 mod commands;
