@@ -211,6 +211,8 @@ impl ConfigUpdate {
         for rule_set in given.default_rule_set.iter().chain(&given.override_rule_set) {
             rule_set.check()?;
         }
+        let metadata = [&given.default_metadata, &given.override_metadata];
+        metadata.into_iter().flatten().try_for_each(Metadata::check)?;
         fields.retain(|name, _| !given.unknown.contains_key(name));
         Ok(ConfigUpdate(fields))
     }

@@ -163,6 +163,19 @@ fn pairs(map: &BTreeMap<String, String>) -> impl Iterator<Item = &String> {
 }
 
 impl Metadata {
+    /// Refuses a value that is marked as sensitive. Clients take a schema's metadata as part of its
+    /// identity, and their rules read it, so it cannot be hidden from those who read the schema.
+    pub(crate) fn check(&self) -> Result<()> {
+        match self.sensitive.iter().find(|name| self.properties.contains_key(*name)) {
+            None => Ok(()),
+            Some(name) => Code::NotPermitted.refuse(format!(
+                "The property '{name}' is sensitive, but everybody who may read the schema would \
+                 see it. Give secrets to the clients in their settings; if it is no secret, take \
+                 it out of the metadata's 'sensitive'."
+            )),
+        }
+    }
+
     fn add(&mut self, upper: Metadata) {
         self.tags.extend(upper.tags);
         self.properties.extend(upper.properties);

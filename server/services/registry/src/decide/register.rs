@@ -9,7 +9,7 @@ use super::draft::Draft;
 use super::{Decision, compatibility, lookup, writable_mode, wrong_mode};
 use crate::catalog::{Catalog, Closure};
 use crate::config::Mode;
-use crate::contract::{Contract, VERSION_PROPERTY};
+use crate::contract::{Contract, Metadata, VERSION_PROPERTY};
 use crate::definition::Definition;
 use crate::error::{Code, Result};
 use crate::limits::CONTEXTS;
@@ -89,6 +89,9 @@ fn add(catalog: &Catalog, subject: &str, draft: &Draft) -> Result<Decision<Entry
     let parsed = draft.parse_new(catalog, subject, &config)?;
     let inherited = latest.as_deref().map_or(Contract::NONE, Definition::contract);
     let mut contract = draft.merged_contract(&config, inherited);
+    // What a version merely inherits is stored already.
+    let is_given = draft.contract.metadata.is_some();
+    contract.metadata.iter().filter(|_| is_given).try_for_each(Metadata::check)?;
     if draft.version != 0 || contract.property(VERSION_PROPERTY).is_some() {
         let properties = &mut contract.metadata.get_or_insert_default().properties;
         properties.insert(VERSION_PROPERTY.to_owned(), number.to_string());

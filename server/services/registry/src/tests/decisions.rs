@@ -224,6 +224,18 @@ fn a_config_is_honoured_or_refused() {
 }
 
 #[test]
+fn a_sensitive_property_is_refused() {
+    let mut node = Node::default();
+    let secret = json!({"properties": {"token": "x"}, "sensitive": ["token"]});
+    for name in ["defaultMetadata", "overrideMetadata"] {
+        assert_eq!(node.configure("s", &json!({name: secret}).to_string()), Err(42205));
+    }
+    node.configure("s", r#"{"defaultMetadata":{"sensitive":["token"]}}"#).expect("no value");
+    assert_eq!(node.register("s", &with_property(avro("x:int"), "token", "x")), Err(42205));
+    assert_eq!(node.register("s", &with_property(avro("x:int"), "owner", "x")), Ok((1, 1)));
+}
+
+#[test]
 fn metadata_is_inherited_merged_and_grouped() {
     let mut node = Node::default();
     let major = |fields, value| with_property(avro(fields), "major", value);
