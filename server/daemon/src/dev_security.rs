@@ -10,10 +10,11 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
-use corelog_client::{Connection, Options};
+use corelog_client::{ClientError, Connection, Options};
 use corelog_config::broker::Config;
 use corelog_config::load::Sources;
 use corelog_config::security::STANDARD_AUTHORIZER;
@@ -53,6 +54,8 @@ pub struct DevSecurity {
     passwords: Passwords,
     /// A name of the listener that its certificate has.
     host: String,
+    /// Whether the cluster refuses the password that the files have.
+    is_stale: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -92,7 +95,8 @@ impl DevSecurity {
             let fact = format!("{} cannot be written: {error}", directory.display());
             Refusal::new(fact, "choose another directory with --data-dir")
         })?;
-        let dev = DevSecurity { directory, passwords, host: host.to_owned() };
+        let is_stale = AtomicBool::new(false);
+        let dev = DevSecurity { directory, passwords, host: host.to_owned(), is_stale };
         let is_listeners = |pair: &String| {
             let name = pair.split('=').next().unwrap_or_default();
             ["listeners", "advertised.listeners"].contains(&name.trim())
@@ -136,14 +140,17 @@ impl DevSecurity {
         let list = self.directory.join(CLUSTERS);
         let clusters = fs::read_to_string(&list).unwrap_or_default();
         if clusters.lines().any(|listed| listed == cluster_id) {
-            return;
+            let login = self.connect(&addresses[0], MECHANISM, ADMIN, &self.passwords.admin);
+            let is_refused = matches!(login, Err(ClientError::Authentication { .. }));
+            return self.is_stale.store(is_refused, Ordering::Relaxed);
         }
         let (started, mut is_stored) = (Instant::now(), false);
         while !stop.is_requested() {
             let stored = if is_stored { Ok(()) } else { self.store_credentials(&addresses[0]) };
             is_stored = stored.is_ok();
             let log_in = |address: &String| {
-                self.connect(address, MECHANISM, ADMIN, &self.passwords.admin).map(drop)
+                let login = self.connect(address, MECHANISM, ADMIN, &self.passwords.admin);
+                login.map(drop).map_err(|error| error.to_string())
             };
             match stored.and_then(|()| addresses.iter().try_for_each(log_in)) {
                 Ok(()) => {
@@ -165,7 +172,8 @@ impl DevSecurity {
     }
 
     fn store_credentials(&self, address: &str) -> Result<(), String> {
-        let mut connection = self.connect(address, "PLAIN", NODE, &self.passwords.node)?;
+        let connection = self.connect(address, "PLAIN", NODE, &self.passwords.node);
+        let mut connection = connection.map_err(|error| error.to_string())?;
         // A request may change one credential of a user.
         for mechanism in [ScramMechanism::Sha512, ScramMechanism::Sha256] {
             let (salt, iterations) = (scram::random_salt(), scram::MIN_ITERATIONS);
@@ -196,7 +204,7 @@ impl DevSecurity {
         mechanism: &str,
         user: &str,
         password: &Secret,
-    ) -> Result<Connection, String> {
+    ) -> Result<Connection, ClientError> {
         let properties = Properties::from_iter([
             ("ssl.truststore.type", "PEM"),
             ("ssl.truststore.location", self.path("ca.pem").as_str()),
@@ -206,13 +214,22 @@ impl DevSecurity {
         ]);
         let protocol = SecurityProtocol::SaslSsl;
         let settings = EndpointSettings { listener: String::new(), protocol, properties };
-        let security = ClientSecurity::load(&settings).map_err(|error| error.to_string())?;
+        let security = ClientSecurity::load(&settings).map_err(|error| ClientError::Tls {
+            address: address.to_owned(),
+            why: error.to_string(),
+        })?;
         let options = Options::new("corelog-dev", Duration::from_secs(10)).secured(&security);
-        Connection::open(address, options).map_err(|error| error.to_string())
+        Connection::open(address, options)
     }
 
-    /// Prints the client files, and commands that use them.
+    /// Prints the client files and commands that use them, or how to get files that work.
     pub(crate) fn announce(&self, address: &str, out: &mut impl Write) -> io::Result<()> {
+        if self.is_stale.load(Ordering::Relaxed) {
+            let password = self.path("password");
+            writeln!(out, "The password of {ADMIN} has been changed, or the user removed.")?;
+            writeln!(out, "  For a new one, with client files, delete {password} and start again")?;
+            return out.flush();
+        }
         let binary = env::current_exe().unwrap_or_else(|_| "corelog".into());
         let (binary, address) = (shell_word(&binary.to_string_lossy()), shell_word(address));
         let file = shell_word(&self.path("client.properties"));
@@ -235,7 +252,9 @@ pub(crate) fn announce_console(
 ) -> io::Result<()> {
     writeln!(out, "Console: {url}")?;
     if let Some(dev) = dev {
-        writeln!(out, "  Log in as {ADMIN} with the password in {}", dev.path("password"))?;
+        if !dev.is_stale.load(Ordering::Relaxed) {
+            writeln!(out, "  Log in as {ADMIN} with the password in {}", dev.path("password"))?;
+        }
         writeln!(out, "  The browser warns unless it trusts {}", dev.path("ca.pem"))?;
     }
     out.flush()

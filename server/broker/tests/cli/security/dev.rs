@@ -26,7 +26,8 @@ impl Running {
         command.arg("--set=console.listener=off");
         let mut child = command.stdout(Stdio::piped()).spawn().expect("it starts");
         let output = BufReader::new(child.stdout.take().expect("piped")).lines();
-        let lines = output.map_while(Result::ok).take_while(|line| !line.starts_with("  kcat "));
+        let is_last = |line: &str| line.starts_with("  kcat ") || line.contains("start again");
+        let lines = output.map_while(Result::ok).take_while(|line| !is_last(line));
         Running { lines: lines.collect(), child }
     }
 
@@ -112,6 +113,8 @@ fn the_first_password_ends_with_a_change_or_a_removal_also_after_a_restart() {
         running.stop();
         running = start();
         assert_eq!(running.logins(&directory, &password()), [false; 3], "{words}");
+        let banner = running.lines.join("\n");
+        assert!(banner.contains("has been changed") && !banner.contains("client.prop"), "{banner}");
         assert_eq!(running.logins(&directory, "second")[0], is_second_valid, "{words}");
         running.stop();
         // The way back in.
