@@ -10,6 +10,7 @@ use serde::de::IgnoredAny;
 use serde_json::json;
 
 use super::input::{ConfigFlags, INITIAL_STATE, take_initial_state};
+use super::lossy_defaults::{add_safe_values, open_choices};
 use super::plugins::Passwords;
 use super::status::Info;
 use super::validation::{Errors, lines, validate};
@@ -61,6 +62,7 @@ pub(super) fn create(arguments: &CreateArguments) -> Result<ExitCode, Failure> {
     let mut given = arguments.config.read(name)?;
     given.retain(|_, value| value.is_some());
     let initial_state = take_initial_state(&mut given).map_err(Failure::Usage)?;
+    add_safe_values(&mut given);
     let mut workers = arguments.open("create")?;
     // This also refuses a name that the workers would store, and then could not address.
     let existing = unless::<IgnoredAny>(&[404], workers.get(&connector_path(name, "")))?;
@@ -68,6 +70,7 @@ pub(super) fn create(arguments: &CreateArguments) -> Result<ExitCode, Failure> {
     config.insert("name".to_owned(), Some(name.to_owned()));
     Passwords::default().learn(&mut workers, &config)?;
     let mut errors = validate(&mut workers, &config)?;
+    errors.extend(open_choices(&config));
     if existing.is_some() {
         errors.insert("name".to_owned(), vec!["a connector with this name exists".to_owned()]);
     }

@@ -5,6 +5,7 @@
 //! - `headers`: finds the values of headers, which all count as secrets
 //! - `status`: the states of a connector and its tasks
 //! - `input`: a config from flags and a file
+//! - `lossy_defaults`: the plugins' defaults that a new connector must not have
 //! - `validation`: a worker's verdict on a config
 //! - `list`, `describe`, `offsets`, `plugins`, `configure`, `control`: the commands
 
@@ -14,6 +15,7 @@ mod describe;
 mod headers;
 mod input;
 mod list;
+mod lossy_defaults;
 mod offsets;
 mod plugins;
 mod secrets;
