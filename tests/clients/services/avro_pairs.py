@@ -61,7 +61,8 @@ def valid_bytes(node, data):
     if node.get("logicalType") == "big-decimal":
         return bytes([2 * len(data) + 2, 1, *data, 4])
     if node.get("logicalType") == "decimal":
-        unscaled = int.from_bytes(data) % 10 ** node["precision"]
+        # The last byte is a control character, since the proxy refuses a decimal that is text.
+        unscaled = int.from_bytes(data) % 10 ** node["precision"] & ~0xF8
         return unscaled.to_bytes(len(data) or 1)
     return data
 

@@ -108,12 +108,7 @@ impl Logical {
     /// The plain JSON of `bytes` or of a fixed type.
     pub(super) fn show_bytes(self, bytes: &[u8]) -> Option<String> {
         match self {
-            // Beyond the precision only bytes can be encoded again, but "12.50" would mislead.
-            Logical::Decimal { precision, scale }
-                if is_text(bytes) || decimal::fits(bytes, precision) =>
-            {
-                decimal::show(bytes, scale)
-            }
+            Logical::Decimal { scale, .. } => decimal::show(bytes, scale),
             Logical::Uuid => {
                 let hex = format!("{:032x}", u128::from_be_bytes(bytes.try_into().ok()?));
                 let groups = [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]];
@@ -138,20 +133,6 @@ impl Logical {
             _ => None,
         }
     }
-}
-
-/// Whether the characters could be a number or a word, such as `12,50`, `£5` or `n/a`.
-pub(super) fn is_text(bytes: &[u8]) -> bool {
-    let is_typed = |byte: &u8| byte.is_ascii_whitespace() || !char::from(*byte).is_control();
-    let count = |test: fn(&u8) -> bool| bytes.iter().copied().filter(test).count();
-    let has_word = count(u8::is_ascii_digit) > 0 || count(u8::is_ascii_alphabetic) > 1;
-    // Earlier releases print a decimal of 16 bytes or more as bytes, half of them beyond ASCII.
-    let is_noise = bytes.len() >= 16 && 6 * count(|byte| *byte > 0xa0) > bytes.len();
-    is_printable(bytes) || (has_word && !is_noise && bytes.iter().all(is_typed))
-}
-
-pub(super) fn is_printable(bytes: &[u8]) -> bool {
-    bytes.iter().all(|byte| matches!(byte, b' '..=b'~'))
 }
 
 fn decimal(json: &Json, size: Option<usize>) -> Option<Logical> {

@@ -10,7 +10,8 @@ const INTS: &str = "0 1 -1 86399999 86400000 2147483647 -2147483648";
 const LONGS: &str = "0 1 -1 86400000 1709164800001 9007199254740993 -9223372036854775808";
 const FLOATS: &str = "0.0 -0.0 1.0 0.1 0.53 1.0E-5 3.4E38 'NaN' '-Infinity'";
 const TEXTS: &str = "'' 'A' '5' 'NaN' 'é' '1970-01-01' '00:00:00.000' '1970-01-01T00:00:00.000Z'";
-const DECIMALS: &str = r"'\u00005' 'A' '\u0000n/a' '\u0000' 'û' '\u0000\u0080' ';\u009AÉÿ'";
+const DECIMALS: &str =
+    r"'\u00005' '\u0000A' '\u0000n/a' '\u0000' 'ÿû' '\u0000\u0080' '\u0000;\u009AÉÿ'";
 
 /// A keyword, its attributes, and values in Avro's JSON encoding.
 const SCALARS: [(&str, &str, &str); 21] = [

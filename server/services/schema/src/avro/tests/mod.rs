@@ -324,7 +324,7 @@ fn logical_types_are_plain_and_come_back() {
             "'2024-02-29T00:00:00.000000001'",
         ),
         ("'bytes'", decimal, "'\\u0000\\u0080'", "1.28"),
-        ("'bytes'", decimal, "'û'", "-0.05"),
+        ("'bytes'", decimal, "'ÿû'", "-0.05"),
         (&fixed(10), decimal, "'ÿÿÿÿÿÿÿÿÿ\\u0000'", "-2.56"),
         (&fixed(16), "'uuid'", "'000000000000000ÿ'", &uuid.replace("31'", "ff'")),
         (&fixed(16), "'uuid'", uuid, uuid),

@@ -24,7 +24,8 @@ fn fixed(size: usize, logical: &str) -> String {
 #[test]
 fn text_is_not_taken_for_bytes() {
     let default = |text: &str| with_field(&format!("'type':{MONEY},'default':'{text}'"));
-    let nanos = MILLIS.replace("millis", "nanos");
+    let (nanos, wide) = (MILLIS.replace("millis", "nanos"), MONEY.replace('9', "64"));
+    let big = "{'type':'bytes','logicalType':'big-decimal'}";
     for (text, value, part, is_literal) in [
         (MONEY, "'12.50'", "2112952865.76, which has more than 9 digits", false),
         (MONEY, "''", "is no decimal", false),
@@ -38,12 +39,27 @@ fn text_is_not_taken_for_bytes() {
         (MONEY, "'£1,250.00 før afgift'", "without quotes", false),
         (MONEY, "'£5'", "without quotes", true),
         (MONEY, "'5\\r'", "without quotes", true),
-        (&MONEY.replace('9', "64"), "'123456789012345678.90'", "without quotes", true),
+        (MONEY, "'A'", "the bytes of 0.65", true),
+        (MONEY, "'û'", "the bytes of -0.05", true),
+        (MONEY, "'9 kr'", "without quotes", true),
+        (MONEY, "'9\\u00a0£'", "without quotes", true),
+        (MONEY, "'9 €'", "or a number", false),
+        (MONEY, "'9\\u202f£'", "or a number", false),
+        (&wide, "'free'", "the bytes of 17187730.93", true),
+        (&wide, "'9,50 £'", "without quotes", true),
+        (&wide, "'9 \\u0080'", "without quotes", true),
+        (&wide, "'9 â\\u0082¬'", "without quotes", true),
+        (&wide, "'épuisé\\t'", "without quotes", true),
+        (MONEY, "';\\u009AÊ\\u0000'", "more than 9 digits", false),
+        (&fixed(4, "'decimal','precision':9"), "'9 kr'", "without quotes", true),
+        (&fixed(12, "'duration'"), "'3 días y más'", "is text", true),
+        (big, "'0.123456789012345678901234'", "no big-decimal", true),
+        (&wide, "'123456789012345678.90'", "without quotes", true),
         (&format!("['null',{MONEY}]"), "{'bytes':'5'}", "0.53", true),
         (&fixed(4, "'decimal','precision':9"), "'1250'", "without quotes", true),
         (&fixed(12, "'duration'"), "'P1Y2M3DT4H5M'", "is text", true),
         (&fixed(16, "'uuid'"), "'123e4567e89b12d3'", "is no UUID", true),
-        ("{'type':'bytes','logicalType':'big-decimal'}", "'12.50'", "no big-decimal", false),
+        (big, "'12.50'", "no big-decimal", false),
         (&default("0.00"), "{}", "field 'f': the default \"0.00\" would be", true),
         (&default(""), "{}", "is no decimal", false),
         (&nanos, "'2016-12-31T23:59:60Z'", "a timestamp like", false),
@@ -69,7 +85,7 @@ fn no_stored_byte_is_dropped_or_replaced() {
 }
 
 #[test]
-fn bytes_that_spell_a_number_are_printed_in_a_form_that_does_not() {
+fn bytes_that_look_like_text_are_printed_in_a_form_that_does_not() {
     let pair = fixed(2, "'decimal','precision':4,'scale':1");
     for (text, stored, standard, value) in [
         (MONEY, &b"\x069.5"[..], "'\\u00009.5'", "37473.81"),
@@ -77,7 +93,11 @@ fn bytes_that_spell_a_number_are_printed_in_a_form_that_does_not() {
         (MONEY, b"\x04\x005", "'\\u0000\\u00005'", "0.53"),
         (MONEY, b"\x04\xa35", "'ÿ£5'", "-237.55"),
         (MONEY, b"\x06\x00\xa35", "'\\u0000£5'", "417.81"),
-        (MONEY, b"\x02A", "'A'", "0.65"),
+        (MONEY, b"\x02A", "'\\u0000A'", "0.65"),
+        (MONEY, b"\x02\xff", "'ÿÿ'", "-0.01"),
+        (MONEY, b"\x04\xff5", "'ÿÿ5'", "-2.03"),
+        (MONEY, b"\x04\x04\xe2", "'\\u0004â'", "12.50"),
+        (&pair, b"\x20k", "829.9", "829.9"),
         (&pair, b"$5", "926.9", "926.9"),
     ] {
         let schema = schema(text);
@@ -126,19 +146,18 @@ fn bytes_and_defaults_keep_their_meaning() {
     let (wide, nines) = (MONEY.replace('9', "76"), format!("-{}.99", "9".repeat(74)));
     for (text, value, printed) in [
         (MONEY, "'\\u0004â'", "12.50"),
-        (MONEY, "'û'", "-0.05"),
+        (MONEY, "'ÿû'", "-0.05"),
         (MONEY, "5", "5.00"),
-        (MONEY, "';\\u009AÉÿ'", "9999999.99"),
-        (MONEY, "';\\u009AÊ\\u0000'", "';\\u009AÊ\\u0000'"),
+        (MONEY, "'\\u0000;\\u009AÉÿ'", "9999999.99"),
         (&wide, &nines[..], &nines[..]),
-        (&wide, "'1Àé¿xÿÐ7ñ§ÆkµÞ¡zä'", "169302614430115113695839399941916842708.20"),
+        (&wide, "'\\u00001Àé¿xÿÐ7ñ§ÆkµÞ¡zä'", "169302614430115113695839399941916842708.20"),
         (&with_field(&format!("'type':{MONEY},'default':'2'")), "{}", "{'f':0.50}"),
         (&with_field(&format!("'type':[{MONEY},'int'],'default':1")), "{}", "{'f':1}"),
     ] {
         let schema = schema(text);
         assert_eq!(schema.decode(&plain(&*schema, value).expect(value), Plain), Ok(json(printed)));
     }
-    assert_refused(encode(&*schema(MONEY), "';\\u009AÊ\\u0000'"), "more than 9 digits");
+    assert_eq!(schema(MONEY).decode(b"\x08;\x9a\xca\0", Plain), Ok("10000000.00".to_owned()));
     assert_eq!(schema(MONEY).decode(b"\x0a12.50", Plain), Ok("2112952865.76".to_owned()));
     assert_eq!(schema(MONEY).decode(&[0], Plain), Ok(json("''")));
 }
