@@ -9,7 +9,7 @@ use prost_reflect::{
 };
 use serde::Serialize;
 
-use super::{BYTES, Form, NULL_VALUE, TYPE, mismatch, packed_type, refusal};
+use super::{BYTES, Form, NULL_VALUE, TYPE, UNKNOWN, mismatch, packed_type, refusal};
 use crate::limits::DECODED_BYTES;
 use crate::protobuf::cost::Cost;
 use crate::protobuf::limits::{self, RECORD_NESTING};
@@ -83,6 +83,10 @@ impl Writer {
         limits::check(self.depth, RECORD_NESTING, "levels of messages in a record")?;
         match Form::of(&message.descriptor()) {
             Form::Fields | Form::Empty => self.within(*b"{}", |writer| writer.fields(message)),
+            _ if message.unknown_fields().next().is_some() => Err(refusal(format!(
+                "a {} has fields of another type; the record may have another schema",
+                message.descriptor().full_name()
+            ))),
             Form::Any => self.within(*b"{}", |writer| writer.any(message)),
             Form::Wrapper(field) => self.value(&message.get_field(&field), &field.kind()),
             Form::Text => self.put(message),
@@ -110,8 +114,15 @@ impl Writer {
                 self.key(name)?.value(&message.get_field(&field), &field.kind())?;
             }
         }
-        let mut extensions = message.extensions();
-        extensions.try_for_each(|(one, value)| self.key(one.json_name())?.value(value, &one.kind()))
+        for (extension, value) in message.extensions() {
+            self.key(extension.json_name())?.value(value, &extension.kind())?;
+        }
+        let mut unknown = Vec::new();
+        message.unknown_fields().for_each(|field| field.encode(&mut unknown));
+        match unknown.is_empty() {
+            true => Ok(()),
+            false => self.key(UNKNOWN)?.text(&BASE64_STANDARD.encode(unknown)),
+        }
     }
 
     fn any(&mut self, message: &DynamicMessage) -> Result {

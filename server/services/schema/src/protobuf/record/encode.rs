@@ -10,7 +10,7 @@ use prost_reflect::{
 };
 use serde::de::value::{Error, StrDeserializer};
 
-use super::{BYTES, Form, NULL_VALUE, TYPE, mismatch, packed_type, refusal, scalar};
+use super::{BYTES, Form, NULL_VALUE, TYPE, UNKNOWN, mismatch, packed_type, refusal, scalar};
 use crate::json::Json;
 use crate::protobuf::cost::Cost;
 use crate::protobuf::limits::{self, RECORD_NESTING, invalid};
@@ -133,11 +133,14 @@ impl<'json> Encoder<'_, 'json> {
         members: impl Iterator<Item = &'json (String, Json)>,
     ) -> Result {
         self.cost.add(0, kind.fields().len())?;
-        let (mut set, mut oneofs) = (BTreeMap::new(), HashSet::new());
+        let (mut set, mut oneofs, mut unknown) = (BTreeMap::new(), HashSet::new(), None);
         for (name, json) in members {
             let field = kind.get_field_by_json_name(name).or_else(|| kind.get_field_by_name(name));
             let slot = if let Some(field) = &field {
                 Slot::of(field)
+            } else if name == UNKNOWN {
+                unknown = Some(json);
+                continue;
             } else {
                 self.cost.add(0, kind.extensions().len())?;
                 let unknown = || invalid(format!("unrecognized field name '{name}'"));
@@ -164,6 +167,17 @@ impl<'json> Encoder<'_, 'json> {
             self.field(&slot, json)?;
             self.path.pop();
         }
+        unknown.map_or(Ok(()), |json| self.unknown(kind, json))
+    }
+
+    /// Appends encoded fields. A later version of the schema may know them.
+    fn unknown(&mut self, kind: &MessageDescriptor, json: &Json) -> Result {
+        let start = self.out.len();
+        self.path.push(UNKNOWN);
+        self.scalar(&Kind::Bytes, json)?;
+        self.cost.add_encoded(kind, &self.out[start..], self.depth - 1)?;
+        DynamicMessage::decode(kind.clone(), &self.out[start..]).map_err(refusal)?;
+        self.path.pop();
         Ok(())
     }
 

@@ -23,6 +23,9 @@ const TYPE: &str = "@type";
 /// that knows the type cannot mistake the bytes for a field.
 const BYTES: &str = "@value";
 
+/// The member with the encoded fields that the schema lacks, so that a copy keeps them.
+const UNKNOWN: &str = "@unknown";
+
 /// What a message is in JSON.
 enum Form {
     /// An object with its fields.

@@ -52,6 +52,8 @@ fn a_copy_of_a_record_has_the_same_bytes() {
         (envelope, r#"{"id":"","body":{"@type":"/A","id":"1"}}"#, "12090a022f4112030a0131"),
         ("map<bool, int32> m = 1;", r#"{"m":{"false":0,"true":1}}"#, "0a04080010000a0408011001"),
         (swapped, r#"{"c":true}"#, "1001"),
+        ("int32 n = 1;", r#"{"n":1,"@unknown":"EAIaAXg="}"#, "080110021a0178"),
+        ("A a = 1;", r#"{"a":{"@unknown":"EAI="}}"#, "0a021002"),
     ] {
         let imports =
             "import 'google/protobuf/any.proto'; import 'google/protobuf/wrappers.proto';";
@@ -100,6 +102,7 @@ fn invalid_records_are_refused() {
         (&three, None, r#"{"orderId":1.5}"#, "of type int64"),
         (&three, None, r#"{"weights":["1e39"]}"#, "of type float"),
         (&three, None, r#"{"state":"NEW#1"}"#, "a value of shop.Order.State"),
+        (&three, None, r#"{"@unknown":"EgV4"}"#, "field 2 is cut short, at @unknown"),
         (&three, None, "{} {}", "trailing characters"),
         (&three, Some("Line"), "{}", "several messages named 'Line': choose shop.Order.Line, "),
         (&three, Some("LinesEntry"), "{}", "no message named 'LinesEntry'"),
@@ -120,6 +123,10 @@ fn invalid_records_are_refused() {
     ] {
         says(three.decode(bytes, JsonStyle::Standard).expect_err(why), why);
     }
+    let text = "import 'google/protobuf/wrappers.proto';
+        message A { google.protobuf.BoolValue w = 1; }";
+    let decoded = parse(&proto3(text)).decode(&[0, 10, 2, 16, 1], JsonStyle::Plain);
+    says(decoded.expect_err("a wrapper with a field 2"), "has fields of another type");
 }
 
 #[test]
