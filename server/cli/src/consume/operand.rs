@@ -2,9 +2,9 @@
 
 use std::cmp::Ordering;
 
+use corelog_schema::number::Number;
 use toml::value::{Datetime, Offset};
 
-use super::number::Number;
 use crate::place::{self, Place};
 
 const NANOS: i128 = 1_000_000_000;

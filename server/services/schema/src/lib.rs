@@ -5,6 +5,7 @@ pub mod column;
 pub mod framing;
 pub mod json;
 pub mod limits;
+pub mod number;
 pub mod outline;
 pub mod references;
 pub mod sample;

@@ -88,7 +88,8 @@ impl Expansion {
     }
 }
 
-fn in_place(graph: &Graph, id: Id) -> impl Iterator<Item = Id> {
+/// The subschemas that apply to the same value as a node.
+pub(super) fn in_place(graph: &Graph, id: Id) -> impl Iterator<Item = Id> {
     let keywords = graph.nodes[id].keywords.iter().filter(|(name, _)| IN_PLACE.contains(name));
     keywords.flat_map(|(_, argument)| argument.subschemas()).map(|child| graph.target(child))
 }

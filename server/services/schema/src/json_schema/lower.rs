@@ -7,10 +7,11 @@
 use serde_json::{Map, Value, json};
 
 use super::graph::{ANNOTATIONS, Argument, FALSE, Graph, Id, Node, TRUE};
+use super::number::{double, integer};
 use crate::json::Json;
 
 /// The formats that Confluent's serializers assert, before draft 2019-09.
-const FORMATS: [&str; 13] = [
+pub(super) const FORMATS: [&str; 13] = [
     "date-time",
     "date",
     "time",
@@ -32,7 +33,11 @@ pub(super) fn to_value(json: &Json) -> Value {
     match json {
         Json::Null => Value::Null,
         Json::Bool(flag) => Value::Bool(*flag),
-        Json::Number(digits) => Value::Number(digits.parse().expect("a JSON number")),
+        Json::Number(digits) => match integer(digits) {
+            Some(_) => Value::Number(digits.parse().expect("a JSON number")),
+            // serde_json's own parser may miss the nearest double.
+            None => double(digits).clamp(f64::MIN, f64::MAX).into(),
+        },
         Json::String(text) => Value::String(text.clone()),
         Json::Array(elements) => elements.iter().map(to_value).collect(),
         Json::Object(all) => all.iter().map(|(name, one)| (name.clone(), to_value(one))).collect(),

@@ -12,6 +12,7 @@ mod load;
 mod lower;
 mod number;
 mod resolve;
+mod rounding;
 #[cfg(test)]
 mod tests;
 mod text;

@@ -1,6 +1,9 @@
 //! The spellings of JSON numbers, and exact division of decimals.
 
+use std::cmp::Ordering;
+
 use crate::json::Json;
+use crate::number::Number;
 
 /// Rewrites every number within a value.
 pub(super) fn respell(json: &mut Json, spell: fn(&str) -> String) {
@@ -15,6 +18,14 @@ pub(super) fn respell(json: &mut Json, spell: fn(&str) -> String) {
 /// The nearest double of a number that the parser has accepted.
 pub(super) fn double(digits: &str) -> f64 {
     digits.parse().expect("a JSON number")
+}
+
+/// The value of a number that is written as an integer of 64 bits, with or without a sign.
+pub(super) fn integer(digits: &str) -> Option<i128> {
+    digits
+        .parse()
+        .ok()
+        .filter(|value| (i128::from(i64::MIN)..=i128::from(u64::MAX)).contains(value))
 }
 
 fn is_plain_integer(digits: &str) -> bool {
@@ -53,14 +64,25 @@ pub(super) fn as_double(digits: &str) -> String {
     if is_plain_integer(digits) { digits.to_owned() } else { format!("{:?}", double(digits)) }
 }
 
-/// One spelling for equal numbers, such as `1` and `1.0`.
+/// The order of two numbers by all their digits. `None` if an exponent has more than 64 bits.
+pub(super) fn order(one: &str, other: &str) -> Option<Ordering> {
+    Some(Number::parse(one)?.compare(Number::parse(other)?))
+}
+
+/// Whether the nearest double is printed with the same value.
+pub(super) fn is_double(digits: &str) -> bool {
+    order(digits, &format!("{:e}", double(digits))) == Some(Ordering::Equal)
+}
+
+/// One spelling for equal numbers, such as `1` and `1.0`, unless that would lose a digit.
 pub(super) fn by_value(digits: &str) -> String {
-    match double(digits) {
+    let spelled = match double(digits) {
         0.0 => "0".to_owned(),
         _ if is_plain_integer(digits) => digits.to_owned(),
         value if value.fract() == 0.0 && value.abs() < 1e19 => format!("{value:.0}"),
         value => format!("{value:?}"),
-    }
+    };
+    if order(&spelled, digits) == Some(Ordering::Equal) { spelled } else { digits.to_owned() }
 }
 
 /// Whether one positive number is a multiple of another, as decimals: 0.3 is a multiple of 0.1.

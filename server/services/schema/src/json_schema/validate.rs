@@ -9,8 +9,8 @@ use serde_json::{Map, Value, json};
 use super::engine::{self, BACKTRACKS};
 use super::expansion::Expansion;
 use super::graph::{Graph, Id};
-use super::lower;
 use super::text::{excerpt, quoted};
+use super::{lower, rounding};
 use crate::json::Json;
 use crate::schema::SchemaError;
 
@@ -20,6 +20,8 @@ const RETRIES: usize = 200;
 pub(super) struct Validator {
     compiled: jsonschema::Validator,
     expansion: Expansion,
+    /// Whether `compiled` has a number of the schema only as the nearest double.
+    is_rounded: bool,
 }
 
 impl fmt::Debug for Validator {
@@ -102,11 +104,15 @@ impl Validator {
             };
             SchemaError::Invalid(format!("the schema cannot validate records: {why}"))
         })?;
-        Ok(Box::new(Validator { compiled, expansion }))
+        let is_rounded = ids.iter().any(|id| rounding::has_rounded(&graph.nodes[*id]));
+        Ok(Box::new(Validator { compiled, expansion, is_rounded }))
     }
 
     pub(super) fn check(&self, graph: &Graph, record: &Json) -> Result<(), SchemaError> {
         self.expansion.admit(record)?;
+        if self.is_rounded || rounding::is_rounded(record) {
+            rounding::check(graph, record)?;
+        }
         let mut record = lower::to_value(record);
         let Some(mut failure) = self.failure(graph.root, &mut record) else { return Ok(()) };
         let mut retries = RETRIES;

@@ -2,6 +2,7 @@
 
 use super::content::{Model, Rest, compare_rest, compare_unevaluated};
 use super::faults::{Faults, Pair};
+use super::unlisted;
 use super::values::{Bound, bounds};
 use super::view::{Part, View};
 use crate::json::Json;
@@ -56,6 +57,7 @@ pub(super) fn compare<'a>(faults: &mut Faults<'_, 'a>, pair @ (writer, reader): 
     compare_rest(faults, pair, ADDITIONAL, (old.rest, new.rest));
     compare_unevaluated(faults, pair, UNEVALUATED);
     bounds(faults, pair, &BOUNDS);
+    unlisted::contains(faults, pair);
     let is_unique = |view: View<'_>| view.node().value("uniqueItems") == Some(&Json::Bool(true));
     if is_unique(reader) && !is_unique(writer) {
         faults.add_keyword("uniqueItems", "UNIQUE_ITEMS_ADDED", pair);

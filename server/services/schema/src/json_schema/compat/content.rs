@@ -13,6 +13,12 @@ pub(super) enum Model<'a> {
 }
 
 impl<'a> Model<'a> {
+    /// For a property that the object neither lists nor matches with a pattern.
+    pub(super) fn of_object(view: View<'a>) -> Model<'a> {
+        let node = view.node();
+        Model::of(view, node.one("additionalProperties"), node.one("unevaluatedProperties"))
+    }
+
     /// The model that `additional…` and `unevaluated…` keywords make together.
     pub(super) fn of(view: View<'a>, additional: Option<Id>, unevaluated: Option<Id>) -> Model<'a> {
         match (additional.filter(|id| *id != TRUE), unevaluated.map(|id| view.at(id))) {

@@ -1,4 +1,5 @@
-//! Whether a reader's schema accepts what a writer's schema does, by Confluent's rules.
+//! Whether a reader's schema accepts what a writer's schema does, by Confluent's rules and
+//! those of `unlisted`.
 //!
 //! Schemas are recursive, so a pair of subschemas counts as compatible until a fault is found in
 //! it; then the pairs that relied on it are judged again. No verdict changes twice, and a list of
@@ -10,6 +11,7 @@ mod content;
 mod faults;
 mod likeness;
 mod object;
+mod unlisted;
 mod values;
 mod view;
 
@@ -57,6 +59,7 @@ fn apply_rules<'a>(faults: &mut Faults<'_, 'a>, pair @ (writer, reader): Pair<'a
         (_, Some("array")) => array::compare(faults, pair),
         (Part::Enum, _) => values::enums(faults, pair),
         (Part::Const, _) => values::constants(faults, pair),
+        (Part::Conditional, _) => unlisted::conditions(faults, pair),
         (Part::Not, _) => {
             let excluded = |view: View<'a>| view.at(view.node().one("not").unwrap_or(TRUE));
             let (old, new) = (excluded(writer), excluded(reader));

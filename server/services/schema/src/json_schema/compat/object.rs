@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::content::{Model, Rest, compare_rest, compare_unevaluated};
 use super::faults::{Faults, Pair};
+use super::unlisted;
 use super::values::{Bound, bounds};
 use super::view::{Part, View};
 use crate::json::Json;
@@ -29,17 +30,15 @@ enum Need {
     Required,
 }
 
-fn by_name<'a>(view: View<'a>, keyword: &str) -> HashMap<&'a str, Id> {
-    view.node().named(keyword).iter().map(|(name, id)| (name.as_str(), *id)).collect()
-}
-
 pub(super) fn compare<'a>(faults: &mut Faults<'_, 'a>, pair @ (writer, reader): Pair<'a>) {
-    let (old, new) = (by_name(writer, "properties"), by_name(reader, "properties"));
+    let (old, new) = (writer.by_name("properties"), reader.by_name("properties"));
     let was_required: HashSet<&str> = writer.node().names("required").collect();
     let is_required: HashSet<&str> = reader.node().names("required").collect();
     for (name, id) in reader.node().named("properties") {
         let has_default = |id: Id| reader.graph.nodes[id].has("default");
-        let need = match is_required.contains(name.as_str()) {
+        let need = match is_required.contains(name.as_str())
+            && !was_required.contains(name.as_str())
+        {
             false => Need::Optional,
             true if has_default(*id) || has_default(reader.graph.target(*id)) => Need::Defaulted,
             true => Need::Required,
@@ -48,9 +47,8 @@ pub(super) fn compare<'a>(faults: &mut Faults<'_, 'a>, pair @ (writer, reader): 
             added(faults, writer, name, reader.at(*id), need);
             continue;
         };
-        if need == Need::Required && !was_required.contains(name.as_str()) {
-            let (at, kind) = (format!("required/{}", segment(name)), "REQUIRED_ATTRIBUTE_ADDED");
-            faults.add(&at, kind, "an optional property", "a required property without a default");
+        if need == Need::Required {
+            required(faults, name);
         }
         faults.compare(&place(name), (writer.at(*before), reader.at(*id)));
     }
@@ -59,6 +57,12 @@ pub(super) fn compare<'a>(faults: &mut Faults<'_, 'a>, pair @ (writer, reader): 
             removed(faults, reader, name, writer.at(*id));
         }
     }
+    for name in reader.node().names("required") {
+        if !new.contains_key(name) && !was_required.contains(name) {
+            required(faults, name);
+        }
+    }
+    unlisted::properties(faults, pair);
     dependencies(faults, pair);
     let additional = (writer.node().one(ADDITIONAL.0), reader.node().one(ADDITIONAL.0));
     compare_rest(faults, pair, ADDITIONAL, additional);
@@ -70,23 +74,22 @@ fn place(name: &str) -> String {
     format!("properties/{}", segment(name))
 }
 
-/// What an object says of a property that it does not list. With `patternProperties`, Confluent
-/// counts an object as closed to the names that no pattern matches.
+fn required(faults: &mut Faults<'_, '_>, name: &str) {
+    let (at, kind) = (format!("required/{}", segment(name)), "REQUIRED_ATTRIBUTE_ADDED");
+    faults.add(&at, kind, "an optional property", "a required property without a default");
+}
+
+/// What an object says of a property that it does not list.
 fn model<'a>(faults: &mut Faults<'_, 'a>, object: View<'a>, name: &str) -> Model<'a> {
-    let node = object.node();
-    let patterns = node.named("patternProperties");
+    let patterns = object.node().named("patternProperties");
     let matching = patterns.iter().find(|(one, _)| faults.judge.matches(object.graph, one, name));
-    match (matching, Model::of(object, node.one(ADDITIONAL.0), node.one(UNEVALUATED.0))) {
-        (Some((_, id)), _) => Model::Partial(object.at(*id)),
-        (None, Model::Open) if !patterns.is_empty() => Model::Closed,
-        (None, model) => model,
-    }
+    matching.map_or_else(|| Model::of_object(object), |(_, id)| Model::Partial(object.at(*id)))
 }
 
 fn added<'a>(faults: &mut Faults<'_, 'a>, writer: View<'a>, name: &str, new: View<'a>, need: Need) {
     let at = place(name);
     match model(faults, writer, name) {
-        Model::Open if new.part == Part::Anything => return,
+        Model::Open if new.part == Part::Anything && need != Need::Required => return,
         Model::Open => {
             let kind = match need {
                 Need::Optional => "OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL",
@@ -145,7 +148,7 @@ fn dependencies<'a>(faults: &mut Faults<'_, 'a>, (writer, reader): Pair<'a>) {
         let before = before.map_or_else(|| "no dependency".to_owned(), phrase);
         faults.add(&place(name), kind, &before, &phrase(list));
     }
-    let old = by_name(writer, "dependentSchemas");
+    let old = writer.by_name("dependentSchemas");
     for (name, id) in reader.node().named("dependentSchemas") {
         if let Some(before) = old.get(name.as_str()) {
             faults.compare(&place(name), (writer.at(*before), reader.at(*id)));

@@ -1,11 +1,13 @@
 //! The rules for bounds, strings, numbers, `enum` and `const`.
 
+use std::cmp::Ordering;
 use std::collections::HashSet;
 
 use super::faults::{Faults, Pair};
 use super::view::View;
 use crate::json::Json;
-use crate::json_schema::number::{double, is_multiple};
+use crate::json_schema::lower::FORMATS;
+use crate::json_schema::number::{double, is_double, is_multiple, order};
 use crate::json_schema::text::shown;
 
 /// A keyword, and the error types for adding it and for tightening it.
@@ -23,24 +25,31 @@ const NUMBER_BOUNDS: [Bound; 4] = [
     ("exclusiveMinimum", "EXCLUSIVE_MINIMUM_ADDED", "EXCLUSIVE_MINIMUM_INCREASED"),
 ];
 
-fn number(view: View<'_>, keyword: &str) -> Option<f64> {
+fn number<'a>(view: View<'a>, keyword: &str) -> Option<&'a str> {
     let node = view.node();
+    // In draft 4, a flag makes the other bound exclusive.
+    let is_flag = node.value(keyword) == Some(&Json::Bool(true));
     match keyword {
-        "minContains" | "maxContains" if !(node.is_modern && node.has("contains")) => None,
-        "minContains" => Some(node.digits(keyword).map_or(1.0, double)),
-        _ => node.digits(keyword).map(double),
+        "minContains" | "maxContains" if !node.has("contains") => None,
+        "minContains" => node.digits(keyword).or(Some("1")),
+        "exclusiveMinimum" if is_flag => node.digits("minimum"),
+        "exclusiveMaximum" if is_flag => node.digits("maximum"),
+        _ => node.digits(keyword),
     }
 }
 
 pub(super) fn bounds<'a>(faults: &mut Faults<'_, 'a>, pair: Pair<'a>, bounds: &[Bound]) {
     for &(keyword, added, tightened) in bounds {
-        let is_upper = tightened.ends_with("DECREASED");
+        let tighter =
+            if tightened.ends_with("DECREASED") { Ordering::Less } else { Ordering::Greater };
         match (number(pair.0, keyword), number(pair.1, keyword)) {
             (None, Some(_)) if !pair.1.node().has(keyword) => {
                 faults.add(keyword, added, "no contains", "contains");
             }
             (None, Some(_)) => faults.add_keyword(keyword, added, pair),
-            (Some(old), Some(new)) if (is_upper && new < old) || (!is_upper && new > old) => {
+            (Some(old), Some(new))
+                if new != old && order(new, old).is_none_or(|it| it == tighter) =>
+            {
                 faults.add_keyword(keyword, tightened, pair);
             }
             _ => {}
@@ -57,15 +66,23 @@ pub(super) fn strings<'a>(faults: &mut Faults<'_, 'a>, pair: Pair<'a>) {
         }
         _ => {}
     }
+    let (old, new) = (pair.0.node().text("format"), pair.1.node().text("format"));
+    let is_asserted = !pair.1.node().is_modern && new.is_some_and(|it| FORMATS.contains(&it));
+    if is_asserted && old != new {
+        faults.add_keyword("format", "FORMAT_CHANGED", pair);
+    }
 }
 
 pub(super) fn numbers<'a>(faults: &mut Faults<'_, 'a>, pair: Pair<'a>) {
     bounds(faults, pair, &NUMBER_BOUNDS);
+    let divides = |divisor: &str, number: &str| {
+        is_double(divisor) && is_double(number) && is_multiple(double(number), double(divisor))
+    };
     let kind = match (number(pair.0, "multipleOf"), number(pair.1, "multipleOf")) {
         (_, None) => None,
         (None, Some(_)) => Some("MULTIPLE_OF_ADDED"),
-        (Some(old), Some(new)) if is_multiple(old, new) => None,
-        (Some(old), Some(new)) if is_multiple(new, old) => Some("MULTIPLE_OF_EXPANDED"),
+        (Some(old), Some(new)) if old == new || divides(new, old) => None,
+        (Some(old), Some(new)) if divides(old, new) => Some("MULTIPLE_OF_EXPANDED"),
         (Some(_), Some(_)) => Some("MULTIPLE_OF_CHANGED"),
     };
     if let Some(kind) = kind {

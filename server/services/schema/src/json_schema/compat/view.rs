@@ -3,6 +3,7 @@
 //! A node with keywords of several kinds, such as `type` and `enum`, is an `allOf` of its parts,
 //! and a list of types is an `anyOf`.
 
+use std::collections::HashMap;
 use std::hash::{Hash, Hasher};
 
 use crate::json_schema::graph::{FALSE, Graph, Id, Node, TYPES};
@@ -117,6 +118,11 @@ impl<'a> View<'a> {
 
     pub(super) fn node(self) -> &'a Node {
         &self.graph.nodes[self.id]
+    }
+
+    /// The subschemas of a keyword that names them.
+    pub(super) fn by_name(self, keyword: &str) -> HashMap<&'a str, Id> {
+        self.node().named(keyword).iter().map(|(name, id)| (name.as_str(), *id)).collect()
     }
 
     pub(super) fn is_whole_node(self) -> bool {

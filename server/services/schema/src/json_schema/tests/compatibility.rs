@@ -75,6 +75,32 @@ false | {'type':'string'} | TYPE_CHANGED #/
 {@2020,'contains':{},'minContains':2} | {@2020,'contains':{}} | MIN_CONTAINS_INCREASED #/minContains
 {@2020,'unevaluatedItems':{'type':'null'}} | {'type':'array'}
   | UNEVALUATED_ITEMS_NARROWED #/unevaluatedItems
+// What Confluent's check skips
+{'if':{'minimum':5},'then':{'maximum':6}} | {'if':{'minimum':5},'then':{'maximum':7}}
+  | MAXIMUM_DECREASED #/then/maximum
+{'if':{'minimum':5},'else':false} | {'if':{'minimum':5}} | TYPE_CHANGED #/else
+{'contains':{'type':'integer'}} | {'contains':{'type':'number'}} | TYPE_NARROWED #/contains
+{'contains':{}} | {'type':'array'} | MIN_CONTAINS_ADDED #/minContains
+{'propertyNames':{'maxLength':1}} | {'propertyNames':{'maxLength':2}}
+  | MAX_LENGTH_DECREASED #/propertyNames/maxLength
+{'propertyNames':{'maxLength':1}} | {'type':'object'} | TYPE_CHANGED #/propertyNames
+{'patternProperties':{'a':{'type':'integer'}}} | {'patternProperties':{'a':{'type':'number'}}}
+  | TYPE_NARROWED #/patternProperties/a
+{'patternProperties':{'a':false}} | {'type':'object'} | PATTERN_PROPERTY_ADDED #/patternProperties/a
+{'properties':{'b':{}},'additionalProperties':false}
+  | {'properties':{'b':{}},'patternProperties':{'a':{'type':'null'}},'additionalProperties':false}
+  | PATTERN_PROPERTY_REMOVED #/patternProperties/a
+{'properties':{'b':{'type':'null'}},'patternProperties':{'a':{}}} | {'patternProperties':{'a':{}}}
+  | OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL #/properties/b
+{'required':['a']} | {'type':'object'} | REQUIRED_ATTRIBUTE_ADDED #/required/a
+{'properties':{'a':{}},'required':['a']} | {'type':'object'}
+  | REQUIRED_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL #/properties/a
+{'format':'date'} | {'type':'string'} | FORMAT_CHANGED #/format
+{@4,'minimum':1,'exclusiveMinimum':true} | {@4,'minimum':1}
+  | EXCLUSIVE_MINIMUM_ADDED #/exclusiveMinimum
+{'$ref':'http://json-schema.org/schema#'} | {'type':'object'} | TYPE_CHANGED #/$schema
+{'maximum':9007199254740992} | {'maximum':9007199254740993} | MAXIMUM_DECREASED #/maximum
+{'minimum':0.10000000000000000001} | {'minimum':0.1} | MINIMUM_INCREASED #/minimum
 // Combined schemas
 {'type':'string'} | {'type':['null','string']} | TYPE_CHANGED #/
 {'type':['null','string']} | {'anyOf':[{'type':'string'},{'type':'integer'},{'type':'null'}]}
@@ -119,6 +145,20 @@ const CHANGED: &str = r"
   | REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL #/properties/a
 {'allOf':[{'type':'string'},{'maxLength':1}]} | {'allOf':[{'maxLength':1},{'type':'null'}]}
   | COMBINED_TYPE_SUBSCHEMAS_CHANGED #/
+{'type':'string'} | {'type':'string','format':'colour'}
+{'type':'object'} | {'type':'object','propertyNames':{'type':'string'}}
+{'type':'object'} | {'propertyNames':false} | TYPE_CHANGED #/propertyNames
+{'type':'string'} | {@2020,'type':'string','format':'date'}
+{'format':'date'} | {'format':'time'} | FORMAT_CHANGED #/format
+{'if':{'minimum':5},'then':false} | {'if':{'minimum':4},'then':false} | CONDITION_CHANGED #/if
+{'if':{'minimum':4},'else':false} | {'if':{'minimum':5},'else':false} | CONDITION_CHANGED #/if
+{@2020,'contains':{'const':1},'maxContains':1} | {@2020,'contains':{},'maxContains':1}
+  | CONTAINS_CHANGED #/contains
+{'properties':{'a':{}},'additionalProperties':false}
+  | {'properties':{'a':{}},'patternProperties':{'a':false},'additionalProperties':false}
+  | PATTERN_PROPERTY_ADDED #/patternProperties/a
+{'const':0.1} | {'const':0.10000000000000000001} | ENUM_ARRAY_CHANGED #/const
+{'multipleOf':0.1} | {'multipleOf':0.10000000000000000001} | MULTIPLE_OF_CHANGED #/multipleOf
 // `b` seems compatible while `a` is being judged, and is not.
 {'properties':{'x':{'$ref':'#/a'},'y':{'$ref':'#/b'}},
   'a':{'items':{'$ref':'#/b'},'maxItems':2},'b':{'items':{'$ref':'#/a'}}}
@@ -137,7 +177,7 @@ fn a_schema_may_widen_and_may_not_narrow() {
 }
 
 #[test]
-fn other_changes_have_confluents_verdicts() {
+fn other_changes_have_their_verdicts() {
     for row in rows(CHANGED) {
         assert_eq!(faults(&*schema(&row[0]), &*schema(&row[1])), row[2..], "{row:?}");
     }

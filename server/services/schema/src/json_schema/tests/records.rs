@@ -26,6 +26,15 @@ const RECORDS: &str = r"
 {'enum':[1.0,{'b':1,'a':2}]} | {'a':2,'b':1} | 2 | 2 is not one of
 {@4,'minimum':1,'exclusiveMinimum':true,'const':9} | 2 | 1 | minimum
 {@4,'maximum':1,'exclusiveMaximum':false} | 1 | 2 | maximum
+{'maximum':18446744073709551616} | 18446744073709551616 | 18446744073709551617 | `maximum` takes
+{'maximum':9223372036854775807} | 9223372036854775807 | 9223372036854775808 | maximum of
+{'minimum':0.10000000000000000001} | 0.20000000000000000001 | 0.1 | `minimum` takes
+{'properties':{'a':{'type':'integer'},'b':{'type':'number'}}}
+  | {'a':1e30,'b':1.00000000000000000001} | {'a':1.00000000000000000001}
+  | the field /a cannot be validated
+{'items':{'anyOf':[{'multipleOf':2}]}} | [18446744073709551614] | [18446744073709551617]
+  | the field /0 cannot be validated
+{'enum':[{'a':[1]}]} | {'a':[1.0]} | {'a':[1.00000000000000000001]} | `enum` takes
 {'items':[{'type':'null'}],'additionalItems':false} | [null] | [null,1] | /1
 {'items':{'type':'null'},'additionalItems':false} | [null,null] | [1] | /0
 {@2019,'items':[{}],'additionalItems':{'type':'null'}} | [1,null] | [1,1] | /1

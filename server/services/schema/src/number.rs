@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 /// A number such as `-12.50`, `1e30` or `Infinity`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Number<'a> {
+pub struct Number<'a> {
     sign: Ordering,
     /// The power of ten just above the first digit that is not zero.
     magnitude: i128,
@@ -13,7 +13,9 @@ pub(super) struct Number<'a> {
 }
 
 impl<'a> Number<'a> {
-    pub(super) fn parse(text: &'a str) -> Option<Number<'a>> {
+    /// `None` for any other text.
+    #[must_use]
+    pub fn parse(text: &'a str) -> Option<Number<'a>> {
         let sign = if text.starts_with('-') { Ordering::Less } else { Ordering::Greater };
         let text = text.strip_prefix(['-', '+']).unwrap_or(text);
         if text.eq_ignore_ascii_case("infinity") || text.eq_ignore_ascii_case("inf") {
@@ -33,7 +35,15 @@ impl<'a> Number<'a> {
         Some(Number { sign, magnitude, digits: mantissa.trim_matches(['0', '.']) })
     }
 
-    pub(super) fn compare(self, other: Number<'_>) -> Ordering {
+    /// Whether it has no fraction.
+    #[must_use]
+    pub fn is_whole(self) -> bool {
+        self.digits.bytes().filter(u8::is_ascii_digit).count() as i128 <= self.magnitude
+    }
+
+    /// The order of the values.
+    #[must_use]
+    pub fn compare(self, other: Number<'_>) -> Ordering {
         let is_digit = u8::is_ascii_digit;
         let (own, others) = (self.digits.bytes(), other.digits.bytes());
         let size = (self.magnitude.cmp(&other.magnitude))
