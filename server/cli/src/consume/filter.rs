@@ -7,13 +7,16 @@ use std::sync::atomic::{self, AtomicBool};
 
 use corelog_console::{log_refusal, shortened};
 use corelog_core::record::Record;
+use corelog_schema::framing;
 use regex::bytes::{Regex, RegexBuilder};
 
+use super::decode::schema_header;
 use super::operand::{Operand, Time};
 use super::path;
 use crate::embedded::is_terminal_forbidden;
 use crate::place::Place;
 use crate::progress;
+use crate::registry::Part;
 
 /// For `--help` and the man page.
 pub(super) const HELP: &str = "Filters:
@@ -41,7 +44,7 @@ pub(super) struct Filter {
     test: Test,
     negated: bool,
     /// As it was written.
-    text: String,
+    pub(super) text: String,
     /// Whether a field that cannot be compared has been reported.
     has_warned: Arc<AtomicBool>,
 }
@@ -75,6 +78,19 @@ enum Kind {
     String,
     /// Any other value within JSON, as it is written.
     Json,
+}
+
+/// What a filter has seen of its field. Of several records, the greatest counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Sight {
+    Nothing,
+    Null(Part),
+    NoJson(Part),
+    NoHeader,
+    NoMember,
+    Encoded(Part),
+    Object,
+    Found,
 }
 
 impl FromStr for Filter {
@@ -116,6 +132,37 @@ impl Filter {
     /// The same for a record with two spellings, of which one has to pass the test.
     pub(super) fn accepts_either(&self, one: &Record<'_>, other: &Record<'_>) -> bool {
         (self.holds(one) || self.holds(other)) != self.negated
+    }
+
+    /// Whether the record has the field in a form that the test can use, or else why not.
+    pub(super) fn sight(&self, record: &Record<'_>) -> Sight {
+        let (part, bytes, steps) = match &self.field {
+            Field::Key(steps) => (Part::Key, record.key, steps),
+            Field::Value(steps) => (Part::Value, record.value, steps),
+            Field::Header(wanted) => {
+                let is_there = { record.headers }.any(|(name, _)| name == wanted.as_bytes());
+                return if is_there { Sight::Found } else { Sight::NoHeader };
+            }
+            Field::Timestamp => return Sight::Found,
+        };
+        let Some(bytes) = bytes else {
+            return if steps.is_empty() { Sight::Nothing } else { Sight::Null(part) };
+        };
+        let is_framed = framing::split(bytes).is_some();
+        if steps.is_empty() {
+            let needs_value = matches!(self.test, Test::Equals(..) | Test::Compares(..));
+            return if is_framed && needs_value { Sight::Encoded(part) } else { Sight::Found };
+        }
+        let is_compared = matches!(self.test, Test::Compares(..));
+        match path::find(bytes, steps) {
+            Some(json) if is_compared && json.starts_with('{') => Sight::Object,
+            Some(_) => Sight::Found,
+            None if matches!(bytes.trim_ascii_start(), [b'{' | b'[', ..]) => Sight::NoMember,
+            None if is_framed || schema_header(record, part.header()).is_some() => {
+                Sight::Encoded(part)
+            }
+            None => Sight::NoJson(part),
+        }
     }
 
     fn holds(&self, record: &Record<'_>) -> bool {
@@ -252,7 +299,8 @@ impl Test {
                 let within = |quote: char| operand.strip_prefix(quote)?.strip_suffix(quote);
                 let unquoted = path::string(operand).map(String::from);
                 let unquoted = unquoted.or_else(|| within('\'').map(str::to_owned));
-                return Ok(Test::Equals(operand.to_owned(), unquoted, Operand::parse(operand)));
+                let value = Operand::parse(unquoted.as_deref().unwrap_or(operand));
+                return Ok(Test::Equals(operand.to_owned(), unquoted, value));
             }
             "~" | "!~" => return compile(operand, is_terminal_forbidden()),
             "<" => Ordering::is_lt,
@@ -322,6 +370,9 @@ mod tests {
             ("amount=12.50", true, false),
             ("amount=12.5", true, false),
             ("amount!=12.50", false, false),
+            (r#"amount="12.5""#, true, false),
+            ("amount!='12.5'", false, false),
+            (r#"code="7""#, false, false),
             (r"amount~^12\.50$", true, false),
             ("amount>12.499999999999999999", true, false),
             ("amount<13 ", true, false),

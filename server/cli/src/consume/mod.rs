@@ -11,7 +11,6 @@ mod fixture;
 mod job;
 mod json;
 mod merge;
-mod number;
 mod operand;
 mod path;
 mod positions;
@@ -20,6 +19,7 @@ mod reader;
 pub(super) mod short_flag;
 pub(crate) mod time;
 mod transactions;
+mod unseen;
 mod worker;
 
 use std::io::Write;
@@ -201,6 +201,7 @@ pub(super) fn run(arguments: &ConsumeArguments) -> Result<(), Failure> {
     let filters = filter::compiled(&arguments.filters).map_err(Failure::Usage)?;
     let renderer = Renderer::new(style, &filters, decoder);
     let mut printer = Printer::new(output::stream(), renderer);
+    printer.follows = arguments.follow;
     if arguments.csv {
         printer.out.write_all(csv::HEAD.as_bytes())?;
     }

@@ -9,6 +9,7 @@ use super::decode::{Decoded, Decoder};
 use super::filter::Filter;
 use super::json::JsonStyle;
 use super::time::write_time;
+use super::unseen::Unseen;
 use crate::failure::Failure;
 use crate::format::{Encoding, Field, Format, Piece};
 use crate::output::counted;
@@ -86,6 +87,7 @@ pub(super) enum Outcome {
 pub(super) struct Renderer {
     style: Style,
     filters: Vec<Filter>,
+    unseen: Unseen,
     decoder: Option<Decoder>,
     /// Why records were written raw.
     reported: Vec<String>,
@@ -93,7 +95,8 @@ pub(super) struct Renderer {
 
 impl Renderer {
     pub(super) fn new(style: Style, filters: &[Filter], decoder: Option<Decoder>) -> Renderer {
-        Renderer { style, filters: filters.to_vec(), decoder, reported: Vec::new() }
+        let unseen = Unseen::new(filters);
+        Renderer { style, filters: filters.to_vec(), unseen, decoder, reported: Vec::new() }
     }
 
     pub(super) fn is_json(&self) -> bool {
@@ -121,18 +124,25 @@ impl Renderer {
         }
     }
 
-    fn accepts(&self, record: &Record<'_>) -> bool {
+    fn warn_of_unseen(&mut self) {
+        self.unseen.take_warnings().into_iter().for_each(progress::warn);
+    }
+
+    fn accepts(&mut self, record: &Record<'_>) -> bool {
+        self.unseen.look_at(record);
         self.filters.iter().all(|filter| filter.accepts(record))
     }
 
     /// A path need not know which values of a union are printed with their branch.
-    fn accepts_decoded(&self, stored: &Record<'_>, decoded: &[Decoded; 2]) -> bool {
+    fn accepts_decoded(&mut self, stored: &Record<'_>, decoded: &[Decoded; 2]) -> bool {
         let (record, [key, value]) =
             (shown(stored, decoded), decoded.each_ref().map(Decoded::bare));
         if key.is_none() && value.is_none() {
             return self.accepts(&record);
         }
         let bare = Record { key: key.or(record.key), value: value.or(record.value), ..record };
+        self.unseen.look_at(&record);
+        self.unseen.look_at(&bare);
         self.filters.iter().all(|filter| filter.accepts_either(&record, &bare))
     }
 
@@ -175,11 +185,13 @@ pub(super) struct Printer<W> {
     pub(super) printed: usize,
     /// Records that could not be decoded.
     skipped: usize,
+    /// Whether the read has no end, at which a filter could be reported.
+    pub(super) follows: bool,
 }
 
 impl<W: Write> Printer<W> {
     pub(super) fn new(out: W, renderer: Renderer) -> Printer<W> {
-        Printer { out, renderer, read: 0, printed: 0, skipped: 0 }
+        Printer { out, renderer, read: 0, printed: 0, skipped: 0, follows: false }
     }
 
     /// Prints a record that the renderer has written before.
@@ -199,6 +211,7 @@ impl<W: Write> Printer<W> {
     /// A failure if a record was skipped.
     pub(super) fn finish(&mut self) -> Result<(), Failure> {
         self.out.flush()?;
+        self.renderer.warn_of_unseen();
         match self.skipped {
             0 => Ok(()),
             count => Err(Failure::BadSchema(format!(
@@ -224,6 +237,9 @@ impl<W: Write> Print for Printer<W> {
     }
 
     fn flush(&mut self) -> io::Result<()> {
+        if self.follows {
+            self.renderer.warn_of_unseen();
+        }
         self.out.flush()
     }
 

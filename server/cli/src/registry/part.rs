@@ -6,7 +6,7 @@ use clap::ValueEnum;
 use corelog_schema::framing::{KEY_HEADER, VALUE_HEADER};
 
 /// `Display` is the end of the part's subject.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ValueEnum)]
 pub(crate) enum Part {
     Key,
     Value,
