@@ -1,7 +1,6 @@
 //! Encodes keys and values from JSON, with a registered schema whose id they then carry.
 
 use std::borrow::Cow;
-use std::cell::Cell;
 use std::rc::Rc;
 
 use clap::Args;
@@ -12,9 +11,7 @@ use serde_json::Value;
 use super::input::InputRecord;
 use super::json::{ONE_LINE, Origin};
 use super::versions::{Parsed, Versions};
-use crate::escape::Escaped;
 use crate::failure::Failure;
-use crate::progress;
 use crate::registry::{Name, Part, Registry, RegistryFlag, guid_bytes};
 
 const HEADING: &str = "Schemas";
@@ -58,7 +55,6 @@ pub(super) struct Encoder {
     message: Option<String>,
     has_header: bool,
     is_avro_json: bool,
-    has_warned: Cell<bool>,
 }
 
 impl EncodeArguments {
@@ -95,7 +91,6 @@ impl EncodeArguments {
                 message: message.clone(),
                 has_header: self.schema_header,
                 is_avro_json: self.avro_json,
-                has_warned: Cell::new(false),
             };
             if let Some(why) = encoder.obstacle(&encoder.chosen) {
                 return Err(Failure::BadSchema(format!("{} {why}", encoder.chosen.version)));
@@ -147,20 +142,15 @@ impl Encoder {
         Ok(versions.find(origin)?.filter(|parsed| self.obstacle(parsed).is_none()))
     }
 
-    /// The message for a copied record. Another schema may have it in another package, or lack it.
-    fn namesake(&self, Parsed { version, schema }: &Parsed, name: &str) -> Option<String> {
-        let simple = name.rsplit('.').next().unwrap_or(name);
-        let found = schema.find_message(name).or_else(|_| schema.find_message(simple)).ok();
-        if found.is_none() && !self.has_warned.replace(true) {
-            progress::warn(format_args!(
-                "{} has no message `{}`, so its first message is written; \
-                 --{}-message chooses one",
-                Escaped(&version.to_string()),
-                Escaped(name),
-                self.part
-            ));
-        }
-        found
+    /// The message for a copied record. Another schema may have it in another package.
+    fn namesake(&self, Parsed { version, schema }: &Parsed, name: &str) -> Result<String, String> {
+        let (part, simple) = (self.part, name.rsplit('.').next().unwrap_or(name));
+        schema.find_message(name).or_else(|_| schema.find_message(simple)).map_err(|_| {
+            format!(
+                "cannot be encoded: {version} has no message `{name}`; --{part}-message chooses \
+                 another"
+            )
+        })
     }
 
     /// Leaves a refused record as it was. `copied` is the message that the line names.
@@ -176,7 +166,8 @@ impl Encoder {
         let json = str::from_utf8(bytes).map_err(|_| format!("has a {part} that is not UTF-8"))?;
         let is_protobuf = schema.format() == Format::Protobuf;
         let copied = copied.filter(|_| is_protobuf);
-        let message = self.message.clone().or_else(|| self.namesake(parsed, copied?));
+        let message = self.message.clone().map(Ok);
+        let message = message.or_else(|| copied.map(|it| self.namesake(parsed, it))).transpose()?;
         let guid = version.guid.as_deref().filter(|_| self.has_header).and_then(guid_bytes);
         let mut out = if guid.is_some() { Vec::new() } else { framing::prefix(version.id).into() };
         let encoded = match self.is_avro_json {
