@@ -225,7 +225,8 @@ def check_a_cursor_skips_no_record_in_silence(site):
     proxy.topic(topic_name=topic)
     proxy.fill(topic, range(5))
     refusal = read(f"cursor={cursor}").error(40002)
-    assert "created again" in refusal and f"leave out @{cursor.split('@')[1]}" in refusal, refusal
+    assert "created again" in refusal and "use timestamp=" in refusal, refusal
+    expect(read(refusal.split()[-1]).ok()["data"][0]["offset"], 1, "the cursor for a mirror's copy")
     expect(read(f"cursor={offsets(cursor)}").ok()["data"][0]["offset"], 1, "without the id")
 
 
@@ -337,6 +338,21 @@ def check_events_resume_by_their_id(site):
         last = next_event()
         expect((last["event"], json.loads(last["data"])["error_code"]), ("error", 40403), last)
         expect(next_event(), {}, "the end")
+
+
+def check_events_of_many_partitions_resume_without_repeats(site):
+    proxy = Proxy(site.plain)
+    topic, web = proxy.topic(65), site.plain.rest
+    path = f"/topics/{topic}/records?offset=earliest"
+    proxy.fill(topic, ["a", "b", "c"], 64)
+    last_id, values = "", []
+    for _ in range(3):
+        with events(web, path, {"Last-Event-ID": last_id}) as next_event:
+            last_id, event = next_event()["id"], next_event()
+            last_id = event.get("id", last_id)
+            values.append(json.loads(event["data"])["value"]["data"])
+    expect(values, ["a", "b", "c"], "the first event of each stream")
+    web.delete(f"{proxy.v3}/topics/{topic}").ok(204)
 
 
 def check_a_reader_that_pauses_misses_nothing(site):

@@ -23,9 +23,6 @@ const WINDOW: usize = 256 << 10;
 /// The longest silence, and the time between two looks for new partitions.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
-/// With more partitions an id is longer than most records, so not every event has one.
-const FEW_PARTITIONS: usize = 64;
-
 /// When a stream ends although the reader is still there.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct End {
@@ -87,19 +84,21 @@ async fn follow(
 ) -> Result<()> {
     let (mut sent, mut looked) = (Instant::now(), Instant::now());
     loop {
-        let before = scan.cursor().clone();
+        let mut cursor = scan.cursor().clone();
         let lines = scan.take(&mut gathering).await?;
+        drop(gathering);
         end.records -= lines.len();
-        let text = match lines.is_empty() {
-            true => (sent.elapsed() >= KEEP_ALIVE).then(|| b": keep-alive\n\n".to_vec()),
-            false => Some(events(before, &lines)),
-        };
-        drop((lines, gathering));
-        if let Some(text) = text {
+        let mut rest = &lines[..];
+        while !rest.is_empty() || sent.elapsed() >= KEEP_ALIVE {
+            let text = match rest.is_empty() {
+                true => b": keep-alive\n\n".to_vec(),
+                false => events(&mut cursor, &mut rest),
+            };
             let _waiting = limits::charge(text.capacity())?;
             out.send(text).await?;
             sent = Instant::now();
         }
+        drop(lines);
         if end.records == 0 || end.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
             return Ok(());
         }
@@ -113,14 +112,15 @@ async fn follow(
     }
 }
 
-/// An event for each record. `cursor` is the place before the first.
-fn events(mut cursor: Cursor, lines: &[Line]) -> Vec<u8> {
+/// Takes the first records, and moves the cursor behind them. Each gets an event with its id. An id
+/// has every partition and may be far longer than its record, so the text ends after a window.
+fn events(cursor: &mut Cursor, lines: &mut &[Line]) -> Vec<u8> {
     let mut text = Vec::new();
-    for (index, line) in lines.iter().enumerate() {
+    while text.len() < WINDOW
+        && let Some(line) = lines.split_off_first()
+    {
         cursor.offsets.insert(line.partition, line.offset + 1);
-        if cursor.offsets.len() <= FEW_PARTITIONS || index + 1 == lines.len() {
-            writeln!(text, "id: {cursor}").expect("memory takes every write");
-        }
+        writeln!(text, "id: {cursor}").expect("memory takes every write");
         text.extend_from_slice(b"data: ");
         text.extend_from_slice(&line.json);
         text.extend_from_slice(b"\n\n");
@@ -137,10 +137,23 @@ mod tests {
         let line =
             |(partition, offset)| Line { topic: "t".into(), partition, offset, json: "{}".into() };
         let lines = [(1, 4), (0, 9)].map(line);
-        let few = events(Cursor { offsets: [(0, 7), (1, 4)].into(), topic_id: None }, &lines);
-        assert_eq!(few, b"id: 0:7,1:5\ndata: {}\n\nid: 0:10,1:5\ndata: {}\n\n");
-        let offsets = (0..65).map(|index| (index, 0)).collect();
-        let many = events(Cursor { offsets, topic_id: None }, &lines);
-        assert!(many.starts_with(b"data: {}\n\nid: 0:10,1:5,2:0,"));
+        let mut few = Cursor { offsets: [(0, 7), (1, 4)].into(), topic_id: None };
+        let text = events(&mut few, &mut &lines[..]);
+        assert_eq!(text, b"id: 0:7,1:5\ndata: {}\n\nid: 0:10,1:5\ndata: {}\n\n");
+
+        let offsets = (0..1000).map(|index| (index, 0)).collect();
+        let lines = Vec::from_iter((0..100).map(|offset| line((0, offset))));
+        let (mut many, mut rest) = (Cursor { offsets, topic_id: None }, &lines[..]);
+        let mut all = Vec::new();
+        while !rest.is_empty() {
+            let text = events(&mut many, &mut rest);
+            assert!(text.len() < 2 * WINDOW);
+            all.extend(text);
+        }
+        let all = String::from_utf8(all).expect("UTF-8");
+        assert_eq!(all.split_terminator("\n\n").count(), lines.len());
+        for (index, event) in all.split_terminator("\n\n").enumerate() {
+            assert!(event.starts_with(&format!("id: 0:{},1:0,", index + 1)), "event {index}");
+        }
     }
 }

@@ -66,15 +66,8 @@ impl Scan {
         let (client, topic) = (&source.context.client, source.topic.as_str());
         let described = topics::describe(client, topic, false).await?;
         let topic_id = described.topic_id.to_string();
-        if let Start::Cursor(Cursor { topic_id: Some(given), .. }) = start
-            && *given != topic_id
-        {
-            let message = format!(
-                "the cursor is of another topic, or `{topic}` was deleted and created again; start \
-                 with offset=earliest. If `{topic}` is a mirror's copy of that topic, leave out \
-                 @{given} to continue at the same offsets"
-            );
-            return Err(ApiError::new(error::REFUSED_BY_KAFKA, message));
+        if let Start::Cursor(given) = start {
+            check_topic(topic, &topic_id, given)?;
         }
         let indexes = match source.partition {
             Some(index) => {
@@ -195,6 +188,21 @@ impl Scan {
         }
         Ok(lines)
     }
+}
+
+/// Refuses a cursor with another id. Its offsets may name other records here.
+fn check_topic(topic: &str, id: &str, given: &Cursor) -> Result<()> {
+    if given.topic_id.as_ref().is_none_or(|given| given == id) {
+        return Ok(());
+    }
+    let same = Cursor { offsets: given.offsets.clone(), topic_id: Some(id.to_owned()) };
+    let message = format!(
+        "the cursor is of another topic. If `{topic}` was deleted and created again, start with \
+         offset=earliest. If it is a mirror's copy that was failed over, new records may have the \
+         offsets of lost ones: use timestamp=TIME, with a time up to which you have read all \
+         partitions. If the copy was promoted or is still mirrored, use cursor={same}"
+    );
+    Err(ApiError::new(error::REFUSED_BY_KAFKA, message))
 }
 
 /// Refuses to skip offsets that were deleted. `resumed` is the place after them.
