@@ -225,6 +225,29 @@ def check_an_interrupted_import_round_trips(site):
         node.kill()
 
 
+def check_an_import_reserves_the_ids_of_permanently_deleted_schemas(site):
+    old, new = site.node("cli-ids-old"), site.node("cli-ids-new")
+    for subject, text in (("kept", '"int"'), ("gone", '"long"'), (":.empty:gone", '"long"')):
+        register(old, subject, text)
+    for subject in ("gone", ":.empty:gone"):
+        schema(old, "delete", subject, "--permanent", "--yes")
+
+    def as_confluent(request, body):
+        response = old.registry.request(request.command, request.path.replace("highest", "x"), body)
+        return response.status, response.json
+
+    with serving(as_confluent) as url:
+        export = run([site.corelog, "schema", "export", "-", "--registry", url]).stdout
+    expect(json.loads(export)["highestIds"], {"": 2}, "the highest ids of another registry")
+    schema(new, "import", "-", input=schema(old, "export", "-").stdout)
+    expect(new.registry.get("/subjects?deleted=true").ok(), ["kept"], "the subjects")
+    new.registry.get("/mode/__corelog_highest_id").error(40409)
+    ids = [register(new, subject, '"string"')["id"] for subject in ("next", ":.empty:next")]
+    expect(ids, [3, 2], "the next ids")
+    for node in (old, new):
+        node.kill()
+
+
 def check_records_are_encoded_and_decoded(site):
     node = site.plain
     for kind, text, payload in (("avro", record(ID), b"\x0e"), ("protobuf", PROTO, b"\0\x08\x07"),

@@ -41,6 +41,8 @@ struct Imported {
     soft_deleted: usize,
     configs: usize,
     modes: usize,
+    /// The contexts whose ids continue above a permanently deleted schema's.
+    highest_ids: usize,
 }
 
 pub(super) fn run(arguments: &ImportArguments) -> Result<(), Failure> {
@@ -64,6 +66,7 @@ pub(super) fn run(arguments: &ImportArguments) -> Result<(), Failure> {
         soft_deleted: plan.deletes.len(),
         configs: plan.configs.len(),
         modes: modes.count(),
+        highest_ids: plan.placeholders.len(),
     };
     print(arguments.registry.output, &imported)
 }
@@ -77,7 +80,7 @@ fn read(path: &Path) -> Result<Snapshot, Failure> {
     let text = read_text(path, EXPORT_BYTES)?;
     let foreign = |error| bad_file(path, format_args!("is no whole export of schemas: {error}"));
     let format = serde_json::from_str::<Head>(&text).map_err(foreign)?.corelog_schema_export;
-    if format != FORMAT {
+    if !(1..=FORMAT).contains(&format) {
         return Err(bad_file(path, format_args!("has format {format}; use a later Corelog")));
     }
     serde_json::from_str(&text).map_err(foreign)
@@ -101,6 +104,17 @@ fn change(registry: &mut Registry, plan: &Plan<'_>, opened: &mut usize) -> Resul
         let what = what.to_string();
         move |failure| Failure::Declined(format!("{what}: {failure}"))
     };
+    for subject in &plan.leftovers {
+        let failed = about(&format_args!("deleting `{subject}`"));
+        purge(registry, subject).map_err(failed)?;
+    }
+    for version in &plan.placeholders {
+        let failed = about(&format_args!("reserving the ids up to {}", version.id));
+        set_mode(registry, &version.subject, Some(IMPORT))
+            .and_then(|()| import(registry, version))
+            .and_then(|()| purge(registry, &version.subject))
+            .map_err(failed)?;
+    }
     for subject in plan.opened.keys() {
         let failed = about(&format_args!("setting the mode of `{subject}`"));
         set_mode(registry, subject, Some(IMPORT)).map_err(failed)?;
@@ -144,6 +158,13 @@ fn import(registry: &mut Registry, version: &Version) -> Result<(), Failure> {
     }
 }
 
+/// Deletes a subject permanently, and with that its mode.
+fn purge(registry: &mut Registry, subject: &str) -> Result<(), Failure> {
+    let path = format!("/subjects/{}", encoded(subject));
+    found(registry.delete::<Value>(&path))?;
+    found(registry.delete::<Value>(&format!("{path}?permanent=true"))).map(drop)
+}
+
 /// Without `force`, IMPORT refuses live versions and removes the soft-deleted ones.
 fn set_mode(registry: &mut Registry, scope: &str, mode: Option<&str>) -> Result<(), Failure> {
     let path = setting_path("mode", scope);
@@ -164,6 +185,10 @@ impl fmt::Display for Imported {
             counted(self.soft_deleted, "soft delete"),
             counted(self.configs, "config"),
             counted(self.modes, "mode"),
-        )
+        )?;
+        match self.highest_ids {
+            0 => Ok(()),
+            count => write!(f, ", and the highest id of {}", counted(count, "context")),
+        }
     }
 }

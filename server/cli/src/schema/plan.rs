@@ -6,13 +6,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::snapshot::{Config, GLOBAL, Snapshot};
 use crate::failure::Failure;
-use crate::registry::{Version, context};
+use crate::registry::{Version, avro, context};
 
 pub(super) const IMPORT: &str = "IMPORT";
+
+/// The subject that holds a context's highest id for a moment.
+const PLACEHOLDER: &str = "__corelog_highest_id";
 
 /// The changes, in their order.
 #[derive(Debug, Default)]
 pub(super) struct Plan<'a> {
+    /// The placeholders that an interrupted import has left.
+    pub(super) leftovers: BTreeSet<&'a str>,
+    /// Each is imported and deleted permanently, so that new schemas get higher ids.
+    pub(super) placeholders: Vec<Version>,
     /// The subjects that are in IMPORT mode meanwhile, with their own modes from before.
     pub(super) opened: BTreeMap<&'a str, Option<&'a str>>,
     /// Each version after those that it refers to.
@@ -34,7 +41,9 @@ pub(super) fn places(snapshot: &Snapshot) -> Places<'_> {
 pub(super) fn plan<'a>(wanted: &'a Snapshot, known: &'a Snapshot) -> Result<Plan<'a>, String> {
     let (new, old) = (places(wanted), places(known));
     check_ids(wanted, &new, &old)?;
-    let mut plan = Plan::default();
+    let mut plan = Plan { placeholders: placeholders(wanted, known)?, ..Plan::default() };
+    plan.leftovers = known.subjects();
+    plan.leftovers.retain(|subject| subject.strip_prefix(context(subject)) == Some(PLACEHOLDER));
     for version in by_references(&new, &old)? {
         let subject = version.subject.as_str();
         let present = old.get(&(subject, version.version));
@@ -64,6 +73,25 @@ pub(super) fn plan<'a>(wanted: &'a Snapshot, known: &'a Snapshot) -> Result<Plan
     }
     plan.modes = last_modes(wanted, known, &plan.opened);
     Ok(plan)
+}
+
+/// A version for each context whose highest id neither the file's versions nor the registry reach.
+fn placeholders(wanted: &Snapshot, known: &Snapshot) -> Result<Vec<Version>, String> {
+    let mut missing = wanted.highest_ids.clone();
+    let versions = wanted.versions.iter().chain(&known.versions);
+    let reached = known.highest_ids.iter().map(|(scope, id)| (scope.as_str(), *id));
+    for (scope, id) in reached.chain(versions.map(|it| (context(&it.subject), it.id))) {
+        if missing.get(scope).is_some_and(|highest| *highest <= id) {
+            missing.remove(scope);
+        }
+    }
+    let placeholder = |(scope, id): (String, i32)| {
+        let subject = scope + PLACEHOLDER;
+        check_writable(known, &subject)?;
+        let schema = format!(r#"{{"type":"fixed","name":"HighestId{id}","size":1}}"#);
+        Ok(Version { subject, version: 1, id, schema_type: avro(), schema, ..Version::default() })
+    };
+    missing.into_iter().map(placeholder).collect()
 }
 
 fn own_mode<'a>(snapshot: &'a Snapshot, scope: &str) -> Option<&'a str> {
@@ -185,10 +213,15 @@ mod tests {
     use super::*;
     use crate::registry::Reference;
 
-    /// Words like `a:7`, `a:7>b` with a reference, `a:7!` if deleted, and `a=MODE`.
+    /// Words like `a:7`, `a:7>b` with a reference, `a:7!` if deleted, `a=MODE`, and `^9` for the
+    /// highest id.
     fn snapshot(words: &str) -> Snapshot {
         let mut snapshot = Snapshot::default();
         for word in words.split_whitespace() {
+            if let Some(id) = word.strip_prefix('^') {
+                snapshot.highest_ids.insert(String::new(), id.parse().expect(word));
+                continue;
+            }
             if let Some((scope, mode)) = word.split_once('=') {
                 snapshot.modes.insert(scope.to_owned(), mode.to_owned());
                 continue;
@@ -215,7 +248,9 @@ mod tests {
             let imports = plan.imports.iter().map(|it| format!("+{}", it.subject));
             let deletes = plan.deletes.iter().map(|it| format!("-{}", it.subject));
             let modes = plan.modes.iter().map(|(at, it)| format!("{at}={}", it.unwrap_or("")));
-            Vec::from_iter(imports.chain(deletes).chain(modes)).join(" ")
+            let leftovers = plan.leftovers.iter().map(|subject| format!("-{subject}"));
+            let first = leftovers.chain(plan.placeholders.iter().map(|it| format!("^{}", it.id)));
+            Vec::from_iter(first.chain(imports).chain(deletes).chain(modes)).join(" ")
         };
         plan(&wanted, &known).map_or_else(|why| why, words)
     }
@@ -230,6 +265,10 @@ mod tests {
             ("a:1", "a=READWRITE =READONLY", "+a a=READWRITE"),
             ("a:1 b:2!", "a:1! b:2", "+a -b b= a="),
             ("a:2>b", "b:1", "+a a="),
+            ("a:1 ^3", "^2", "^3 +a a="),
+            ("a:3 ^3", "", "+a a="),
+            ("^3", "^3", ""),
+            ("^3", "__corelog_highest_id:3", "-__corelog_highest_id"),
         ] {
             assert_eq!(outline(wanted, known), expected, "{wanted} into {known}");
         }
@@ -242,6 +281,7 @@ mod tests {
             ("a:1", "b:1!", "is another schema there: version 1 of `b`"),
             ("a:1", "=READONLY", "`a` is in the mode READONLY"),
             ("a:1", "a=READWRITE =READONLY_OVERRIDE", "in the mode READONLY_OVERRIDE"),
+            ("^3", "=READONLY", "is in the mode READONLY"),
             ("a:1>b", "", "neither the file nor the registry has"),
             ("a:1>b b:2>a", "", "refers to itself"),
             ("a:1 a:2", "", "twice"),

@@ -9,8 +9,8 @@ use crate::failure::Failure;
 use crate::progress;
 use crate::registry::{Registry, Version, context, encoded, found, setting_path};
 
-/// The version of the export's format.
-pub(super) const FORMAT: u32 = 1;
+/// The version of the export's format. Version 1 has no highest ids.
+pub(super) const FORMAT: u32 = 2;
 
 /// The scope whose settings all contexts inherit.
 pub(super) const GLOBAL: &str = ":.__GLOBAL:";
@@ -26,6 +26,9 @@ pub(super) struct Snapshot {
     pub(super) configs: BTreeMap<String, Config>,
     /// By scope.
     pub(super) modes: BTreeMap<String, String>,
+    /// By context. The id may be that of a permanently deleted schema, which records still name.
+    #[serde(default)]
+    pub(super) highest_ids: BTreeMap<String, i32>,
     pub(super) versions: Vec<Version>,
 }
 
@@ -42,10 +45,13 @@ impl Snapshot {
         registry: &mut Registry,
         scopes: BTreeSet<String>,
     ) -> Result<Snapshot, Failure> {
-        Snapshot::read_with(registry, scopes, own_versions)
+        let mut snapshot = Snapshot::read_with(registry, scopes, own_versions)?;
+        snapshot.highest_ids = highest_ids(registry, &snapshot.versions)?;
+        snapshot.highest_ids.retain(|_, id| *id > 0);
+        Ok(snapshot)
     }
 
-    /// As [`Snapshot::read`], with the function that reads a subject's versions.
+    /// As [`Snapshot::read`] without the highest ids. `versions` reads a subject's versions.
     pub(super) fn read_with(
         registry: &mut Registry,
         mut scopes: BTreeSet<String>,
@@ -103,6 +109,27 @@ impl Snapshot {
         let subjects = self.versions.iter().map(|version| &version.subject);
         subjects.chain(self.configs.keys()).chain(self.modes.keys()).cloned().collect()
     }
+}
+
+/// Only Corelog has a route for these. Other registries tell a context's highest id along with one
+/// of its schemas.
+fn highest_ids(
+    registry: &mut Registry,
+    versions: &[Version],
+) -> Result<BTreeMap<String, i32>, Failure> {
+    if let Ok(all) = registry.get::<BTreeMap<String, i32>>("/v1/metadata/highest-ids") {
+        let scope = |name: String| if name == "." { String::new() } else { format!(":{name}:") };
+        return Ok(all.into_iter().map(|(name, id)| (scope(name), id)).collect());
+    }
+    let mut ids = BTreeMap::new();
+    for (scope, one) in BTreeMap::from_iter(versions.iter().map(|it| (context(&it.subject), it))) {
+        let (id, subject) = (one.id, encoded(&one.subject));
+        let path = format!("/schemas/ids/{id}?fetchMaxId=true&subject={subject}");
+        let schema = found(registry.get::<Value>(&path))?.unwrap_or_default();
+        let highest = schema["maxId"].as_i64().and_then(|id| i32::try_from(id).ok());
+        ids.extend(highest.map(|id| (scope.to_owned(), id)));
+    }
+    Ok(ids)
 }
 
 /// Refuses an alias, through which an import would change another subject.

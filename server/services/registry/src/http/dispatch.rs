@@ -164,6 +164,7 @@ async fn handle(call: &Call) -> Reply {
         Action::DeleteMode => settings::delete_mode(call).await,
         Action::Contexts => settings::contexts(call).await,
         Action::DeleteContext => settings::delete_context(call).await,
+        Action::HighestIds => settings::highest_ids(call).await,
         Action::Associations => json(json!([])),
     }
 }

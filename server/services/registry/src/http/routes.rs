@@ -42,6 +42,7 @@ pub(super) enum Action {
     DeleteMode,
     Contexts,
     DeleteContext,
+    HighestIds,
     Associations,
 }
 
@@ -142,6 +143,8 @@ pub(super) const ROUTES: &[Route] = routes! {
     GET "/v1/metadata/id" ClusterId("") -> Object "Get the id of the Kafka cluster";
     GET "/v1/metadata/version" ServerVersion("") -> Object "Get Corelog's version";
     GET "/v1/metadata/deployment" Deployment("") -> Object "Get the deployment's attributes";
+    GET "/v1/metadata/highest-ids" HighestIds("") -> Object
+        "Get the highest id that each context has used, also for a schema that is gone";
     GET "/openapi.json" OpenApi("") -> Object "Get this document";
 };
 

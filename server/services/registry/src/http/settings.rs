@@ -136,6 +136,22 @@ pub(super) async fn contexts(call: &Call) -> Reply {
     json(page.of(seen))
 }
 
+/// The caller sees the same contexts as in their list, and with Describe on the cluster also the
+/// deleted ones.
+pub(super) async fn highest_ids(call: &Call) -> Reply {
+    call.registry.refresh().await?;
+    let mut all = call.registry.catalog.read().highest_ids();
+    all.entry(DEFAULT_CONTEXT.to_owned()).or_default();
+    let (sees_all, mut seen) = (call.access().sees("").await?, BTreeMap::new());
+    for context in all.into_keys() {
+        if sees_all || context == DEFAULT_CONTEXT || sees_into(call, &context).await? {
+            let id = call.registry.catalog.read().used_id(&context);
+            seen.insert(context, id);
+        }
+    }
+    json(seen)
+}
+
 async fn sees_into(call: &Call, context: &str) -> Result<bool> {
     call.registry.sees_any(&call.caller, &subject::join(context, "")).await
 }

@@ -67,8 +67,13 @@ impl State {
         Some([Record::HighestIds(ids), Record::Leap(leap)].map(Record::into_raw))
     }
 
+    /// The highest id that a record of this context may have.
+    pub(crate) fn used_id(&self, context: &str) -> i32 {
+        self.highest_id(context).max(self.highest_lost_id)
+    }
+
     /// The id of a context's next schema, unless all are used.
     pub(crate) fn next_id(&self, context: &str) -> Option<i32> {
-        self.highest_id(context).max(self.highest_lost_id).checked_add(1)
+        self.used_id(context).checked_add(1)
     }
 }
