@@ -73,7 +73,7 @@ def check_text_is_no_decimal(site):
         has(topic.produce('{\n  "amount": 12.50\n}', *flags, code=1), "each record on one line")
     topic.produce('{"amount":12.5}\n{"amount":"\\u0004â"}')
     topic.produce('{"amount":"5"}', "--avro-json")
-    for amount in ("12.50", "9.5", "5", "n/a", ""):
+    for amount in ("12.50", "9.5", "5", "n/a", "", "9 kr", "tbd", "9\u00a0£"):
         has(topic.post(data={"amount": amount})["message"], "'amount'", "without quotes")
         records = [{"value": {"amount": amount}}]
         refusal = topic.proxy.produce(topic.name, records, "avro", value_schema_id=topic.id)
@@ -119,6 +119,8 @@ def check_filters_see_decoded_values(site):
     for condition, offsets, hint in (
         ("value.amount=12.50", "0", ""),
         ("value.amount!=12.50", "1", ""),
+        ('value.amount="12.5"', "0", ""),
+        ("value.amuont=12.5", "", "lacks that path"),
         ("value.at>2024-01-31", "0", ""),
         ("value.at>0", "", "is a time, not a number"),
         ("value=failed", "1", ""),
@@ -128,6 +130,10 @@ def check_filters_see_decoded_values(site):
         done = client(topic.node, "consume", topic.name, *flags)
         expect((done.stdout, bool(done.stderr)), (offsets, bool(hint)), condition)
         has(done.stderr, hint)
+    search = ("consume", topic.name, "--filter=value.amount=12.5")
+    has(client(topic.node, *search).stderr, "none of the records", "--decode value")
+    with Console.of(topic.node).stream(*search, "--newest=9", "--follow") as lines:
+        has(next(line["note"] for line in lines if "note" in line), "--decode value")
 
 
 def check_a_decoded_copy_keeps_keys_headers_times_and_tombstones(site):
@@ -216,7 +222,19 @@ def check_a_copy_keeps_the_message(site):
     expect(other.stored()[-1][5:], values[0][5:], "the message in another package")
     expect(other.page("format=schema")[0]["value"]["message"], "moved.Closed", "a header's message")
     other.register(EVENTS.replace("Closed", "Ended"), "protobuf")
-    has(other.produce(lines, "--json"), "warning", "no message `shop.Closed`")
+    has(other.produce(lines, "--json", code=1), "no message `shop.Closed`", "--value-message")
+    other.produce(lines, "--json", "--value-message=Ended")
+
+
+def check_a_copy_keeps_fields_that_the_schema_lacks(site):
+    topic = Topic(site, EVENTS, "protobuf")
+    value = base64.b64encode(topic.id.to_bytes(5) + b"\0\x0a\x01a\x10\x07").decode()
+    topic.proxy.produce(topic.name, [{"value": value}], "binary").ok()
+    shown = topic.page("format=schema")[0]["value"]["data"]
+    expect(shown, {"id": "a", "@unknown": "EAc="}, "the decoded record")
+    topic.post(data=shown)
+    expect(topic.stored(), [base64.b64decode(value)] * 2, "the record and the proxy's copy")
+    topic.expect_copy()
 
 
 def check_the_proxy_writes_and_names_messages(site):
