@@ -34,7 +34,7 @@ pub(crate) fn words(notice: &DeadLetterNotice) -> (Severity, Refusal) {
         ),
         DeadLetterFault::Missing
         | DeadLetterFault::InvalidName
-        | DeadLetterFault::WrongPrefix
+        | DeadLetterFault::WrongPrefix(_)
         | DeadLetterFault::NotEnabled
         | DeadLetterFault::Refused => {
             let (why, remedy) = fault.misconfiguration().expect("these faults are of configs");

@@ -3,7 +3,8 @@
 import json
 
 from check_queues import await_letters, dead_letters, depth, fill, queue, work
-from check_redrive import DEAD_LETTER_TOPIC, single
+from check_redrive import DEAD_LETTER_TOPIC, GROUP_RESOURCE, single
+from check_validation import connect
 from report import eventually, expect
 
 
@@ -15,20 +16,36 @@ def delayed(node):
         json.dumps(one) for one in found if one["kind"] == "dead_letters_delayed")
 
 
+def set_unchecked(node, group, topic):
+    """Like Kafka's, the broker accepts a dead-letter topic that takes no letters."""
+    configs = [{"Name": DEAD_LETTER_TOPIC, "Value": topic}]
+    resource = {"ResourceType": GROUP_RESOURCE, "ResourceName": group, "Configs": configs}
+    [result] = connect(node).send("IncrementalAlterConfigs", 1, Resources=[resource])["Responses"]
+    expect(result["ErrorCode"], 0, f"the config of {group}")
+
+
 def check_a_job_waits_for_a_dead_letter_topic_that_takes_its_letter(site):
     node = single(site)
     node.cli("topic", "create", "dlq.closed")
-    for name, topic, cause in (
-        ("held-missing", "dlq.typo", "does not exist"),
-        ("held-prefix", "letters", "must begin with"),
-        ("held-closed", "dlq.closed", "does not allow"),
+    for name, topic, cause, remedy in (
+        ("held-missing", "dlq.typo", "does not exist", "topic create dlq.typo --config"),
+        ("held-prefix", "letters", "must begin with", "such as `dlq.letters`"),
+        ("held-closed", "dlq.closed", "does not allow", "config set topic dlq.closed"),
     ):
-        queue(node, name, f"{DEAD_LETTER_TOPIC}={topic}")
+        queue(node, name)
+        refused = node.attempt("config", "set", "group", name, f"{DEAD_LETTER_TOPIC}={topic}")
+        assert refused.returncode == 1 and remedy in refused.stderr, refused
+        assert topic not in node.cli("config", "get", "group", name)
+        set_unchecked(node, name, topic)
         fill(node, name, "a")
         work(node, name, "-n", "1", "--exec", "exit 65")
+        if name != "held-closed":
+            advice = node.attempt("group", "redrive", name).stderr
+            assert "stay in their queues" in advice and remedy in advice, advice
         node.await_log(name, topic, cause)
         code, text = delayed(node)
         assert code and all(part in text for part in (name, topic, cause)), (code, text)
+        assert name != "held-prefix" or r'\"dlq.\"' in text, text
         expect(depth(node, name), 1, f"the depth of {name}")
         node.cli("config", "set", "group", name, *dead_letters(node, name))
         await_letters(node, name, 1)

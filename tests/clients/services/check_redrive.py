@@ -525,6 +525,7 @@ def check_a_dead_letter_topic_needs_the_right_to_write(site):
             return connection.send(api, 1, Resources=[resource])["Responses"][0]["ErrorCode"]
 
         expect(alter("AlterConfigs", "dlq.theirs"), GROUP_AUTHORIZATION_FAILED, "without rights")
+        dead_letters(node, "theirs")
         node.allow("dave", "--operation", "alter-configs", "--group", group)
         node.allow("dave", "--operation", "write", "--topic", "dlq.own")
         for api in ("AlterConfigs", "IncrementalAlterConfigs"):

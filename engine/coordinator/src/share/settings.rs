@@ -107,8 +107,8 @@ pub struct DeadLetterConfig {
     pub topic: Arc<str>,
     /// Whether a dead letter has the record's key and value, besides the headers that locate it.
     pub copies_record: bool,
-    /// Whether the topic's name has the prefix that the broker requires.
-    pub has_prefix: bool,
+    /// The prefix that the broker requires of the topic's name.
+    pub prefix: Arc<str>,
     /// Whether the broker creates the topic if it is missing.
     pub creates_topic: bool,
 }
@@ -152,7 +152,7 @@ impl ShareSettings {
         Some(DeadLetterConfig {
             topic: topic.into(),
             copies_record: own.switch("errors.deadletterqueue.copy.record.enable") == Some(true),
-            has_prefix: topic.starts_with(prefix.as_deref().unwrap_or(&self.dead_letter_prefix)),
+            prefix: prefix.map_or_else(|| self.dead_letter_prefix.clone(), Arc::from),
             creates_topic: creates.unwrap_or(self.creates_dead_letter_topics),
         })
     }

@@ -317,8 +317,8 @@ fn find_topic<'a>(
     config: &DeadLetterConfig,
 ) -> Result<&'a Arc<Topic>, DeadLetterFault> {
     name::check(&config.topic).map_err(|_| DeadLetterFault::InvalidName)?;
-    if !config.has_prefix || config.topic.starts_with("__") {
-        return Err(DeadLetterFault::WrongPrefix);
+    if !config.topic.starts_with(&*config.prefix) || config.topic.starts_with("__") {
+        return Err(DeadLetterFault::WrongPrefix(config.prefix.clone()));
     }
     let topic = image.topic(&config.topic).ok_or(match config.creates_topic {
         true => DeadLetterFault::ToBeCreated,

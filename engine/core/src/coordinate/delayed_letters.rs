@@ -26,7 +26,7 @@ struct Delay {
     first: Instant,
     last: Instant,
     /// The cause and the remedy of the last failure, if a config is wrong.
-    misconfiguration: Option<(&'static str, &'static str)>,
+    misconfiguration: Option<(String, &'static str)>,
 }
 
 impl DelayedLetters {
@@ -62,8 +62,8 @@ impl DelayedLetters {
         for (topic, Delay { source, first, last, misconfiguration }) in &self.0 {
             let is_lasting = misconfiguration.is_some() || last.ms_since(*first) >= LASTING_MS;
             if is_lasting && now.ms_since(*last) < ABANDONED_MS && is_current(topic, source) {
-                let (cause, remedy) = misconfiguration.unwrap_or((
-                    "the writes keep failing",
+                let (cause, remedy) = misconfiguration.clone().unwrap_or((
+                    "the writes keep failing".to_owned(),
                     "give that topic a leader and enough in-sync replicas, and allow the brokers \
                      to write to it; the broker's log has the error",
                 ));

@@ -83,8 +83,8 @@ pub enum DeadLetterFault {
     Missing,
     /// No topic can have the name.
     InvalidName,
-    /// The name lacks the required prefix, or is that of an internal topic.
-    WrongPrefix,
+    /// The name lacks this required prefix, or is that of an internal topic.
+    WrongPrefix(Arc<str>),
     /// The topic's config does not allow dead letters.
     NotEnabled,
     /// With its present configs, the topic does not take the next letter.
@@ -94,9 +94,9 @@ pub enum DeadLetterFault {
 impl DeadLetterFault {
     /// The cause and the remedy, if the letters wait until an operator changes a config.
     #[must_use]
-    pub fn misconfiguration(&self) -> Option<(&'static str, &'static str)> {
+    pub fn misconfiguration(&self) -> Option<(String, &'static str)> {
         const RENAME: &str = "correct the group's errors.deadletterqueue.topic.name";
-        Some(match self {
+        let (cause, remedy) = match self {
             Self::ToBeCreated | Self::Delayed(_) | Self::NotCopied => return None,
             Self::Missing => (
                 "the topic does not exist",
@@ -104,11 +104,13 @@ impl DeadLetterFault {
                  errors.deadletterqueue.group.enable=true",
             ),
             Self::InvalidName => ("no topic can have this name", RENAME),
-            Self::WrongPrefix => (
-                "the name must begin with errors.deadletterqueue.topic.name.prefix, and not with \
-                 __",
-                RENAME,
-            ),
+            Self::WrongPrefix(prefix) => {
+                let cause = format!(
+                    "the name must begin with {prefix:?} (the brokers' \
+                     errors.deadletterqueue.topic.name.prefix), and not with \"__\""
+                );
+                return Some((cause, RENAME));
+            }
             Self::NotEnabled => (
                 "the topic does not allow dead letters",
                 "set errors.deadletterqueue.group.enable=true on the topic",
@@ -118,7 +120,8 @@ impl DeadLetterFault {
                 "raise the topic's max.message.bytes, or set its cleanup.policy to delete: a \
                  compacted topic takes only copies of records with keys",
             ),
-        })
+        };
+        Some((cause.to_owned(), remedy))
     }
 }
 

@@ -6,11 +6,13 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use corelog_client::{properties_from, read_properties};
 use corelog_config::security::is_secret;
+use corelog_core::group::redrive::TOPIC_CONFIG;
 use serde::Serialize;
 
 use crate::client::{Changes, ClientArguments, Resource, connect};
 use crate::embedded::stdin;
 use crate::failure::Failure;
+use crate::group::dead_letter_topic;
 use crate::output::print;
 use crate::progress;
 use crate::separator::pair;
@@ -56,7 +58,16 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
     all.retain(|(name, _)| set.iter().all(|(argument, _)| argument != name));
     all.extend_from_slice(set);
     let changes = Changes::new(&all, unset)?;
-    connect(&client.bootstrap)?.alter_configs(resource, &changes, *dry_run)?;
+    let mut cluster = connect(&client.bootstrap)?;
+    let named = changes.set.iter().find(|setting| setting.name == TOPIC_CONFIG);
+    if let Some(topic) = named.map(|setting| setting.value.trim()).filter(|it| !it.is_empty()) {
+        // The broker's own refusal comes first.
+        cluster.alter_configs(resource, &changes, true)?;
+        if let Some(why) = dead_letter_topic::obstacle(&mut cluster, topic)? {
+            return Err(Failure::Declined(format!("{resource} is not altered: {why}")));
+        }
+    }
+    cluster.alter_configs(resource, &changes, *dry_run)?;
     let changes = changes.hiding_secrets();
     print(client.output, &Altered { resource, changes, dry_run: *dry_run })
 }

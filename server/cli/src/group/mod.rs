@@ -8,9 +8,11 @@
 //! - [`rebalances`]: its last rebalances
 //! - [`share`], [`streams`]: what only groups of these types have
 //! - [`dead_letters`]: the records that a share group has given up
+//! - [`dead_letter_topic`]: whether a topic would take them
 
 mod assignment;
 pub(crate) mod committed;
+pub(crate) mod dead_letter_topic;
 mod dead_letters;
 mod members;
 mod rebalances;

@@ -64,6 +64,7 @@ fn dead_letters_need_level_two_and_follow_dynamic_configs() {
     ];
     for (level, entries, expected) in cases {
         let found = config(level, entries).dead_letters;
-        assert_eq!(found.map(|it| (it.has_prefix, it.creates_topic)), expected, "{entries:?}");
+        let found = found.map(|it| (it.topic.starts_with(&*it.prefix), it.creates_topic));
+        assert_eq!(found, expected, "{entries:?}");
     }
 }

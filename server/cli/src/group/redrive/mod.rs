@@ -23,7 +23,7 @@ use clap::Args;
 use corelog_client::shell;
 use corelog_core::group::redrive::TOPIC_CONFIG;
 
-use super::{dead_letters, share};
+use super::{dead_letter_topic, dead_letters, share};
 use crate::client::{ClientArguments, Cluster, Topic, connect};
 use crate::embedded;
 use crate::failure::Failure;
@@ -95,15 +95,11 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
     if share::find(&mut cluster, group)?.is_none() {
         return Err(Failure::NoShareGroup(group.clone()));
     }
-    let from = match &arguments.from {
-        Some(name) => name.clone(),
-        None => dead_letters::topic_of(&mut cluster, group)?.ok_or_else(|| {
-            Failure::Declined(format!(
-                "group `{group}` has no dead-letter topic; set its {TOPIC_CONFIG}, or add --from"
-            ))
-        })?,
+    let dead = match &arguments.from {
+        Some(name) => cluster.topic(name)?,
+        None => configured_topic(&mut cluster, group)?,
     };
-    let dead = cluster.topic(&from)?;
+    let from = dead.name.clone();
     let starts = share::offsets::find(&mut cluster, group)?;
     let mut sources = cluster.topics()?;
     sources.retain(|topic| starts.keys().any(|(name, _)| *name == topic.name));
@@ -138,6 +134,28 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
          if another job named above is missing, fix the cause or add --trust, and pass only its \
          letter to --letters",
         counted(failures as usize, "dead letter")
+    )))
+}
+
+/// The group's dead-letter topic.
+fn configured_topic(cluster: &mut Cluster, group: &str) -> Result<Topic, Failure> {
+    let Some(name) = dead_letters::topic_of(cluster, group)? else {
+        return Err(Failure::Declined(format!(
+            "group `{group}` has no dead-letter topic; set its {TOPIC_CONFIG}, or add --from"
+        )));
+    };
+    let failure = match cluster.topic(&name) {
+        Ok(topic) => return Ok(topic),
+        Err(failure) => failure,
+    };
+    let why = match (dead_letter_topic::obstacle(cluster, &name)?, failure) {
+        (Some(why), _) => why,
+        (None, Failure::NoTopic(_)) => format!("topic `{name}` does not exist yet"),
+        (None, failure) => return Err(failure),
+    };
+    Err(Failure::Declined(format!(
+        "group `{group}` has no dead letters, and its failed jobs stay in their queues until its \
+         {TOPIC_CONFIG} names a topic that takes letters: {why}"
     )))
 }
 

@@ -210,6 +210,9 @@ impl fmt::Display for ShareDescription {
         if let Some(DeadLetters { topic, waiting, unread }) = &self.dead_letters {
             let topic = crate::escape::Escaped(topic);
             write!(f, "\n\ndead letters waiting in `{topic}`: {}", number(*waiting))?;
+            if waiting.is_none() {
+                write!(f, "; the topic does not exist, or needs DESCRIBE")?;
+            }
             if let Some(most) = waiting.filter(|_| *unread > 0).map(|least| least + unread) {
                 write!(
                     f,

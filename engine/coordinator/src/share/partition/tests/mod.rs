@@ -29,7 +29,7 @@ fn stored(first: i64, last: i64, state: DeliveryState, delivery_count: i16) -> S
 
 fn dead_letters() -> Option<DeadLetterConfig> {
     let topic = "dlq.q".into();
-    Some(DeadLetterConfig { topic, copies_record: true, has_prefix: true, creates_topic: false })
+    Some(DeadLetterConfig { topic, copies_record: true, prefix: "".into(), creates_topic: false })
 }
 
 type Acks<'a> = &'a [(i64, i64, &'a [AcknowledgeType])];
