@@ -19,7 +19,8 @@ pub(crate) fn words(image: &Image, loss: &Loss) -> (Severity, Refusal) {
                  whose log has lost its end"
             ),
             "the new records at those offsets are delivered; look for a crash under \
-             write.caching, an unclean election or a lost disk, and send the lost records again",
+             write.caching, an unclean election or a lost disk, and send the lost records again; \
+             a group that was idle for over 128 changes of the leader can fall back without a loss",
         ),
         Loss::Records(_, start) => Refusal::new(
             format!(

@@ -5,24 +5,29 @@
 
 use crate::id::{LeaderEpoch, Offset};
 
-/// The last leader epochs of a leader's log.
+/// The leader epochs of a leader's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogHistory {
-    /// The first offset of each epoch, in ascending order.
+    /// The first offset of each epoch, in ascending order. Merged epochs have the number of the
+    /// last and the offset of the first.
     pub starts: Vec<(LeaderEpoch, Offset)>,
     /// The log end offset.
     pub end: Offset,
 }
 
 impl LogHistory {
-    /// The most epochs of a history. An older epoch is taken to end where the history begins.
-    pub const EPOCHS: usize = 128;
+    /// The most entries of a history.
+    pub const EPOCHS: usize = 256;
 
-    /// The history of a log with these epochs.
+    /// The history of a log with these epochs. If they are too many, the older ones are merged. An
+    /// epoch then seems to end early, never late, so records are repeated rather than skipped.
     #[must_use]
     pub fn new(starts: &[(LeaderEpoch, Offset)], end: Offset) -> LogHistory {
-        let last = &starts[starts.len().saturating_sub(LogHistory::EPOCHS)..];
-        LogHistory { starts: last.to_vec(), end }
+        let half = LogHistory::EPOCHS / 2;
+        let (older, last) = starts.split_at(starts.len().saturating_sub(half));
+        let runs = older.chunks(older.len().div_ceil(half).max(1));
+        let merged = runs.map(|run| (run[run.len() - 1].0, run[0].1));
+        LogHistory { starts: merged.chain(last.iter().copied()).collect(), end }
     }
 
     /// The offset from which the log has no record that a state of the epoch `known` can have

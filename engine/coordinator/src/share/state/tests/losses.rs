@@ -43,6 +43,22 @@ fn a_state_falls_back_once_to_where_its_epoch_ends() {
 }
 
 #[test]
+fn a_state_skips_nothing_after_any_number_of_epochs() {
+    // Each epoch has ten records, so epoch 5 ends at offset 60.
+    for (epochs, stored, start) in [(256, 65, 60), (256, 55, 55), (600, 65, 40), (600, 35, 35)] {
+        let starts = Vec::from_iter((0..epochs).map(|epoch| (epoch, 10 * i64::from(epoch))));
+        let mut world = World::new();
+        world.ask(initialize(0, 1, 0)).unwrap();
+        world.ask(lead(&starts[..6], 50)).unwrap();
+        world.ask(write(0, (1, 5), (stored, 0), &[])).unwrap();
+        let read = lead(&starts, 10_000);
+        let Request::Read { log: Some(log), .. } = &read else { panic!("{read:?}") };
+        assert!(log.starts.len() <= LogHistory::EPOCHS);
+        assert_eq!(world.ask(read), state(1, start, &[]), "{epochs} epochs");
+    }
+}
+
+#[test]
 fn a_reset_refers_to_the_log_of_its_time() {
     for (end, start) in [(40, 30), (20, 20)] {
         let mut world = World::new();
