@@ -29,8 +29,8 @@ pub(crate) fn words(notice: &DeadLetterNotice) -> (Severity, Refusal) {
         DeadLetterFault::NotCopied => line(
             Severity::Warn,
             "lack the keys and values of records that are too large, deleted or unreadable",
-            "their headers name the offsets; for large records raise the topic's \
-             max.message.bytes; a topic that validates schemas gets no copies",
+            "redrive them before retention deletes their records; for large records raise the \
+             topic's max.message.bytes; a topic that validates schemas gets no copies",
         ),
         DeadLetterFault::Missing
         | DeadLetterFault::InvalidName

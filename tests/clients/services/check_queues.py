@@ -268,10 +268,11 @@ def check_dead_letters_go_back_once_with_their_headers(site):
 def check_a_copy_stands_in_for_a_deleted_original(site):
     node, name = site.plain, "queue-copied"
     shared = dead_letters(node, name)
-    queue(node, name, *shared, "errors.deadletterqueue.copy.record.enable=true")
-    node.cli("config", "set", "group", "queue-bare", "share.auto.offset.reset=earliest", *shared)
+    queue(node, name, *shared)
+    node.cli("config", "set", "group", "queue-bare", "share.auto.offset.reset=earliest", *shared,
+             "errors.deadletterqueue.copy.record.enable=false")
     node.cli("topic", "create", "queue-other", "--partitions", "1")
-    fill(node, name, ["job"])
+    fill(node, name, ["job"], "-Htrace=7", "-H__dlq.errors.offset=9")
     for group in (name, "queue-bare"):
         work(node, name, "-n", "1", "--exec", "exit 65", group=group)
     origin = {"group": name, "topic": "queue-other", "partition": 0, "offset": 0}
@@ -283,7 +284,24 @@ def check_a_copy_stands_in_for_a_deleted_original(site):
         done = node.attempt("group", "redrive", group, "-o", "json")
         counts = fields(json.loads(done.stdout), "sent", "lost", "foreign")
         expect([*counts, done.returncode], expected, group)
-    expect([node.cli("consume", it) for it in (name, "queue-other")], ["job\n", ""], "the topics")
+    found = [node.cli("consume", it, "-f", r"%v %h\n") for it in (name, "queue-other")]
+    expect(found, ["job trace=7\n", ""], "the topics")
+
+
+def check_a_secured_cluster_sends_a_copy_only_if_it_is_trusted(site):
+    node, name = site.secured, "queue-trust"
+    queue(node, name, *dead_letters(node, name))
+    fill(node, name, "ab")
+    work(node, name, "-n", "2", "--exec", "exit 65")
+    await_letters(node, name, 2)
+    node.cli("topic", "delete-records", name, "--before", "end")
+    refused = node.attempt("group", "redrive", name)
+    assert refused.returncode == 1 and "nothing shows that a broker" in refused.stderr, refused
+    expect(node.cli("consume", name), "", "the topic")
+    node.cli("group", "redrive", name, "--letters", "0:0", "--trust")
+    node.cli("config", "set", "group", name, "errors.deadletterqueue.copy.record.enable=true")
+    node.cli("group", "redrive", name, "--letters", "0:1")
+    expect(node.cli("consume", name).split(), ["a", "b"], "the trusted copies")
 
 
 def check_a_redrive_needs_the_callers_rights(site):

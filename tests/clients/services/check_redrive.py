@@ -15,6 +15,7 @@ from relay import Relay
 from report import eventually, expect
 
 COPIES = "errors.deadletterqueue.copy.record.enable=true"
+NO_COPIES = COPIES.replace("true", "false")
 DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
 QUICK = NO_SERVICES | {
     "group.initial.rebalance.delay.ms": 0,
@@ -106,14 +107,15 @@ def check_a_refused_letter_is_named_and_passed(site):
     node.cli("topic", "delete-records", name, "--before", "1")
     node.cli("config", "set", "topic", name, f"{VALUES}=true")
     assert "not all" in node.attempt("group", "redrive", name, "--letters", "0:2").stderr
-    refused = redrive(node, name, sent=2, refused=3)
-    expect(refused, ["0:0", "0:2-3"], "the refused letters")
+    # The copy of the first job has the header that names its schema.
+    refused = redrive(node, name, sent=3, refused=2)
+    expect(refused, ["0:2-3"], "the refused letters")
     redrive(node, name)
-    redrive(node, name, "--letters", ",".join(refused), refused=3)
+    redrive(node, name, "--letters", ",".join(refused), refused=2)
     node.cli("config", "set", "topic", name, f"{VALUES}=false")
-    redrive(node, name, "--letters", ",".join(refused), sent=3)
+    redrive(node, name, "--letters", ",".join(refused), sent=2)
     redrive(node, name)
-    expect([it[-1] for it in values(node, name, 4)], list("abhde"), "the ends of the records")
+    expect([it[-1] for it in values(node, name, 4)], list("habde"), "the ends of the records")
 
 
 def check_a_refused_job_is_sent_for_a_later_letter(site):
@@ -137,7 +139,7 @@ def check_a_copy_needs_trust_after_copies_are_turned_off(site):
     name = new_queue(node, "turned-off", COPIES)
     fill(node, name, "ab")
     reject(node, name, 1)
-    node.cli("config", "set", "group", name, COPIES.replace("true", "false"))
+    node.cli("config", "set", "group", name, NO_COPIES)
     node.cli("topic", "delete-records", name, "--before", "end")
     guessed = kafka_letter(name, 1, "forged")
     guessed["headers"]["__corelog.topic.id"] = ask(node, "topic", "describe", name)["id"]
@@ -226,7 +228,7 @@ def check_a_topic_that_was_created_again_gets_no_old_letter(site):
     node = single(site)
     # Only a letter without a topic id depends on the new records' timestamps.
     for name, configs, flags in (
-        ("again-bare", [], ["--timestamp", f"@{int(time.time() - 60) * 1000}"]),
+        ("again-bare", [NO_COPIES], ["--timestamp", f"@{int(time.time() - 60) * 1000}"]),
         ("again-copied", [COPIES], []),
         ("again-kafka", [], []),
     ):
@@ -251,7 +253,7 @@ def check_a_topic_that_was_created_again_gets_no_old_letter(site):
 
 def check_made_up_letters_send_nothing_and_hide_nothing(site):
     node = single(site)
-    name = new_queue(node, "made-up")
+    name = new_queue(node, "made-up", NO_COPIES)
     fill(node, name, "a")
     work(node, name, "-n", "1")
     forged = [kafka_letter(name, offset, "forged") for offset in (0, 1, -1, 2**63 - 1)]

@@ -105,7 +105,7 @@ pub struct ShareGroupConfig {
 pub struct DeadLetterConfig {
     /// The dead-letter topic, which may not exist.
     pub topic: Arc<str>,
-    /// Whether a dead letter has the record's key and value, besides the headers that locate it.
+    /// Whether a dead letter has a copy of the record, besides the headers that locate it.
     pub copies_record: bool,
     /// The prefix that the broker requires of the topic's name.
     pub prefix: Arc<str>,
@@ -151,7 +151,7 @@ impl ShareSettings {
             .map(|text| text.eq_ignore_ascii_case("true"));
         Some(DeadLetterConfig {
             topic: topic.into(),
-            copies_record: own.switch("errors.deadletterqueue.copy.record.enable") == Some(true),
+            copies_record: own.switch("errors.deadletterqueue.copy.record.enable").unwrap_or(true),
             prefix: prefix.map_or_else(|| self.dead_letter_prefix.clone(), Arc::from),
             creates_topic: creates.unwrap_or(self.creates_dead_letter_topics),
         })

@@ -1,6 +1,7 @@
 //! The job that makes batches for a share group's dead-letter topic (KIP-1191), and the notices
 //! about such a topic.
 
+use std::borrow::Cow;
 use std::iter::Peekable;
 use std::sync::Arc;
 
@@ -23,12 +24,34 @@ const MAX_EXPANDED_BYTES: u64 = 64 << 20;
 /// The most bytes of a record besides its key, its value and the text of its headers.
 const RECORD_OVERHEAD: usize = 64;
 
+/// The most bytes of a copied header besides its name and its value.
+const HEADER_OVERHEAD: usize = 10;
+
 /// The header with the id of the record's topic. Kafka's letters lack this and the next two.
 pub const TOPIC_ID_HEADER: &str = "__corelog.topic.id";
 /// The header with the leader epoch of the record's partition when the letter was written.
 pub const LEADER_EPOCH_HEADER: &str = "__corelog.leader.epoch";
 /// The header of a copy whose transaction is not known to be committed.
 pub const UNCOMMITTED_HEADER: &str = "__corelog.uncommitted";
+
+/// Whether a header describes a letter. A letter's other headers are copies of its record's.
+#[must_use]
+pub fn is_letter_header(name: &[u8]) -> bool {
+    name.starts_with(b"__dlq.errors.") || name.starts_with(b"__corelog.")
+}
+
+/// The headers of a record that its copy has.
+fn copied_headers(record: Record<'_>) -> impl Iterator<Item = (Cow<'_, str>, Option<&[u8]>)> {
+    let own = record.headers.filter(|(name, _)| !is_letter_header(name));
+    own.map(|(name, value)| (String::from_utf8_lossy(name), value))
+}
+
+/// The most bytes that a record's copy adds to its letter.
+fn copy_bytes(record: Record<'_>) -> usize {
+    let len = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
+    let headers = copied_headers(record).map(|(name, it)| HEADER_OVERHEAD + name.len() + len(it));
+    len(record.key) + len(record.value) + headers.sum::<usize>()
+}
 
 impl DeadLetters {
     fn is_uncommitted(&self, batch: &BatchHeader) -> bool {
@@ -76,7 +99,7 @@ pub enum DeadLetterFault {
     ToBeCreated,
     /// The write has failed for this reason, and is repeated.
     Delayed(String),
-    /// Records are written without key and value, since those are too large or unreadable, or the
+    /// Letters are written without copies, since their records are too large or unreadable, or the
     /// topic validates schemas.
     NotCopied,
     /// The topic is missing, and the broker may not create it.
@@ -235,18 +258,19 @@ impl Draft<'_> {
         ];
         headers.extend(is_uncommitted.then_some((UNCOMMITTED_HEADER, "true")));
         let text_bytes: usize = headers.iter().map(|(name, text)| name.len() + text.len()).sum();
-        let bytes = |record: Option<&Record<'_>>| {
-            let fields = record.into_iter().flat_map(|record| [record.key, record.value]);
-            RECORD_OVERHEAD + text_bytes + fields.flatten().map(<[u8]>::len).sum::<usize>()
+        let bytes = |record: Option<Record<'_>>| {
+            RECORD_OVERHEAD + text_bytes + record.map_or(0, copy_bytes)
         };
         let record = record.filter(|record| {
-            !rules.validates_schemas && HEADER_LEN + bytes(Some(record)) <= max_bytes
+            !rules.validates_schemas && HEADER_LEN + bytes(Some(*record)) <= max_bytes
         });
-        let total = self.builder.uncompressed_len() + bytes(record.as_ref());
+        let total = self.builder.uncompressed_len() + bytes(record);
         if self.builder.count() > 0 && total > BATCH_BYTES.min(max_bytes) {
             return false;
         }
-        let headers = Vec::from_iter(headers.iter().map(|(name, it)| (*name, Some(it.as_bytes()))));
+        let copied = Vec::from_iter(record.into_iter().flat_map(copied_headers));
+        let own = headers.iter().map(|(name, it)| (*name, Some(it.as_bytes())));
+        let headers = Vec::from_iter(copied.iter().map(|(name, it)| (&**name, *it)).chain(own));
         let (key, value) = record.map_or((None, None), |record| (record.key, record.value));
         if rules.batch.compacted && key.is_none() {
             return false;

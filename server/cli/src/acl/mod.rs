@@ -9,8 +9,9 @@ mod suspect;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use corelog_wire::error_code::ErrorCode;
 
-use crate::client::{ClientArguments, connect};
+use crate::client::{ClientArguments, Cluster, connect};
 use crate::failure::Failure;
 use crate::output::print;
 use binding::{Listing, describe};
@@ -68,4 +69,13 @@ fn list(AclArguments { mut selection, client }: AclArguments) -> Result<(), Fail
     print(client.output, &Listing::new(None, &acls))?;
     suspect::warn(&acls);
     Ok(())
+}
+
+/// Whether the brokers check rights.
+pub(crate) fn has_authorizer(cluster: &mut Cluster) -> Result<bool, Failure> {
+    match cluster.retrying(|cluster| describe(cluster.any()?)) {
+        Err(failure) if failure.has_code(ErrorCode::SecurityDisabled) => Ok(false),
+        Err(failure @ Failure::Client(_)) => Err(failure),
+        _ => Ok(true),
+    }
 }

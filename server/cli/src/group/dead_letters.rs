@@ -7,10 +7,14 @@ use corelog_core::group::redrive::{SUFFIX, TOPIC_CONFIG};
 use corelog_core::record::Record;
 use corelog_wire::error_code::ErrorCode;
 
+use super::dead_letter_topic::is_true;
 use super::{committed, some};
+use crate::acl;
 use crate::client::{Cluster, EARLIEST, Found, LATEST, Resource, Topic};
 use crate::consume::{self, Print, schema_header as last_header};
 use crate::failure::Failure;
+
+const COPY_CONFIG: &str = "errors.deadletterqueue.copy.record.enable";
 
 /// The most records, and bytes of their keys and values, that are read to count a group's letters.
 const COUNTED_RECORDS: i64 = 50_000;
@@ -23,21 +27,18 @@ pub(super) fn topic_of(cluster: &mut Cluster, group: &str) -> Result<Option<Stri
     Ok(config.and_then(|config| config.text()).and_then(some))
 }
 
-/// Whether the group's letters in `topic` can have copies, as far as the caller may know.
-pub(super) fn may_have_copies(
-    cluster: &mut Cluster,
-    group: &str,
-    topic: &str,
-) -> Result<bool, Failure> {
+/// Whether a redrive sends the copy of a deleted record. Nothing can confirm such a copy, so
+/// whoever may write to the dead-letter topic could write to the group's topics. The group's own
+/// config decides. Without one, copies are trusted only where everybody may write everywhere.
+pub(super) fn trusts_copies(cluster: &mut Cluster, group: &str) -> Result<bool, Failure> {
     let configs = match cluster.configs(&Resource::group(group)) {
-        Err(failure) if failure.has_code(ErrorCode::GroupAuthorizationFailed) => return Ok(true),
+        Err(failure) if failure.has_code(ErrorCode::GroupAuthorizationFailed) => return Ok(false),
         configs => configs?,
     };
-    let is = |name: &str, wanted: &str| {
-        let text = configs.iter().find(|config| config.name == name).and_then(|it| it.text());
-        text.is_some_and(|text| text.trim().eq_ignore_ascii_case(wanted))
-    };
-    Ok(!is(TOPIC_CONFIG, topic) || is("errors.deadletterqueue.copy.record.enable", "true"))
+    match configs.iter().find(|config| config.name == COPY_CONFIG && !config.is_default()) {
+        Some(config) => Ok(config.text().is_some_and(is_true)),
+        None => acl::has_authorizer(cluster).map(|has| !has),
+    }
 }
 
 /// The consumer group whose offsets say how far the dead letters of `group` are sent back.

@@ -41,8 +41,8 @@ pub(crate) const GROUP: &[Setting] = &[
     .default("45s")
     .doc("How long a member of the group may be silent before it counts as gone."),
     group_row("errors.deadletterqueue.copy.record.enable", Kind::Bool, &[])
-        .default("false")
-        .doc("Whether a dead letter has the record's key and value, besides its origin."),
+        .default("true")
+        .doc("Whether a dead letter has a copy of the record. Kafka's default is `false`."),
     group_row("errors.deadletterqueue.topic.name", Kind::Text(Form::Free), &[])
         .default("")
         .doc("The topic for a share group's archived records. Needs `share.version` 2."),

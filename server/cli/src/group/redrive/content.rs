@@ -1,5 +1,6 @@
 //! What a redrive keeps of an original, or of its copy in a dead letter.
 
+use corelog_core::io::dead_letters::is_letter_header;
 use corelog_core::record::{Codec, Record};
 
 /// What a record, and each header, counts besides its bytes.
@@ -16,16 +17,19 @@ pub(super) struct Content {
 }
 
 impl Content {
-    pub(super) fn without_headers(record: &Record<'_>) -> Content {
-        let (key, value) = (record.key.map(<[u8]>::to_vec), record.value.map(<[u8]>::to_vec));
-        Content { key, value, headers: Vec::new(), codec: Codec::None }
+    /// The copy in a letter.
+    pub(super) fn of_letter(letter: &Record<'_>) -> Content {
+        let mut content = Content::of(letter, Codec::None);
+        content.headers.retain(|(name, _)| !is_letter_header(name.as_bytes()));
+        content
     }
 
     pub(super) fn of(record: &Record<'_>, codec: Codec) -> Content {
         let headers = record.headers.map(|(name, value)| {
             (String::from_utf8_lossy(name).into_owned(), value.map(<[u8]>::to_vec))
         });
-        Content { headers: headers.collect(), codec, ..Content::without_headers(record) }
+        let (key, value) = (record.key.map(<[u8]>::to_vec), record.value.map(<[u8]>::to_vec));
+        Content { key, value, headers: headers.collect(), codec }
     }
 
     pub(super) fn bytes(&self) -> usize {

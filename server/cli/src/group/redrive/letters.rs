@@ -57,7 +57,6 @@ pub(super) struct Claim {
 pub(super) struct Letter {
     pub(super) key: Key,
     pub(super) claim: Claim,
-    /// It has no headers.
     pub(super) copy: Option<Content>,
 }
 
@@ -81,7 +80,7 @@ impl Letter {
             partition: header(record, "__dlq.errors.partition")?,
             offset: header(record, "__dlq.errors.offset")?,
         };
-        let copy = record.key.or(record.value).map(|_| Content::without_headers(record));
+        let copy = record.key.or(record.value).map(|_| Content::of_letter(record));
         let topic_id = header::<String>(record, TOPIC_ID_HEADER);
         let claim = Claim {
             written: record.timestamp,

@@ -75,7 +75,8 @@ struct Redrive<'a> {
     history: History,
     /// `None` in a dry run.
     resender: Option<Resender>,
-    has_copies: bool,
+    /// Found out at the first deleted record.
+    trusts_copies: Option<bool>,
     trusts: bool,
     /// Letters still to take. Duplicates do not count.
     left: u64,
@@ -108,7 +109,6 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
         false => Some(Resender::new(connect(&client.bootstrap)?, dead.clone())?),
     };
     let mut redrive = Redrive {
-        has_copies: dead_letters::may_have_copies(&mut cluster, group, &from)?,
         cluster,
         letters: Letters { group, topic: &dead, only: &arguments.letters },
         sources: &sources,
@@ -116,6 +116,7 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
         selection: Selection::new(&arguments.letters, arguments.trust),
         history: History::default(),
         resender,
+        trusts_copies: None,
         trusts: arguments.trust,
         left: arguments.count.unwrap_or(u64::MAX),
         report: Report::new(group.clone(), from, *dry_run),

@@ -1,5 +1,7 @@
 //! Sends back the letters of one partition of the dead-letter topic, a chunk at a time.
 
+use std::collections::BTreeMap;
+
 use corelog_wire::error_code::ErrorCode;
 
 use super::Redrive;
@@ -11,6 +13,7 @@ use super::source::{Found, Source};
 use super::verdict::{Verdict, Verifier};
 use crate::clock;
 use crate::failure::Failure;
+use crate::group::dead_letters;
 
 pub(super) struct Pass<'a, 'b> {
     redrive: &'b mut Redrive<'a>,
@@ -145,7 +148,8 @@ impl<'a, 'b> Pass<'a, 'b> {
             }
             page => page?,
         };
-        let (verifier, mut jobs, mut taken) = (self.verifier(&source, letters)?, Vec::new(), 0);
+        let verifier = self.verifier(&source, letters, &page)?;
+        let (mut jobs, mut taken) = (Vec::new(), 0);
         for letter @ Letter { key, claim, .. } in letters {
             let Some(found) = page.get(&key.origin.offset) else { break };
             match verifier.verdict(letter, found, &self.redrive.history) {
@@ -166,7 +170,7 @@ impl<'a, 'b> Pass<'a, 'b> {
                     }
                     self.skip(key, Reason::Duplicate, None);
                 }
-                Verdict::Skip(reason) => self.skip(key, reason, None),
+                Verdict::Skip(reason) => self.skip(key, reason, verifier.detail(claim, found)),
                 Verdict::Wait if taken > 0 => break,
                 Verdict::Wait => {
                     self.redrive.report.note_undecided(self.partition, key);
@@ -181,8 +185,17 @@ impl<'a, 'b> Pass<'a, 'b> {
         self.send_all(&source, &jobs).map(|()| taken)
     }
 
-    fn verifier(&mut self, source: &Source<'_>, letters: &[Letter]) -> Result<Verifier, Failure> {
-        let Redrive { cluster, history, has_copies, trusts, .. } = &mut *self.redrive;
+    fn verifier(
+        &mut self,
+        source: &Source<'_>,
+        letters: &[Letter],
+        page: &BTreeMap<i64, Found>,
+    ) -> Result<Verifier, Failure> {
+        let group = self.redrive.letters.group;
+        let Redrive { cluster, history, trusts_copies, trusts, .. } = &mut *self.redrive;
+        if trusts_copies.is_none() && page.values().any(|it| matches!(it, Found::Deleted)) {
+            *trusts_copies = Some(dead_letters::trusts_copies(cluster, group)?);
+        }
         let is_anywhere = |is_wanted: &dyn Fn(&Claim) -> bool| {
             letters.iter().any(|letter| {
                 let origin = &letter.key.origin;
@@ -202,7 +215,7 @@ impl<'a, 'b> Pass<'a, 'b> {
             was_mirrored,
             began,
             now: clock::now(),
-            has_copies: *has_copies,
+            trusts_copies: *trusts_copies == Some(true),
             trusts: *trusts,
         })
     }

@@ -40,7 +40,7 @@ impl Reason {
             Reason::Foreign => "the group does not read the partition that the letter names",
             Reason::Mismatched => {
                 "the offset has another record or none, the topic was created again, or the \
-                 original is deleted and errors.deadletterqueue.copy.record.enable is off"
+                 original is deleted and its copy is not trusted"
             }
             Reason::Aborted => {
                 "the record's transaction was aborted, or is not known to be committed"
@@ -65,7 +65,7 @@ struct Skipped {
     #[serde(flatten)]
     origin: Origin,
     reason: Reason,
-    /// The broker's words for a refusal.
+    /// The broker's words for a refusal, or why a copy is not trusted.
     error: Option<String>,
 }
 

@@ -12,6 +12,12 @@ use super::source::{Found, Original, Outcome, is_restored};
 /// Milliseconds by which a producer's clock may be ahead of the broker's that wrote a letter.
 const SKEW_MS: i64 = 1_000;
 
+/// Why the copy of a deleted record is not sent.
+const UNTRUSTED: &str = "the original is deleted, so nothing shows that a broker wrote this copy; \
+                         if only brokers may write to the dead-letter topic, send it with \
+                         --letters and --trust, and set the group's \
+                         errors.deadletterqueue.copy.record.enable=true to trust later copies";
+
 pub(super) enum Verdict<'a> {
     Send(&'a Content),
     Skip(Reason),
@@ -27,8 +33,8 @@ pub(super) struct Verifier {
     /// The log's first timestamp. Only letters without a topic id need it.
     pub(super) began: Option<Timestamp>,
     pub(super) now: Timestamp,
-    /// Whether brokers write copies for the group. If not, a copy is made up.
-    pub(super) has_copies: bool,
+    /// Whether a copy may stand in for a deleted record.
+    pub(super) trusts_copies: bool,
     /// `--trust`
     pub(super) trusts: bool,
 }
@@ -75,13 +81,23 @@ impl Verifier {
         }
     }
 
+    /// The cause and the remedy for a skipped letter, if its reason does not tell them.
+    pub(super) fn detail(&self, claim: &Claim, found: &Found) -> Option<String> {
+        (!self.trusts && self.distrusts(claim, found)).then(|| UNTRUSTED.to_owned())
+    }
+
+    /// Whether a letter has the copy of a deleted record, and such copies are not trusted.
+    fn distrusts(&self, claim: &Claim, found: &Found) -> bool {
+        matches!(found, Found::Deleted) && claim.copy.is_some() && !self.trusts_copies
+    }
+
     /// Whether the log agrees with all that a letter says.
     fn fits(&self, claim: &Claim, found: &Found) -> bool {
         let is_same_topic = claim.topic_id.as_ref().is_none_or(|id| *id == self.topic_id);
         (is_same_topic || self.was_mirrored)
             && match found {
                 Found::Nothing => false,
-                Found::Deleted => self.has_copies || claim.copy.is_none(),
+                Found::Deleted => !self.distrusts(claim, found),
                 Found::Record(original) => {
                     claim.copy.is_none_or(|copy| copy == original.digest)
                         && self.precedes(original, claim, is_same_topic)
