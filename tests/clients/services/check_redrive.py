@@ -460,6 +460,9 @@ def check_a_killed_redrive_of_named_letters_repeats_nothing(site):
             # A plain redrive commits in between, and neither loses the other's progress.
             write(node, f"dlq.{name}", letters(node, name, 1))
             redrive(node, name, duplicate=1)
+            if sent:
+                other = node.attempt("group", "redrive", name, "--letters", "0:0")
+                assert other.returncode == 1 and "is unfinished" in other.stderr, other
             redrive(node, name, *flags, "--dry-run", sent=sent)
             redrive(node, name, *flags, sent=sent)
             deliver()

@@ -59,6 +59,9 @@ pub(crate) struct RedriveArguments {
     /// Send these letters even if they do not match their topic
     #[arg(long, requires = "letters")]
     trust: bool,
+    /// Forget the progress of an unfinished redrive of other letters
+    #[arg(long, requires = "letters")]
+    abandon: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
@@ -113,7 +116,7 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
         letters: Letters { group, topic: &dead, only: &arguments.letters },
         sources: &sources,
         bookmark: Bookmark::new(group, &dead),
-        selection: Selection::new(&arguments.letters, arguments.trust),
+        selection: Selection::new(&arguments.letters, arguments.trust, arguments.abandon),
         history: History::default(),
         resender,
         trusts_copies: None,
@@ -174,6 +177,9 @@ impl Redrive<'_> {
         } else if self.resender.is_some() {
             self.bookmark.join(&mut self.cluster)?;
             spans = self.spans()?;
+            for (partition, position) in self.selection.iter().flat_map(|it| it.opening(&spans)) {
+                self.bookmark.commit(&mut self.cluster, partition, &position)?;
+            }
         }
         self.read_history(&spans)?;
         // Another partition may have duplicates of an interrupted chunk's letters.

@@ -49,7 +49,16 @@ pub(super) struct Selected {
     pub(super) digest: u64,
     /// The offset of `position`, whose JSON has none.
     pub(super) offset: i64,
+    /// The offset behind the last selected letter.
+    #[serde(default)]
+    pub(super) end: i64,
     pub(super) position: Position,
+}
+
+impl Selected {
+    pub(super) fn may_have_sent(&self) -> bool {
+        self.position.has_sent || self.position.batch.is_some()
+    }
 }
 
 /// What the position shows of a passed letter.
