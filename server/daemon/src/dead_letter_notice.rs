@@ -56,7 +56,8 @@ pub(crate) fn discarded(image: &Image, key: &ShareKey, sum: &Discarded) -> (Seve
         DiscardCause::Exhausted => ("not accepted within share.delivery.count.limit", KEEP),
         DiscardCause::Deleted => (
             "deleted from the topic while unfinished",
-            "unless they were deleted on purpose, raise the topic's retention or add workers",
+            "unless they were deleted on purpose, raise the topic's retention or add workers; \
+             delete a group that is not used",
         ),
     };
     let found = format!(

@@ -14,6 +14,8 @@ JARS = pathlib.Path(__file__).resolve().parent.parent / ".cache/reference-jars"
 NUMBERS = {"bool": ">?", "int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "int64": ">q",
            "float64": ">d"}
 NO_ID = uuid.UUID(int=0)
+# Corelog's own tagged fields, which Kafka skips: whether a share state has due dead letters.
+OWN_TAGS = {32062}
 
 
 @dataclasses.dataclass
@@ -153,8 +155,11 @@ def decode_struct(field, source):
     value = {each.name: decode(each, source) if each.tag is None else each.default
              for each in field.fields}
     for _ in range(read_varint(source) if field.flexible else 0):
-        tagged = {each.tag: each for each in field.fields}[read_varint(source)]
-        value[tagged.name] = decode(tagged, io.BytesIO(source.read(read_varint(source))))
+        tag = read_varint(source)
+        data = io.BytesIO(source.read(read_varint(source)))
+        if tag not in OWN_TAGS:
+            tagged = {each.tag: each for each in field.fields}[tag]
+            value[tagged.name] = decode(tagged, data)
     return value
 
 

@@ -1,9 +1,10 @@
 """A job waits for its dead letter, and one that is discarded is logged and counted."""
 
+import contextlib
 import json
 
-from check_queues import await_letters, dead_letters, depth, fill, queue, work
-from check_redrive import DEAD_LETTER_TOPIC, GROUP_RESOURCE, single
+from check_queues import ask, await_letters, dead_letters, depth, fill, queue, work
+from check_redrive import DEAD_LETTER_TOPIC, GROUP_RESOURCE, QUICK, single
 from check_validation import connect
 from report import eventually, expect
 
@@ -73,3 +74,53 @@ def check_every_discarded_job_is_logged_and_counted(site):
         work(node, name, *flags)
         eventually(lambda cause=cause: discarded(node, cause), before + 20, f"the {cause} jobs")
         node.await_log("WARN", name, "has discarded", "to 20", words)
+
+
+def leave_work(node, partitions):
+    """Each partition of `held` has a job that waits for its letter. `idle` has unfinished jobs."""
+    for name in ("held", "idle"):
+        queue(node, name, partitions=partitions)
+        for partition in range(partitions):
+            fill(node, name, "a", "--partition", str(partition))
+    set_unchecked(node, "held", "dlq.held")
+    node.cli("group", "reset", "idle", "--type", "share", "--topic", "idle", "--to", "earliest")
+    work(node, "held", "-n", str(partitions), "--exec", "exit 65")
+
+
+def expect_work_done(nodes, partitions):
+    node = nodes[0]
+    eventually(lambda: "does not exist" in delayed(node)[1], True, "the finding")
+    assert delayed(node)[0], "the status is healthy"
+    dead_letters(node, "held")
+    await_letters(node, "held", partitions)
+    eventually(lambda: sum(discarded(one, "deleted") for one in nodes), partitions, "the count")
+    assert any('"idle" has discarded 1 job' in one.logged() for one in nodes)
+    eventually(lambda: (depth(node, "held"), depth(node, "idle")), (0, 0), "the depths")
+
+
+def check_no_worker_is_needed_after_a_restart(site):
+    node = site.node("discards-restart", QUICK)
+    leave_work(node, 1)
+    node.broker.restart()
+    node.cli("topic", "delete-records", "idle", "--before", "end")
+    expect_work_done([node], 1)
+    node.kill()
+
+
+def check_no_worker_is_needed_after_a_change_of_leader(site):
+    """Each broker leads a partition, so most leaders are not the groups' coordinator."""
+    nodes = site.new_cluster("discards-leader", QUICK, is_secured=False)
+    with contextlib.ExitStack() as cleanup:
+        for node in nodes:
+            cleanup.callback(node.kill)
+        leave_work(nodes[0], 3)
+        for node in nodes:
+            node.broker.restart()
+            eventually(lambda node=node: in_sync(node), {3}, "the in-sync replicas")
+        nodes[0].cli("topic", "delete-records", "idle", "--before", "end")
+        expect_work_done(nodes, 3)
+
+
+def in_sync(node):
+    rows = (ask(node, "topic", "describe", name)["partitions"] for name in ("held", "idle"))
+    return {len(row["in_sync"]) for some in rows for row in some}

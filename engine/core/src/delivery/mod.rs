@@ -127,6 +127,18 @@ impl Delivery {
                     views.map(|one| self.view(&asked.group, *one, partitions, cx)).collect();
                 reply(call, ShareReply::Described(views), cx);
             }
+            ShareRequest::Load => {
+                let results = asked.partitions.iter().map(|partition| {
+                    let id = self.open(asked, *partition, partitions, cx)?;
+                    // One that is loading has no member, and would be dropped as unused.
+                    if self.queues[&id].state.is_some() {
+                        self.mark_ready(id);
+                    }
+                    Ok(None)
+                });
+                let results = results.collect();
+                reply(call, ShareReply::Described(results), cx);
+            }
         }
         self.advance(partitions, cx);
     }

@@ -11,7 +11,7 @@ use crate::io::context::Context;
 use crate::io::effect::Notice;
 use crate::io::message::{Call, Message};
 use crate::io::request::{Lookup, LookupReader, Target};
-use crate::io::share::{HandedQueue, ShareCall, ShareError};
+use crate::io::share::{HandedQueue, ShareCall, ShareError, ShareRequest};
 use crate::io::share_state::{StateResult, coordinator_of};
 use crate::limits::Limit;
 use crate::log::{Isolation, ReadError};
@@ -86,8 +86,10 @@ impl Delivery {
         self.loads_in_flight += 1;
         let queue = self.insert(key.clone(), leader_epoch, cx);
         queue.slot = Some(slot);
-        // The load is this member's validation.
-        queue.members.insert(asked.member.clone(), (asked.session, cx.now.instant));
+        if !matches!(asked.request, ShareRequest::Load) {
+            // The load is this member's validation.
+            queue.members.insert(asked.member.clone(), (asked.session, cx.now.instant));
+        }
         let (id, call) = (queue.id, cx.next_call());
         self.pending.insert(call, (id, Pending::Load));
         self.counts.loads += 1;
@@ -131,6 +133,10 @@ impl Delivery {
                 queue.validations.request(Validations::NO_FETCH, cx.now.instant);
             }
             return;
+        }
+        // Only a member's fetch chooses a start offset.
+        if queue.is_unused() {
+            return self.remove(id, ShareError::NotLoaded, cx);
         }
         if self.refresh(id, partitions, cx).is_err() {
             return;

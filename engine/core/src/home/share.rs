@@ -91,7 +91,9 @@ impl Shares {
         let reply = match &call.request {
             ShareRequest::Acquire(_) => ShareReply::Acquired(vec![Ok(Acquired::default()); count]),
             ShareRequest::Acknowledge(_) => ShareReply::Acknowledged(vec![Ok(()); count]),
-            ShareRequest::Describe => ShareReply::Described(vec![Ok(None); count]),
+            ShareRequest::Describe | ShareRequest::Load => {
+                ShareReply::Described(vec![Ok(None); count])
+            }
             ShareRequest::Undo(_) | ShareRequest::Close => {
                 self.releases.send(call, cx);
                 return cx.reply(ticket, Reply::Share(ShareReply::Done));

@@ -23,7 +23,7 @@ pub use crate::share::partition::{
 pub struct ShareCall {
     /// The share group.
     pub group: Arc<str>,
-    /// The member that asks; empty in [`ShareRequest::Describe`].
+    /// The member that asks; empty in [`ShareRequest::Describe`] and [`ShareRequest::Load`].
     pub member: Arc<str>,
     /// The member's share session. A later session of this broker has a higher number.
     pub session: u64,
@@ -75,6 +75,9 @@ pub enum ShareRequest {
     Close,
     /// Answered [`ShareReply::Described`].
     Describe,
+    /// Loads share-partitions without a member. Each writes its due letters, passes its deleted
+    /// records, and is dropped again. Answered like `Describe`, without waiting for any of that.
+    Load,
 }
 
 /// The limits of an acquisition, for all its partitions together.

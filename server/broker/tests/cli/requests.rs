@@ -135,8 +135,11 @@ fn about_the_broker(asker: &mut Asker) {
                 include_remote: include_retention,
                 verify_remote: false,
                 activity: include_retention.then(Default::default),
-                queues: include_retention
-                    .then(|| QueueQuery { group_id: "g".into(), topics: names().into() }),
+                queues: include_retention.then(|| QueueQuery {
+                    group_id: "g".into(),
+                    topics: names().into(),
+                    load: Vec::new(),
+                }),
             });
         }
     }

@@ -199,7 +199,10 @@ groups:
           description: '`corelog group describe` shows where. Delete a group that is not used.'
 
       - alert: CorelogJobsDiscarded
-        expr: increase(corelog_share_discarded_records_total[15m]) > 0
+        # A broker may count jobs before its first scrape.
+        expr: >-
+          increase(corelog_share_discarded_records_total[15m]) > 0 or
+          (corelog_share_discarded_records_total > 0 and ignoring (cause) corelog_uptime_seconds < 900)
         labels: {severity: warning}
         annotations:
           summary: 'A queue on {{ $labels.instance }} has discarded {{ $labels.cause }} jobs'

@@ -219,11 +219,17 @@ fn summary_result(partition: i32, outcome: Outcome) -> SummaryPartitionResult {
     let (error_code, error_message) = error_of(&outcome);
     let mut result =
         SummaryPartitionResult { partition, error_code, error_message, ..Default::default() };
-    if let Ok(Reply::Summary { state_epoch, leader_epoch, start, delivery_complete_count }) =
-        outcome
+    if let Ok(Reply::Summary {
+        state_epoch,
+        leader_epoch,
+        start,
+        delivery_complete_count,
+        has_due_letters,
+    }) = outcome
     {
         (result.state_epoch, result.leader_epoch) = (state_epoch, leader_epoch.0);
         (result.start_offset, result.delivery_complete_count) = (start.0, delivery_complete_count);
+        result.has_due_letters = has_due_letters;
     }
     result
 }

@@ -147,5 +147,6 @@ fn summary(part: &SummaryPartitionResult) -> Result<Reply, StateError> {
         leader_epoch: LeaderEpoch(part.leader_epoch),
         start: Offset(part.start_offset),
         delivery_complete_count: part.delivery_complete_count,
+        has_due_letters: part.has_due_letters,
     })
 }

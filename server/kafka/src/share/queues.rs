@@ -1,4 +1,5 @@
-//! Reports the queues of a share group that this broker leads, for `corelog group`.
+//! Reports the queues of a share group that this broker leads, for `corelog group`. Also loads
+//! queues for another broker's survey of lag.
 
 use std::collections::BTreeSet;
 
@@ -6,6 +7,7 @@ use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::id::{PartitionIndex, TopicPartition};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::io::share::{QueueView, ShareReply, ShareRequest};
+use corelog_core::metadata::name::SHARE_GROUP_STATE;
 use corelog_metrics::activity::signed;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::queues::{QueuePartition, QueueQuery, QueueReport};
@@ -14,12 +16,16 @@ use corelog_wire::text::Str;
 use crate::broker::AT_ONCE;
 use crate::call::Call;
 use crate::share_sessions::Member;
+use crate::topics;
 
 /// Bytes for a row of the report, with its encoding.
 const ROW_BYTES: u64 = 640;
 
 /// Describes the loaded share-partitions of the topics that the client may describe.
 pub(crate) async fn report(call: &mut Call, query: QueueQuery) -> QueueReport {
+    if !query.load.is_empty() {
+        return QueueReport { error_code: load(call, query).await, ..QueueReport::default() };
+    }
     let (broker, access) = (call.broker.clone(), call.access());
     if !access.allows(Operation::Describe, ResourceType::Group, &query.group_id) {
         let error_code = ErrorCode::GroupAuthorizationFailed;
@@ -51,6 +57,24 @@ pub(crate) async fn report(call: &mut Call, query: QueueQuery) -> QueueReport {
         }
     }
     report
+}
+
+async fn load(call: &Call, query: QueueQuery) -> ErrorCode {
+    if !call.access().allows_cluster(Operation::ClusterAction) {
+        return ErrorCode::ClusterAuthorizationFailed;
+    }
+    let image = call.broker.image();
+    let topic = query.topics.first().and_then(|name| image.topic(name));
+    let Some(topic) = topic.filter(|_| image.topic(SHARE_GROUP_STATE).is_some()) else {
+        return ErrorCode::UnknownTopicOrPartition;
+    };
+    let asker = Member { group: (*query.group_id).into(), id: "".into(), session: 0 };
+    for indexes in query.load.chunks(AT_ONCE) {
+        let known = indexes.iter().filter_map(|index| topics::partition(topic, *index).ok());
+        let ask = asker.call(known.collect(), ShareRequest::Load);
+        call.broker.shard.submit(Request::Share(ask)).await;
+    }
+    ErrorCode::None
 }
 
 fn row(topic: &Str, partition: u32, view: QueueView) -> QueuePartition {

@@ -20,7 +20,7 @@ use super::process::Process;
 use super::rejoin::Rejoin;
 use super::request_times::RequestTimes;
 use super::rotation::Rotation;
-use super::{counters, disk, health, replication};
+use super::{counters, disk, health, replication, unattended};
 use crate::mirrors::MirrorSurvey;
 use crate::monitor::{Certificates, Monitor, PATIENCE, Question, Shards, Snapshot};
 use crate::report::{Check, Health, Problem, Status, Summary};
@@ -160,7 +160,8 @@ impl Collector {
     }
 
     /// The lag of groups, with the seconds that the rotation reads, the bytes of all logs, and the
-    /// [coordinators](Self::coordinators) at the start of the survey.
+    /// [coordinators](Self::coordinators) at the start of the survey. Also has the queues loaded
+    /// that the survey finds [`unattended`].
     pub(super) async fn backlog(
         &self,
         rotation: &mut Rotation,
@@ -169,7 +170,9 @@ impl Collector {
         let mut previous = self.previous.lock().await;
         let first = shards.ask(0, Question::Snapshot).await?;
         let logs = logs::survey(shards, &first.image, self.is_clustered, 0).await?;
-        let lag = self.lag(shards, &first, &logs, &mut previous, Some(rotation)).await?;
+        let mut lag = self.lag(shards, &first, &logs, &mut previous, Some(rotation)).await?;
+        let queues = std::mem::take(&mut lag.unattended);
+        unattended::load(shards, &first.image, previous.leaders.as_mut(), queues).await;
         Ok((lag, logs.bytes, self.coordinators(&first.image)))
     }
 

@@ -19,6 +19,7 @@ use tokio::time::timeout;
 use super::largest::Largest;
 use super::leaders::{Leaders, Ranges};
 use super::logs::Logs;
+use super::unattended::Unattended;
 use crate::label::shortened;
 use crate::monitor::Shards;
 use crate::report::{GroupLag, Problem};
@@ -82,6 +83,7 @@ pub struct Lag {
     pub(crate) is_complete: bool,
     /// Whether `records` lacks a partition of a group that has committed in others.
     pub(crate) is_partial: bool,
+    pub(super) unattended: Unattended,
 }
 
 /// A group's position in a partition.
@@ -92,6 +94,8 @@ struct Commit {
     offset: Offset,
     /// The records at or above the offset that a share group has finished.
     finished: u32,
+    /// Whether a share group has a record that waits for its dead letter.
+    has_due_letters: bool,
 }
 
 struct Survey<'a> {
@@ -114,6 +118,7 @@ struct Survey<'a> {
     records: u64,
     is_complete: bool,
     is_partial: bool,
+    unattended: Unattended,
 }
 
 /// Asks this broker's coordinators, and lists at most so many groups and topics.
@@ -144,6 +149,7 @@ pub(super) async fn survey(
         records,
         is_complete,
         is_partial: false,
+        unattended: Vec::new(),
     };
     let in_time = timeout(PATIENCE, survey.add_all(offsets_topic)).await.ok().transpose()?;
     Ok(Lag {
@@ -156,6 +162,7 @@ pub(super) async fn survey(
         partitions: survey.partitions.into_vec(),
         is_complete: survey.is_complete && in_time.is_some(),
         is_partial: survey.is_partial,
+        unattended: survey.unattended,
     })
 }
 
@@ -259,10 +266,11 @@ impl Survey<'_> {
                     Reply::ShareState(Ok(state::Reply::Summary {
                         start: offset,
                         delivery_complete_count,
+                        has_due_letters,
                         ..
                     })) => {
                         let finished = u32::try_from(delivery_complete_count).unwrap_or(0);
-                        let commit = Commit { topic, partition, offset, finished };
+                        let commit = Commit { topic, partition, offset, finished, has_due_letters };
                         commits.extend((offset.0 >= 0).then_some(commit));
                     }
                     _ => self.is_complete = false,
@@ -294,7 +302,21 @@ impl Survey<'_> {
             self.filled.insert(id, filled);
         }
         for (listing, commits) in found {
+            if listing.kind == GroupType::Share {
+                self.note_unattended(listing, &commits);
+            }
             self.add(listing, commits);
+        }
+    }
+
+    fn note_unattended(&mut self, of: &Listing, starts: &[Commit]) {
+        let has_work = |one: &&Commit| {
+            one.has_due_letters
+                || self.range(&one.partition).is_some_and(|(start, _)| one.offset < start)
+        };
+        let partitions = Vec::from_iter(starts.iter().filter(has_work).map(|one| one.partition));
+        if !partitions.is_empty() {
+            self.unattended.push((of.group.0.clone(), partitions));
         }
     }
 
@@ -341,7 +363,7 @@ impl Survey<'_> {
         let has_consumers = of.members > 0 && &*of.protocol_type == "consumer";
         let is_partial = is_partial || (has_consumers && commits.is_empty());
         let mut lags = Vec::new();
-        for Commit { topic, partition, offset: committed, finished } in commits {
+        for Commit { topic, partition, offset: committed, finished, .. } in commits {
             let Some((start, end)) = self.range(&partition) else { continue };
             let next = committed.max(start);
             let is_remote = self.remote.contains_key(&partition);
@@ -401,7 +423,13 @@ fn commits(image: &Image, topics: &[group::TopicOffsets]) -> Vec<Commit> {
             let own = committed.as_ref().filter(|one| one.topic.is_none_or(|id| id == topic.id));
             let offset = own.map(|one| one.offset).filter(|at| at.0 >= 0)?;
             let partition = TopicPartition { topic: topic.id, index };
-            Some(Commit { topic: topic.name.clone(), partition, offset, finished: 0 })
+            Some(Commit {
+                topic: topic.name.clone(),
+                partition,
+                offset,
+                finished: 0,
+                has_due_letters: false,
+            })
         }));
     }
     commits

@@ -10,10 +10,12 @@ use corelog_core::id::{Offset, PartitionIndex, TopicPartition};
 use corelog_core::log::Isolation;
 use corelog_core::metadata::Image;
 use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use corelog_wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
+use corelog_wire::messages::queues::QueueQuery;
 use corelog_wire::uuid::Uuid;
 use futures_util::future::{join, join_all};
 
@@ -108,6 +110,29 @@ impl Leaders {
         };
         let data = response.responses.pop()?.partitions.pop()?;
         (data.error_code == ErrorCode::None).then_some(data)
+    }
+
+    /// Has share-partitions loaded. They are of one topic, and have one leader.
+    pub(super) async fn load_queues(
+        &mut self,
+        image: &Image,
+        group: &str,
+        partitions: &[TopicPartition],
+    ) -> Option<()> {
+        let first = *partitions.first()?;
+        let query = QueueQuery {
+            group_id: group.into(),
+            topics: vec![(*image.topic_by_id(first.topic)?.name).into()],
+            load: partitions.iter().map(|one| one.index.0.cast_signed()).collect(),
+        };
+        let (topics, queues) = (Some(Vec::new()), Some(query));
+        let request = DescribeLogDirsRequest { topics, queues, ..Default::default() };
+        let leader = self.leader(image, first)?;
+        let answer = self.client.call_at(&leader, &request).await.ok();
+        if answer.is_none() {
+            self.failed.insert(leader.id);
+        }
+        answer.map(drop)
     }
 
     /// The partition's leader, unless that broker has failed in this scrape.

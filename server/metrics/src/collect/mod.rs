@@ -17,6 +17,7 @@ mod rejoin;
 mod replication;
 mod request_times;
 mod rotation;
+mod unattended;
 
 pub(super) use averages::Average;
 pub use collector::{Collector, NodeScrape, Scrape};

@@ -9,6 +9,8 @@ messages! {
     struct QueueQuery {
         group_id: Str,
         topics: Vec<Str>,
+        // From a broker, in place of a description: the partitions of the first topic to load.
+        0 => load: Vec<i32> [0..],
     }
 
     /// The share-partitions that the broker leads and has loaded. It loads one for the group's

@@ -175,5 +175,7 @@ messages! {
         leader_epoch: i32,
         start_offset: i64,
         delivery_complete_count: i32 [1..] = -1,
+        // Corelog's own: whether a record waits for its dead letter.
+        32_062 => has_due_letters: bool [0..],
     }
 }

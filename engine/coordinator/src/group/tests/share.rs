@@ -75,6 +75,7 @@ impl World {
                 leader_epoch: LeaderEpoch(0),
                 start: Offset(found.map_or(-1, |_| 9)),
                 delivery_complete_count: -1,
+                has_due_letters: false,
             };
             let output = self.coordinator.persisted(self.now, request.key().clone(), Ok(reply));
             self.take(output);

@@ -12,7 +12,9 @@ use crate::share::state::batches;
 use crate::share::state::history::LogHistory;
 use crate::share::state::loss::{Gaps, Loss};
 use crate::share::state::record::{Progress, Record, Snapshot};
-use crate::share::state::request::{NO_START, Reply, Request, StateBatch, StateError};
+use crate::share::state::request::{
+    DeliveryState, NO_START, Reply, Request, StateBatch, StateError,
+};
 use crate::share::state::table::{State, Table};
 
 /// The most batches of a state, and of a Write. A leader has at most 10,000 offsets in flight.
@@ -204,11 +206,13 @@ pub(super) fn next_snapshot(state: &State, now: Timestamp) -> Snapshot {
 
 fn summary(state: Option<&State>) -> Reply {
     let progress = state.map(|state| &state.current.progress);
+    let mut batches = progress.into_iter().flat_map(|one| &one.batches);
     Reply::Summary {
         state_epoch: state.map_or(0, |state| state.current.state_epoch),
         leader_epoch: progress.map_or(LeaderEpoch(0), |one| one.leader_epoch),
         start: progress.map_or(NO_START, |one| one.start),
         delivery_complete_count: progress.map_or(-1, |one| one.delivery_complete_count),
+        has_due_letters: batches.any(|batch| batch.state == DeliveryState::Archiving),
     }
 }
 

@@ -145,7 +145,7 @@ pub enum Reply {
         /// In offset order, without overlaps, none below `start`.
         batches: Vec<StateBatch>,
     },
-    /// To Summary. Without a state the epochs are 0, and the other two fields -1.
+    /// To Summary. Without a state the epochs are 0, and the other two numbers -1.
     Summary {
         /// The epoch of the last Initialize.
         state_epoch: i32,
@@ -155,6 +155,8 @@ pub enum Reply {
         start: Offset,
         /// The finished records at or above `start`; -1 if that is unknown.
         delivery_complete_count: i32,
+        /// Whether a record waits for its dead letter. Kafka's coordinators do not tell.
+        has_due_letters: bool,
     },
 }
 

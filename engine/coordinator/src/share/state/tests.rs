@@ -62,7 +62,13 @@ fn state(state_epoch: i32, start: i64, batches: &[StateBatch]) -> Outcome {
 
 fn summary(state_epoch: i32, leader: i32, start: i64, delivery_complete_count: i32) -> Outcome {
     let (leader_epoch, start) = (LeaderEpoch(leader), Offset(start));
-    Ok(Reply::Summary { state_epoch, leader_epoch, start, delivery_complete_count })
+    Ok(Reply::Summary {
+        state_epoch,
+        leader_epoch,
+        start,
+        delivery_complete_count,
+        has_due_letters: false,
+    })
 }
 
 fn image() -> Arc<Image> {

@@ -16,9 +16,13 @@ pub(super) fn reply_to(request: &StateRequest) -> StateReply {
     let (state_epoch, leader_epoch, start) = (1, LeaderEpoch(0), Offset::ZERO);
     match request {
         StateRequest::Read { .. } => StateReply::State { state_epoch, start, batches: Vec::new() },
-        StateRequest::Summary { .. } => {
-            StateReply::Summary { state_epoch, leader_epoch, start, delivery_complete_count: 0 }
-        }
+        StateRequest::Summary { .. } => StateReply::Summary {
+            state_epoch,
+            leader_epoch,
+            start,
+            delivery_complete_count: 0,
+            has_due_letters: false,
+        },
         _ => StateReply::Done,
     }
 }

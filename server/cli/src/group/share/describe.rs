@@ -114,7 +114,11 @@ fn add_leaders_view(brokers: &mut Brokers<'_>, group: &str, topics: &[Topic], ro
         let names = bulk::by_topic(topics, &led).into_iter().map(|(topic, _)| topic.wire_name());
         let request = DescribeLogDirsRequest {
             topics: Some(Vec::new()),
-            queues: Some(QueueQuery { group_id: group.into(), topics: names.collect() }),
+            queues: Some(QueueQuery {
+                group_id: group.into(),
+                topics: names.collect(),
+                load: Vec::new(),
+            }),
             ..Default::default()
         };
         let report = brokers.ask(leader, what, |broker| Ok(broker.call(&request)?.queues));
