@@ -1,6 +1,9 @@
-//! Compares the offsets of an OffsetFetch with their logs, and lowers those that lie behind lost
-//! records. [`lost_end`] decides. An offset whose leader does not answer is returned as it is, and
-//! the next fetch asks again.
+//! Compares the offsets of an OffsetFetch or of a survey of lag with their logs, and lowers those
+//! that lie behind lost records. [`lost_end`] decides. An offset whose leader does not answer is
+//! returned as it is, and the next fetch asks again.
+
+use std::pin::Pin;
+use std::rc::Rc;
 
 use corelog_core::group::lost_end::{self, Evidence};
 use corelog_core::group::record::Committed;
@@ -8,6 +11,7 @@ use corelog_core::group::request::{CheckedOffset, Reply, Request, TopicOffsets};
 use corelog_core::id::{LeaderEpoch, Offset, TopicPartition};
 use corelog_core::io::peer::LogBound;
 use corelog_core::metadata::Image;
+use corelog_metrics::monitor::GroupOffsets;
 use corelog_wire::error_code::ErrorCode;
 
 use crate::broker::{AT_ONCE, Broker};
@@ -25,6 +29,18 @@ struct Unchecked {
     committed: Committed,
     epoch: LeaderEpoch,
     current: LeaderEpoch,
+}
+
+/// Checks groups for a survey of lag.
+pub(crate) fn check_all(
+    broker: Rc<Broker>,
+    all: GroupOffsets,
+) -> Pin<Box<dyn Future<Output = ()>>> {
+    Box::pin(async move {
+        for (group, mut found) in all {
+            check(&broker, group.as_str(), &mut found).await;
+        }
+    })
 }
 
 /// Corrects `found`, and tells the coordinator.

@@ -249,7 +249,9 @@ impl Service for BrokerService {
 
     fn background(&self) -> Pin<Box<dyn Future<Output = ()>>> {
         self.published();
-        let questions = answer_questions(&self.monitor, self.counters.clone());
+        let broker = self.broker.clone();
+        let check = Box::new(move |groups| crate::lost_ends::check_all(broker.clone(), groups));
+        let questions = answer_questions(&self.monitor, self.counters.clone(), check);
         let (broker, topics) = (self.broker.clone(), self.dead_letter_topics.clone());
         let both = futures_lite::future::or(questions, async move { topics.run(&broker).await });
         Box::pin(crate::security_upkeep::beside(self.broker.clone(), both))

@@ -13,6 +13,8 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use corelog_core::group::name::GroupId;
+use corelog_core::group::request::TopicOffsets;
 use corelog_core::id::{Instant, Now, ShardId, TopicId};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::Image;
@@ -53,7 +55,12 @@ pub(super) enum Question {
     Topics(Option<TopicId>, oneshot::Sender<Vec<(TopicId, Counts)>>),
     /// Several at once: waking a shard costs it more than most requests do.
     Engine(Vec<Request>, oneshot::Sender<Vec<Reply>>),
+    /// Lowers the offsets that lie behind lost records. The answer is empty.
+    CheckOffsets(GroupOffsets, oneshot::Sender<Vec<Reply>>),
 }
+
+/// Groups with their committed offsets.
+pub type GroupOffsets = Vec<(GroupId, Vec<TopicOffsets>)>;
 
 /// An event in the authentication of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

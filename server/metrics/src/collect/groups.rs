@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use corelog_core::group::lost_end::current_epoch;
 use corelog_core::group::request::{
     self as group, FetchRequest, GroupState, GroupType, Listing, ShareReply, ShareRequest,
 };
@@ -21,11 +22,14 @@ use super::leaders::{Leaders, Ranges};
 use super::logs::Logs;
 use super::unattended::Unattended;
 use crate::label::shortened;
-use crate::monitor::Shards;
+use crate::monitor::{GroupOffsets, Question, Shards};
 use crate::report::{GroupLag, Problem};
 
 /// How long groups are asked. A scrape without some of them is better than one that times out.
 const PATIENCE: Duration = Duration::from_secs(3);
+
+/// How long offsets are compared with their logs. After a timeout, a survey compares no more.
+const CHECK_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Coordinators that are asked for a page of their groups at a time, and groups for their offsets.
 const LISTS_AT_ONCE: usize = 25;
@@ -96,6 +100,8 @@ struct Commit {
     finished: u32,
     /// Whether a share group has a record that waits for its dead letter.
     has_due_letters: bool,
+    /// Whether the offset is from an earlier leader epoch, whose end the log may have lost.
+    is_unchecked: bool,
 }
 
 struct Survey<'a> {
@@ -119,6 +125,7 @@ struct Survey<'a> {
     is_complete: bool,
     is_partial: bool,
     unattended: Unattended,
+    has_check_failed: bool,
 }
 
 /// Asks this broker's coordinators, and lists at most so many groups and topics.
@@ -150,6 +157,7 @@ pub(super) async fn survey(
         is_complete,
         is_partial: false,
         unattended: Vec::new(),
+        has_check_failed: false,
     };
     let in_time = timeout(PATIENCE, survey.add_all(offsets_topic)).await.ok().transpose()?;
     Ok(Lag {
@@ -221,20 +229,39 @@ impl Survey<'_> {
         shard: usize,
         groups: &[(TopicPartition, Listing)],
     ) -> Result<(), Problem> {
+        let (mut found, unchecked) = self.fetch(shard, groups).await?;
+        if !unchecked.is_empty() && !self.has_check_failed {
+            let check = self.shards.ask(shard, |done| Question::CheckOffsets(unchecked, done));
+            self.has_check_failed = !matches!(timeout(CHECK_PATIENCE, check).await, Ok(Ok(_)));
+            (found, _) = self.fetch(shard, groups).await?;
+        }
+        self.add_found(found).await;
+        Ok(())
+    }
+
+    /// The commits of each group, and the offsets of the groups that have an unchecked one.
+    async fn fetch<'g>(
+        &mut self,
+        shard: usize,
+        groups: &'g [(TopicPartition, Listing)],
+    ) -> Result<(Vec<(&'g Listing, Vec<Commit>)>, GroupOffsets), Problem> {
         let requests = groups.iter().map(|(coordinator, listing)| {
             let group = listing.group.clone();
             let all = FetchRequest { group, member: None, stable: false, topics: None };
             (*coordinator, group::Request::Fetch(all))
         });
         let requests = requests.collect();
-        let mut found = Vec::new();
+        let (mut found, mut unchecked) = (Vec::new(), Vec::new());
         for (reply, (_, listing)) in self.ask(shard, requests).await?.into_iter().zip(groups) {
             if let Some(group::Reply::Fetch(Ok(topics))) = reply {
-                found.push((listing, commits(self.image, &topics)));
+                let commits = commits(self.image, &topics);
+                if commits.iter().any(|commit| self.is_doubtful(commit)) {
+                    unchecked.push((listing.group.clone(), topics));
+                }
+                found.push((listing, commits));
             }
         }
-        self.add_found(found).await;
-        Ok(())
+        Ok((found, unchecked))
     }
 
     /// The start offsets of a share group, in the partitions that have one.
@@ -270,7 +297,14 @@ impl Survey<'_> {
                         ..
                     })) => {
                         let finished = u32::try_from(delivery_complete_count).unwrap_or(0);
-                        let commit = Commit { topic, partition, offset, finished, has_due_letters };
+                        let commit = Commit {
+                            topic,
+                            partition,
+                            offset,
+                            finished,
+                            has_due_letters,
+                            is_unchecked: false,
+                        };
                         commits.extend((offset.0 >= 0).then_some(commit));
                     }
                     _ => self.is_complete = false,
@@ -324,6 +358,11 @@ impl Survey<'_> {
         self.logs.current.get(partition).or(self.remote.get(partition)).copied()
     }
 
+    /// Whether the group may have to read records below its offset.
+    fn is_doubtful(&self, commit: &Commit) -> bool {
+        commit.is_unchecked && self.range(&commit.partition).is_none_or(|(_, end)| end.0 > 0)
+    }
+
     fn may_have_records(&self, partition: &TopicPartition) -> bool {
         self.range(partition).is_none_or(|(start, end)| start < end)
     }
@@ -358,7 +397,8 @@ impl Survey<'_> {
         // Of a partition that is offline nobody knows how much is unread.
         let is_known = commits.iter().all(|commit| self.range(&commit.partition).is_some());
         self.is_complete &= is_known;
-        let is_partial = !is_known || self.lacks_commit(&commits);
+        let is_doubtful = commits.iter().any(|commit| self.is_doubtful(commit));
+        let is_partial = !is_known || is_doubtful || self.lacks_commit(&commits);
         self.is_partial |= is_partial;
         let has_consumers = of.members > 0 && &*of.protocol_type == "consumer";
         let is_partial = is_partial || (has_consumers && commits.is_empty());
@@ -418,10 +458,12 @@ fn commits(image: &Image, topics: &[group::TopicOffsets]) -> Vec<Commit> {
     for offsets in topics {
         let Some(topic) = image.topic(&offsets.topic) else { continue };
         commits.extend(offsets.partitions.iter().filter_map(|(index, committed)| {
+            let current = current_epoch(image, &topic.name, *index);
             let index = PartitionIndex(u32::try_from(*index).ok()?);
             // Offsets of an earlier topic with the same name do not count.
-            let own = committed.as_ref().filter(|one| one.topic.is_none_or(|id| id == topic.id));
-            let offset = own.map(|one| one.offset).filter(|at| at.0 >= 0)?;
+            let own = committed.as_ref().filter(|one| one.topic.is_none_or(|id| id == topic.id))?;
+            let offset = Some(own.offset).filter(|at| at.0 >= 0)?;
+            let is_unchecked = current.is_some_and(|(_, now)| own.unchecked_epoch(now).is_some());
             let partition = TopicPartition { topic: topic.id, index };
             Some(Commit {
                 topic: topic.name.clone(),
@@ -429,6 +471,7 @@ fn commits(image: &Image, topics: &[group::TopicOffsets]) -> Vec<Commit> {
                 offset,
                 finished: 0,
                 has_due_letters: false,
+                is_unchecked,
             })
         }));
     }

@@ -7,18 +7,23 @@ use std::task::{Context, Poll};
 
 use corelog_core::io::request::Reply;
 use corelog_drive::PendingReply;
+use futures_util::FutureExt;
 use tokio::sync::oneshot;
 
 use super::counters::ShardCounters;
-use crate::monitor::{Monitor, Question, Snapshot};
+use crate::monitor::{GroupOffsets, Monitor, Question, Snapshot};
 
 /// Requests that are with the engine. One that takes long holds up no other question.
 type Submitted = Vec<(Pin<Box<dyn Future<Output = Vec<Reply>>>>, oneshot::Sender<Vec<Reply>>)>;
 
+type CheckOffsets = dyn Fn(GroupOffsets) -> Pin<Box<dyn Future<Output = ()>>>;
+
 /// Makes the shard known to the monitor, at once, and answers until the broker is to stop.
+/// `check` compares offsets with their logs, as an OffsetFetch does.
 pub fn answer_questions(
     monitor: &Monitor,
     counters: Rc<ShardCounters>,
+    check: Box<CheckOffsets>,
 ) -> impl Future<Output = ()> + use<> {
     let (mut questions, stop) = (monitor.register(counters.shard.shard()), monitor.stop.clone());
     async move {
@@ -29,14 +34,19 @@ pub fn answer_questions(
                 questions.poll_recv(cx)
             });
             let Some(question) = next.await.filter(|_| !stop.is_requested()) else { return };
-            answer(&counters, question, &mut submitted);
+            answer(&counters, &*check, question, &mut submitted);
             counters.shard.yield_if_needed().await;
         }
     }
 }
 
 /// An answer that nobody waits for any more is dropped.
-fn answer(counters: &ShardCounters, question: Question, submitted: &mut Submitted) {
+fn answer(
+    counters: &ShardCounters,
+    check: &CheckOffsets,
+    question: Question,
+    submitted: &mut Submitted,
+) {
     let ShardCounters { shard, totals, topics, clients } = counters;
     shard.label_task("metrics");
     match question {
@@ -51,6 +61,9 @@ fn answer(counters: &ShardCounters, question: Question, submitted: &mut Submitte
         Question::Engine(requests, asker) => {
             let pending = requests.into_iter().map(|request| shard.submit(request)).collect();
             submitted.push((Box::pin(replies(pending)), asker));
+        }
+        Question::CheckOffsets(groups, asker) => {
+            submitted.push((Box::pin(check(groups).map(|()| Vec::new())), asker));
         }
     }
 }
