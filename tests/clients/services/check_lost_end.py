@@ -87,7 +87,7 @@ def lost_disk(node):
     pass_jobs(node, "jobs", "new", 6)
     node.await_log("WARN", f"{WARNING} 3 to 0")
     # No OffsetFetch has lowered the offset yet.
-    expect(node.metric('corelog_group_lag_records{group="readers"'), 6, "the lag")
+    expect(node.metric('corelog_group_lag_records{group="readers'), 6, "the lag")
     expect_committed(node, "readers", 0)
     commit_at_end(node, "later")
     node.broker.restart()

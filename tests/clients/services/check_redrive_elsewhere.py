@@ -4,14 +4,14 @@ import time
 
 from check_mirror_commands import await_copy, mirror, pair
 from check_queues import ask, await_letters, fill, work
-from check_redrive import kafka_letter, new_queue, redrive, reject, values, write
+from check_redrive import NO_COPIES, kafka_letter, new_queue, redrive, reject, values, write
 from check_restore import RESTORE, await_backup, settings
 from report import eventually, expect
 
 
 def leave_three_letters(node):
     """Job a is sent back and accepted, and the letters of b, c and d wait."""
-    fill(node, new_queue(node, "jobs"), "abcd")
+    fill(node, new_queue(node, "jobs", NO_COPIES), "abcd")
     reject(node, "jobs", 4)
     redrive(node, "jobs", "-n", "1", sent=1)
     expect(work(node, "jobs", "-n", "1"), ["a"], "the job that was sent back")

@@ -137,7 +137,10 @@ export function Queues({ group }) {
 const REASONS = [
   ["lost", "The original is deleted, and the letter has no copy."],
   ["foreign", "The group does not read the partition that the letter names."],
-  ["mismatched", "The offset has another record or none, or the topic was created again."],
+  [
+    "mismatched",
+    "The offset has another record or none, the topic was created again, or a copy is not trusted.",
+  ],
   ["uncertain", "An earlier letter names the same record, and may or may not have been sent."],
   ["aborted", "The record's transaction was aborted, or is not known to be committed."],
   ["duplicate", "An earlier letter names the same record."],
