@@ -47,6 +47,7 @@ impl PipelinedRefusals {
                     | DiskFull
                     | Undecided
                     | Unchecked
+                    | AppendError::NotRecompressed
                     | AppendError::TooManyProducers
                     | AppendError::Mirror(_)),
                 ),

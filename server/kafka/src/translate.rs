@@ -189,6 +189,12 @@ fn unchecked() -> ApiError {
     ApiError::new(ErrorCode::NotEnoughReplicas, why)
 }
 
+fn not_recompressed() -> ApiError {
+    let why = "The request's batches need more memory than a core has for requests when they are \
+               compressed as their topics demand; retry, and send smaller requests.";
+    ApiError::new(ErrorCode::NotEnoughReplicas, why)
+}
+
 fn too_many_producers() -> ApiError {
     let why = "The partition gets new idempotent producers faster than it can remember them; \
                retry after a pause, and reuse producers.";
@@ -223,6 +229,7 @@ pub(crate) fn append(error: &AppendError) -> ApiError {
         AppendError::Conflict { end } => conflict(end.0),
         AppendError::Mirror(refusal) => mirror::refusal(*refusal, None),
         AppendError::Unchecked => unchecked(),
+        AppendError::NotRecompressed => not_recompressed(),
         AppendError::Busy => ApiError::new(
             // Every client retries a produce with this code, and knows that nothing was stored.
             ErrorCode::NotEnoughReplicas,

@@ -120,6 +120,7 @@ impl Model {
             | AppendError::Conflict { .. }
             | AppendError::Mirror(_)
             | AppendError::Unchecked
+            | AppendError::NotRecompressed
             | AppendError::TooManyProducers
             | AppendError::Unverified(_)
             | AppendError::NotLeader

@@ -174,6 +174,7 @@ fn why(error: &AppendError) -> GroupError {
         | AppendError::Conflict { .. }
         | AppendError::Mirror(_)
         | AppendError::Unchecked
+        | AppendError::NotRecompressed
         | AppendError::OutOfOrder { .. } => GroupError::Unknown,
         AppendError::Unverified(why) => GroupError::Unverified(*why),
         AppendError::NotInTransaction => GroupError::NotInTransaction,

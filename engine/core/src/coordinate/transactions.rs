@@ -158,6 +158,7 @@ fn why(error: &AppendError) -> TransactionError {
         | AppendError::Conflict { .. }
         | AppendError::Mirror(_)
         | AppendError::Unchecked
+        | AppendError::NotRecompressed
         | AppendError::NotInTransaction
         | AppendError::Unverified(_)
         | AppendError::OutOfOrder { .. }

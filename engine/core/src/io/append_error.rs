@@ -61,6 +61,8 @@ pub enum AppendError {
     Mirror(MirrorRefusal),
     /// The batch's schema ids could not be checked; try again.
     Unchecked,
+    /// The batch's request had no memory left to recompress it; try again.
+    NotRecompressed,
     /// Too much is unwritten; try again.
     Busy,
     /// The disk is full; try again when there is space.

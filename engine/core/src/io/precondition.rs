@@ -11,6 +11,8 @@ pub enum Precondition {
     /// The batch's schema ids could not be checked. The log refuses the batch, and lets no later
     /// batch of the same producer overtake the retry.
     Unchecked,
+    /// The batch could not be compressed as its topic demands. It is refused in the same way.
+    NotRecompressed,
     /// The topic is mirrored, and the log ends at the first base offset. No rule of producers
     /// applies. Only [`split_copy`](crate::io::mirrored::split_copy) makes such an append.
     Mirrored {

@@ -132,6 +132,9 @@ impl Storage {
             }),
             Verification::Failed(why) => Err(AppendError::Unverified(why)),
             _ if append.precondition == Precondition::Unchecked => Err(AppendError::Unchecked),
+            _ if append.precondition == Precondition::NotRecompressed => {
+                Err(AppendError::NotRecompressed)
+            }
             _ => self.admit_and_append(slot, append, source, admission, cx),
         };
         result.inspect_err(|error| self.refused(slot, append, error, cx.now))
@@ -141,6 +144,7 @@ impl Storage {
     fn refused(&mut self, slot: LogSlot, append: &Append, error: &AppendError, now: Now) {
         if let AppendError::Undecided
         | AppendError::Unchecked
+        | AppendError::NotRecompressed
         | AppendError::Mirror(MirrorRefusal::ReadOnly | MirrorRefusal::Sealing)
         | AppendError::Busy
         | AppendError::TooManyProducers

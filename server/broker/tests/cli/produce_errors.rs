@@ -34,3 +34,27 @@ fn a_refusal_by_the_log_tells_where_it_starts() {
         assert_eq!((answer.error_code, answer.log_start_offset), expected);
     }
 }
+
+#[test]
+fn a_first_batch_without_memory_for_its_recompression_is_not_overtaken() {
+    let directory = Directory::new();
+    let settings = ["memory.share.requests=1", "compression.type=uncompressed"];
+    let broker = BrokerProcess::start_with(&directory, &settings);
+    printed(broker.ask(&["topic", "create", "t", "--partitions", "4"]));
+    let mut connection = RawConnection::open(broker.address());
+    let mut produce = |indexes: std::ops::Range<i32>, first| {
+        let builder = BatchBuilder::new(Codec::Lz4);
+        let mut batch = builder.producer(ProducerId(7), ProducerEpoch(0), Sequence(first));
+        batch.append(NewRecord { value: Some(&vec![0; 600_000]), ..NewRecord::default() });
+        let records = batch.build().ok();
+        let data = indexes.map(|index| PartitionProduceData { index, records: records.clone() });
+        let (name, partition_data) = ("t".into(), data.collect());
+        let topic_data = vec![TopicProduceData { name, partition_data, ..Default::default() }];
+        let request = ProduceRequest { acks: -1, topic_data, ..Default::default() };
+        let response = connection.call(9, &request);
+        response.responses[0].partition_responses.last().expect("a partition").error_code
+    };
+    assert_eq!(produce(0..4, 0), ErrorCode::NotEnoughReplicas);
+    assert_eq!(produce(3..4, 1), ErrorCode::OutOfOrderSequenceNumber);
+    assert_eq!([0, 1].map(|first| produce(3..4, first)), [ErrorCode::None; 2]);
+}

@@ -37,7 +37,7 @@ use crate::produce::schemas::{self, Freshness};
 use crate::produce::transactional_appends::{self, may_write_transaction};
 use crate::produce::{mirrored, oversized};
 use crate::topics::{KnownTopic, ValidatedParts};
-use crate::translate::{self, ApiError};
+use crate::translate::ApiError;
 use corelog_metrics::shard::Batch;
 
 const COST: Cost<ProduceRequest> = Cost { per_element: 640, ..Cost::DEFAULT };
@@ -264,8 +264,16 @@ async fn prepare(
         (rules.is_conditional, precondition) = (true, Precondition::EndsAtBaseOffset);
     }
     let checked = match topic.compression().filter(|to| is_other(bytes, *to)) {
-        Some(to) => compress(call, bytes, (rules, topic.validated_parts()), to).await?,
-        None => check(&call.broker, bytes, (rules, topic.validated_parts()), now).await,
+        Some(to) if call.may_grow() => {
+            compress(call, bytes, (rules, topic.validated_parts()), to).await
+        }
+        other => {
+            if other.is_some() {
+                // The log refuses it, so that the producer's next batch cannot overtake it.
+                precondition = Precondition::NotRecompressed;
+            }
+            check(&call.broker, bytes, (rules, topic.validated_parts()), now).await
+        }
     };
     if let Err(Invalid::TooLarge { size, max }) = checked
         && max < of_topic
@@ -279,7 +287,7 @@ async fn prepare(
         RefusedBatch::from(&invalid)
     })?;
     let most = topic.config.segment.bytes;
-    if batch.len() > most as usize {
+    if batch.len() > most as usize && precondition != Precondition::NotRecompressed {
         let why = format!("The batch is larger than a segment: segment.bytes is {most}.");
         call.log_limit(Limit::BatchSize, format_args!("partition {name}-{index}: {why}"));
         return Err(ApiError::new(ErrorCode::RecordListTooLarge, why).into());
@@ -302,10 +310,7 @@ async fn compress(
     bytes: &Bytes,
     (rules, parts): (Rules, ValidatedParts),
     to: Compression,
-) -> Result<Result<Checked, Invalid>, ApiError> {
-    if !call.may_grow() {
-        return Err(translate::append(&AppendError::Busy));
-    }
+) -> Result<Checked, Invalid> {
     let (most, before) = (rules.max_batch_bytes as u64, call.charge.bytes());
     call.grow(most).await;
     let now = call.broker.shard.now().wall;
@@ -314,7 +319,7 @@ async fn compress(
     call.grown -= most.saturating_sub(taken);
     // An exempt charge has not counted the earlier copies. It stays exempt until all of them fit.
     call.charge.settle(call.grown.max(before + taken));
-    Ok(checked)
+    checked
 }
 
 /// Of an index that the topic is known to have.

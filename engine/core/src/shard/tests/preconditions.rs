@@ -71,7 +71,7 @@ fn a_batch_from_another_shard_keeps_its_condition() {
 }
 
 #[test]
-fn an_unchecked_batch_is_refused_and_not_overtaken() {
+fn an_unprepared_batch_is_refused_and_not_overtaken() {
     let idempotent = |first, precondition| {
         let builder = BatchBuilder::new(Codec::None);
         let mut builder = builder.producer(ProducerId(5), ProducerEpoch(0), Sequence(first));
@@ -80,11 +80,18 @@ fn an_unchecked_batch_is_refused_and_not_overtaken() {
         let header = BatchHeader::parse(&batch).expect("a header");
         Append { precondition, ..Append::new(partition(0), header, batch) }
     };
-    let mut world = World::new(setup(1, 1));
+    let mut world = World::new(setup(1, 2));
+    let unchecked = (Precondition::Unchecked, AppendError::Unchecked);
+    let uncompressed = (Precondition::NotRecompressed, AppendError::NotRecompressed);
     // First of an unknown producer, then of a known one.
-    for first in [0, 2] {
-        let refused = world.produce(idempotent(first, Precondition::Unchecked));
-        assert_eq!(refused, Some(Err(AppendError::Unchecked)));
+    for (index, first, (precondition, error)) in
+        [(0, 0, &unchecked), (0, 2, &unchecked), (1, 0, &uncompressed), (1, 2, &uncompressed)]
+    {
+        let idempotent = |first, precondition| Append {
+            partition: partition(index),
+            ..idempotent(first, precondition)
+        };
+        assert_eq!(world.produce(idempotent(first, *precondition)), Some(Err(error.clone())));
         let early = AppendError::OutOfOrder { expected: Sequence(first), got: Sequence(first + 1) };
         assert_eq!(world.produce(idempotent(first + 1, Precondition::None)), Some(Err(early)));
         for sequence in [first, first + 1] {
