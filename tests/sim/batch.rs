@@ -84,13 +84,16 @@ impl Batch {
         (self.header.leader_epoch, self.base())
     }
 
-    /// Whether it is `original`, perhaps with records that compaction has removed.
+    /// Whether it is `original`, perhaps without records that compaction has removed, or without
+    /// its first ones, which may be deleted.
     pub(crate) fn is_copy_of(&self, original: &Batch, is_compacted: bool) -> bool {
         let is_subset = || {
             (self.id(), self.end()) == (original.id(), original.end())
                 && self.records.iter().all(|record| original.records.contains(record))
         };
-        self.header == original.header || (is_compacted && is_subset())
+        let is_trimmed = self.records.len() < original.records.len()
+            && original.records.ends_with(&self.records);
+        self.header == original.header || ((is_compacted || is_trimmed) && is_subset())
     }
 }
 

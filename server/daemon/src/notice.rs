@@ -98,7 +98,7 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         }
         Notice::Uncleanable(partition, why) => {
             let partition = names.partition(*partition);
-            let found = format!("partition {partition} cannot be compacted: {why}");
+            let found = format!("partition {partition} cannot be compacted or trimmed: {why}");
             let remedy = "all of it stays as it is and is served; it is tried again after a while";
             (Severity::Warn, Refusal::new(found, remedy))
         }

@@ -75,9 +75,11 @@ impl Ledger {
     fn check_batch(&mut self, header: &BatchHeader, source: &Source) -> Check {
         if is_copied(header) {
             let is_same = source.header_at(header.base_offset).is_some_and(|original| {
+                let is_trimmed = header.base_offset < self.highest_start
+                    && header.record_count < original.record_count;
                 original.next_offset() == header.next_offset()
                     && original.leader_epoch != header.leader_epoch
-                    && (self.is_compacted || original.crc == header.crc)
+                    && (self.is_compacted || is_trimmed || original.crc == header.crc)
             });
             require(is_same, || format!("M1: the source does not have {header:?}"))?;
             self.copied = self.copied.max(header.next_offset());

@@ -1,11 +1,13 @@
 //! What is known of records that are deleted: a log starts somewhere between what clients were told
 //! and what they have asked for.
 
+use bytes::Bytes;
 use corelog_core::id::{Offset, TopicPartition};
 use corelog_core::io::request::{DeletedRange, Deletion};
 use corelog_core::log::ReadError;
+use corelog_core::record::{BatchHeader, Records};
 
-use super::{Check, Knowledge, Known, Model, TopicState};
+use super::{Batch, Check, Knowledge, Known, Model, TopicState};
 
 impl Model {
     /// Where some client knows that a log starts.
@@ -23,6 +25,23 @@ impl Model {
             Knowledge::Whole => log.start,
             Knowledge::Partial => log.may_start,
         })
+    }
+
+    /// Whether a batch is the one that was sent, without first records that may be deleted.
+    pub(super) fn is_trimmed(&self, sent: &Batch, header: &BatchHeader, batch: &Bytes) -> bool {
+        let contents = |header: &BatchHeader, batch: &Bytes| {
+            let records = Records::open(header, batch, 1 << 30).expect("its checksum is right");
+            let all = records.iter().flatten().map(|one| {
+                (one.offset.0 - header.base_offset.0, one.timestamp, one.value.map(<[u8]>::to_vec))
+            });
+            Vec::from_iter(all)
+        };
+        let (whole, rest) = (contents(&sent.header, &sent.bytes), contents(header, batch));
+        let first = header.next_offset().0 - rest.len() as i64;
+        (1..whole.len()).contains(&rest.len())
+            && whole.ends_with(&rest)
+            && header.producer() == sent.header.producer()
+            && first <= self.kept_from(sent.partition, Knowledge::Partial)
     }
 
     /// Records are about to be deleted.

@@ -366,7 +366,8 @@ impl Model {
         let uid = uid_of(header, batch).ok_or(format!("the batch at {base} was never sent"))?;
         let sent = self.batches.get(&uid).ok_or(format!("batch {uid} at {base} is unknown"))?;
         let whole = sent.bytes[8..12] == batch[8..12] && sent.bytes[16..] == batch[16..];
-        if sent.partition != partition || !whole {
+        let is_trimmed = || self.is_trimmed(sent, header, batch);
+        if sent.partition != partition || !(whole || is_trimmed()) {
             return Err(format!("batch {uid} at {base} of {partition:?} is not what was sent"));
         }
         let epoch = header.leader_epoch.0;

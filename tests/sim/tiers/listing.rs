@@ -87,7 +87,9 @@ impl Listing {
 
     pub(super) fn has(&self, batch: &Batch) -> bool {
         let at = self.batches.binary_search_by_key(&batch.base(), |listed| listed.base());
-        at.is_ok_and(|at| self.batches[at].header == batch.header)
+        // Either may have lost deleted records.
+        let listed = at.ok().map(|at| &self.batches[at]);
+        listed.is_some_and(|it| it.is_copy_of(batch, false) || batch.is_copy_of(it, false))
     }
 
     /// Whether an orphan is expired, or its writer may have had the record that is listed at its

@@ -32,6 +32,8 @@ pub struct Rules {
     /// Whether an earlier segment was left uncompacted. It may hold the records that a tombstone or
     /// marker refers to, so none of those expires or gets a delete horizon.
     pub has_skipped: bool,
+    /// If set, the records before this offset go, and no other rule applies.
+    pub trims_before: Option<Offset>,
     /// The last record of each producer: its batch stays, if only its header.
     pub producers: Arc<LastOffsets>,
     /// Whose records go.
@@ -138,9 +140,11 @@ impl Filter {
         let mut bytes = std::mem::take(&mut file.partial);
         let taken = each_batch(&piece, |header, batch| {
             let from = bytes.len();
-            let how = match header.is_control() {
-                true => rules.keep_marker(&mut file.transactions, header, batch, &mut bytes)?,
-                false => rules.keep(&map, &mut file.transactions, header, batch, &mut bytes)?,
+            let left = &mut file.transactions;
+            let how = match (rules.trims_before, header.is_control()) {
+                (Some(start), _) => keep_from(start, header, batch, &mut bytes)?,
+                (None, true) => rules.keep_marker(left, header, batch, &mut bytes)?,
+                (None, false) => rules.keep(&map, left, header, batch, &mut bytes)?,
             };
             // An empty batch may stay at the end.
             file.differs |= file.gone.is_some() || how == Retained::Some;
@@ -167,6 +171,29 @@ impl Filter {
 #[must_use]
 pub fn is_placeholder(header: &BatchHeader) -> bool {
     header.count() == 0 && header.producer().is_none() && header.max_timestamp == Timestamp::NONE
+}
+
+/// Appends the part of a batch from `start` on: at least its header, so that the log has no gap.
+fn keep_from(
+    start: Offset,
+    header: &BatchHeader,
+    batch: &[u8],
+    out: &mut Vec<u8>,
+) -> Result<Retained, Uncleanable> {
+    if header.last_offset() < start {
+        return Ok(Retained::None);
+    }
+    if header.base_offset >= start || header.count() == 0 {
+        out.extend_from_slice(batch);
+        return Ok(Retained::All);
+    }
+    let how = retain(header, batch, None::<Timestamp>, |record| record.offset >= start, out);
+    let how = how.map_err(|why| Uncleanable::Unreadable(header.base_offset, why))?;
+    if how != Retained::None {
+        return Ok(how);
+    }
+    put_empty(header, out);
+    Ok(Retained::Some)
 }
 
 impl Rules {
@@ -246,5 +273,36 @@ impl Rules {
         }
         let how = retain(header, batch, self.horizon, |_| true, out);
         how.map_err(|why| Uncleanable::Unreadable(header.base_offset, why))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::{BatchBuilder, Codec, NewRecord};
+
+    #[test]
+    fn a_trim_keeps_the_offsets_of_a_batch_that_spans_the_log_start() {
+        let mut builder = BatchBuilder::new(Codec::None);
+        for _ in 0..3 {
+            builder.append(NewRecord::default());
+        }
+        let whole = builder.build().expect("a batch");
+        let parse = |batch: &[u8]| BatchHeader::parse(batch).expect("a header");
+        let mut batch = Vec::new();
+        retain(&parse(&whole), &whole, None::<Timestamp>, |it| it.offset.0 < 2, &mut batch)
+            .unwrap();
+        // The start, what becomes of the previous row's batch, and the records that are left.
+        for (start, how, count) in [
+            (0, Retained::All, 2),
+            (1, Retained::Some, 1),
+            (2, Retained::Some, 0),
+            (2, Retained::All, 0),
+        ] {
+            let mut out = Vec::new();
+            assert_eq!(keep_from(Offset(start), &parse(&batch), &batch, &mut out), Ok(how));
+            assert_eq!((parse(&out).count(), parse(&out).next_offset()), (count, Offset(3)));
+            batch = out;
+        }
     }
 }

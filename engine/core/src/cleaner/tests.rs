@@ -79,6 +79,7 @@ fn clean(map: &Arc<OffsetMap>, segment: &Bytes, piece: usize, now: Timestamp) ->
         cleaned: Offset(i64::MAX),
         purges_below: Some(Offset(i64::MAX)),
         has_skipped: false,
+        trims_before: None,
         producers: Arc::default(),
         aborted: Arc::default(),
     };
@@ -161,6 +162,7 @@ fn the_last_batch_of_a_producer_leaves_its_header() {
         cleaned: Offset(i64::MAX),
         purges_below: Some(Offset(i64::MAX)),
         has_skipped: false,
+        trims_before: None,
         producers,
         aborted: Arc::default(),
     };

@@ -13,6 +13,8 @@ pub(super) struct Cleaning {
     pub(super) cleaned: Offset,
     /// See [`purge`](crate::log::purge).
     pub(super) purged: Offset,
+    /// No segment has a record before this offset. It is not stored: a start looks again.
+    pub(super) trimmed: Offset,
     /// The last one that was begun.
     pub(super) last: u32,
     /// What has been replaced since a durable manifest said which segments there are; `None` if
@@ -36,7 +38,7 @@ pub struct CleanedSegment {
 }
 
 /// What of a log has not been cleaned.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Dirt {
     /// The first offset of it.
     pub from: Offset,
@@ -102,7 +104,12 @@ impl Log {
     /// reads the active segment, but another replica may have closed that one already.
     #[must_use]
     pub fn may_have_superseded(&self, from: Offset) -> bool {
-        (self.config.compaction.compacts || self.cleaning.last > 0)
+        // A segment that begins before the log does may only have been trimmed.
+        let (start, Cleaning { cleaned, purged, .. }) =
+            (self.watermarks.log_start(), &self.cleaning);
+        let is_rewritten = |one: &Segment| one.generation.cleaning > 0 && one.base >= start;
+        let was_compacted = *cleaned.max(purged) > start || self.segments.iter().any(is_rewritten);
+        (self.config.compaction.compacts || was_compacted)
             && (self.is_replicated() && from < self.watermarks.end().offset
                 || self.segments.last().is_some_and(|active| from < active.base))
     }

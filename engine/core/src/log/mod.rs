@@ -8,6 +8,7 @@
 //! - `epochs`: which leader epoch wrote what; `aborted`: which transactions do not count
 //! - `start`: records that are deleted; `retention`: which are for their age or number
 //! - `cleaning`: segments that are compacted; `purge`: how far tombstones are gone
+//! - `trim`: a first segment that loses its deleted records
 //! - `replacement`: segments that are repaired; `outline`: logs that are rebuilt
 //! - `cut`: a log that ends earlier than it did; `tiers`: one that starts in the object store
 //! - `check`, `window_check`, `scan`: verification of stored batches; `damage`: what has failed it
@@ -56,6 +57,7 @@ pub mod spares;
 mod start;
 mod tail;
 mod tiers;
+mod trim;
 mod watermarks;
 mod window_check;
 
@@ -99,7 +101,7 @@ pub use index_file::{
 };
 pub use journaling::Journaling;
 pub use kept::KeptRecords;
-pub use kept_expiry::{Expiry, KeptExpiry, KeptSet};
+pub use kept_expiry::{Expiry, KeptSet, expired_sets};
 pub use manifest::{ManifestUpdate, snapshot};
 pub use moving::{Copies, Difference};
 pub(crate) use offset_check::OffsetCheck;
@@ -116,6 +118,7 @@ pub use segment::{Segment, SegmentWrite};
 pub(crate) use span::{NoSpan, Span, Spans};
 pub use tail::Growth;
 pub use tiers::{Seed, Tiers, TiersMut};
+pub(crate) use trim::Trim;
 pub use watermarks::Watermarks;
 pub(crate) use window_check::WindowCheck;
 

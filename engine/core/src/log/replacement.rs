@@ -56,6 +56,8 @@ impl Replacement {
             freed += swap(log, sources, *file).expect("the log has the replaced segments");
             until = sources[sources.len() - 1].end.next_offset;
         }
+        // Another replica's first batch may have deleted records.
+        log.cleaning.trimmed = Offset::ZERO;
         if self.needs_compaction {
             // The cleaner must see every key again before it drops a tombstone.
             log.cleaning.cleaned = Offset::ZERO;

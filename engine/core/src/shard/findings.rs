@@ -13,7 +13,7 @@ impl Shard {
         let mut findings = Findings::new(internal.map(|topic| topic.id).collect());
         self.lifecycle.iter().for_each(|one| one.links().add_findings(&mut findings));
         tombstones::add_findings(self.partitions.storage(), &cx.placement, &mut findings);
-        storage::add_findings(self.partitions.storage(), &cx.placement, &mut findings);
+        storage::add_findings(self.partitions.storage(), &mut findings, cx);
         self.watch.iter().for_each(|watch| watch.findings(&mut findings));
         self.groups.add_findings(&mut findings);
         self.transactions.add_findings(&mut findings);

@@ -3,6 +3,7 @@
 //! for its keys from the `lender`.
 
 mod runs;
+mod trims;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -26,6 +27,7 @@ use crate::storage::pauses::{Beside, Pauses};
 use crate::storage::rate_share::RateShare;
 use crate::storage::{LogSlot, Stored};
 use runs::Runs;
+use trims::Trims;
 
 /// Logs that are looked at in one step.
 const LOGS: usize = if cfg!(test) { 2 } else { 1_000 };
@@ -54,6 +56,7 @@ pub(super) struct Cleaner {
     /// The logs whose last compaction kept expired tombstones or markers for another replica.
     keeping: BTreeSet<LogSlot>,
     rolls: Vec<LogSlot>,
+    trims: Trims,
 }
 
 /// The shard's part of the key buffer.
@@ -84,6 +87,7 @@ impl Cleaner {
             runs: BTreeMap::new(),
             keeping: BTreeSet::new(),
             rolls: Vec::new(),
+            trims: Trims::new(setup.limits.erase_interval_ms),
         }
     }
 
@@ -94,7 +98,9 @@ impl Cleaner {
     /// There is a log that is to be compacted now and then.
     pub(super) fn wake(&mut self) {
         if self.limits.is_enabled && self.loan == Loan::None {
-            self.due.get_or_insert_default();
+            // A distant trim must not hold up the look.
+            let is_for_trim = std::mem::take(&mut self.trims.has_timer);
+            self.due = self.due.filter(|_| !is_for_trim).or(Some(Instant::default()));
         }
     }
 
@@ -168,6 +174,7 @@ impl Cleaner {
         self.runs.remove(&slot);
         self.backlog.remove(slot);
         self.keeping.remove(&slot);
+        self.trims.forget(slot);
     }
 
     pub(super) fn keeping(&self) -> &BTreeSet<LogSlot> {
@@ -237,7 +244,8 @@ impl Cleaner {
         self.backlog.bytes_of(slot)
     }
 
-    pub(super) fn add_findings(&self, findings: &mut Findings) {
+    pub(super) fn add_findings(&self, now: Instant, findings: &mut Findings) {
+        self.trims.add_findings(now, findings);
         self.backlog.add_findings(self.limits.bytes_per_second > 0, findings);
     }
 
@@ -311,13 +319,18 @@ impl Cleaner {
             self.due = Some(now);
             return;
         }
-        match self.dirtiest.take() {
-            Some((dirt, slot)) => self.request_loan(slot, dirt, view, cx),
-            None if std::mem::take(&mut self.has_compacted) => {
-                self.due = Some(now.plus_ms(self.limits.backoff_ms));
-            }
-            None => {}
+        let dirtiest = self.dirtiest.take();
+        if (dirtiest.is_none() || !self.trims.has_loan) && self.request_trim(view, cx) {
+            return;
         }
+        self.trims.has_loan = false;
+        if let Some((dirt, slot)) = dirtiest {
+            return self.request_loan(slot, dirt, view, cx);
+        }
+        let again = now.plus_ms(self.limits.backoff_ms);
+        let again = std::mem::take(&mut self.has_compacted).then_some(again);
+        self.trims.has_timer = again.is_none();
+        self.due = again.into_iter().chain(self.trims.next_deadline()).min();
     }
 
     fn request_loan(
@@ -352,19 +365,30 @@ impl Cleaner {
     ) {
         let Loan::Requested(slot) = self.loan else { panic!("{grant:?} with {:?}", self.loan) };
         self.loan = Loan::Held(grant.key_bytes);
-        let time = view.time.at(cx.now);
-        let log = view.logs.get(&slot).map(|stored| &stored.log);
-        let Some((log, dirt)) =
-            log.and_then(|log| Some((log, log.dirt(time, !view.disk.is_open())?)))
-        else {
-            return self.return_loan(cx);
+        self.cleaning = match self.trims.has_loan {
+            true => self.begin_trim(slot, view, cx),
+            false => self.begin_compaction(slot, grant, view, cx),
         };
+        if self.cleaning.is_none() {
+            return self.return_loan(cx);
+        }
+        self.set_concurrency(concurrency, cx.now.instant);
+        self.clean_on(view, cx);
+    }
+
+    fn begin_compaction(
+        &mut self,
+        slot: LogSlot,
+        grant: Grant,
+        view: &mut CleanerView<'_>,
+        cx: &Context<'_>,
+    ) -> Option<Cleaning> {
+        let (time, log) = (view.time.at(cx.now), &view.logs.get(&slot)?.log);
+        let dirt = log.dirt(time, !view.disk.is_open())?;
         self.backlog.add(slot, log.partition(), dirt);
         let map = OffsetMap::new(self.secret, grant.key_bytes);
         let buffers = (map, !grant.is_largest, self.backlog.effort(self.limits.piece_bytes));
-        self.cleaning = Some(Cleaning::new((slot, log), dirt, buffers, time, cx));
-        self.set_concurrency(concurrency, cx.now.instant);
-        self.clean_on(view, cx);
+        Some(Cleaning::new((slot, log), dirt, buffers, time, cx))
     }
 
     fn return_loan(&mut self, cx: &mut Context<'_>) {
@@ -447,6 +471,11 @@ impl Cleaner {
         if let Some(how) = how
             && let Some(cleaning) = self.cleaning.take()
         {
+            if self.trims.has_loan {
+                self.due = None;
+                self.trims.ended(cleaning.slot(), &how, view, cx.now.instant);
+                return cleaning.free(view, cx);
+            }
             if cleaning.has_kept_expired() && view.logs.contains_key(&cleaning.slot()) {
                 self.keeping.insert(cleaning.slot());
             } else if how.is_ok() {

@@ -24,7 +24,7 @@ use crate::io::context::Context;
 use crate::io::effect::{Durability, FileAction, Notice, ReadFile, ReadIndex, WriteSegment};
 use crate::io::event::{Failure, Health, Outcome};
 use crate::io::job::{Job, RunJob};
-use crate::log::{Dirt, Log, Source, whole_index};
+use crate::log::{Dirt, Log, Source, Trim, whole_index};
 use crate::position::{Layout, Position};
 use crate::storage::backlog::Effort;
 use crate::storage::cleaning_step::{CleanerView, Progress, Stage, Step, Stopped};
@@ -109,6 +109,20 @@ impl Cleaning {
             began: cx.now.instant,
             moved: 0,
         }
+    }
+
+    /// Begins to trim a log's first segment: a compaction without keys.
+    pub(super) fn trim(
+        log: (LogSlot, &Log),
+        Trim { source, start }: Trim,
+        buffers: (OffsetMap, bool, Effort),
+        cx: &Context<'_>,
+    ) -> Cleaning {
+        let until = source.end.next_offset;
+        let dirt = Dirt { from: until, until, ..Dirt::default() };
+        let mut cleaning = Cleaning::new(log, dirt, buffers, cx.now.wall.into(), cx);
+        (cleaning.rules.trims_before, cleaning.stage) = (Some(start), Stage::Gathering);
+        cleaning
     }
 
     pub(super) fn slot(&self) -> LogSlot {
@@ -241,7 +255,9 @@ impl Cleaning {
         let stored = view.logs.get(&self.slot).ok_or(Stopped::Changed)?;
         let is_same = stored.log.layout() == self.layout && stored.is_open();
         let is_over = is_over || view.departing == Some(self.slot);
-        let is_wanted = stored.log.config().compaction.compacts && stored.health == Health::Online;
+        let is_over = is_over || stored.health != Health::Online;
+        let is_wanted =
+            stored.log.config().compaction.compacts || self.rules.trims_before.is_some();
         match is_same && is_wanted && !is_over && self.stopped.is_none() {
             true => Ok(()),
             false => Err(Stopped::Changed),
@@ -346,6 +362,11 @@ impl Cleaning {
         self.moved += taken.bytes;
         let merge = self.stage.merge(self.partition);
         merge.file = CleanedFile { differs: file.differs || self.reading.needs_rewrite(), ..file };
+        if self.rules.trims_before.is_some() && !merge.file.differs && !merge.file.is_empty() {
+            // The segment begins with a live record. Nothing has been written.
+            self.stage = Stage::Replaced;
+            return self.next_group(view, cx);
+        }
         match blocks.filter(|_| !self.is_dry_run) {
             Some(blocks) => self.write_cleaned(blocks, view, cx),
             None => self.pause_cleaning(view),

@@ -4,13 +4,15 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use bytes::Bytes;
+
 use crate::file::{SegmentId, SnapshotId};
 use crate::id::{Instant, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::FileAction;
 use crate::io::event::Health;
 use crate::limits::BARRIER_LOGS;
-use crate::log::{DeletedFile, FileLease, Log, Remains, SyncPoint};
+use crate::log::{DeletedFile, FileLease, Log, Pages, Remains, SyncPoint};
 use crate::storage::{LogSlot, Operation, Storage, StorageNews, Stored};
 
 /// Files that are removed in one step at most.
@@ -199,6 +201,13 @@ impl Storage {
         let deleted = stored.log.take_deleted();
         for (segment, _) in &deleted {
             self.memory.index_unloaded(self.indexes.forget_segment(slot, segment.base));
+        }
+        self.cleaner.note_start((slot, &stored.log), cx.now.instant, None);
+        if !deleted.is_empty() && stored.log.size() == 0 {
+            // Without a manifest, the name of this empty index is all that tells the end offset.
+            let active = stored.log.segment_id(stored.log.watermarks().end().position.segment);
+            let id = Operation::Nothing.begin(&mut self.pending, cx);
+            cx.file(id, FileAction::WriteIndex(active, Pages { at: 0, bytes: Bytes::new() }));
         }
         let replaced = stored.log.take_replaced();
         // On a full disk, a compaction needs the space of these files for its next one.

@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::file::SegmentId;
-use crate::id::Instant;
+use crate::finding::{Finding, Findings};
+use crate::id::{Instant, ShardId};
 use crate::io::context::Context;
 use crate::io::effect::FileAction;
 use crate::io::event::{Failure, FileName, Health, Outcome};
@@ -22,6 +23,15 @@ use crate::storage::{LogSlot, Operation, Storage};
 
 /// Milliseconds from a start, or from the removal of a log, to the next round.
 const SOON_MS: u64 = 60_000;
+
+/// The latest time at which what an earlier start has left is due.
+pub(super) const AFTER_START: Instant = Instant(SOON_MS * 1_000);
+
+/// The kind of the finding that deleted records stay longer than the manual says.
+pub(super) const ERASURE_LATE: &str = "erasure_late";
+
+/// Milliseconds by which erasure must be behind for that finding.
+pub(super) const LATE_MS: u64 = 300_000;
 
 /// Bytes of one write of zeros. A commit waits for one at most.
 const STEP_BYTES: u64 = SEGMENT_WRITE_BYTES;
@@ -48,6 +58,10 @@ pub(super) struct Erasure {
     interval_ms: u64,
     stage: Stage,
     old: OldBytes,
+    /// When the present round began.
+    began: Instant,
+    /// When recycled segments and rescue files are looked at again, if the round lasts so long.
+    files_due: Instant,
     /// Whether a log was removed during this round.
     is_hastened: bool,
     /// Segments that may be followed by deleted records in their files, and when they are due.
@@ -61,6 +75,8 @@ impl Erasure {
             interval_ms,
             stage: Stage::Waiting(Instant::default().plus_ms(interval_ms.min(SOON_MS))),
             old: OldBytes::new(setup.limits.journal_file_bytes, &setup.formatted),
+            began: Instant::default(),
+            files_due: Instant::default(),
             is_hastened: false,
             recycled: BTreeMap::new(),
         }
@@ -70,6 +86,19 @@ impl Erasure {
         match self.stage {
             Stage::Waiting(at) | Stage::Paused(at) | Stage::Releasing(at) => Some(at),
             Stage::Writing => None,
+        }
+    }
+
+    pub(super) fn add_findings(&self, shard: ShardId, now: Instant, findings: &mut Findings) {
+        let lasted_ms = now.ms_since(self.began);
+        if !matches!(self.stage, Stage::Waiting(_)) && lasted_ms >= LATE_MS {
+            let problem = format!(
+                "shard {} has been unable to erase deleted records from its journal for {} minutes",
+                shard.0,
+                lasted_ms / 60_000
+            );
+            let remedy = "free disk space, or repair the disk; erasure then continues by itself";
+            findings.add(Finding::note(ERASURE_LATE, problem, remedy));
         }
     }
 
@@ -129,15 +158,21 @@ impl Storage {
             Stage::Waiting(at) | Stage::Paused(at) if at > cx.now.instant => {}
             Stage::Writing => {}
             _ if !self.is_working() => {}
-            Stage::Waiting(_) => {
-                self.close_recycled(cx);
-                // A new manifest needs room.
-                if !self.lacks_disk() {
-                    self.flusher.releasing.spent.request_manifest();
+            stage => {
+                let (now, begins) = (cx.now.instant, matches!(stage, Stage::Waiting(_)));
+                if begins {
+                    self.erasure.began = now;
+                }
+                if begins || self.erasure.files_due <= now {
+                    self.erasure.files_due = now.plus_ms(self.erasure.interval_ms.min(SOON_MS));
+                    self.close_recycled(cx);
+                    // A new manifest needs room.
+                    if !self.lacks_disk() {
+                        self.flusher.releasing.spent.request_manifest();
+                    }
                 }
                 self.erase_journal(cx);
             }
-            Stage::Paused(_) | Stage::Releasing(_) => self.erase_journal(cx),
         }
     }
 

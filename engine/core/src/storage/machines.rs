@@ -11,7 +11,6 @@ use crate::io::message::Answer;
 use crate::io::moving::MoveStep;
 use crate::io::setup::CleanerLimits;
 use crate::log::ReadError;
-use crate::placement::Placement;
 use crate::storage::cleaner::Cleaner;
 use crate::storage::cleaning_step::CleanerView;
 use crate::storage::cut::Cutting;
@@ -19,14 +18,16 @@ use crate::storage::move_in::{ArrivalAction, ArrivalView, Arrivals};
 use crate::storage::move_out::{DepartureView, Departures};
 use crate::storage::{LogSlot, Operation, Storage};
 
-pub(crate) fn add_findings(storage: &Storage, placement: &Placement, findings: &mut Findings) {
+pub(crate) fn add_findings(storage: &Storage, findings: &mut Findings, cx: &Context<'_>) {
+    let (placement, now) = (&cx.placement, cx.now.instant);
     let led = |slot| {
         let log = storage.log(slot).ok()?;
         (placement.image().partition(log.partition())?.leader == placement.broker()).then_some(log)
     };
     storage.expiry.open.add_findings(led, findings);
     storage.turnover.add_findings(led, findings);
-    storage.cleaner.add_findings(findings);
+    storage.cleaner.add_findings(now, findings);
+    storage.erasure.add_findings(cx.shard, now, findings);
 }
 
 impl Storage {

@@ -80,7 +80,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::id::{DirectoryIndex, EffectId, ShardId, Ticket};
+use crate::id::{DirectoryIndex, EffectId, Instant, ShardId, Ticket};
 use crate::io::context::Context;
 use crate::io::event::{Adopted, Failure, Health, Outcome};
 use crate::io::message::{CallPart, METADATA_SHARD};
@@ -311,6 +311,7 @@ impl Storage {
         }
         log.damage().for_each(|damage| self.suspects.add(slot, damage.from));
         self.turnover.note(slot, &log);
+        self.cleaner.note_start((slot, &log), Instant::default(), Some(erasure::AFTER_START));
         let stored = Stored {
             log,
             health,

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use crate::cleaner::{Taken, Uncleanable};
 use crate::file::SegmentId;
+use crate::id::Offset;
 use crate::io::event::Outcome;
 use crate::log::{BatchCheck, Expected, Log, Source};
 use crate::position::Position;
@@ -31,6 +32,8 @@ pub(super) struct Reading {
     needs_rewrite: bool,
     /// The position of the batch that has filled the key map.
     last_batch: Option<u64>,
+    /// The records before this offset are dropped, so they need not be read.
+    unwanted_before: Option<Offset>,
 }
 
 impl Reading {
@@ -43,7 +46,13 @@ impl Reading {
         Reading { sources: sources.into(), ..Reading::default() }
     }
 
-    /// Whether a segment has damaged deleted records, or gaps that its index does not cover.
+    /// The same from the last index point at or before an offset, if one is given.
+    pub(super) fn without(self, unwanted_before: Option<Offset>) -> Reading {
+        Reading { unwanted_before, ..self }
+    }
+
+    /// Whether a segment has deleted records that were passed, or gaps that its index does not
+    /// cover.
     pub(super) fn needs_rewrite(&self) -> bool {
         self.needs_rewrite
     }
@@ -77,7 +86,12 @@ impl Reading {
         if !log.has_segment(segment.base) || (deleted.is_some() && self.at == end.bytes) {
             return Err(Stopped::Changed);
         }
-        self.needs_rewrite |= deleted.is_some();
+        if let Some(start) = self.unwanted_before {
+            let points = Expected::whole(log, segment.base, index_file).points;
+            let point = points.iter().rfind(|point| point.offset <= start);
+            self.at = self.at.max(point.map_or(0, |point| point.at));
+        }
+        self.needs_rewrite |= self.at > 0;
         let mut expected = Expected::rest(log, Position { segment: segment.base, at: self.at });
         if expected.points.is_empty() {
             let points = log.decode_index(segment.base, index_file, end.bytes).points;

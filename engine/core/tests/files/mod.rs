@@ -24,6 +24,7 @@ mod pinning;
 mod replicas;
 mod retention;
 mod snapshots;
+mod trims;
 
 use std::collections::BTreeMap;
 

@@ -263,6 +263,16 @@ impl RecoveryFiles<'_> {
         for segment in names.iter().filter_map(|name| layout::parse_segment(partition, name)) {
             segments.push((segment, fs::metadata(self.layout.segment(segment))?.len()));
         }
+        if segments.is_empty() {
+            // A log whose records are all deleted has left an empty index at its end offset.
+            let stems = names.iter().filter_map(|name| name.strip_suffix(".index"));
+            let all = stems.filter_map(|it| layout::parse_segment(partition, &format!("{it}.log")));
+            let is_empty = |one: &SegmentId| {
+                fs::metadata(self.layout.index(*one)).is_ok_and(|it| it.len() == 0)
+            };
+            let last = all.filter(is_empty).max_by_key(|one| (one.generation.cut, one.base));
+            segments.extend(last.map(|one| (one, 0)));
+        }
         // Of generations the names are in another order.
         segments.sort_unstable();
         Ok(segments)

@@ -268,6 +268,14 @@ groups:
           summary: '{{ $labels.instance }} has a growing {{ $labels.kind }}'
           description: '`corelog cluster status` has the details and the remedy.'
 
+      - alert: CorelogErasureLate
+        expr: corelog_findings{kind="erasure_late"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} keeps deleted records on its disk for too long'
+          description: '`corelog cluster status` has the details and the remedy.'
+
       - alert: CorelogLateTransaction
         expr: increase(corelog_late_transactions_total[15m]) > 0
         labels: {severity: warning}

@@ -167,8 +167,9 @@ const TOPICS: &[Setting] = &[
         .default("5m")
         .doc("How often to look for segments that are too old or too many."),
     row("log.erase.interval.ms", long(100, 900_000).of(Unit::Millis)).default("10m").doc(
-        "How often to erase old copies of records. Deleted records leave journals, rescue files \
-         and recycled files within three of these intervals after `file.delete.delay.ms`.",
+        "How often to erase old copies of records. Deleted records leave segments, journals, \
+         rescue files and recycled files within four of these intervals after \
+         `file.delete.delay.ms`.",
     ),
     row("log.scrub.period.ms", long(0, LONG_MAX).of(Unit::Millis)).default("7d").doc(
         "The period in which the broker reads and verifies all its stored records, at an even \

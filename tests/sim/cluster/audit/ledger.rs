@@ -226,6 +226,9 @@ impl Ledger {
             batch.is_copy_of(original, is_compacted),
             "K2: {batch:?} differs from {original:?}"
         );
+        let mut missing = original.records.iter().rev().skip(batch.records.len());
+        let is_deleted = missing.all(|record| record.offset < self.highest_start);
+        ensure!(is_deleted || is_compacted, "K2: {batch:?} lacks records that are not deleted");
         let start = replica.view.log_start.max(unconfirmed);
         if let Some(previous) = previous.filter(|one| one.end() > start) {
             let (before, after) = (previous.id(), batch.id());

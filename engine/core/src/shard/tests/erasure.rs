@@ -73,3 +73,51 @@ fn a_segment_in_a_recycled_file_is_closed() {
         assert_eq!(world.stored.len(), segments);
     }
 }
+
+/// The partitions of the findings that erasure is late; `None` stands for the journal.
+fn late(world: &mut World) -> Vec<Option<TopicPartition>> {
+    let mut found = Vec::new();
+    world.act(|shard, cx| {
+        let findings = shard.findings(cx);
+        let all = findings.kinds().flat_map(|(examples, _)| examples);
+        found.extend(all.filter(|one| one.kind == "erasure_late").map(|one| one.partition));
+    });
+    found
+}
+
+#[test]
+fn a_round_that_cannot_end_is_reported_and_holds_up_no_recycled_segment() {
+    let mut world = world(Disk::Works);
+    assert_eq!(world.produce(append(0, 10)), Some(Ok(())));
+    world.disk = Disk::RefusesZeros;
+    world.pass(2 * INTERVAL_MS);
+    world.step(Event::Recycled(SegmentId::new(partition(0), Offset::ZERO)));
+    assert_eq!(late(&mut world), []);
+    world.pass(3 * INTERVAL_MS);
+    assert_eq!(late(&mut world), [None]);
+    let log = world.shard.partitions.storage().logs().next().expect("a log");
+    assert_eq!(log.watermarks().end().position.segment, Offset(1), "the segment is closed");
+    world.disk = Disk::Works;
+    world.pass(10_000);
+    assert_eq!(late(&mut world), []);
+}
+
+#[test]
+fn a_segment_that_cannot_be_trimmed_is_reported_until_it_is() {
+    let mut world = world(Disk::Works);
+    (0..2).for_each(|_| assert_eq!(world.produce(append(0, 10)), Some(Ok(()))));
+    let slot = world.shard.partitions.slot(partition(0)).expect("it is there");
+    world.act(|shard, _| shard.partitions.storage_mut().delete_before(slot, Offset(1)));
+    world.settle();
+    for (free, expected) in [(0, &[Some(partition(0))][..]), (1 << 30, &[])] {
+        world.pass(10_000);
+        world.step(Event::DiskFree(free));
+        for _ in 0..50 {
+            world.pass(INTERVAL_MS / 10);
+            while !world.jobs.is_empty() {
+                world.run_job();
+            }
+        }
+        assert_eq!(late(&mut world), expected, "{free} bytes free");
+    }
+}

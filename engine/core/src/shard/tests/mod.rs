@@ -85,6 +85,8 @@ enum Disk {
     Small,
     /// Takes no commit, for this reason.
     RefusesCommits(Failure),
+    /// Has no room for the zeros that erase the journal.
+    RefusesZeros,
 }
 
 /// What a shard wants of the disk.
@@ -92,6 +94,8 @@ enum Act {
     Journal,
     Segment(Vec<u8>, crate::file::SegmentId, u64),
     Format,
+    /// For which there is no room.
+    Zeros,
     File,
     Remove(crate::file::SegmentId),
     Read(crate::file::SegmentId, u64, u32),
@@ -212,6 +216,7 @@ impl World {
             FileAction::RemoveSegment(segment) | FileAction::DetachSegment(segment, _) => {
                 (id, Act::Remove(segment))
             }
+            FileAction::EraseJournal(..) if self.disk == Disk::RefusesZeros => (id, Act::Zeros),
             FileAction::EraseJournal(slot, bytes) => {
                 self.erased.push((slot, bytes));
                 (id, Act::File)
@@ -266,6 +271,7 @@ impl World {
     fn carry_out(&mut self, act: Act) -> Outcome {
         match act {
             Act::Journal | Act::Format | Act::File => Outcome::Done,
+            Act::Zeros => Outcome::Failed(Failure::Full),
             Act::Index => Outcome::Failed(Failure::Missing),
             Act::Remove(segment) => {
                 self.stored.remove(&segment);

@@ -1,6 +1,9 @@
 //! The cleaner's pauses and retries.
 
 use super::*;
+use crate::id::{LeaderEpoch, TopicId, TopicPartition};
+use crate::log::{Log, LogImage, ManifestEntry};
+use crate::position::{Boundary, Position};
 
 #[test]
 fn a_step_is_followed_by_a_pause_that_keeps_the_rate() {
@@ -30,4 +33,24 @@ fn the_room_that_a_log_lacked_ends_its_backoff() {
     let mut runs = Runs::default();
     runs.ended(Err(Stopped::NeedsRoom(4096)), 100, Instant(0));
     assert_eq!([4095, 4096].map(|room| runs.is_ready(room, Instant(0))), [false, true]);
+}
+
+#[test]
+fn a_compacted_log_does_not_wait_for_the_time_of_a_trim() {
+    let position = Position { segment: Offset::ZERO, at: 100 };
+    let (end, empty) =
+        (Boundary { offset: Offset(2), position }, LogImage::empty(Default::default()));
+    let image = LogImage { end, synced: position, log_start: Offset(1), ..empty };
+    let of = TopicPartition { topic: TopicId([7; 16]), ..TopicPartition::default() };
+    let log = Log::new(of, image, Default::default(), LeaderEpoch(0), ManifestEntry::Present);
+    for is_forgotten in [false, true] {
+        let mut cleaner = Cleaner::new(&ShardSetup::small([]));
+        cleaner.note_start((LogSlot(0), &log), Instant(0), None);
+        assert!(cleaner.next_deadline() > Some(Instant(0)));
+        if is_forgotten {
+            cleaner.forget(LogSlot(0));
+        }
+        cleaner.wake();
+        assert_eq!(cleaner.next_deadline(), Some(Instant(0)), "{is_forgotten}");
+    }
 }

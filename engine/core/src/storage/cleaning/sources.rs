@@ -29,6 +29,10 @@ impl Cleaning {
             if let Some(bytes) = self.needs_room {
                 return Err(Stopped::NeedsRoom(bytes));
             }
+            if let Some(start) = self.rules.trims_before {
+                log.set_trimmed(start);
+                return Ok(Progress::Done);
+            }
             log.set_cleaned(self.until);
             view.starts.insert(self.slot);
             return Ok(Progress::Done);
@@ -53,7 +57,7 @@ impl Cleaning {
         self.rules.purges_below = tombstones::may_purge(self.partition, cx).then_some(self.until);
         let segment = log.next_cleaned(first.segment);
         let file = CleanedFile::new(log.config().index_spacing, self.left.clone().carried_on());
-        self.reading = Reading::of(vec![first]);
+        self.reading = Reading::of(vec![first]).without(self.rules.trims_before);
         self.stage = Stage::Writing(Merge::new(first, segment, file));
         self.next_piece(view, cx)
     }
