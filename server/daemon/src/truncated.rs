@@ -1,14 +1,16 @@
-//! Reports the files that were set aside, and deletes those in `truncated/` when they are due.
+//! Reports the files that were set aside. Deletes those of deleted topics, and those in
+//! `truncated/` when they are due.
 
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use corelog_core::io::dynamic::DynamicConfigs;
-use corelog_core::log::{Expiry, KeptExpiry, LogConfig};
+use corelog_core::log::{Expiry, LogConfig, expired_sets};
 use corelog_core::metadata::record::BrokerId;
-use corelog_drive::{Settings, find_kept, kept_sets};
+use corelog_drive::{Settings, find_kept, kept_by_topic, kept_sets};
 use corelog_metrics::monitor::Monitor;
 use corelog_security::clock::now_ms;
 use tokio::runtime;
@@ -35,12 +37,11 @@ pub(crate) fn start(settings: &Settings, monitor: Arc<Monitor>) -> Result<(), Re
     let (directories, defaults) = (settings.data_dirs.clone(), settings.defaults.clone());
     let (broker, began) = (BrokerId(settings.node_id), (Instant::now(), wall_ms()));
     let run = async move || {
-        let mut all = Vec::from_iter(directories.iter().map(|path| (path, KeptExpiry::default())));
         loop {
             sleep(INTERVAL).await;
             // Until the broker is ready, its metadata may lack topics that exist.
-            for (directory, expiry) in all.iter_mut().filter(|_| monitor.has_started()) {
-                expire(directory, expiry, &monitor, (broker, &defaults), began).await;
+            for directory in directories.iter().filter(|_| monitor.has_started()) {
+                expire(directory, &monitor, (broker, &defaults), began).await;
             }
         }
     };
@@ -62,32 +63,43 @@ fn wall_ms() -> u64 {
 
 async fn expire(
     directory: &Path,
-    expiry: &mut KeptExpiry,
     monitor: &Monitor,
     (broker, defaults): (BrokerId, &LogConfig),
     (began, began_ms): (Instant, u64),
 ) {
+    let kept = kept_by_topic(directory);
+    if kept.is_empty() {
+        return;
+    }
+    let Some(image) = monitor.image().await else { return };
+    // A topic that is merely unknown need not be deleted: the metadata may be an old copy.
+    for (path, _) in kept.iter().filter(|(_, topic)| image.was_deleted(*topic)) {
+        delete(path, "their topic is deleted");
+    }
+    if began.elapsed() < GRACE {
+        return;
+    }
     let running_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
     // A clock that jumps forward makes no file older.
     let now = wall_ms().min(began_ms.saturating_add(running_ms));
     let (paths, sets): (Vec<_>, Vec<_>) = kept_sets(directory, now).into_iter().unzip();
-    if sets.is_empty() {
-        return;
-    }
-    // These metadata are newer than the listing, so they have every topic that still exists.
-    let Some(image) = monitor.image().await else { return };
     let defaults = DynamicConfigs::of(&image, broker).log_defaults(defaults);
-    for (at, cause) in expiry.expired(&sets, (&image, &defaults), running_ms) {
+    for (at, cause) in expired_sets(&sets, &image, &defaults) {
         let why = match cause {
-            Expiry::TopicDeleted => "their topic is deleted",
-            _ if began.elapsed() < GRACE => continue,
             Expiry::Age => "they have expired",
             Expiry::Size => "newer ones need the room",
         };
-        let path = paths[at].display();
-        match fs::remove_dir_all(&paths[at]) {
-            Ok(()) => tracing::info!("deleted the truncated records in {path}: {why}"),
-            Err(error) => tracing::warn!(%error, "cannot delete {path}, although {why}; remove it"),
-        }
+        delete(&paths[at], why);
+    }
+}
+
+fn delete(path: &Path, why: &str) {
+    let deleted = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    let path = path.display();
+    match deleted {
+        Ok(()) => tracing::info!("deleted the records that were set aside in {path}: {why}"),
+        // A shard deletes the old log of a replica too.
+        Err(error) if error.kind() == ErrorKind::NotFound => {}
+        Err(error) => tracing::warn!(%error, "cannot delete {path}, although {why}; remove it"),
     }
 }

@@ -1,8 +1,6 @@
 //! Decides when the records that truncations have kept aside are deleted.
 
-use std::collections::BTreeSet;
-
-use crate::id::{TopicId, TopicPartition};
+use crate::id::TopicPartition;
 use crate::log::LogConfig;
 use crate::metadata::Image;
 
@@ -32,71 +30,46 @@ pub struct KeptSet {
 /// Why a [`KeptSet`] is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiry {
-    /// Its topic no longer exists.
-    TopicDeleted,
     /// It is older than the topic's `retention.ms`, or than the longest stay.
     Age,
     /// Newer ones take all the room.
     Size,
 }
 
-/// Follows the sets of one data directory through one run of the broker.
-#[derive(Debug, Default)]
-pub struct KeptExpiry {
-    /// The topics of sets that this run's metadata have had. Another unknown topic need not be
-    /// deleted: after a recovery of the quorum, the metadata may be from before its creation.
-    known: BTreeSet<TopicId>,
-}
-
-impl KeptExpiry {
-    /// Which sets are due, by their position. `defaults` are the broker's, which has run for
-    /// `running_ms`.
-    #[must_use]
-    pub fn expired(
-        &mut self,
-        all: &[KeptSet],
-        (image, defaults): (&Image, &LogConfig),
-        running_ms: u64,
-    ) -> Vec<(usize, Expiry)> {
-        let known =
-            all.iter().map(|set| (set.partition.topic, set.age_ms)).filter(|(id, age_ms)| {
-                *age_ms < running_ms || self.known.contains(id) || image.topic_by_id(*id).is_some()
-            });
-        self.known = known.map(|(id, _)| id).collect();
-        let mut newest_first = Vec::from_iter(all.iter().enumerate());
-        newest_first.sort_by_key(|(_, set)| set.age_ms);
-        let (mut expired, mut bytes) = (Vec::new(), 0u64);
-        for (at, set) in newest_first {
-            let topic = image.topic_by_id(set.partition.topic);
-            if topic.is_none() && self.known.contains(&set.partition.topic) {
-                expired.push((at, Expiry::TopicDeleted));
-                continue;
-            }
-            let config = topic.map(|it| defaults.of_topic(&it.configs, it.is_internal()).retention);
-            let retention_ms = config.filter(|it| it.deletes).and_then(|it| it.ms);
-            let retention_ms = retention_ms.unwrap_or(u64::MAX);
-            let longest = if set.is_uncommitted { UNCOMMITTED_MS } else { COMMITTED_MS };
-            if set.age_ms >= retention_ms.clamp(HOUR_MS, longest) {
-                expired.push((at, Expiry::Age));
-            } else if set.is_uncommitted {
-                bytes = bytes.saturating_add(set.bytes);
-                let is_excess = bytes > UNCOMMITTED_BYTES && set.age_ms >= HOUR_MS;
-                expired.extend(is_excess.then_some((at, Expiry::Size)));
-            }
+/// Which sets of one data directory are due, by their position. `defaults` are the broker's.
+#[must_use]
+pub fn expired_sets(all: &[KeptSet], image: &Image, defaults: &LogConfig) -> Vec<(usize, Expiry)> {
+    let mut newest_first = Vec::from_iter(all.iter().enumerate());
+    newest_first.sort_by_key(|(_, set)| set.age_ms);
+    let (mut expired, mut bytes) = (Vec::new(), 0u64);
+    for (at, set) in newest_first {
+        // After a recovery of the quorum, the metadata may be from before a topic's creation. Then
+        // its set may be all that is left of it.
+        let Some(topic) = image.topic_by_id(set.partition.topic) else { continue };
+        let retention = defaults.of_topic(&topic.configs, topic.is_internal()).retention;
+        let retention_ms = retention.ms.filter(|_| retention.deletes).unwrap_or(u64::MAX);
+        let longest = if set.is_uncommitted { UNCOMMITTED_MS } else { COMMITTED_MS };
+        if set.age_ms >= retention_ms.clamp(HOUR_MS, longest) {
+            expired.push((at, Expiry::Age));
+        } else if set.is_uncommitted {
+            bytes = bytes.saturating_add(set.bytes);
+            let is_excess = bytes > UNCOMMITTED_BYTES && set.age_ms >= HOUR_MS;
+            expired.extend(is_excess.then_some((at, Expiry::Size)));
         }
-        expired
     }
+    expired
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Expiry::{Age, Size, TopicDeleted};
+    use super::Expiry::{Age, Size};
     use super::*;
+    use crate::id::TopicId;
     use crate::metadata::Record;
     use crate::metadata::record::{ConfigRecord, ConfigResource};
 
     #[test]
-    fn kept_records_go_with_their_topic_their_age_and_their_size() {
+    fn kept_records_of_known_topics_go_with_their_age_and_their_size() {
         let mut image = Image::default();
         for (number, retention) in [(1, "-1"), (2, "1"), (3, "18000000")] {
             let name = format!("t{number}");
@@ -111,9 +84,9 @@ mod tests {
         }
         // The topic, whether it is uncommitted, the age in hours, the size in GiB, and the end.
         let rows = [
-            (9, false, 0, 0, Some(TopicDeleted)),
-            (8, false, 1, 0, None),
-            (8, false, 30 * 24, 0, Some(Age)),
+            (8, false, 0, 0, None),
+            (8, false, 30 * 24, 0, None),
+            (8, true, 7 * 24, 9, None),
             (1, false, 30 * 24 - 1, 9, None),
             (1, false, 30 * 24, 0, Some(Age)),
             (1, true, 7 * 24, 0, Some(Age)),
@@ -130,12 +103,9 @@ mod tests {
             age_ms: hours * HOUR_MS,
             bytes: gib << 30,
         });
-        let (mut expiry, defaults) = (KeptExpiry::default(), LogConfig::default());
-        let expired = expiry.expired(&sets, (&image, &defaults), 1);
+        let expired = expired_sets(&sets, &image, &LogConfig::default());
         for (at, row) in rows.iter().enumerate() {
             assert_eq!(expired.iter().find(|one| one.0 == at).map(|one| one.1), row.4, "{row:?}");
         }
-        let deleted = expiry.expired(&sets[1..4], (&Image::default(), &defaults), 2);
-        assert_eq!(deleted, [(2, TopicDeleted), (1, Age)]);
     }
 }

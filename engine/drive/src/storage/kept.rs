@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 
 use corelog_core::boot::effect::Kept;
 use corelog_core::finding::{Finding, Findings};
-use corelog_core::id::TopicPartition;
+use corelog_core::id::{TopicId, TopicPartition};
 use corelog_core::log::{KeptRecords, KeptSet};
 use corelog_core::position::LogVersion;
 use corelog_os::file::{self, Access, Existence};
 
-use crate::storage::layout::{Layout, parse_orphan};
+use crate::storage::layout::{Layout, ORPHANS, parse_orphan};
 use crate::storage::replace::{replace_file, sync_parent};
 
 pub(super) const DAMAGED: &str = "damaged";
@@ -26,6 +26,9 @@ const START: &str = "start-";
 const CAUSES: &str = "damage.txt";
 /// Likewise: one line for each partition that may have lost its last records.
 const LOSSES: &str = "losses.txt";
+
+/// Characters of a topic id.
+const TOPIC_ID_LEN: usize = 22;
 
 /// Bytes that are copied in one go, and that a read error leaves as zeros.
 const COPY_BYTES: usize = 64 << 10;
@@ -206,6 +209,30 @@ pub fn kept_sets(directory: &Path, now_ms: u64) -> Vec<(PathBuf, KeptSet)> {
         ))
     });
     sets.collect()
+}
+
+/// The files and directories in `truncated/`, `damaged/` and `orphans/` of a data directory that
+/// belong to one topic each.
+#[must_use]
+pub fn kept_by_topic(directory: &Path) -> Vec<(PathBuf, TopicId)> {
+    let damaged = directory.join(DAMAGED);
+    let salvages = filled(&damaged).filter(|(name, _)| name.starts_with(START));
+    let parents = [directory.join(TRUNCATED), directory.join(ORPHANS), damaged.clone()];
+    let parents = parents.into_iter().chain(salvages.map(|(_, path)| path));
+    let entries = parents.flat_map(|parent| fs::read_dir(parent).into_iter().flatten().flatten());
+    entries.filter_map(|it| Some((it.path(), topic_of(it.file_name().to_str()?)?))).collect()
+}
+
+/// The topic id that a kept file's name begins with, perhaps after its kind or its number.
+fn topic_of(name: &str) -> Option<TopicId> {
+    let kinds = ["offline-", "skipped-", "uncompared-"];
+    let numbered = name.split_once('.').filter(|(number, _)| number.parse::<u32>().is_ok());
+    let rests = kinds.iter().filter_map(|kind| name.strip_prefix(kind));
+    let mut rests = rests.chain(numbered.map(|(_, rest)| rest)).chain([name]);
+    rests.find_map(|rest| {
+        let (id, after) = rest.split_at_checked(TOPIC_ID_LEN)?;
+        TopicId::parse(id).filter(|_| after.is_empty() || after.starts_with(['-', '.']))
+    })
 }
 
 /// Adds a note for each old log of a rebuilt replica, whether or not the broker still hosts it.

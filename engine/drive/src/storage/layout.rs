@@ -30,6 +30,9 @@ use corelog_os::file::Access;
 /// Digits of a base offset in a file name, as Kafka pads them.
 const OFFSET_DIGITS: usize = 20;
 
+/// The directory of the files that no log has.
+pub(super) const ORPHANS: &str = "orphans";
+
 /// The paths below one data directory.
 #[derive(Clone, Debug)]
 pub(crate) struct Layout {
@@ -115,7 +118,7 @@ impl Layout {
     }
 
     pub(crate) fn orphans(&self) -> PathBuf {
-        self.root.join("orphans")
+        self.root.join(ORPHANS)
     }
 
     pub(crate) fn rescue(&self) -> PathBuf {

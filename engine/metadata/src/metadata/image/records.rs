@@ -15,6 +15,9 @@ const REMOVED: usize = if cfg!(test) { 3 } else { 50_000 };
 /// Further ones that an image may hold, so that the search for the oldest is rare.
 const REMOVED_SLACK: usize = if cfg!(test) { 2 } else { 1_000 };
 
+/// Stands for the offset of a deletion that no record or snapshot has told of.
+const VANISHED: u64 = 0;
+
 /// What an image knows of the log before it.
 #[derive(Debug)]
 pub(in crate::metadata) struct History {
@@ -51,13 +54,20 @@ impl Image {
     /// This image of a fetched snapshot, with the topics that were removed up to `earlier` or have
     /// vanished since. Kafka's snapshots do not list them.
     pub(in crate::metadata) fn succeeding(mut self, earlier: &Image) -> Image {
-        let vanished = earlier.by_id.iter().map(|topic| (topic.id, self.version - 1));
+        let vanished = earlier.by_id.iter().map(|topic| (topic.id, VANISHED));
         for (id, offset) in Vec::from_iter(earlier.removed.iter().copied().chain(vanished)) {
-            if self.topic_by_id(id).is_none() {
+            if self.topic_by_id(id).is_none() && !self.was_removed(id) {
                 self.remember_removal(id, offset);
             }
         }
         self
+    }
+
+    /// Whether a topic [was removed](Self::was_removed) at somebody's request. One that is merely
+    /// missing from a snapshot may be unknown to a quorum that was recovered from an old voter.
+    #[must_use]
+    pub fn was_deleted(&self, id: TopicId) -> bool {
+        self.removed.get(|(other, _)| other.cmp(&id)).is_some_and(|(_, at)| *at != VANISHED)
     }
 
     /// Notes that the record at `offset` has deleted a topic, and forgets the oldest deletions.

@@ -80,6 +80,16 @@ fn an_image_forgets_the_oldest_deletions_without_a_snapshot() {
 }
 
 #[test]
+fn a_topic_that_a_snapshot_merely_lacks_is_not_known_to_be_deleted() {
+    let earlier = image(&[named("a", 1), named("b", 2), named("c", 3)]);
+    let fetched = image(&[named("a", 1), named("b", 2), Record::RemoveTopic(id(2))]);
+    let (name, file) = file(&fetched.succeeding(&earlier));
+    let read = decode(name, &file).unwrap();
+    let found = [1, 2, 3].map(|byte| (read.was_removed(id(byte)), read.was_deleted(id(byte))));
+    assert_eq!(found, [(false, false), (true, true), (true, false)]);
+}
+
+#[test]
 fn no_damage_makes_another_image() {
     let image = image(&log());
     let (id, file) = file(&image);
