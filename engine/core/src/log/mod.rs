@@ -287,7 +287,7 @@ impl Log {
         producers.take_over();
         let sync = SyncPoint { position, boundary, max_timestamp: newest, indexed };
         let recorded = Recorded { entry, sync };
-        Log {
+        let mut log = Log {
             partition,
             directory: DirectoryIndex::default(),
             config,
@@ -315,7 +315,10 @@ impl Log {
             next_start: NextStart::default(),
             tiered_start: image.tiered_start,
             last_append: Instant::default(),
-        }
+        };
+        // The manifest may have a later start than its producers know of.
+        log.forget_deleted_transactions();
+        log
     }
 
     /// The same, with its files in this directory.

@@ -22,11 +22,18 @@ pub struct Expired {
 }
 
 impl Log {
+    /// Ends the mirrored transactions whose records are all deleted. A copy that has passed over
+    /// deleted offsets may never get their markers.
+    pub fn forget_deleted_transactions(&mut self) {
+        let log_start = Tiers(self).log_start();
+        self.producers.forget_deleted_mirrored(log_start);
+    }
+
     /// Where the log is to start for its retention, if anything is to go. An active segment that is
     /// to go with the others is closed: the log then has something to journal.
     pub fn expire(&mut self, now: impl Into<AgingTime>) -> Option<Offset> {
         let (log_start, end) = (Tiers(self).log_start(), self.watermarks.end().offset);
-        self.producers.forget_deleted_mirrored(log_start);
+        self.forget_deleted_transactions();
         // Whatever the retention, the last segment goes once all its records are deleted.
         let is_emptied = log_start == end && self.partition != TopicPartition::METADATA;
         if Tiers(self).is_tiered() && !is_emptied {

@@ -192,6 +192,9 @@ impl Storage {
     pub(super) fn delete_recorded(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         let Some(stored) = self.logs.get_mut(&slot) else { return };
         if stored.log.start_as_told() {
+            if stored.health == Health::Online && stored.is_open() {
+                stored.log.forget_deleted_transactions();
+            }
             self.news.push_back(StorageNews::Started(slot));
         }
         if stored.health == Health::Offline {

@@ -4,6 +4,7 @@ use super::*;
 use crate::id::{ProducerEpoch, ProducerId};
 use crate::io::mirrored::split_copy;
 use crate::io::request::MirrorRefusal::{self, MissedMarker, NotMirrored, ReadOnly, Sealing};
+use crate::io::request::{Delete, DeletedRange, Deletion};
 use crate::log::{Log, LogConfig, ProducerMemory};
 use crate::mirror::NAME;
 use crate::producer::Decision;
@@ -88,6 +89,16 @@ impl Cluster {
     fn copy(&mut self, at: i64, words: &str) -> Answered {
         let ticket = self.send_copy(at, words);
         self.world.answer(ticket)
+    }
+
+    /// The result, unless the request waits for followers.
+    pub(super) fn delete_range(&mut self, range: DeletedRange) -> Option<Result<i64, ReadError>> {
+        let parts = vec![Deletion { partition: own(), range }];
+        let deadline = self.world.now.instant.plus_ms(60_000);
+        let ticket = self.world.ask(Request::Delete(Delete { parts, deadline }));
+        (0..20).for_each(|_| self.world.pass(10));
+        let Reply::Delete(mut results) = self.reply(ticket)? else { panic!("no deletion") };
+        Some(results.remove(0)?.map(|offset| offset.0))
     }
 
     fn own_log(&self) -> &Log {
@@ -302,4 +313,15 @@ fn neither_records_nor_open_transactions_expire_before_the_seal() {
     assert_eq!(cluster.aborted_at(), [0]);
     cluster.world.pass(400_000);
     assert_eq!(cluster.own_log().watermarks().log_start().0, 4);
+}
+
+#[test]
+fn a_transaction_ends_as_soon_as_its_records_are_deleted() {
+    for (start, stable) in [(1, 1), (2, 4)] {
+        let mut cluster = Cluster::mirrored(plan(), &[1]);
+        assert_eq!(cluster.copy(0, "t1 t1 p p"), DONE);
+        let deleted = cluster.delete_range(DeletedRange::Before(Some(Offset(start))));
+        assert_eq!(deleted, Some(Ok(start)));
+        assert_eq!(cluster.own_log().last_stable().offset.0, stable, "from {start}");
+    }
 }
