@@ -90,7 +90,9 @@ impl Model {
         let right = match range {
             DeletedRange::From(to) | DeletedRange::Unmirrored(to) => last <= end && end <= to.0,
             DeletedRange::All(next) | DeletedRange::Diverged(next) => end == next.0,
-            DeletedRange::Before(_) | DeletedRange::Damaged => false,
+            DeletedRange::Before(_) | DeletedRange::UnmirroredCheck(_) | DeletedRange::Damaged => {
+                false
+            }
         };
         let is_restarted =
             matches!(range, DeletedRange::All(..) | DeletedRange::Diverged(_)) || end < log.start;
@@ -124,7 +126,9 @@ impl Model {
                 | DeletedRange::Unmirrored(to)
                 | DeletedRange::All(to)
                 | DeletedRange::Diverged(to) => to.0,
-                DeletedRange::Before(_) | DeletedRange::Damaged => 0,
+                DeletedRange::Before(_)
+                | DeletedRange::UnmirroredCheck(_)
+                | DeletedRange::Damaged => 0,
             };
             let deleted = log.delete(log.may_start);
             for uid in log.lose(range).into_iter().chain(deleted) {

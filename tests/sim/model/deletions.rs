@@ -126,6 +126,7 @@ fn wanted(deletion: &Deletion) -> Option<i64> {
         | DeletedRange::All(..)
         | DeletedRange::Diverged(_)
         | DeletedRange::Unmirrored(_)
+        | DeletedRange::UnmirroredCheck(_)
         | DeletedRange::Damaged => None,
     }
 }

@@ -186,6 +186,12 @@ impl Rewind {
     pub fn seeks_transaction(&self, before: Offset) -> bool {
         self.sought.values().any(|one| one.since < before && one.seeks_transaction())
     }
+
+    /// Whether a transaction that was found to be open at the end began before this offset.
+    #[must_use]
+    pub fn has_open_before(&self, offset: Offset) -> bool {
+        self.sought.values().filter_map(Sought::open).any(|first| first.offset < offset)
+    }
 }
 
 impl Producers {

@@ -408,6 +408,9 @@ pub enum DeletedRange {
     /// As `From`, for the leader of a mirrored log whose source lacks those records. They are kept
     /// aside. The log refuses with `Immovable` if no truncation can undo their effects.
     Unmirrored(Offset),
+    /// None: the leader only says whether it would refuse `Unmirrored` with `Immovable`. The log
+    /// need not be mirrored yet.
+    UnmirroredCheck(Offset),
     /// The damaged ones that no replica has. Alone in its request; the result is their number.
     Damaged,
 }

@@ -14,8 +14,9 @@ use crate::io::notice::ClusterNotice;
 use crate::io::notice::lane::LaneNotice;
 use crate::io::request::DeletedRange;
 use crate::log::{
-    CutSearch, CutStep, KeptRecords, Log, LogImage, Outline, ReadError, Seed, Tiers, Window,
+    CutSearch, CutStep, KeptRecords, LogImage, Outline, ReadError, Seed, Tiers, Window,
 };
+use crate::partition::unmirrored::reopens_stored;
 use crate::partition::{Interrupted, PartitionNews, Partitions, Purpose};
 use crate::producer::Rewind;
 use crate::storage::LogSlot;
@@ -106,20 +107,20 @@ impl Partitions {
                 cut.search = Some(CutSearch::new(offset));
                 let Ok(log) = self.storage.log(slot) else { return };
                 // An election, a compaction or a seal may have come while the log settled.
-                match (self.leads(slot, log.partition()), check_unmirrored(log, offset)) {
+                match (self.leads(slot, log.partition()), self.check_unmirrored(slot, offset)) {
                     (true, Ok(())) => self.go_on_cutting(slot, cx),
                     (true, Err(error)) => self.fail_cut(slot, error, cx),
                     (false, _) => self.fail_cut(slot, ReadError::NotLeader, cx),
                 }
             }
-            DeletedRange::Before(_) | DeletedRange::Damaged => {}
+            DeletedRange::Before(_) | DeletedRange::UnmirroredCheck(_) | DeletedRange::Damaged => {}
         }
     }
 
     /// Takes the next step to find out what a log was.
     pub(super) fn go_on_cutting(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         let Some(partition) = self.all.get_mut(&slot) else { return };
-        let acknowledged = partition.unreplicated_end;
+        let (acknowledged, unstored) = (partition.unreplicated_end, partition.unstored_from);
         let Some(cut) = partition.cuts.front_mut() else { return };
         if matches!(cut.range, DeletedRange::All(_) | DeletedRange::Diverged(_))
             && cut.to_keep.is_some()
@@ -144,6 +145,9 @@ impl Partitions {
             CutStep::Look(window) => self.look(slot, window, Purpose::Cut, cx),
             CutStep::Found(image, producers) => {
                 let is_unmirrored = matches!(cut.range, DeletedRange::Unmirrored(_));
+                if is_unmirrored && reopens_stored(Tiers(log), unstored, producers.as_ref()) {
+                    return self.fail_cut(slot, ReadError::Immovable, cx);
+                }
                 if cut.to_keep.is_some() {
                     let from = from.max(log.watermarks().log_start());
                     let notice = match log.high_watermark_offset() {
@@ -230,19 +234,6 @@ impl Partitions {
         let Some(done) = partition.cuts.pop_front() else { return };
         self.start_cut(slot);
         self.deleted(done.part, result, cx);
-    }
-}
-
-/// Whether a leader may truncate its log from `from` on, so that a mirror can continue it.
-pub(super) fn check_unmirrored(log: &Log, from: Offset) -> Result<(), ReadError> {
-    // A follower notices the truncation only if the new records have a later epoch than the old.
-    let is_in_old_epoch = log.is_replicated() && log.epoch_start() < log.watermarks().end().offset;
-    if Tiers(log).is_tiered() || log.may_have_superseded(from) {
-        Err(ReadError::Immovable)
-    } else if !log.config().is_mirrored || is_in_old_epoch {
-        Err(ReadError::OffsetNotAvailable)
-    } else {
-        Ok(())
     }
 }
 

@@ -9,7 +9,6 @@ use crate::io::request::{DeletedRange, Deletion};
 use crate::limits::HIGHEST_END;
 use crate::log::{ReadError, Tiers, TiersMut};
 use crate::partition::Partitions;
-use crate::partition::cut::check_unmirrored;
 use crate::replica::Replica;
 use crate::storage::LogSlot;
 
@@ -64,9 +63,9 @@ impl Partitions {
             return Err(ReadError::Moved);
         }
         let is_allowed = match deletion.range {
-            DeletedRange::Before(_) | DeletedRange::Unmirrored(_) => {
-                self.leads(slot, deletion.partition)
-            }
+            DeletedRange::Before(_)
+            | DeletedRange::Unmirrored(_)
+            | DeletedRange::UnmirroredCheck(_) => self.leads(slot, deletion.partition),
             _ => self.follows(slot, deletion.partition),
         };
         if !is_allowed {
@@ -77,10 +76,13 @@ impl Partitions {
             DeletedRange::Before(before) => before.unwrap_or(high),
             DeletedRange::Damaged => unreachable!("a skip goes to the repairs"),
             DeletedRange::Unmirrored(offset) => {
-                let from = offset.max(start);
-                check_unmirrored(log, from)?;
-                self.cut(slot, part, DeletedRange::Unmirrored(from), None);
+                self.check_unmirrored(slot, offset.max(start))?;
+                self.cut(slot, part, DeletedRange::Unmirrored(offset.max(start)), None);
                 return Ok(());
+            }
+            DeletedRange::UnmirroredCheck(offset) => {
+                let checked = self.check_reversible(slot, offset.max(start));
+                return checked.map(|()| self.deleted(part, Ok(offset), cx));
             }
             DeletedRange::From(offset)
             | DeletedRange::All(offset)

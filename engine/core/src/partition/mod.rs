@@ -32,6 +32,7 @@ mod returns;
 mod roles;
 mod search;
 mod tiers;
+mod unmirrored;
 mod write_throttle;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -156,6 +157,8 @@ struct Partition {
     deleting: Vec<Deleting>,
     /// The end of the last batch that this replica may have taken without waiting for the ISR.
     unreplicated_end: Offset,
+    /// See [`Partitions::note_unstored`].
+    unstored_from: Option<Offset>,
     /// The first is under way.
     cuts: VecDeque<Cut>,
 }

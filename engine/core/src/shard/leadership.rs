@@ -44,6 +44,14 @@ impl Shard {
         {
             return self.repairs.on_skip((call, partition), &self.partitions, cx);
         }
+        if let Call::Delete(parts) = &asked {
+            for &Deletion { partition, range } in parts {
+                if matches!(range, DeletedRange::Unmirrored(_) | DeletedRange::UnmirroredCheck(_)) {
+                    let from = self.tierer.unstored_from(partition, &self.partitions, cx);
+                    self.partitions.note_unstored(partition, from);
+                }
+            }
+        }
         let mut to = Writers { partitions: &mut self.partitions, groups: &mut self.groups };
         match Write::of_call(call, asked) {
             Ok(write) => self.verifier.on_write(write, &mut to, cx),

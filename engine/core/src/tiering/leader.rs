@@ -54,6 +54,14 @@ impl Leader {
         self.position
     }
 
+    /// The offset from which the store has nothing, and no upload is planned. It is known while
+    /// the manifest is claimed, and agrees with the log.
+    pub(super) fn unstored_from(&self) -> Option<Offset> {
+        let is_known = self.writer.is_settled() && self.agrees();
+        let manifest = self.manifest().filter(|one| is_known && one.purpose == Purpose::Tiered)?;
+        Some(manifest.log.end.max(self.saved).max(self.schedule.target()))
+    }
+
     pub(super) fn add_facts(&self, facts: &mut RemoteFacts, log: &Log, now: Instant) {
         facts.end = facts.end.or(self.writer.is_absent().then_some(facts.local_start));
         (facts.lag_ms, facts.unsaved_ms) =

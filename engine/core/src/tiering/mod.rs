@@ -258,6 +258,17 @@ impl Tierer {
         self.replicas.get(&log.partition())?.0.facts(log, now)
     }
 
+    /// The offset from which the store has nothing of a log, and no upload is planned.
+    pub(crate) fn unstored_from(
+        &self,
+        of: TopicPartition,
+        all: &Partitions,
+        cx: &Context<'_>,
+    ) -> Option<Offset> {
+        let (replica, _) = self.replicas.get(&of)?;
+        replica.unstored_from().filter(|_| self.tenure(of, all, cx) == Some(replica.tenure()))
+    }
+
     /// A survey of the logs, with their remote facts.
     pub(crate) fn survey(&self, from: u64, all: &Partitions, cx: &Context<'_>) -> Reply {
         let mut reply = all.survey(from, cx);

@@ -1,7 +1,7 @@
 //! The state of one replica's duties, and what it reports.
 
 use crate::finding::Finding;
-use crate::id::{Instant, TopicPartition};
+use crate::id::{Instant, Offset, TopicPartition};
 use crate::io::notice::remote::Stall;
 use crate::io::remote::RemoteFacts;
 use crate::io::role::Role;
@@ -114,6 +114,14 @@ impl Replica {
             leader.add_facts(&mut facts, log, now);
         }
         Some(facts)
+    }
+
+    /// See [`Leader::unstored_from`].
+    pub(super) fn unstored_from(&self) -> Option<Offset> {
+        match &self.duties {
+            Duties::Leader(leader) => leader.unstored_from(),
+            Duties::Follower(_) => None,
+        }
     }
 
     /// Whether a change has been unsaved for two intervals, beyond the time that it must wait.

@@ -203,6 +203,7 @@ fn check(
     let check =
         Check { mirror: mirror.name.clone(), changes: changes.to_vec(), adopts, sets_aside };
     let checked = ask::check(cluster, check)?.map_err(|why| Failure::Declined(line(&why)))?;
+    set_aside::check(cluster, &checked.tails)?;
     let adoption = Adoption::new(&mirror.name, &checked.adoptable, before)?;
     Ok((checked, adoption))
 }

@@ -6,17 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use corelog_core::id::ProducerId;
+use corelog_core::metadata::name::CONSUMER_OFFSETS;
 use corelog_mirror::report::Tail;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
-    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic, UNMIRRORED_FROM,
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic, UNMIRRORED_CHECK,
+    UNMIRRORED_FROM,
 };
 use corelog_wire::messages::list_groups::{ListGroupsRequest, ListedGroup};
 
 use super::ask;
 use super::logs::{self, Open};
 use super::topics::{self, Marked, Marks};
-use crate::client::Cluster;
+use crate::client::{Cluster, topics_at};
 use crate::cluster::nodes::BULK;
 use crate::failure::{self, Failure};
 use crate::group::reset::hold_back;
@@ -26,6 +28,14 @@ use crate::progress;
 const PATIENCE: Duration = Duration::from_secs(120);
 const TIMEOUT_MS: i32 = 5_000;
 
+/// Fails if a leader would refuse one of the tails. Nothing changes.
+pub(super) fn check(cluster: &mut Cluster, tails: &[Tail]) -> Result<(), Failure> {
+    for tail in tails {
+        ask_leader(cluster, tail, UNMIRRORED_CHECK)?;
+    }
+    Ok(())
+}
+
 /// Returns what was set aside. That is more than `tails` if they end local transactions: no copied
 /// marker would end those again, so their records are copied too.
 pub(super) fn run(
@@ -33,10 +43,11 @@ pub(super) fn run(
     mirror: &str,
     tails: &[Tail],
 ) -> Result<Vec<Tail>, Failure> {
-    hold_groups_back(cluster, tails)?;
     let (mut done, mut renewed) = (BTreeMap::<(String, i32), Tail>::new(), BTreeSet::new());
     let (mut due, mut tried) = (tails.to_vec(), BTreeSet::new());
     loop {
+        check(cluster, &due)?;
+        hold_groups_back(cluster, &due)?;
         for tail in due {
             if renewed.insert(tail.topic.clone()) {
                 renew_epochs(cluster, &tail.topic)?;
@@ -45,7 +56,11 @@ pub(super) fn run(
                 "setting aside the end of {}-{}",
                 tail.topic, tail.partition
             ));
-            let from = truncate(cluster, &tail)?;
+            let from = ask_leader(cluster, &tail, UNMIRRORED_FROM)?;
+            if from < tail.from {
+                // A log ends only between batches.
+                hold_groups_back(cluster, &[Tail { from, ..tail.clone() }])?;
+            }
             done.entry((tail.topic.clone(), tail.partition)).or_insert(tail).from = from;
         }
         let mut reopened = BTreeMap::<(String, i32), Tail>::new();
@@ -72,7 +87,17 @@ pub(super) fn run(
 }
 
 /// A group that has read records of the sorted `tails` would pass over their successors.
+///
+/// The lists are complete: the command needs Describe on the cluster, which shows all groups. A
+/// group whose offsets the user may not read or set fails it.
 fn hold_groups_back(cluster: &mut Cluster, tails: &[Tail]) -> Result<(), Failure> {
+    let topics = cluster.retrying(|cluster| Ok(topics_at(cluster.any()?, None)?))?;
+    if let Some(offsets) = topics.iter().find(|topic| topic.name == CONSUMER_OFFSETS) {
+        // No broker lists the groups of a partition without a leader.
+        for partition in &offsets.partitions {
+            offsets.leader(partition.index)?;
+        }
+    }
     let mut groups = Vec::<ListedGroup>::new();
     let list = ask::each(cluster, BULK, |_, broker| {
         let response = broker.call(&ListGroupsRequest::default())?;
@@ -105,15 +130,15 @@ fn renew_epochs(cluster: &mut Cluster, topic: &str) -> Result<(), Failure> {
     topics::write(cluster, &Marked::from([(topic.to_owned(), marks)]), false)
 }
 
-/// Returns the log's new end.
-fn truncate(
+/// With [`UNMIRRORED_FROM`] as the `base`, truncates the log and returns its new end.
+fn ask_leader(
     cluster: &mut Cluster,
     Tail { topic, partition, from, .. }: &Tail,
+    base: i64,
 ) -> Result<i64, Failure> {
     let what =
         || format!("the records of {topic}-{partition} from offset {from} on are not set aside");
-    let wanted =
-        DeleteRecordsPartition { partition_index: *partition, offset: UNMIRRORED_FROM + from };
+    let wanted = DeleteRecordsPartition { partition_index: *partition, offset: base + from };
     let topics = vec![DeleteRecordsTopic { name: topic.as_str().into(), partitions: vec![wanted] }];
     let (request, began) =
         (DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS }, Instant::now());
@@ -134,11 +159,12 @@ fn truncate(
             {
                 ask::pause()?
             }
-            ErrorCode::PolicyViolation => {
+            ErrorCode::PolicyViolation | ErrorCode::OffsetOutOfRange => {
                 return Err(Failure::Declined(format!(
-                    "{}: the topic is tiered, its compaction may have replaced earlier records \
-                     with these, or its leader runs an older release. Export and delete the local \
-                     topic, and run this command again, which copies the topic again",
+                    "{}: they or their transactions reach into the remote store, compaction may \
+                     have replaced earlier records with these, or their leader runs an older \
+                     release. Export and delete the local topic, and run this command again, \
+                     which copies the topic again",
                     what()
                 )));
             }

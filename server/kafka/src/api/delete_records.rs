@@ -10,7 +10,7 @@ use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
     DAMAGED_OFFSETS, DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest,
-    DeleteRecordsResponse, DeleteRecordsTopicResult, UNMIRRORED_FROM,
+    DeleteRecordsResponse, DeleteRecordsTopicResult, UNMIRRORED_CHECK, UNMIRRORED_FROM,
 };
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
@@ -120,7 +120,11 @@ fn deletion(
     if topic.is_internal() {
         return Err(ErrorCode::InvalidTopicException);
     }
-    if wanted.offset < UNMIRRORED_FROM / 2 && mirror_of(&topic).is_some_and(|it| it != RESTORE) {
+    if (UNMIRRORED_CHECK..UNMIRRORED_CHECK / 2).contains(&wanted.offset) {
+        let range = DeletedRange::UnmirroredCheck(Offset(wanted.offset - UNMIRRORED_CHECK));
+        return Ok(Deletion { partition, range });
+    }
+    if wanted.offset < UNMIRRORED_CHECK && mirror_of(&topic).is_some_and(|it| it != RESTORE) {
         call.access().check_mirror_rights().map_err(|error| error.code)?;
         let range = DeletedRange::Unmirrored(Offset(wanted.offset - UNMIRRORED_FROM));
         return Ok(Deletion { partition, range });
@@ -145,6 +149,7 @@ impl DeleteRecordsDraft {
             let answer = &mut partitions[*partition];
             let index = answer.partition_index;
             match result {
+                Some(Ok(_)) if matches!(range, DeletedRange::UnmirroredCheck(_)) => {}
                 Some(Ok(Offset(end))) if matches!(range, DeletedRange::Unmirrored(_)) => {
                     answer.low_watermark = end;
                     access.audit_change(format_args!("set aside {name}-{index} from {end} on"));

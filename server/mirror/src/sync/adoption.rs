@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use corelog_client::nonblocking::{EARLIEST, LATEST, Target};
 use corelog_client::shell;
 use corelog_core::mirror::{SEALED_ENDS, SOURCE};
-use corelog_core::tiered::ENABLE;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
@@ -51,7 +50,7 @@ impl Adoption<'_> {
         for some in all.chunks(BATCH) {
             let keys = [SOURCE, SEALED_ENDS];
             let described = configs::describe(self.source, TOPIC, some, Some(&keys)).await?;
-            let own = configs::describe(self.local, TOPIC, some, Some(&[SOURCE, ENABLE])).await?;
+            let own = configs::describe(self.local, TOPIC, some, Some(&[SOURCE])).await?;
             let (mut each, mut related) = (Vec::new(), BTreeSet::new());
             for (name, configs) in described {
                 let topic = self.local.client().topic(name).await;
@@ -63,9 +62,8 @@ impl Adoption<'_> {
                 let (origin, configs) =
                     (self.local_cluster.origin(topic.id), configs.unwrap_or_default());
                 let is_related = own[name].as_ref().is_ok_and(|own| {
-                    let is_kin = configs.get(SOURCE) == Some(&*origin)
-                        || own.get(SOURCE) == Some(&*self.origin(name));
-                    is_kin && own.get(ENABLE) != Some("true")
+                    configs.get(SOURCE) == Some(&*origin)
+                        || own.get(SOURCE) == Some(&*self.origin(name))
                 });
                 related.extend(is_related.then_some(name));
                 let ends = promoted_ends(&configs, &origin);

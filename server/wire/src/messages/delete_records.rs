@@ -11,6 +11,9 @@ pub const DAMAGED_OFFSETS: i64 = -32_040;
 /// be set aside. The response has the new log end as its low watermark.
 pub const UNMIRRORED_FROM: i64 = i64::MIN;
 
+/// Ours: this plus an offset only asks whether the records from that offset on could be set aside.
+pub const UNMIRRORED_CHECK: i64 = i64::MIN / 2;
+
 messages! {
     /// Deletes records of these topics.
     struct DeleteRecordsRequest {

@@ -5,6 +5,7 @@ use crate::metadata::command::*;
 use crate::metadata::record::BrokerId;
 use crate::metadata::refusal::AlterRefusal;
 use crate::metadata::{Image, Record};
+use crate::mirror::{ADOPTED, NAME};
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::settings::DRAINED_NODES;
 use crate::quorum::settings::MIN_ISR;
@@ -153,5 +154,28 @@ fn only_the_broker_configs_that_the_controller_reads_are_checked() {
             _ => panic!("{results:?}"),
         };
         assert_eq!((refused, records.is_empty()), (expected, expected.is_some()), "{command:?}");
+    }
+}
+
+#[test]
+fn only_a_new_adoption_of_a_mirrored_topic_starts_a_leader_epoch() {
+    let mut cluster = Cluster::without_racks(&[State::Active; 2]);
+    cluster.add_topic("a", |_| {});
+    let table: [(Pairs<'_>, i32); 5] = [
+        (&[(NAME, "m"), (ADOPTED, "1")], 0),
+        (&[(NAME, "m"), (ADOPTED, "1"), ("retention.ms", "1")], 0),
+        (&[(NAME, "m"), (ADOPTED, "2")], 1),
+        (&[(NAME, "m"), (ADOPTED, "3")], 2),
+        (&[(ADOPTED, "4")], 2),
+    ];
+    for (to, epoch) in table {
+        let from = cluster.image.topic("a").unwrap().configs.clone();
+        let of = Configured::Topic("a".into());
+        let alterations = vec![Alteration { of, from, to: pairs(to) }];
+        let command = AlterConfigs { alterations, mode: Mode::Apply, max_groups: 1 };
+        let (outcome, _) = cluster.run(&Command::AlterConfigs(command));
+        assert_eq!(outcome, Ok(Outcome::Altered(vec![Ok(Altered::Done)])), "{to:?}");
+        let state = cluster.partition("a", 0);
+        assert_eq!((state.leader, state.epochs.leader.0), (BrokerId(0), epoch), "{to:?}");
     }
 }

@@ -325,3 +325,60 @@ fn a_transaction_ends_as_soon_as_its_records_are_deleted() {
         assert_eq!(cluster.own_log().last_stable().offset.0, stable, "from {start}");
     }
 }
+
+#[test]
+fn a_leader_sets_its_end_aside_in_an_epoch_without_records() {
+    let mut cluster = Cluster::mirrored(plan(), &[1, 2]);
+    cluster.reach(2, 0);
+    cluster.send_copy(0, "p t1 p c1 p");
+    cluster.reach(2, 5);
+    let (check, cut) =
+        (DeletedRange::UnmirroredCheck(Offset(3)), DeletedRange::Unmirrored(Offset(3)));
+    assert_eq!(cluster.delete_range(check), Some(Ok(3)));
+    assert_eq!(cluster.delete_range(cut), Some(Err(ReadError::OffsetNotAvailable)));
+    cluster.assign((2, 1), &[1, 2], &[1, 2]);
+    assert_eq!(cluster.delete_range(cut), Some(Err(ReadError::NotLeader)));
+    assert_eq!((cluster.log_end(), cluster.world.kept.len()), (5, 0));
+    cluster.assign((1, 2), &[1, 2], &[1, 2]);
+    cluster.reach(2, 5);
+    // A retry finds nothing left to do.
+    for _ in 0..2 {
+        assert_eq!(cluster.delete_range(cut), Some(Ok(3)));
+        let kept: u64 = cluster.world.kept.iter().map(|it| it.bytes.end - it.bytes.start).sum();
+        assert_eq!(kept, source(Offset(3), "c1 p").len() as u64);
+    }
+    assert_eq!((cluster.high(), cluster.own_log().last_stable().offset.0), (3, 1));
+    // The follower's offset of 5 was that of other records.
+    let ticket = cluster.send_copy(3, "c1");
+    assert_eq!((cluster.world.answer(ticket), cluster.high()), (None, 3));
+    cluster.reach(2, 3);
+    cluster.world.pass(0);
+    assert_eq!((cluster.world.answer(ticket), cluster.high(), cluster.log_end()), (None, 3, 4));
+    cluster.reach(2, 4);
+    assert_eq!(cluster.world.answer(ticket), DONE);
+    assert_eq!(cluster.own_log().epoch_of(Offset(3)), LeaderEpoch(2));
+}
+
+#[test]
+fn an_end_stays_unless_its_log_is_mirrored_and_compaction_cannot_have_used_it() {
+    let (waits, stays) = (Err(ReadError::OffsetNotAvailable), Err(ReadError::Immovable));
+    for (policy, replicas, is_sealed, checked, cut, end) in [
+        ("delete", &[1][..], false, Ok(1), Ok(1), 1),
+        ("delete", &[1], true, Ok(1), waits, 2),
+        ("compact", &[1], false, Ok(1), Ok(1), 1),
+        ("compact", &[1, 2], false, stays, stays, 2),
+    ] {
+        let mut cluster = Cluster::mirrored(plan(), replicas);
+        cluster.configure(ConfigResource::Topic, "cleanup.policy", policy);
+        replicas[1..].iter().for_each(|id| cluster.reach(*id, 0));
+        cluster.send_copy(0, "p p");
+        if is_sealed {
+            cluster.seal();
+        }
+        cluster.assign((1, 1), replicas, replicas);
+        assert_eq!(cluster.delete_range(DeletedRange::UnmirroredCheck(Offset(1))), Some(checked));
+        assert_eq!(cluster.log_end(), 2);
+        assert_eq!(cluster.delete_range(DeletedRange::Unmirrored(Offset(1))), Some(cut));
+        assert_eq!(cluster.log_end(), end, "{policy}");
+    }
+}

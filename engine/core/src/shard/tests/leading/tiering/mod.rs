@@ -4,6 +4,7 @@ mod backups;
 mod claims;
 mod losses;
 mod retention;
+mod unmirrored;
 mod uploads;
 
 use std::ops::Range;
