@@ -212,7 +212,7 @@ pub struct PartitionReport {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SyncReport {
-    /// The time since the last complete round began.
+    /// The time since the last complete round began, or the age of the offsets that it held back.
     pub age_ms: Option<u64>,
     /// The groups and queues whose offsets follow.
     pub groups: u64,

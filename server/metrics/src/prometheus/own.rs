@@ -333,7 +333,7 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Bytes of batches that this node has copied from the source.")
         .of(|s, out| out.mirrors(s, |one| Some(one.copied_bytes))),
     gauge("corelog_mirror_sync_age_seconds", &["mirror"])
-        .help("Time since the last complete sync of topics and offsets began; on one node.")
+        .help("Age of the last complete sync, or of the offsets that it held back; on one node.")
         .of(|s, out| out.mirrors(s, |one| one.sync_age_ms.map(|ms| ms as f64 / 1e3))),
     gauge("corelog_mirror_running", &[])
         .help("1 while the process of the mirrors runs; it does so only while it has work.")

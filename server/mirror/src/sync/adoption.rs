@@ -10,6 +10,7 @@ use corelog_wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
 };
 
+use super::bounds::{READ_COMMITTED, READ_UNCOMMITTED};
 use super::configs::{self, BATCH, TOPIC};
 use super::peer::{Peer, concurrently};
 use super::plan::topics::{Cluster, promoted_ends};
@@ -18,8 +19,6 @@ use crate::assignment::Assignment;
 use crate::copy;
 use crate::report::{Problem, Tail};
 
-const READ_UNCOMMITTED: i8 = 0;
-const READ_COMMITTED: i8 = 1;
 /// As for a repartition topic, which Kafka Streams purges as it reads.
 const PURGED: &str = "the source now starts after its end, but it needs no export";
 

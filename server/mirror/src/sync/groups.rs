@@ -1,9 +1,11 @@
 //! Has the offsets of groups and queues follow, one batch of each source broker at a time. Both
-//! sides are read again in each round.
+//! sides are read again in each round, and the source wholly before the first write.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::discriminant;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use corelog_client::nonblocking::Broker;
 use corelog_wire::error_code::ErrorCode;
@@ -18,16 +20,19 @@ use super::configs::BATCH;
 use super::context::Context;
 use super::coordinator::{Coordinator, Kind, Offsets, Wanted};
 use super::marks::Marks;
-use super::members::{self, Reading};
 use super::peer::{concurrently, lock};
 use super::plan::baselines::Baselines;
-use super::plan::offsets::{Key, Limits, Obstacle, follow};
+use super::plan::holds::{Bounds, Holds, Reading, held};
+use super::plan::offsets::{Key, Limits, Obstacle, Position, follow};
 use super::problems::quoted;
-use super::{deletions, queues, unlisted};
+use super::{bounds, deletions, members, queues, unlisted};
 use crate::report::{Answer, Problem, Query};
 
 /// The source's offsets, by group.
 type Originals<'a> = BTreeMap<Str, Offsets<'a>>;
+
+/// The batches that were read from one broker of the source.
+type Batches<'a> = Vec<(Kind, Originals<'a>)>;
 
 struct Groups<'a> {
     context: &'a Context<'a>,
@@ -35,19 +40,33 @@ struct Groups<'a> {
     local_topics: Wanted<'a>,
     baselines: &'a Mutex<Baselines>,
     renews: bool,
+    holds: Holds,
     /// Asked for at the first offset that differs.
     limits: OnceCell<Limits>,
+    /// Asked for at the first offset that is not released.
+    starts: OnceCell<Bounds>,
+    has_held: AtomicBool,
 }
 
-/// Returns the number of groups with offsets in mirrored topics. `renews` commits all offsets.
+/// What a round has done.
+#[derive(Default)]
+pub(super) struct Synced {
+    /// The groups with offsets in mirrored topics.
+    pub(super) count: usize,
+    /// When the offsets were read that groups keep for now, if any do.
+    pub(super) held_since: Option<Instant>,
+}
+
+/// `renews` commits all offsets.
 pub(super) async fn sync(
     context: &Context<'_>,
     baselines: &Mutex<Baselines>,
+    holds: &mut Holds,
     renews: bool,
-) -> usize {
+) -> Synced {
     lock(baselines).next_round();
     if context.followed.is_empty() {
-        return 0;
+        return Synced::default();
     }
     if context.source_cluster.hides_groups {
         let why = "a partition of __consumer_offsets has no leader";
@@ -58,21 +77,50 @@ pub(super) async fn sync(
         source_topics.add(name, context.source_cluster.topics[name].id);
         local_topics.add(name, Uuid(context.work.topics[name].id));
     }
-    let groups =
-        Groups { context, source_topics, local_topics, baselines, renews, limits: OnceCell::new() };
-    let each = Vec::from_iter(context.source_cluster.brokers.iter().map(|it| groups.of_broker(it)));
-    let synced = BTreeSet::from_iter(concurrently(each).await.into_iter().flatten());
-    let mut count = synced.len();
-    for ((broker, kind), ids) in Box::pin(unlisted::find(groups.marks(), &synced)).await {
-        for some in ids.chunks(BATCH) {
-            let at = Coordinator { peer: context.source, broker: &broker };
-            let read = groups.read(at, kind, some, &[]).await;
-            let originals = context.tolerate(&broker.address(), read).unwrap_or_default();
-            count += originals.values().filter(|offsets| !offsets.topics.is_empty()).count();
-            context.tolerate("groups", Box::pin(groups.write(kind, &originals)).await);
+    let mut groups = Groups {
+        context,
+        source_topics,
+        local_topics,
+        baselines,
+        renews,
+        holds: std::mem::take(holds),
+        limits: OnceCell::new(),
+        starts: OnceCell::new(),
+        has_held: AtomicBool::new(false),
+    };
+    let began = Instant::now();
+    let all = Box::pin(groups.read_all()).await;
+    let (reading, count) = reading(context, &all);
+    if groups.holds.read(&reading, began) && !context.promotes() {
+        let held = Box::pin(bounds::hold(context, &mut groups.holds, (reading, began))).await;
+        context.tolerate("groups", held);
+    }
+    let mut each = Vec::new();
+    for batches in &all {
+        each.push(groups.write_all(batches));
+    }
+    concurrently(each).await;
+    *holds = groups.holds;
+    let has_held = groups.has_held.into_inner();
+    if let Some(note) = holds.note().filter(|_| has_held) {
+        context.report("groups", note);
+    }
+    Synced { count, held_since: holds.since().filter(|_| has_held) }
+}
+
+/// The offsets of all batches, and the number of groups that have any.
+fn reading(context: &Context<'_>, all: &[Batches<'_>]) -> (Reading, usize) {
+    let mut reading = Reading::new();
+    for (group, offsets) in all.iter().flatten().flat_map(|(_, originals)| originals) {
+        if !offsets.topics.is_empty() {
+            let positions = offsets.positions.iter();
+            let positions =
+                positions.map(|(key, position)| (context.place(*key), position.clone()));
+            reading.entry(group.to_string()).or_default().extend(positions);
         }
     }
-    count
+    let count = reading.len();
+    (reading, count)
 }
 
 impl<'a> Groups<'a> {
@@ -80,29 +128,55 @@ impl<'a> Groups<'a> {
         Marks { context: self.context, topics: &self.local_topics, baselines: self.baselines }
     }
 
-    /// Returns the groups that the broker lists, and that have offsets in mirrored topics.
-    async fn of_broker(&self, broker: &Broker) -> Vec<(Kind, Str)> {
+    async fn read_all(&self) -> Vec<Batches<'a>> {
+        let (context, mut each) = (self.context, Vec::new());
+        for broker in &context.source_cluster.brokers {
+            each.push(self.of_broker(broker));
+        }
+        let (mut all, mut listed) = (concurrently(each).await, BTreeSet::new());
+        for (kind, originals) in all.iter().flatten() {
+            listed.extend(originals.keys().map(|group| (*kind, group.clone())));
+        }
+        for ((broker, kind), ids) in Box::pin(unlisted::find(self.marks(), &listed)).await {
+            let (at, mut batches) =
+                (Coordinator { peer: context.source, broker: &broker }, Vec::new());
+            for some in ids.chunks(BATCH) {
+                let read = self.read(at, kind, some, &[]).await;
+                batches.push((kind, context.tolerate(&broker.address(), read).unwrap_or_default()));
+            }
+            all.push(batches);
+        }
+        all
+    }
+
+    /// The groups that the broker lists, and that have offsets in mirrored topics.
+    async fn of_broker(&self, broker: &Broker) -> Batches<'a> {
         let (context, subject) = (self.context, broker.address());
         let at = Coordinator { peer: context.source, broker };
         let listed = context.tolerate(&subject, at.groups().await).unwrap_or_default();
         let (queues, groups): (Vec<_>, Vec<_>) =
             listed.into_iter().partition(|group| Kind::of(group) == Kind::Queue);
-        let mut synced = Vec::new();
+        let mut batches = Vec::new();
         for (kind, listed) in [(Kind::Group, groups), (Kind::Queue, queues)] {
             for some in listed.chunks(BATCH) {
                 let ids = Vec::from_iter(some.iter().map(|group| group.group_id.clone()));
                 let read = context.tolerate(&subject, self.read(at, kind, &ids, some).await);
                 let mut originals = read.unwrap_or_default();
                 originals.retain(|_, offsets| !offsets.topics.is_empty());
-                synced.extend(originals.keys().map(|group| (kind, group.clone())));
                 if kind == Kind::Queue {
                     let unsealed = self.unsealed(&originals);
                     context.tolerate("queues", queues::configure(context, &unsealed).await);
                 }
-                context.tolerate("groups", self.write(kind, &originals).await);
+                batches.push((kind, originals));
             }
         }
-        synced
+        batches
+    }
+
+    async fn write_all(&self, batches: &Batches<'a>) {
+        for (kind, originals) in batches {
+            self.context.tolerate("groups", Box::pin(self.write(*kind, originals)).await);
+        }
     }
 
     /// The queues that have no sealed topic. The configs of the others belong to this cluster.
@@ -141,7 +215,7 @@ impl<'a> Groups<'a> {
         Ok(originals)
     }
 
-    fn report_members(&self, group: &str, reading: &Reading, offsets: &Offsets<'_>) {
+    fn report_members(&self, group: &str, reading: &members::Reading, offsets: &Offsets<'_>) {
         let presumed = offsets.topics.iter().copied().filter(|_| reading.is_partial);
         let mut topics = reading.topics.iter().map(String::as_str).chain(presumed);
         if let Some(topic) = topics.find(|topic| self.context.promoted.contains(*topic)) {
@@ -222,6 +296,26 @@ impl<'a> Groups<'a> {
             && lock(self.baselines).of(group).is_saved(self.context.place(key))
     }
 
+    /// The source's offset, or an earlier one while the group's output may be missing here. A
+    /// promotion has seen the source stand still, and the mirror goes on for other topics.
+    async fn due(
+        &self,
+        group: &str,
+        key: Key<'a>,
+        source: &Position,
+        local: Option<&Position>,
+    ) -> Option<Position> {
+        let released = self.holds.released(group, self.context.place(key));
+        if [released, local].contains(&Some(source)) || self.context.promoted.contains(key.0) {
+            return Some(source.clone());
+        }
+        let starts = self.starts.get_or_init(|| Box::pin(bounds::starts(self.context))).await;
+        let start = starts.get(&(key.0.to_owned(), key.1)).copied().flatten();
+        let due = held(source, released, local, start);
+        self.has_held.fetch_or(due.as_ref() != Some(source), Ordering::Relaxed);
+        due
+    }
+
     async fn write_group(
         &self,
         at: Coordinator<'_>,
@@ -247,7 +341,9 @@ impl<'a> Groups<'a> {
             let limit = if may_change { limits.get(key) } else { Err(Obstacle::Unverified) };
             // A renewal erases the leader epoch, which may still have to stand in for the mark.
             let renews = renews && lock(self.baselines).of(group).is_loaded(context.place(key));
-            let (wanted, obstacle) = follow(source, copy.positions.get(&key), limit, renews);
+            let local = copy.positions.get(&key);
+            let Some(due) = self.due(group, key, source, local).await else { continue };
+            let (wanted, obstacle) = follow(&due, local, limit, renews);
             let topic_id = Uuid(context.work.topics[key.0].id);
             commits.extend(wanted.map(|position| Commit { key, topic_id, position }));
             obstacles.extend(obstacle.map(|obstacle| (key, obstacle, true)));

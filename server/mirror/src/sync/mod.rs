@@ -12,6 +12,7 @@ mod members;
 mod peer;
 
 mod acls;
+mod bounds;
 mod context;
 mod deletions;
 mod groups;

@@ -11,7 +11,7 @@ use corelog_client::nonblocking::{Broker, Client, Connector, Error, Identity, Po
 use corelog_config::mirror::Mirror;
 use corelog_wire::api::Request;
 use corelog_wire::error_code::ErrorCode;
-use corelog_wire::messages::metadata::MetadataRequest;
+use corelog_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 use corelog_wire::text::Str;
 use futures_util::{StreamExt, stream};
 
@@ -105,14 +105,21 @@ impl Peer {
         self.attempt(broker, request).await.map_err(|error| self.problem(&error))
     }
 
-    /// The brokers, and at the source all topics. The request names no topic, and so creates none.
+    /// The brokers, and at the source all topics.
     pub(super) async fn cluster(&self) -> Result<Cluster, Problem> {
-        let topics = self.source.is_none().then(Vec::new);
+        Ok(Cluster::new(self.metadata(self.source.is_none().then(Vec::new)).await?))
+    }
+
+    /// Of these topics, or of all. The request creates none.
+    pub(super) async fn metadata(
+        &self,
+        topics: Option<Vec<MetadataRequestTopic>>,
+    ) -> Result<MetadataResponse, Problem> {
         let request =
             MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
         let response = self.call(None, &request).await?;
         self.check(response.error_code, None, "list its topics")?;
-        Ok(Cluster::new(response))
+        Ok(response)
     }
 
     pub(super) fn problem(&self, error: &Error) -> Problem {

@@ -96,7 +96,8 @@ impl History {
                 matches!(kind, FAILED | "unreachable") && !self.last_kinds.contains(kind);
             problem.is_fault &= !may_pass;
             // Any group that reads the newest records is ahead of the copy now and then.
-            let is_quiet = may_pass || matches!(kind, "group_capped" | "group_pending");
+            let is_quiet =
+                may_pass || matches!(kind, "group_capped" | "group_held" | "group_pending");
             if !is_quiet && self.logged.insert((kind.to_owned(), subject), self.round).is_none() {
                 new.push(problem.clone());
             }

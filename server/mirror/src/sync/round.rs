@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::context::{Context, DEFAULT_REPLICAS, OFFSETS_RETENTION};
 use super::peer::{Peer, lock};
 use super::plan::baselines::Baselines;
+use super::plan::holds::Holds;
 use super::plan::offsets::Obstacle;
 use super::problems::{FAILED, Problems, quoted};
 use super::topics::Topics;
@@ -24,6 +25,8 @@ const DEFAULTS_WAIT: Duration = Duration::from_secs(5);
 pub(super) struct Outcome {
     pub(super) problems: Problems,
     pub(super) groups: usize,
+    /// When the offsets were read that groups keep for now, if any do.
+    pub(super) held_since: Option<Instant>,
     pub(super) acls: usize,
     /// Whether no request has failed.
     pub(super) is_complete: bool,
@@ -35,6 +38,7 @@ pub(super) struct Outcome {
 pub(super) struct Rounds {
     source: Option<Peer>,
     topics: Topics,
+    holds: Holds,
     renewed_at: Option<Instant>,
 }
 
@@ -53,7 +57,7 @@ impl Rounds {
         let renews = self.renewed_at.is_none_or(|at| at.elapsed() >= renewal.min(RENEWAL_MAX));
         let (has_new_topics, groups, acls) = tokio::join!(
             Box::pin(self.topics.sync(&context)),
-            Box::pin(groups::sync(&context, baselines, renews)),
+            Box::pin(groups::sync(&context, baselines, &mut self.holds, renews)),
             Box::pin(acls::sync(&context)),
         );
         if renews {
@@ -62,7 +66,8 @@ impl Rounds {
         let problems = std::mem::take(&mut *lock(&context.problems));
         let has_failed = |kind: &str| matches!(kind, FAILED | "unreachable" | "tls" | "login");
         let is_complete = !problems.list().iter().any(|(_, problem)| has_failed(&problem.kind));
-        Ok(Outcome { problems, groups, acls, is_complete, has_new_topics })
+        let (groups, held_since) = (groups.count, groups.held_since.map(Instant::from_std));
+        Ok(Outcome { problems, groups, held_since, acls, is_complete, has_new_topics })
     }
 }
 

@@ -36,7 +36,7 @@ pub struct Syncer {
 #[derive(Default)]
 struct Latest {
     report: SyncReport,
-    /// The start of the last complete round.
+    /// The start of the last complete round, or when the offsets were read that it has left.
     completed: Option<Instant>,
 }
 
@@ -173,7 +173,8 @@ impl Task {
             Ok(outcome) => {
                 latest.report.groups = outcome.groups as u64;
                 latest.report.acls = outcome.acls as u64;
-                latest.completed = outcome.is_complete.then_some(began).or(latest.completed);
+                let synced = outcome.held_since.unwrap_or(began);
+                latest.completed = outcome.is_complete.then_some(synced).or(latest.completed);
                 self.history.review(&outcome.problems)
             }
             Err(problem) => {

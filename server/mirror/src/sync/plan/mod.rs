@@ -3,6 +3,7 @@
 pub(super) mod acls;
 pub(super) mod baselines;
 pub(super) mod configs;
+pub(super) mod holds;
 pub(super) mod offsets;
 pub(super) mod topics;
 
