@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use corelog_config::mirror::{Mirror, State, key};
+use corelog_config::mirror::{Mirror, State};
 use corelog_core::id::ProducerId;
 use corelog_mirror::report::Problem;
 
@@ -117,19 +117,12 @@ impl<'a> Sealer<'a> {
         Ok(())
     }
 
-    /// From the first seal on, applications run here, and the sync must not delete their ACLs.
-    fn stop_acls(&mut self) -> Result<(), Failure> {
-        let change = (key(&self.target.name, "acls"), None);
-        stored::write(&mut self.cluster, &[change], self.target.dry_run)?;
-        let problem = "ACLs stop following the source at the first seal, revocations too";
-        let remedy = "change them in both clusters with `corelog acl`";
-        self.outcome.problems.push(Problem::note("acls_stopped", problem, remedy));
-        Ok(())
-    }
-
     fn write(&mut self, marked: Marked) -> Result<(), Failure> {
         if !self.scope.is_whole() && std::mem::take(&mut self.has_acls) {
-            self.stop_acls()?;
+            let problem = "an ACL that also covers a mirrored topic still follows the source";
+            let remedy = "before you revoke such a right there, grant it here on the sealed \
+                          topics alone, with `corelog acl add`";
+            self.outcome.problems.push(Problem::note("acl_shared", problem, remedy));
         }
         progress::set(format_args!("sealing {}", some("topic", marked.keys())));
         topics::write(&mut self.cluster, &marked, self.target.dry_run)?;

@@ -10,8 +10,10 @@ use corelog_wire::messages::describe_user_scram_credentials::DescribeUserScramCr
 
 use super::context::Context;
 use super::peer::{Peer, denied};
-use super::plan::acls::{ALLOW, Acl, CLUSTER, compare, users};
-use super::problems::names;
+use super::plan::acls::{ALLOW, Acl, CLUSTER, Scope, compare, users};
+use super::plan::topics::Cluster;
+use super::problems::{names, some_of};
+use crate::assignment::Assignment;
 use crate::report::Problem;
 
 const ANY: i8 = 1;
@@ -24,10 +26,10 @@ pub(super) async fn sync(context: &Context<'_>) -> usize {
     let (mut followed, mut named) = (0, BTreeSet::new());
     context.tolerate("cluster", may_describe_cluster(source).await);
     if context.work.mirror.has_acls
-        && context.work.sealed.is_empty()
+        && let Some(scope) = context.tolerate("ACLs", scope_of(context).await)
         && let Some((originals, copies)) = context.tolerate("ACLs", both(source, local).await)
     {
-        let difference = compare(&originals, &copies);
+        let difference = compare(&originals, &copies, &scope);
         (followed, named) = (difference.followed, users(&originals));
         if !difference.spared.is_empty() {
             let principals = names(&difference.spared);
@@ -35,17 +37,44 @@ pub(super) async fn sync(context: &Context<'_>) -> usize {
             let remedy = "add those that are needed with `corelog acl add`";
             context.report("ACLs", Problem::note("acl_omitted", text, remedy));
         }
+        if !difference.own.is_empty() {
+            let acls = some_of(&difference.own, ", ");
+            let text = format!(
+                "ACLs of this cluster's own topics and their users differ from the source's: {acls}"
+            );
+            let remedy = "they do not follow; change them here with `corelog acl`";
+            context.report("own ACLs", Problem::note("acl_omitted", text, remedy));
+        }
         apply(context, &difference.missing, &difference.surplus).await;
-    }
-    if context.work.mirror.has_acls && !context.work.sealed.is_empty() {
-        let text = "ACLs do not follow, since a topic of this mirror is sealed";
-        let remedy = "change them in both clusters with `corelog acl`";
-        context.report("ACLs", Problem::note("acls_stopped", text, remedy));
     }
     if let Some(note) = missing_users(source, local, named).await {
         context.report("users", note);
     }
     followed
+}
+
+async fn scope_of(context: &Context<'_>) -> Result<Scope, Problem> {
+    let mut selected = context.source_cluster.selected(&context.work.mirror)?;
+    selected.retain(|name| !context.work.sealed.contains_key(*name));
+    scope(context.local, Some(context.work), &selected).await
+}
+
+/// The scope of a mirror once it writes the `selected` topics too.
+pub(super) async fn scope(
+    local: &Peer,
+    work: Option<&Assignment>,
+    selected: &[&str],
+) -> Result<Scope, Problem> {
+    let mut scope = Scope::default();
+    scope.mirrored.extend(selected.iter().map(|name| (*name).to_owned()));
+    if let Some(work) = work {
+        scope.mirrored.extend(work.topics.keys().cloned());
+        scope.sealed.extend(work.sealed.keys().cloned());
+    }
+    let all = Cluster::new(local.metadata(None).await?).topics.into_keys();
+    scope.own = all.filter(|name| !scope.mirrored.contains(name)).collect();
+    scope.sealed.retain(|name| !scope.mirrored.contains(name));
+    Ok(scope)
 }
 
 /// At no step does anybody have a right that neither the old ACLs nor the new ones give.

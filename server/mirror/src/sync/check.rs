@@ -44,7 +44,7 @@ pub async fn check(
     selected.retain(|name| adopts || stored.is_none_or(|it| !it.sealed.contains_key(*name)));
     notes.extend(Box::pin(rights(source, cluster, &selected)).await?);
     other_mirrors(local, cluster, proposed, &selected).await?;
-    let users = acl_users(source, local, proposed, stored, adopts).await?;
+    let users = acl_users(source, local, proposed, stored, &selected, adopts).await?;
     notes.extend(acls::missing_users(source, local, users).await);
 
     let existing = existing(local, &proposed.name, &selected).await?;
@@ -220,16 +220,17 @@ async fn acl_users(
     local: &Peer,
     proposed: &Mirror,
     stored: Option<&Assignment>,
+    selected: &[&str],
     adopts: bool,
 ) -> Result<BTreeSet<String>, Problem> {
     if !proposed.has_acls {
         return Ok(BTreeSet::new());
     }
     let (originals, copies) = acls::both(source, local).await?;
-    let surplus = plan::acls::compare(&originals, &copies).surplus;
-    // ACLs stop at the first seal, and an adoption may start them again.
-    let is_unchanged =
-        stored.is_some_and(|it| it.mirror.has_acls && (it.sealed.is_empty() || !adopts));
+    let scope = acls::scope(local, stored, selected).await?;
+    let surplus = plan::acls::compare(&originals, &copies, &scope).surplus;
+    // An adoption has the ACLs of further topics follow.
+    let is_unchanged = !adopts && stored.is_some_and(|it| it.mirror.has_acls);
     if is_unchanged || surplus.is_empty() {
         return Ok(plan::acls::users(&originals));
     }

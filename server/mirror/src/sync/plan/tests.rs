@@ -6,7 +6,7 @@ use corelog_config::mirror::Mirror;
 use corelog_wire::messages::metadata::{MetadataResponse, MetadataResponseTopic};
 use corelog_wire::uuid::Uuid;
 
-use super::acls::{self, ALL, ALLOW, Acl, CLUSTER, CLUSTER_ACTION, GROUP, TOPIC};
+use super::acls::{self, ALL, ALLOW, Acl, CLUSTER, CLUSTER_ACTION, GROUP, PREFIXED, Scope, TOPIC};
 use super::configs::{self, Changes, Described, Local};
 use super::offsets::{self, Limits, Obstacle, Position};
 use super::topics::{self, Cluster, Writer};
@@ -238,8 +238,43 @@ fn acls_of_the_cluster_and_of_nodes_stay() {
     ] {
         let [source, local] =
             [source, local].map(|it| BTreeSet::from_iter(it.into_iter().map(acl)));
-        let found = acls::compare(&source, &local);
+        let found = acls::compare(&source, &local, &Scope::default());
         let counts = [found.missing.len(), found.surplus.len(), found.followed, found.spared.len()];
         assert_eq!(counts, expected, "{found:?}");
+    }
+}
+
+#[test]
+fn acls_follow_unless_they_are_about_this_clusters_own_topics() {
+    // A right on a `t`opic, a topic's `p`refix or a `g`roup.
+    let acl = |word: &str| Acl {
+        resource_type: if word.starts_with('g') { GROUP } else { TOPIC },
+        name: word[2..].to_owned(),
+        pattern_type: if word.starts_with('p') { PREFIXED } else { 3 },
+        principal: "User:a".to_owned(),
+        host: "*".to_owned(),
+        operation: ALL,
+        permission: ALLOW,
+    };
+    let set = |words: &str| BTreeSet::from_iter(words.split_whitespace().map(str::to_owned));
+    // The sealed topics, a user's local ACLs that the source lacks, and how many of them go.
+    for (sealed, local, surplus) in [
+        ("", "t:shop t:absent g:g", 3),
+        ("", "t:* g:g", 2),
+        ("", "t:own g:g t:shop", 1),
+        ("shop-moved", "t:shop g:g", 2),
+        ("shop-moved", "t:shop-moved p:shop- g:g", 0),
+        ("shop-moved", "t:absent g:g", 0),
+        ("shop-moved", "t:* p:sh g:g", 2),
+    ] {
+        let own = set(&format!("own {sealed}"));
+        let scope = Scope { mirrored: set("shop"), own, sealed: set(sealed) };
+        let (none, acls) = (BTreeSet::new(), local.split(' ').map(acl).collect());
+        let found = acls::compare(&none, &acls, &scope);
+        assert_eq!(
+            (found.surplus.len(), found.own.len()),
+            (surplus, acls.len() - surplus),
+            "{local}"
+        );
     }
 }
