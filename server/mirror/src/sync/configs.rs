@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use corelog_client::nonblocking::Broker;
 use corelog_core::metadata::name::CONSUMER_OFFSETS;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_configs::{
@@ -14,7 +15,7 @@ use corelog_wire::messages::incremental_alter_configs::{
 use corelog_wire::text::Str;
 
 use super::peer::Peer;
-use super::plan::configs::{Changes, Described, decides_deletion};
+use super::plan::configs::{Changes, Defaults, Described, decides_deletion};
 use super::problems::quoted;
 use crate::report::Problem;
 
@@ -31,17 +32,21 @@ pub(super) async fn describe<'a>(
     names: &[&'a str],
     keys: Option<&[&str]>,
 ) -> Result<BTreeMap<&'a str, Result<Described, ErrorCode>>, Problem> {
-    request(peer, resource_type, names, keys, false).await
+    request((peer, None), resource_type, names, keys, false).await
 }
 
-/// What topics inherit in a cluster, as its topic of offsets shows. Nothing if that is not shown.
-pub(super) async fn topic_defaults(peer: &Peer) -> Result<BTreeMap<String, String>, Problem> {
-    let mut found = request(peer, TOPIC, &[CONSUMER_OFFSETS], None, true).await?;
+/// What topics inherit on this broker or on any, as the topic of offsets shows. Nothing if that is
+/// not shown.
+pub(super) async fn topic_defaults(
+    peer: &Peer,
+    broker: Option<&Broker>,
+) -> Result<Defaults, Problem> {
+    let mut found = request((peer, broker), TOPIC, &[CONSUMER_OFFSETS], None, true).await?;
     Ok(found.remove(CONSUMER_OFFSETS).and_then(Result::ok).unwrap_or_default().defaults)
 }
 
 async fn request<'a>(
-    peer: &Peer,
+    (peer, broker): (&Peer, Option<&Broker>),
     resource_type: i8,
     names: &[&'a str],
     keys: Option<&[&str]>,
@@ -58,7 +63,7 @@ async fn request<'a>(
         });
     }
     if !names.is_empty() {
-        for result in peer.call(None, &request).await?.results {
+        for result in peer.call(broker, &request).await?.results {
             if let Some(entry) = all.get_mut(&*result.resource_name) {
                 *entry = described(result);
             }

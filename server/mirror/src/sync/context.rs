@@ -28,7 +28,9 @@ pub(super) struct Context<'a> {
     pub(super) source_cluster: Cluster,
     /// This node's values of the two configs above.
     pub(super) settings: Described,
-    /// The configs that a local topic inherits.
+    /// The number of local brokers, with the fenced ones.
+    pub(super) registered: usize,
+    /// The configs that a local topic inherits on each of them.
     pub(super) defaults: BTreeMap<String, String>,
     /// The mirrored topics whose originals the source still has.
     pub(super) followed: BTreeSet<&'a str>,

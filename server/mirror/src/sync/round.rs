@@ -1,12 +1,13 @@
 //! One round of the sync, and what it leaves for the next.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::context::{Context, DEFAULT_REPLICAS, OFFSETS_RETENTION};
+use super::defaults::BrokerDefaults;
 use super::peer::{Peer, lock};
 use super::plan::baselines::Baselines;
 use super::plan::holds::Holds;
@@ -19,7 +20,6 @@ use crate::report::Problem;
 
 /// Offsets are committed again after a quarter of their retention, or after this time.
 const RENEWAL_MAX: Duration = Duration::from_secs(3600);
-const DEFAULTS_WAIT: Duration = Duration::from_secs(5);
 
 /// The result of a round that has reached both clusters.
 pub(super) struct Outcome {
@@ -39,6 +39,7 @@ pub(super) struct Rounds {
     source: Option<Peer>,
     topics: Topics,
     holds: Holds,
+    defaults: BrokerDefaults,
     renewed_at: Option<Instant>,
 }
 
@@ -51,7 +52,8 @@ impl Rounds {
         promoted: &[String],
     ) -> Result<Outcome, Problem> {
         let source = self.source.take().map_or_else(|| Peer::source(&work.mirror), Ok)?;
-        let context = survey(local, self.source.insert(source), work, promoted).await?;
+        let source = self.source.insert(source);
+        let context = survey(local, source, work, promoted, &mut self.defaults).await?;
         let minutes = context.settings.get(OFFSETS_RETENTION).and_then(|it| it.parse::<u32>().ok());
         let renewal = minutes.map_or(RENEWAL_MAX, |minutes| Duration::from_secs(15) * minutes);
         let renews = self.renewed_at.is_none_or(|at| at.elapsed() >= renewal.min(RENEWAL_MAX));
@@ -71,25 +73,13 @@ impl Rounds {
     }
 }
 
-/// A single node begins to sync while it creates the topic that shows its defaults. If that takes
-/// long, new topics set all their configs, and a later round deletes the needless ones.
-async fn defaults(local: &Peer) -> Result<BTreeMap<String, String>, Problem> {
-    let began = Instant::now();
-    loop {
-        let found = configs::topic_defaults(local).await?;
-        if !found.is_empty() || began.elapsed() > DEFAULTS_WAIT {
-            return Ok(found);
-        }
-        tokio::time::sleep(DEFAULTS_WAIT / 50).await;
-    }
-}
-
 /// Reads the metadata of both clusters, and finds the topics that follow.
 async fn survey<'a>(
     local: &'a Peer,
     source: &'a Peer,
     work: &'a Assignment,
     promoted: &'a [String],
+    defaults: &mut BrokerDefaults,
 ) -> Result<Context<'a>, Problem> {
     local.forget_failures();
     source.forget_failures();
@@ -97,6 +87,7 @@ async fn survey<'a>(
     source_cluster.identify(&local_cluster.id, work.mirror.cluster_id.as_deref())?;
     let keys = [DEFAULT_REPLICAS, OFFSETS_RETENTION];
     let settings = configs::of_broker(local, &work.node.to_string(), Some(&keys)).await?;
+    let (defaults, registered) = Box::pin(defaults.read(local)).await?;
     let mut context = Context {
         work,
         local,
@@ -104,7 +95,8 @@ async fn survey<'a>(
         local_cluster,
         source_cluster,
         settings,
-        defaults: Box::pin(defaults(local)).await?,
+        registered,
+        defaults,
         followed: BTreeSet::new(),
         promoted: promoted.iter().map(String::as_str).collect(),
         problems: Mutex::default(),

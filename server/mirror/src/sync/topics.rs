@@ -8,7 +8,6 @@ use corelog_wire::messages::create_partitions::{CreatePartitionsRequest, CreateP
 use corelog_wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
-use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
 
 use super::configs::{self, BATCH, TOPIC};
 use super::context::{Context, DEFAULT_REPLICAS};
@@ -105,7 +104,7 @@ impl Topics {
         // They matter only for a source that was a copy itself.
         let has_copy = described.values().flatten().any(|one| one.get(SOURCE).is_some());
         let defaults = match has_copy {
-            true => configs::topic_defaults(context.source).await?,
+            true => configs::topic_defaults(context.source, None).await?,
             false => BTreeMap::new(),
         };
         for (name, found) in described {
@@ -202,9 +201,7 @@ async fn replication_factor(context: &Context<'_>, name: &str) -> Result<i16, Pr
     let default = response.topics.first().map_or(1, |topic| topic.replication_factor.max(1));
     let is_set = context.settings.own.contains(DEFAULT_REPLICAS);
     // A broker that restarts just now must not cost the topic a replica for good.
-    let request = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
-    let brokers = context.local.call(None, &request).await?.brokers.len();
-    Ok(plan::topics::replication_factor(default, is_set, brokers))
+    Ok(plan::topics::replication_factor(default, is_set, context.registered))
 }
 
 fn creatable(context: &Context<'_>, name: &str, factor: i16, mut all: Changes) -> CreatableTopic {

@@ -49,6 +49,9 @@ const RARE: [&str; 7] = [
 /// Configs to set, or without a value to delete.
 pub(crate) type Changes = Vec<(String, Option<String>)>;
 
+/// The values that a topic inherits.
+pub(crate) type Defaults = BTreeMap<String, String>;
+
 /// The configs of a topic, a group or a broker.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Described {
@@ -71,13 +74,28 @@ pub(crate) fn decides_deletion(name: &str) -> bool {
     ESSENTIAL.contains(&name) || matches!(name, "delete.retention.ms" | LAG_MIN)
 }
 
+/// Those of one broker's defaults that all `brokers` have. A broker whose defaults are not known
+/// may delete other records.
+pub(crate) fn shared<'a>(
+    mut defaults: Defaults,
+    brokers: impl IntoIterator<Item = Option<&'a Defaults>>,
+) -> Defaults {
+    for other in brokers {
+        defaults.retain(|name, value| match other {
+            Some(other) => other.get(name) == Some(&*value),
+            None => !decides_deletion(name),
+        });
+    }
+    defaults
+}
+
 /// A topic in this cluster, or one that is about to be created.
 #[derive(Clone, Copy)]
 pub(crate) struct Local<'a> {
     pub(crate) topic: &'a str,
     /// The configs that it sets.
     pub(crate) own: &'a BTreeMap<String, String>,
-    /// This cluster's defaults. A config without a known one is always set.
+    /// The defaults that all local brokers share. A config without a known one is always set.
     pub(crate) defaults: &'a BTreeMap<String, String>,
 }
 

@@ -110,6 +110,21 @@ fn a_copy_overrides_only_what_its_original_sets_or_what_differs() {
 }
 
 #[test]
+fn a_default_counts_only_if_every_broker_has_it() {
+    let own = "retention.ms=7 segment.ms=5";
+    for (other, expected) in [
+        (Some(own), own),
+        (Some("retention.ms=1 segment.ms=5"), "segment.ms=5"),
+        (Some("retention.ms=7 segment.ms=1"), "retention.ms=7"),
+        (None, "segment.ms=5"),
+    ] {
+        let (own, other) = (described(own).values, other.map(|it| described(it).values));
+        let found = configs::shared(own.clone(), [Some(&own), other.as_ref()]);
+        assert_eq!(found, described(expected).values, "{other:?}");
+    }
+}
+
+#[test]
 fn a_queue_gets_the_configs_that_it_sets_at_the_source() {
     for (source, local, expected) in [
         ("!share.a=1 share.b=2 !consumer.c=3", "share.a=1 share.b=3", "share.a=1"),
