@@ -14,6 +14,9 @@ use super::security_names::redact;
 /// The topic config that counts failovers. Mirrors copy the count, and an adoption keeps it.
 pub const FAILOVERS: &str = "mirror.failovers";
 
+/// The topic config that keeps what a failover has reported, for a later run of that command.
+pub const SEALED_LOSSES: &str = "mirror.sealed.losses";
+
 /// Mirrors of one cluster, sealed or not.
 pub const MAX_MIRRORS: usize = 64;
 
@@ -190,7 +193,7 @@ pub fn is_continuation(key: &str) -> bool {
 /// Whether a topic config ties its topic to a mirror. No tool may copy such a config.
 #[must_use]
 pub fn is_topic_config(name: &str) -> bool {
-    [NAME, SOURCE, SEALED, SEALED_ENDS, FAILOVERS, ADOPTED].contains(&name)
+    [NAME, SOURCE, SEALED, SEALED_ENDS, SEALED_LOSSES, FAILOVERS, ADOPTED].contains(&name)
 }
 
 /// The names of the mirrors among cluster configs. A mirror exists while it has an address.

@@ -13,6 +13,7 @@ use crate::failure::Failure;
 
 pub(super) fn run(arguments: &Sealing) -> Result<ExitCode, Failure> {
     let mut sealer = Sealer::open(arguments)?;
+    sealer.recall_losses();
     // First, so that the copy of all topics ends at about the same time.
     sealer.stop_mirror()?;
     if let Err(failure) = seal_topics(&mut sealer) {

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use corelog_mirror::report::Problem;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::logs::{Logs, Open};
 use super::readiness::Ends;
+use super::topics::MAX_VALUE_BYTES;
 use super::view::{Lag, View};
 use super::words::{self, number, some, time};
 use crate::failure::Failure;
@@ -43,6 +44,45 @@ pub(super) struct Loss {
     contact_age_seconds: Option<f64>,
 }
 
+/// A partition's end, the source's end, the lag in seconds, and the age of the last contact.
+type Row = (Option<i64>, Option<i64>, Option<f64>, Option<f64>);
+
+/// One topic's `mirror.sealed.losses`. Other releases read it, so fields are only ever added.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Recorded {
+    /// By index.
+    partitions: Vec<Row>,
+    /// Each transaction's partition, first offset and producer.
+    aborted: Vec<(i32, i64, Option<i64>)>,
+}
+
+impl Loss {
+    fn new(topic: &str, partition: i32, (end, source_end, seconds, age): Row) -> Loss {
+        let records = source_end.zip(end).map(|(source, end)| source.saturating_sub(end).max(0));
+        let (topic, lag) = (topic.to_owned(), Lag { records, seconds });
+        Loss { topic, partition, end, source_end, lag, contact_age_seconds: age }
+    }
+}
+
+/// Each topic's value of `mirror.sealed.losses`. A topic has none if it is too long.
+pub(super) fn record(losses: &[Loss], aborted: &[Open]) -> BTreeMap<String, String> {
+    let mut all = BTreeMap::<&str, Recorded>::new();
+    for one in losses {
+        let (rows, at) =
+            (&mut all.entry(&one.topic).or_default().partitions, one.partition as usize);
+        rows.resize(rows.len().max(at + 1), Row::default());
+        rows[at] = (one.end, one.source_end, one.lag.seconds, one.contact_age_seconds);
+    }
+    for one in aborted {
+        let open = (one.partition, one.start_offset, one.producer_id);
+        all.entry(&one.topic).or_default().aborted.push(open);
+    }
+    let text = |one: &Recorded| serde_json::to_string(one).expect("numbers are JSON");
+    let fitting = all.iter().map(|(topic, one)| ((*topic).to_owned(), text(one)));
+    fitting.filter(|(_, text)| text.len() <= MAX_VALUE_BYTES).collect()
+}
+
 /// Compares the logs with the last that the copiers knew of the source.
 pub(super) fn losses(view: &View, logs: &Logs, topics: &[String]) -> Vec<Loss> {
     let known = view.partitions().map(|(topic, one)| ((topic, one.partition), one));
@@ -55,22 +95,19 @@ pub(super) fn losses(view: &View, logs: &Logs, topics: &[String]) -> Vec<Loss> {
             let report = known.get(&(topic.as_str(), partition));
             let end = end.or(report.and_then(|one| one.end));
             let source_end = report.and_then(|one| one.source_end);
-            let records =
-                source_end.zip(end).map(|(source, end)| source.saturating_sub(end).max(0));
-            losses.push(Loss {
-                topic: topic.clone(),
-                partition,
-                end,
-                source_end,
-                lag: Lag { records, seconds: report.and_then(|one| one.lag.seconds) },
-                contact_age_seconds: report.and_then(|one| one.contact_age_seconds),
-            });
+            let seconds = report.and_then(|one| one.lag.seconds);
+            let age = report.and_then(|one| one.contact_age_seconds);
+            losses.push(Loss::new(topic, partition, (end, source_end, seconds, age)));
         }
     }
+    worst_first(&mut losses);
+    losses
+}
+
+pub(super) fn worst_first(losses: &mut [Loss]) {
     let age = |loss: &Loss| loss.contact_age_seconds.unwrap_or(f64::MAX);
     losses.sort_by(|one, other| age(other).total_cmp(&age(one)));
     losses.sort_by_key(|loss| -loss.lag.records.unwrap_or(i64::MAX));
-    losses
 }
 
 /// Compares the logs with the ends that a promotion has recorded. Applications have had time to
@@ -132,13 +169,25 @@ impl fmt::Display for Outcome {
 }
 
 impl Outcome {
-    /// Turns a failure into a fault if there are losses to print, which no later run knows.
+    /// Adds what an earlier failover has recorded. Returns whether there is such a record.
+    pub(super) fn recall(&mut self, topic: &str, text: Option<&str>) -> bool {
+        let recorded = text.and_then(|text| serde_json::from_str::<Recorded>(text).ok());
+        let Some(Recorded { partitions, aborted }) = recorded else { return false };
+        self.losses.extend((0..).zip(partitions).map(|(index, row)| Loss::new(topic, index, row)));
+        for (partition, start_offset, producer_id) in aborted {
+            let topic = topic.to_owned();
+            self.aborted_transactions.push(Open { topic, partition, start_offset, producer_id });
+        }
+        true
+    }
+
+    /// Turns a failure into a fault if there are losses to print.
     pub(super) fn interrupt(&mut self, failure: Failure) -> Result<(), Failure> {
         if self.dry_run || self.losses.is_empty() {
             return Err(failure);
         }
         let problem = format!("topics may still be read-only: {failure}");
-        let remedy = "keep this output, and run the command again";
+        let remedy = "run the command again";
         self.problems.push(Problem::fault("unfinished", problem, remedy));
         Ok(())
     }

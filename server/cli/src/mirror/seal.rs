@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 
 use corelog_config::mirror::{Mirror, State};
 use corelog_core::id::ProducerId;
+use corelog_core::mirror::Seal;
 use corelog_mirror::report::Problem;
+use corelog_wire::error_code::ErrorCode;
 
 use super::arguments::{Scope, Sealing, Target};
 use super::ask;
@@ -13,7 +15,7 @@ use super::logs::{self, Logs, Open, TopicLogs};
 use super::outcome::{self, Outcome};
 use super::readiness::Ends;
 use super::stored::{self, Stored};
-use super::topics::{self, Marked};
+use super::topics::{self, Marked, Marks};
 use super::view::{View, has_fault, tidy};
 use super::words::some;
 use crate::client::Cluster;
@@ -88,6 +90,23 @@ impl<'a> Sealer<'a> {
         all.filter_map(|(topic, marks)| Some((topic.clone(), marks.recorded_ends()?))).collect()
     }
 
+    /// Reports what earlier runs have noted of the topics that they failed over.
+    pub(super) fn recall_losses(&mut self) {
+        let (failed_over, mut unknown) = (Seal::FailedOver.value(&self.target.name), Vec::new());
+        for (topic, marks) in &self.marked {
+            let has_failed_over =
+                marks.mirror.is_none() && marks.sealed.as_ref() == Some(&failed_over);
+            if has_failed_over && !self.outcome.recall(topic, marks.losses.as_deref()) {
+                unknown.push(topic);
+            }
+        }
+        if !unknown.is_empty() {
+            let problem = format!("the loss of {} is not recorded", some("topic", unknown));
+            let remedy = "see the output of the run that failed over, or compare with the source";
+            self.outcome.problems.push(Problem::note("loss_unknown", problem, remedy));
+        }
+    }
+
     pub(super) fn promote(&mut self, ends: &Ends) -> Result<(), Failure> {
         let names = Vec::from_iter(ends.keys().map(String::as_str));
         let mut marked = topics::read(&mut self.cluster, &names)?;
@@ -108,11 +127,24 @@ impl<'a> Sealer<'a> {
         assert!(names.is_sorted(), "the names come from a map");
         let has = |topic: &str| names.binary_search_by(|name| name.as_str().cmp(topic)).is_ok();
         let logs = logs::read(&mut self.cluster, |topic, _| has(topic))?;
-        self.outcome.losses.extend(outcome::losses(&self.view, &logs, names));
-        self.outcome.aborted_transactions.extend(logs.into_values().flat_map(|log| log.open));
-        let sealed = |topic: &String| self.marked[topic].after_seal(&self.target.name, None);
-        let marked = names.iter().map(|topic| (topic.clone(), sealed(topic))).collect();
-        self.write(marked)?;
+        let losses = outcome::losses(&self.view, &logs, names);
+        let aborted = Vec::from_iter(logs.into_values().flat_map(|log| log.open));
+        let mut recorded = outcome::record(&losses, &aborted);
+        self.outcome.losses.extend(losses);
+        self.outcome.aborted_transactions.extend(aborted);
+        let mut marked = Marked::new();
+        for topic in names {
+            let sealed = self.marked[topic].after_seal(&self.target.name, None);
+            marked.insert(topic.clone(), Marks { losses: recorded.remove(topic), ..sealed });
+        }
+        match self.write(marked.clone()) {
+            // A site may be lost while this cluster's controller has yet to be upgraded.
+            Err(Failure::Refused { code: ErrorCode::InvalidConfig, .. }) => {
+                marked.values_mut().for_each(|marks| marks.losses = None);
+                self.write(marked)?;
+            }
+            result => result?,
+        }
         self.outcome.failed_over.extend_from_slice(names);
         Ok(())
     }
@@ -178,6 +210,7 @@ impl<'a> Sealer<'a> {
 
     pub(super) fn print(mut self) -> Result<ExitCode, Failure> {
         tidy(&mut self.outcome.problems);
+        outcome::worst_first(&mut self.outcome.losses);
         let is_good = self.target.dry_run || !has_fault(&self.outcome.problems);
         self.target.common.print(&self.outcome, is_good)
     }

@@ -12,7 +12,7 @@ use super::adopt::{Verdict, judge};
 use super::arguments::{Limit, Scope};
 use super::create::{Given, plan, undo};
 use super::logs::{Logs, Open, TopicLogs};
-use super::outcome::{Outcome, losses, verify};
+use super::outcome::{Outcome, losses, record, verify};
 use super::readiness::{Ends, Readiness, Step, absent};
 use super::seal::{is_writable, refreshed};
 use super::status::Page;
@@ -325,4 +325,19 @@ fn a_failover_prints_its_losses_although_the_brokers_fail() {
     assert_eq!(faults(&outcome.problems), "unfinished");
     let text = outcome.to_string();
     assert!(text.contains("(7 in all)") && text.contains("no controller"), "{text}");
+}
+
+#[test]
+fn a_later_failover_reports_what_the_first_has_recorded() {
+    for (partitions, fits) in [(2, true), (2000, false)] {
+        let log = log(true, &vec![Some(4); partitions], &[Some(7)]);
+        let (open, logs) = (log.open.clone(), Logs::from([("t".to_owned(), log)]));
+        let mut first = losses(&view(State::Active, 1, vec![at(2, 9)]), &logs, &["t".to_owned()]);
+        let (recorded, mut later) = (record(&first, &open), Outcome::default());
+        assert_eq!(later.recall("t", recorded.get("t").map(String::as_str)), fits);
+        if fits {
+            first.reverse();
+            assert_eq!((later.losses, later.aborted_transactions), (first, open));
+        }
+    }
 }

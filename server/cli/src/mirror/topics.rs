@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use corelog_config::mirror::FAILOVERS;
+use corelog_config::mirror::{FAILOVERS, SEALED_LOSSES};
 use corelog_core::mirror::{ADOPTED, NAME, SEALED, SEALED_ENDS, SOURCE, Seal};
 
 use super::stored::Stored;
@@ -11,9 +11,9 @@ use crate::client::{Cluster, Connection, Topic, topics_at};
 use crate::cluster::configs::{self, Configs, Kind, Operation};
 use crate::failure::Failure;
 
-const KEYS: [&str; 6] = [NAME, SOURCE, SEALED, SEALED_ENDS, FAILOVERS, ADOPTED];
+const KEYS: [&str; 7] = [NAME, SOURCE, SEALED, SEALED_ENDS, FAILOVERS, ADOPTED, SEALED_LOSSES];
 /// Kafka's limit for a config's value.
-const MAX_VALUE_BYTES: usize = i16::MAX as usize;
+pub(super) const MAX_VALUE_BYTES: usize = i16::MAX as usize;
 
 /// A topic's values of [`KEYS`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,6 +26,8 @@ pub(super) struct Marks {
     pub(super) failovers: Option<i32>,
     /// `None` leaves the time as it is.
     pub(super) adopted: Option<String>,
+    /// `None` leaves the report as it is, unless the topic is adopted.
+    pub(super) losses: Option<String>,
 }
 
 /// By the topic's name.
@@ -33,7 +35,7 @@ pub(super) type Marked = BTreeMap<String, Marks>;
 
 impl Marks {
     fn new(configs: &Configs) -> Marks {
-        let [mirror, source, sealed, ends, count, adopted] =
+        let [mirror, source, sealed, ends, count, adopted, losses] =
             KEYS.map(|key| configs.get(key).filter(|value| !value.is_empty()).map(str::to_owned));
         Marks {
             mirror,
@@ -42,6 +44,7 @@ impl Marks {
             ends,
             failovers: count.and_then(|it| it.parse().ok()),
             adopted,
+            losses,
         }
     }
 
@@ -68,6 +71,7 @@ impl Marks {
             source: self.source.clone(),
             sealed: Some(seal.value(mirror)),
             adopted: None,
+            losses: None,
             ends: ends.filter(|ends| ends.len() <= MAX_VALUE_BYTES),
             failovers: match seal {
                 Seal::Promoted => self.failovers,
@@ -91,7 +95,11 @@ impl Marks {
         });
         let count = self.failovers.map(|count| (FAILOVERS, Operation::Set, count.to_string()));
         let adopted = self.adopted.clone().map(|time| (ADOPTED, Operation::Set, time));
-        changes.chain(count).chain(adopted).collect()
+        let losses = match &self.losses {
+            Some(report) => Some((SEALED_LOSSES, Operation::Set, report.clone())),
+            None => self.mirror.as_ref().map(|_| (SEALED_LOSSES, Operation::Delete, String::new())),
+        };
+        changes.chain(count).chain(adopted).chain(losses).collect()
     }
 }
 

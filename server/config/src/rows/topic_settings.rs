@@ -217,6 +217,8 @@ pub(crate) const TOPIC: &[Setting] = &[
         .doc("The mirror that wrote this topic, and how the copying ended."),
     topic_row("mirror.sealed.ends", Kind::Text(Form::Offsets), &[])
         .doc("Each partition's end offset at the promotion."),
+    topic_row("mirror.sealed.losses", Kind::Text(Form::Any), &[])
+        .doc("What the failover may have lost, as JSON. `corelog mirror failover` prints it."),
     topic_row("mirror.source", Kind::Text(Form::SourceTopic), &[])
         .doc("The topic of which this one is a copy. A source before Kafka 2.8 has no topic id."),
     topic_row("pinned.cores", Kind::List(Form::CoreRange), &[]).default("").doc(

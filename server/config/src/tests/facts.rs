@@ -205,6 +205,7 @@ fn topic_settings_are_kafkas_and_a_few_of_ours() {
         ("mirror.name", "String", ""),
         ("mirror.sealed", "String", ""),
         ("mirror.sealed.ends", "String", ""),
+        ("mirror.sealed.losses", "String", ""),
         ("mirror.source", "String", ""),
         ("pinned.cores", "List", ""),
         ("write.caching", "Boolean", "false"),
