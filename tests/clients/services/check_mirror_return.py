@@ -1,8 +1,9 @@
 """What a seal and the way back leave of configs, offsets and records."""
 
 import contextlib
+import re
 
-from check_mirror_commands import await_copy, ends, mirror, refused, status
+from check_mirror_commands import await_copy, ends, mirror, open_transaction, refused, status
 from check_mirror_sync import commit, config, offsets, topic
 from check_queues import ask, fill, work
 from check_restore import settings as with_store
@@ -89,6 +90,43 @@ def check_a_first_copy_that_retention_overtakes_starts_again(site):
         await_copy(east, west, "t")
         # A read fails if the start moves while it runs.
         eventually(lambda: len(west.attempt("consume", "t").stdout.split()), 1, "the records")
+
+
+def held_by(node):
+    notes = [one["problem"] for one in status(node)["problems"] if one["kind"] == "group_held"]
+    return re.findall(r"of `(\w+)`", "".join(notes))
+
+
+def check_offsets_wait_for_their_output(site):
+    with sites(site, "held") as (east, west):
+        for name in ("in", "moved", "out"):
+            topic(east, name, 9)
+            commit(east, "g", name, 2)
+        follow(east, west, "in", "moved", "out")
+        eventually(lambda: offsets(west, "in", "g"), [2], "the first offset")
+
+        # The copy has the output, but not its outcome.
+        producer = open_transaction(east, "out")
+        await_copy(east, west, "out")
+        for group, name in (("g", "in"), ("new", "in"), ("g", "moved")):
+            commit(east, group, name, 4)
+        follow(east, west)
+        expect((offsets(west, "in", "g", "new"), held_by(west)), ([2, 0], ["out"]), "undecided")
+        mirror(west, "promote m --topics=moved")
+        expect([offsets(west, name, "g") for name in ("in", "moved")], [[2], [4]], "promoted")
+        producer.commit_transaction(60)
+        eventually(lambda: follow(east, west) and offsets(west, "in", "g"), [4], "decided")
+
+        mirror(west, "limit m 1KiB")
+        for _ in range(5):
+            fill(east, "out", ["x" * 100_000], "--compression=none")
+        commit(east, "g", "in", 7)
+        eventually(lambda: held_by(west), ["out"], "the cause")
+        east.kill()
+        first, later = (mirror(west, "failover m") for _ in range(2))
+        expect(offsets(west, "in", "g"), [4], "the offset after a failover")
+        expect([one["lag_seconds"] > 0 for one in first["losses"]], [True] * 2, "the lags")
+        expect(later["losses"], first["losses"], "the losses in a later run")
 
 
 def check_offsets_that_the_source_deletes_are_deleted(site):
@@ -203,6 +241,9 @@ def check_a_replica_that_is_down_sets_its_end_aside_later(site):
         for node in nodes:
             eventually(lambda it=node: kept(it).count(b"stray"), 2, "the records in truncated/")
         eventually(lambda: nodes[0].attempt("cluster", "verify").returncode, 0, "equal replicas")
+        expect(overrides(nodes[0], "plain"), [], "the overrides")
+        nodes[0].cli("config", "set", "broker", "3", "log.retention.ms=99999999")
+        eventually(lambda: overrides(nodes[0], "plain"), ["retention.ms"], "with a shorter default")
     finally:
         for node in (*nodes, west):
             node.kill()
@@ -217,5 +258,35 @@ def check_an_end_stays_if_compaction_may_have_used_it(site):
         fill(west, "t", ["new"], "--key=other")
         for value in ("stray", "another"):
             fill(east, "t", [value], f"--key={value}")
-        refused(east, f"create m --from={west.bootstrap} --adopt --set-aside", "compaction")
+        commit(east, "g", "t", 3)
+        for flags in ("--dry-run", ""):
+            back = f"create m --from={west.bootstrap} --adopt --set-aside {flags}"
+            refused(east, back, "compaction")
+        expect((offsets(east, "t", "g"), mirror(east, "status")["mirrors"]), ([3], []), "the rest")
         expect(committed(east, "t"), ["old", "stray", "another"], "the records")
+
+
+def check_a_tiered_end_is_set_aside_unless_the_store_has_it(site):
+    without_backups = with_store(site, "tiered-store") | {"remote.log.backup.interval.ms": -1}
+    with sites(site, "tiered", east=without_backups) as (east, west):
+        def roll(name):
+            """Has the store take all but the last record."""
+            east.cli("config", "set", "topic", name, "segment.ms=1")
+            fill(east, name, ["rolled"])
+            east.cli("config", "set", "topic", name, "--unset=segment.ms")
+
+        for name in ("local", "stored"):
+            topic(east, name, 3, "remote.storage.enable=true")
+            roll(name)
+        follow(east, west, "local", "stored")
+        fail_over(west)
+        for name in ("local", "stored"):
+            fill(west, name, ["new"])
+            fill(east, name, ["stray"], "--compression=none")
+        roll("stored")
+        back = f"create m --from={west.bootstrap} --adopt --set-aside"
+        preview = ("mirror", *back.split(), "--dry-run")
+        eventually(lambda: "remote store" in east.attempt(*preview).stderr, True, "the refusal")
+        [tail] = mirror(east, f"{back} --topics=local")["set_aside"]
+        expect((tail["from"], tail["end"], kept(east).count(b"stray")), (4, 5, 1), "the end")
+        eventually(lambda: committed(east, "local"), committed(west, "local"), "the records")

@@ -464,18 +464,21 @@ def check_rights_and_acls(site):
             source.cli("acl", "remove", "--principal", "alice", "--cluster", "--yes")
             mirror.reports("denied", "the cluster")
             source.allow("alice", "--operation", "describe", "--cluster")
-            topic(source, "shop-moved")
-            mirror.follows(lambda: len(mirror.status()["topics"]), 2, "the topics")
-            said = target.cli("mirror", "failover", "shop", "--topics", "shop-moved")
-            assert "ACLs stop following" in said, said
-            target.allow("erin", "--operation", "read", "--topic", "shop-moved")
-            refuses(target, mirror.create, "leave out --acls")
-            renewal = [word for word in mirror.create if word != "--acls"]
-            target.cli(*renewal)
-            assert "erin" in listed(), "an update after a seal has deleted an ACL"
-            target.cli("topic", "delete", "shop-moved")
-            target.cli(*renewal)
-            assert "erin" in listed(), "a round without sealed topics has deleted an ACL"
+        topic(source, "shop-moved")
+        source.allow("dave", "--consumer", "--topic", "shop", "--group", "billing")
+        mirror.follows(lambda: (len(mirror.status()["topics"]), "dave" in listed()), (2, True),
+                       "a topic and a right")
+        said = target.cli("mirror", "failover", "shop", "--topics", "shop-moved")
+        assert "still follows the source" in said, said
+        target.cli("topic", "create", "successor")
+        target.allow("erin", "--consumer", "--topic", "shop-moved", "--topic", "successor",
+                     "--group", "moved")
+        source.cli("acl", "remove", "--principal", "dave", "--yes")
+        mirror.follows(lambda: "dave" in listed(), False, "a revocation after a seal")
+        mirror.reports("acl_omitted", "`User:erin` on group `moved`")
+        target.cli("topic", "delete", "shop-moved")
+        mirror.follows(lambda: "shop-moved" in listed(), False, "a topic that is mirrored again")
+        assert "successor" in listed() and "moved" in listed(), "a local application lost its ACLs"
         target.cli("mirror", "failover", "shop")
     target.cli("produce", "shop", input="written\n", user="bob")
     back = ("--from-config", target.command()[-1], "--acls", "--adopt")

@@ -49,6 +49,9 @@ def check_after_a_failover(site):
             await_copy(source, copy, topic)
 
         def synced():
+            # An update waits for a round. A group that is held back has other offsets.
+            if any(one["kind"] == "group_held" for one in mirror(copy, "create m")["problems"]):
+                return set()
             return {one["name"] for one in ask(copy, "group", "list")["groups"]}
 
         eventually(lambda: {"jobs", "jobs.redrive"} <= synced(), True, "the groups")

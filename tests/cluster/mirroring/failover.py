@@ -49,14 +49,16 @@ def fail_over(mirror: Mirror) -> None:
         source.admin.create(topic, SPREAD_REPLICAS)
     writers = write_all(source, "first")
     commit_idle_group(source.admin)
-    for topic in (DECIDED, UNDECIDED):
-        assert not writers[topic].send(topic, "open")
     mirror.create()
     mirror.await_copy(TOPICS)
     assert (errors := Writer(target).send(LEDGER, "early")) == ["POLICY_VIOLATION"], errors
     # In the empty partitions the group is ahead of the copy.
     until(lambda: require((found := target.admin.committed(IDLE_GROUP, LEDGER, INDEXES))
                           == [1, 0, 0], f"the group is at {found}"))
+    # Only now, since offsets wait for open transactions.
+    for topic in (DECIDED, UNDECIDED):
+        assert not writers[topic].send(topic, "open")
+    mirror.await_copy(TOPICS)
     with mirror.cut():
         writers[LEDGER].write(LEDGER, "unmirrored")
         writers[DECIDED].commit()
