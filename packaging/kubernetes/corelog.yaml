@@ -169,8 +169,6 @@ spec:
               value: "3"
             - name: CORELOG_LISTENERS
               value: PLAINTEXT://:9092,CONTROLLER://:9093
-            - name: CORELOG_MIN_INSYNC_REPLICAS
-              value: "2"
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: controller, containerPort: 9093}

@@ -186,6 +186,24 @@ def an_upgrade_keeps_no_controller_from_its_volume():
         assert done.returncode == bool(remedy) and remedy in done.stderr, done.stderr
 
 
+def no_size_pins_a_minimum_and_shrinking_needs_none():
+    for nodes in 1, 2, 3:
+        [container] = pod_of(rendered({"nodes": nodes, "controllers": 1})["logs"])["containers"]
+        assert "CORELOG_MIN_INSYNC_REPLICAS" not in {one["name"] for one in container["env"]}
+    two = json.loads(status(racks=[None] * 2))
+    del two["quorum"]["voters"][1]
+    two["nodes"][1] |= {"drained": True, "replicas": 0}
+    for answer, refusal in (
+            ("echo there is no setting min.insync.replicas of the cluster; exit 1", ""),
+            ('''echo '{"value": "2"}' ''', "min.insync.replicas=1"),
+            ("echo no response; exit 1", "no response")):
+        with cluster((0, json.dumps(two, indent=2))) as home:
+            install(home, {"corelog": f'[ "$1" != config ] || {{ {answer}; exit; }}\n'
+                                      + PROGRAMS["corelog"]})
+            done = before(home, {"nodes": 1, "controllers": 1}, {"spec": {"replicas": 2}})
+        assert done.returncode == bool(refusal) and refusal in done.stderr, done.stderr
+
+
 def project(home, pod, secret):
     """Does the kubelet's work for the Secret, which is None while it does not exist."""
     [volume] = (one for one in pod["volumes"] if one["name"] == "tls")
@@ -253,6 +271,7 @@ TESTS = [
     a_stopping_pod_waits_for_its_peers,
     pods_return_to_their_zones_and_controllers_are_spread,
     an_upgrade_keeps_no_controller_from_its_volume,
+    no_size_pins_a_minimum_and_shrinking_needs_none,
     the_first_hook_needs_no_secret_and_hooks_have_a_deadline,
     a_node_follows_its_secret_in_either_form,
     openshift_assigns_the_group,

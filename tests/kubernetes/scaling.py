@@ -111,7 +111,7 @@ def one_node_grows_to_three(cluster):
             consumer = Consumer(ledger.client | {"group.id": "readers"})
             consumer.commit(offsets=[TopicPartition("ledger", 0, 1)], asynchronous=False)
             consumer.close()
-            assert "min.insync.replicas=2" in site.deploy(nodes=3, controllers=3)
+            assert "--replication-factor 3" in site.deploy(nodes=3, controllers=3)
             site.settle()
             for topic in "ledger", "__consumer_offsets":
                 site.corelog(f"topic alter {topic} --replication-factor 3")
@@ -132,6 +132,7 @@ def installs_over_pods_and_volumes_are_guarded(cluster):
             site.refuses("with and without TLS", *adopt, security={"tlsSecret": "tls"})
             # Without a release in Helm's history, the next attempt is an install again.
             site.kubectl("delete", "secrets", "--selector=owner=helm")
+            site.corelog("config set broker all min.insync.replicas=2")
             site.refuses("min.insync.replicas=1", *adopt, nodes=1, controllers=1)
             # Here the failed release stays, as it does for a user.
             site.deploy(*adopt, nodes=4)

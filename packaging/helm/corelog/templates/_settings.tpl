@@ -55,7 +55,8 @@ node.principals: {{ printf "*=%s" $node | quote }}
 {{- end -}}
 
 {{/* All that the chart sets. From three nodes on, their number changes nothing here, so that
-scaling restarts no pod. */}}
+scaling restarts no pod. min.insync.replicas is left to its default, since a cluster would store the
+value of its first size. */}}
 {{- define "corelog.settings" -}}
 {{- $v := .Values -}}
 {{- include "corelog.listeners" . }}
@@ -63,7 +64,6 @@ scaling restarts no pod. */}}
 {{ include "corelog.security" $v.security }}
 {{- end }}
 default.replication.factor: {{ min 3 $v.nodes | quote }}
-min.insync.replicas: {{ ge (int $v.nodes) 3 | ternary 2 1 | quote }}
 {{- if lt (int $v.nodes) 3 }}
 offsets.topic.replication.factor: {{ quote $v.nodes }}
 transaction.state.log.replication.factor: {{ quote $v.nodes }}
