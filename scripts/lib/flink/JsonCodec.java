@@ -18,10 +18,12 @@ import java.io.OutputStream;
 import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.math.MathContext;
+import java.time.Instant;
 import java.time.LocalDate;
 import java.time.LocalDateTime;
 import java.time.LocalTime;
 import java.time.OffsetDateTime;
+import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.util.Base64;
 import java.util.Comparator;
@@ -206,6 +208,27 @@ final class JsonCodec implements Codec {
       }
     });
     return object;
+  }
+
+  /** A value of a record without a schema. A timestamp has a zone only if its type has one. */
+  static JsonNode plain(Object value) {
+    if (value instanceof List<?> list) {
+      return MAPPER.createArrayNode().addAll(list.stream().map(JsonCodec::plain).toList());
+    }
+    if (value instanceof Map<?, ?> map) {
+      var object = MAPPER.createObjectNode();
+      map.forEach((key, one) -> {
+        String name = Refusal.exactly(key, "the name of a property", () -> (String) key);
+        object.set(name, Refusal.within(name, () -> plain(one)));
+      });
+      return object;
+    }
+    Object shown = value instanceof LocalDateTime local
+        ? DateTimeFormatter.ISO_LOCAL_DATE_TIME.format(local)
+        : value instanceof Instant at
+        ? DateTimeFormatter.ISO_OFFSET_DATE_TIME.format(at.atOffset(ZoneOffset.UTC)) : value;
+    return shown == null ? MAPPER.nullNode() : shown instanceof String text ? TextNode.valueOf(text)
+        : Refusal.exactly(shown, "JSON", () -> scalar(shown));
   }
 
   /** Where the schema allows more than strings, a STRING may be JSON text. */

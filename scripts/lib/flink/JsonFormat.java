@@ -1,17 +1,16 @@
 package corelog.flink;
 
 import java.io.IOException;
-import java.util.Map;
 import java.util.Set;
 import org.apache.flink.api.common.serialization.DeserializationSchema;
 import org.apache.flink.api.common.serialization.SerializationSchema;
 import org.apache.flink.api.common.typeinfo.TypeInformation;
 import org.apache.flink.configuration.ConfigOption;
-import org.apache.flink.configuration.Configuration;
 import org.apache.flink.configuration.ReadableConfig;
 import org.apache.flink.table.connector.ChangelogMode;
 import org.apache.flink.table.connector.format.DecodingFormat;
 import org.apache.flink.table.connector.format.EncodingFormat;
+import org.apache.flink.table.connector.sink.DynamicTableSink;
 import org.apache.flink.table.connector.source.DynamicTableSource;
 import org.apache.flink.table.data.RowData;
 import org.apache.flink.table.factories.DeserializationFormatFactory;
@@ -24,8 +23,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The format `corelog-json`, for JSON without a schema. It writes with Flink's `json` format, but
- * that one would read 19.99 as the integer 19, and "yes" as FALSE.
+ * The format `corelog-json`, for JSON without a schema. Flink's `json` format would read 19.99 as
+ * the integer 19 and "yes" as FALSE, and write a TIME without its milliseconds.
  */
 public final class JsonFormat implements DeserializationFormatFactory, SerializationFormatFactory {
   private static final Logger LOG = LoggerFactory.getLogger(JsonFormat.class);
@@ -58,10 +57,30 @@ public final class JsonFormat implements DeserializationFormatFactory, Serializa
   public EncodingFormat<SerializationSchema<RowData>> createEncodingFormat(
       DynamicTableFactory.Context table, ReadableConfig options) {
     FactoryUtil.validateFactoryOptions(this, options);
-    return FactoryUtil
-        .discoverFactory(table.getClassLoader(), SerializationFormatFactory.class, "json")
-        .createEncodingFormat(
-            table, Configuration.fromMap(Map.of("timestamp-format.standard", "ISO-8601")));
+    return new Encoding(table.getObjectIdentifier().getObjectName());
+  }
+
+  private record Encoding(String table) implements EncodingFormat<SerializationSchema<RowData>> {
+    @Override
+    public Encoder createRuntimeEncoder(DynamicTableSink.Context context, DataType type) {
+      return new Encoder(table, (RowType) type.getLogicalType());
+    }
+
+    @Override
+    public ChangelogMode getChangelogMode() {
+      return ChangelogMode.insertOnly();
+    }
+  }
+
+  private record Encoder(String table, RowType columns) implements SerializationSchema<RowData> {
+    @Override
+    public byte[] serialize(RowData row) {
+      try {
+        return JsonCodec.MAPPER.writeValueAsBytes(JsonCodec.plain(Rows.fields(row, columns)));
+      } catch (IOException | RuntimeException error) {
+        throw Refusal.ofJob("write", table, error, "");
+      }
+    }
   }
 
   private record Decoding(String table, boolean skipsErrors)

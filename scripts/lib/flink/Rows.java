@@ -20,8 +20,10 @@ import org.apache.flink.table.data.StringData;
 import org.apache.flink.table.data.TimestampData;
 import org.apache.flink.table.types.logical.ArrayType;
 import org.apache.flink.table.types.logical.DecimalType;
+import org.apache.flink.table.types.logical.IntType;
 import org.apache.flink.table.types.logical.LogicalType;
 import org.apache.flink.table.types.logical.MapType;
+import org.apache.flink.table.types.logical.MultisetType;
 import org.apache.flink.table.types.logical.RowType;
 import org.apache.flink.table.types.logical.utils.LogicalTypeChecks;
 import org.apache.flink.table.types.logical.utils.LogicalTypeUtils;
@@ -126,6 +128,8 @@ final class Rows {
       case TIMESTAMP_WITH_LOCAL_TIME_ZONE -> ((TimestampData) data).toInstant();
       case ARRAY -> elements((ArrayData) data, ((ArrayType) type).getElementType());
       case MAP -> entries((MapData) data, (MapType) type);
+      case MULTISET -> entries(
+          (MapData) data, new MapType(((MultisetType) type).getElementType(), new IntType()));
       case ROW -> fields((RowData) data, (RowType) type);
       default -> throw new Refusal("no schema has the type " + type + "; cast the column");
     };
