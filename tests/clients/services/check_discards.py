@@ -89,19 +89,26 @@ def leave_work(node, partitions):
 
 def expect_work_done(nodes, partitions):
     node = nodes[0]
-    eventually(lambda: "does not exist" in delayed(node)[1], True, "the finding")
+
+    def scraped(value):
+        """A scrape has a survey of lag, which a busy broker otherwise makes rarely."""
+        return sum(discarded(one, "deleted") for one in nodes), value()
+
+    eventually(lambda: scraped(lambda: "does not exist" in delayed(node)[1]), (partitions, True),
+               "the deleted jobs and the finding")
     assert delayed(node)[0], "the status is healthy"
     dead_letters(node, "held")
+    eventually(lambda: scraped(lambda: (depth(node, "held"), depth(node, "idle"))),
+               (partitions, (0, 0)), "the deleted jobs and the depths")
     await_letters(node, "held", partitions)
-    eventually(lambda: sum(discarded(one, "deleted") for one in nodes), partitions, "the count")
     assert any('"idle" has discarded 1 job' in one.logged() for one in nodes)
-    eventually(lambda: (depth(node, "held"), depth(node, "idle")), (0, 0), "the depths")
 
 
 def check_no_worker_is_needed_after_a_restart(site):
     node = site.node("discards-restart", QUICK)
     leave_work(node, 1)
     node.broker.restart()
+    eventually(lambda: "does not exist" in delayed(node)[1], True, "the finding without a scrape")
     node.cli("topic", "delete-records", "idle", "--before", "end")
     expect_work_done([node], 1)
     node.kill()

@@ -30,6 +30,9 @@ use crate::traffic::{ShardTraffic, Traffic};
 /// How long a scrape waits for the controller. The broker's metrics are served without it.
 const CONTROLLER_WAIT: Duration = Duration::from_secs(2);
 
+/// How long a scrape has queues loaded. The recorder's survey has no such limit.
+const LOAD_WAIT: Duration = Duration::from_millis(500);
+
 /// A scrape of the whole process.
 pub struct NodeScrape {
     /// `None` if the node runs no broker, or runs a controller while its broker starts or stops.
@@ -160,8 +163,7 @@ impl Collector {
     }
 
     /// The lag of groups, with the seconds that the rotation reads, the bytes of all logs, and the
-    /// [coordinators](Self::coordinators) at the start of the survey. Also has the queues loaded
-    /// that the survey finds [`unattended`].
+    /// [coordinators](Self::coordinators) at the start of the survey.
     pub(super) async fn backlog(
         &self,
         rotation: &mut Rotation,
@@ -170,9 +172,7 @@ impl Collector {
         let mut previous = self.previous.lock().await;
         let first = shards.ask(0, Question::Snapshot).await?;
         let logs = logs::survey(shards, &first.image, self.is_clustered, 0).await?;
-        let mut lag = self.lag(shards, &first, &logs, &mut previous, Some(rotation)).await?;
-        let queues = std::mem::take(&mut lag.unattended);
-        unattended::load(shards, &first.image, previous.leaders.as_mut(), queues).await;
+        let lag = self.lag(shards, &first, &logs, &mut previous, Some(rotation)).await?;
         Ok((lag, logs.bytes, self.coordinators(&first.image)))
     }
 
@@ -290,6 +290,7 @@ impl Collector {
         disk::call(move || Some(monitor.with_file_findings(found))).await.unwrap_or(of_shards)
     }
 
+    /// Also has the queues loaded that the survey finds [`unattended`].
     async fn lag(
         &self,
         shards: &Shards,
@@ -305,6 +306,12 @@ impl Collector {
         let listed = if rotation.is_some() { Listed::Behind } else { Listed::Largest };
         let mut lag =
             groups::survey(shards, image, logs, leaders.as_mut(), topic, most, listed).await?;
+        let queues = std::mem::take(&mut lag.unattended);
+        let load = unattended::load(shards, image, leaders.as_mut(), queues);
+        match rotation {
+            Some(_) => load.await,
+            None => timeout(LOAD_WAIT, load).await.unwrap_or_default(),
+        }
         ages.fill(shards, leaders.as_mut().zip(Some(&**image)), now.wall, &mut lag, rotation).await;
         Ok(lag)
     }
