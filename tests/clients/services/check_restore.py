@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import subprocess
+import time
 
 from check_mirrored_schemas import LEAP, new_id
 from check_queues import ask, fields, fill, queue, work
@@ -492,6 +493,36 @@ def open_ends(site):
     new.kill()
 
 
+def offsets_behind_their_output(site):
+    """The node dies just after it has saved the offsets, between two uploads of the output."""
+    store = site.directory / "behind"
+    own = settings(site, "behind") | {"remote.log.backup.interval.ms": 4_000}
+    old = site.node("behind-old", own | {"offsets.topic.num.partitions": 1})
+    old.cli("topic", "create", "plain", "--partitions", "1")
+    fill(old, "plain", range(10_000))
+    old.cli("group", "reset", "copiers", "--topic", "plain", "--to", "earliest")
+    time.sleep(2)
+    old.cli("topic", "create", "output", "--partitions", "1")
+    config = old.kafka_config() | {"log_level": 0}
+    producer, consumer = Producer(config), Consumer(config | {"group.id": "copiers"})
+    manifest, versions = folder(store, old, "__consumer_offsets") / "0/manifest", set()
+    for offset in range(1, 10_000):
+        producer.produce("output", str(offset))
+        expect(producer.flush(30), 0, "the unsent records")
+        consumer.commit(offsets=[TopicPartition("plain", 0, offset)], asynchronous=False)
+        versions.add(manifest.exists() and manifest.read_bytes())
+        if len(versions) == 5:
+            break
+        time.sleep(0.05)
+    consumer.close()
+    old.kill()
+    new = site.node("behind-new", own)
+    new.cli(*RESTORE)
+    offset = ask(new, "group", "describe", "copiers")["partitions"][0]["committed"]
+    assert 0 < offset <= len(records(new, "output")), f"the group is at {offset}"
+    new.kill()
+
+
 def a_killed_runner_of_held_leaders(site):
     """The tiered partitions that the dead node has led alone get unclean elections."""
     own = settings(site, "held")
@@ -541,6 +572,7 @@ def status(node):
 
 
 if os.environ.get("RESTORE_FULL"):
+    check_offsets_behind_their_output = offsets_behind_their_output
     check_a_killed_runner_of_held_leaders = a_killed_runner_of_held_leaders
     check_a_deletion_beside_a_follower_that_waits = a_deletion_beside_a_follower_that_waits
     check_open_ends, check_each_damage, check_between_sizes = open_ends, each_damage, between_sizes
