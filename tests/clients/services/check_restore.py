@@ -65,9 +65,11 @@ def populate(node):
     transact(node, "commit", "abort", "commit", "abort")
 
 
-def records(node, topic):
+def records(node, topic, code=0):
     flags = ("--from", "earliest", "--isolation-level", "read_committed", "-o", "json")
-    lines = node.cli("consume", topic, *flags).splitlines()
+    done = node.attempt("consume", topic, *flags)
+    expect(done.returncode, code, f"the exit code of a read: {done.stderr}")
+    lines = done.stdout.splitlines()
     names = ("partition", "offset", "timestamp", "key", "value")
     return sorted(fields(json.loads(line), *names) for line in lines)
 
@@ -468,7 +470,8 @@ def open_ends(site):
     producers[1].abort_transaction(30)
     consumer.close()
     del producer, producers
-    before = {topic: records(old, topic) for topic in TOPICS}
+    # The open transaction cuts these reads short.
+    before = {topic: records(old, topic, code=1) for topic in TOPICS}
     old.kill()
     old.configure(own)
     old.start()
