@@ -135,7 +135,19 @@ impl Facts<'_> {
             let fact = format!("broker {} does not support {KRAFT_VERSION} 1", broker.id.0);
             Refusal::new(fact, "upgrade or decommission it")
         });
-        unsupported.chain(old).chain(self.mirror()).chain(self.tiering()).collect()
+        let of_apache = [self.mirror(), self.tiering(), self.minimum()];
+        unsupported.chain(old).chain(of_apache.into_iter().flatten()).collect()
+    }
+
+    /// Kafka's default is 1 for all topics, where Corelog's is 2 for those with three replicas.
+    fn minimum(&self) -> Option<Refusal> {
+        let is_set = self.image().broker_configs(None).contains_key("min.insync.replicas");
+        (!is_set && !self.target.is_corelog()).then(|| {
+            Refusal::new(
+                "the cluster has no min.insync.replicas of its own, so Kafka would lower it to 1",
+                "run `corelog config set broker all min.insync.replicas=2`, or choose a value",
+            )
+        })
     }
 
     /// Apache's controllers hold no leaders, and would admit brokers that cannot read the store.

@@ -44,6 +44,7 @@ fn an_apache_controllers_file_is_read_or_refused_by_its_cause() {
 struct Case {
     level: i16,
     has_mirror: bool,
+    has_minimum: bool,
     /// That of a topic, in a cluster with a store.
     tiering: &'static str,
     logs: usize,
@@ -75,12 +76,16 @@ impl Case {
         for record in [tiered::config_record(tiered::OWNER, Some("a")), topic, enable] {
             image.replay(&record).unwrap();
         }
-        if self.has_mirror {
+        let configs = [
+            (self.has_mirror, "mirror.dr.bootstrap.servers", "a:1"),
+            (self.has_minimum, "min.insync.replicas", "2"),
+        ];
+        for (_, name, value) in configs.into_iter().filter(|(is_set, ..)| *is_set) {
             let config = ConfigRecord {
                 resource: ConfigResource::Broker,
                 resource_name: String::new(),
-                name: "mirror.dr.bootstrap.servers".to_owned(),
-                value: Some("a:1".to_owned()),
+                name: name.to_owned(),
+                value: Some(value.to_owned()),
             };
             image.replay(&Record::Config(config)).unwrap();
         }
@@ -106,13 +111,14 @@ impl Case {
 
 #[test]
 fn each_precondition_fails_alone() {
-    const MIGRATED: u64 = 4 + OFFSET_LEAP;
+    const MIGRATED: u64 = 5 + OFFSET_LEAP;
     const SILENT: Port = Port::Unreachable(String::new());
     type Change = fn(&mut Case);
     let rows: &[(Change, &str)] = &[
         (|_| {}, ""),
         (|it| it.level = 21, "features"),
         (|it| it.has_mirror = true, "features"),
+        (|it| it.has_minimum = false, "features"),
         (|it| it.tiering = "true", "features"),
         (|it| it.logs = 1, "majority"),
         (|it| (it.logs, it.founder) = (1, 2), ""),
@@ -123,7 +129,7 @@ fn each_precondition_fails_alone() {
         (|it| (it.level, it.founder, it.view().applied) = (21, 2, MIGRATED), ""),
         (|it| it.port = SILENT, "stopped"),
         (|it| (it.port, it.skipped) = (SILENT, &[2]), ""),
-        (|it| (it.view().applied, it.skipped) = (5, &[7]), "current"),
+        (|it| (it.view().applied, it.skipped) = (6, &[7]), "current"),
         (|it| it.view().applied = MIGRATED, "current"),
         (|it| it.broker = Err(String::new()), "brokers"),
         (|it| (it.broker, it.skipped) = (Err(String::new()), &[7]), ""),
@@ -138,6 +144,7 @@ fn each_precondition_fails_alone() {
         let mut case = Case {
             level: 30,
             has_mirror: false,
+            has_minimum: true,
             tiering: "false",
             logs: 2,
             founder: 1,
