@@ -93,6 +93,8 @@ pub(super) fn expire(
     step
 }
 
+/// Local records expire by whole segments. A start that crept through a segment, object by object,
+/// would have every replica trim that segment again and again.
 fn expire_objects(
     (remote, objects): (&RemoteLog, &[ObjectRef]),
     position: Option<Boundary>,
@@ -106,7 +108,9 @@ fn expire_objects(
     let only_local = policy::bytes_from(log, remote.end, position).saturating_sub(volatile);
     let size = remote.bytes + only_local;
     let mut excess = retention.bytes.map_or(0, |most| size.saturating_sub(most));
-    for object in objects.iter().take_while(|object| object.end <= committed) {
+    let may_go =
+        |object: &&ObjectRef| object.name.base < v.local_start() && object.end <= committed;
+    for object in objects.iter().take_while(may_go) {
         let bytes = u64::from(object.bytes);
         if object.end > expired.from {
             match retention.ms.filter(|most| age(object, remote.saved, v.time) > *most) {

@@ -17,15 +17,18 @@ fn aged(configs: Configs<'_>) -> Node {
 #[test]
 fn retention_covers_both_tiers_and_counts_each_byte_once() {
     let batches = |count: u64, more: u64| (count * BATCH_BYTES + more).to_string();
+    // The limit; the start if only objects of two records are left, and with segments of four.
     let rows = [
-        ("retention.bytes", batches(15, 1), 0),
-        ("retention.bytes", batches(15, 0), 2),
-        ("retention.bytes", batches(3, 0), 14),
-        ("retention.ms", "50000".to_owned(), 8),
-        ("retention.ms", "1000".to_owned(), 17),
+        ("retention.bytes", batches(15, 1), [0, 0]),
+        ("retention.bytes", batches(15, 0), [2, 0]),
+        ("retention.bytes", batches(13, 1), [2, 0]),
+        ("retention.bytes", batches(13, 0), [4, 4]),
+        ("retention.bytes", batches(3, 0), [14, 12]),
+        ("retention.ms", "50000".to_owned(), [8, 8]),
+        ("retention.ms", "1000".to_owned(), [17, 17]),
     ];
-    for (name, value, start) in &rows {
-        for local in [EVICT, ("local.retention.bytes", "-1")] {
+    for (name, value, starts) in &rows {
+        for (local, start) in [EVICT, ("local.retention.bytes", "-1")].into_iter().zip(starts) {
             let mut node = aged(&[local]);
             node.elect(1, LeaderRecovery::Recovered);
             node.configure(&[(name, value)]);
