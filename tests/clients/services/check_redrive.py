@@ -1,5 +1,6 @@
 """Each rejected job gets a dead letter, and a redrive sends that job once, and nothing else."""
 
+import base64
 import contextlib
 import functools
 import json
@@ -99,7 +100,7 @@ def check_a_refused_letter_is_named_and_passed(site):
     node = single(site)
     create_schemas(node)
     name, guid = new_queue(node, "refused", COPIES), uuid.uuid4()
-    register(connect(node), f"{name}-value", 1, guid=str(guid))
+    register(connect(node), f"{name}-value", 1, md5=base64.b64encode(guid.bytes).decode())
     in_header = {"value": "h", "headers": {"__value_schema_id": b"\1" + guid.bytes}}
     jobs = [framed(1, b"a"), b"bad", b"worse", framed(1, b"b")]
     write(node, name, [in_header, *({"value": job} for job in jobs)])
