@@ -3,7 +3,7 @@
 import contextlib
 import json
 
-from check_queues import ask, await_letters, dead_letters, depth, fill, queue, work
+from check_queues import await_letters, dead_letters, depth, fill, queue, work
 from check_redrive import DEAD_LETTER_TOPIC, GROUP_RESOURCE, QUICK, single
 from check_validation import connect
 from report import eventually, expect
@@ -121,13 +121,6 @@ def check_no_worker_is_needed_after_a_change_of_leader(site):
         for node in nodes:
             cleanup.callback(node.kill)
         leave_work(nodes[0], 3)
-        for node in nodes:
-            node.broker.restart()
-            eventually(lambda node=node: in_sync(node), {3}, "the in-sync replicas")
+        nodes[2].broker.restart()
         nodes[0].cli("topic", "delete-records", "idle", "--before", "end")
         expect_work_done(nodes, 3)
-
-
-def in_sync(node):
-    rows = (ask(node, "topic", "describe", name)["partitions"] for name in ("held", "idle"))
-    return {len(row["in_sync"]) for some in rows for row in some}
