@@ -100,16 +100,20 @@ impl Log {
         (dirt.share > 0 && is_due && is_sound()).then_some(dirt)
     }
 
+    /// Whether compaction may have removed records of this log.
+    pub(crate) fn was_compacted(&self) -> bool {
+        // A segment that begins before the log does may only have been trimmed.
+        let start = self.watermarks.log_start();
+        let is_rewritten = |one: &Segment| one.generation.cleaning > 0 && one.base >= start;
+        self.cleaning.cleaned.max(self.cleaning.purged) > start
+            || self.segments.iter().any(is_rewritten)
+    }
+
     /// Whether compaction may have removed records in favour of those from `from` on. It never
     /// reads the active segment, but another replica may have closed that one already.
     #[must_use]
     pub fn may_have_superseded(&self, from: Offset) -> bool {
-        // A segment that begins before the log does may only have been trimmed.
-        let (start, Cleaning { cleaned, purged, .. }) =
-            (self.watermarks.log_start(), &self.cleaning);
-        let is_rewritten = |one: &Segment| one.generation.cleaning > 0 && one.base >= start;
-        let was_compacted = *cleaned.max(purged) > start || self.segments.iter().any(is_rewritten);
-        (self.config.compaction.compacts || was_compacted)
+        (self.config.compaction.compacts || self.was_compacted())
             && (self.is_replicated() && from < self.watermarks.end().offset
                 || self.segments.last().is_some_and(|active| from < active.base))
     }

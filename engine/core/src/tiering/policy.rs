@@ -123,9 +123,3 @@ pub(super) fn bytes_from(log: &Log, offset: Offset, known: Option<Boundary>) -> 
     };
     log.size_from(offset).saturating_sub(before)
 }
-
-/// Whether compaction may have removed records of this log.
-pub(super) fn was_compacted(log: &Log) -> bool {
-    log.purged_offset() > log.watermarks().log_start()
-        || Spans(log).segments().iter().any(|segment| segment.generation.cleaning > 0)
-}

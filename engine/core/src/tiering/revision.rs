@@ -6,7 +6,6 @@ use crate::id::Offset;
 use crate::log::Tiers;
 use crate::remote::manifest::{Manifest, Purpose, RemoteLog};
 use crate::tiering::objects::PageReader;
-use crate::tiering::policy;
 use crate::tiering::upload::{Prefix, Uploader};
 use crate::tiering::visit::{Step, Visit};
 
@@ -23,7 +22,7 @@ pub(super) fn is_outdated(copy: &RemoteLog, is_extended: bool, v: &Visit<'_, '_>
     let log = v.log();
     if v.policy.is_tiered {
         // Readers must find the same records in both tiers.
-        let is_compacted = copy.compacted > copy.start || policy::was_compacted(log);
+        let is_compacted = copy.compacted > copy.start || log.was_compacted();
         return copy.start > v.local_start() || (is_compacted && !copy.objects.is_empty());
     }
     let misses_purged = !is_extended && copy.end < log.purged_offset();

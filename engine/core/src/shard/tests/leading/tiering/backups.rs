@@ -154,6 +154,24 @@ fn a_backup_and_a_tiered_log_share_their_objects() {
 }
 
 #[test]
+fn a_trimmed_log_keeps_its_backup_when_it_is_tiered() {
+    let mut plan = plan();
+    plan.limits.erase_interval_ms = 1_000;
+    let mut node = Node::of_plan(plan, Some(with_backups()), &[]);
+    node.own(MemoryStore::default());
+    node.write(9);
+    node.run(BACKUP_MS + 1_000);
+    node.delete_before(1);
+    node.run(5_000);
+    assert_eq!(node.log().size(), 8 * BATCH_BYTES, "the first segment is trimmed");
+    node.requests.clear();
+    node.configure(&[ON]);
+    node.run(3_000);
+    assert_eq!((node.manifest().purpose, node.puts(".log")), (Purpose::Tiered, 0));
+    node.assert_stored(1..9, "tiered");
+}
+
+#[test]
 fn a_replacement_is_not_appended_to_a_new_tiered_manifest() {
     let (mut node, manifest) = (Node::with(with_backups(), &[]), keys::manifest(own()));
     node.write(9);
