@@ -1,5 +1,6 @@
 //! Replays the coordinators' logs into offsets and share state, and lowers both to the restored
-//! ends: a position beyond an end would skip new records.
+//! ends: a position beyond an end would skip new records. An offset below a restored start is
+//! raised, or its consumer might begin at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,6 +37,8 @@ pub(crate) struct Positions {
     pub(crate) shares: Vec<(ShareKey, Progress)>,
     /// The groups and queues with a position beyond a restored end.
     pub(crate) lowered: Vec<String>,
+    /// The groups with an offset below a restored start.
+    pub(crate) raised: BTreeSet<String>,
 }
 
 impl Positions {
@@ -46,6 +49,7 @@ impl Positions {
             found.offsets.extend(one.offsets);
             found.shares.extend(one.shares);
             lowered.extend(one.lowered);
+            found.raised.extend(one.raised);
         }
         found.lowered.extend(lowered);
         let mut groups =
@@ -63,6 +67,10 @@ impl Positions {
         if !found.lowered.is_empty() {
             let names = some(&found.lowered);
             report.changed.insert(format!("offsets are lowered to the restored ends: {names}"));
+        }
+        if !found.raised.is_empty() {
+            let names = some(&Vec::from_iter(&found.raised));
+            report.changed.insert(format!("offsets are raised to the restored starts: {names}"));
         }
         found
     }
@@ -137,9 +145,13 @@ impl Replay {
             let is_same_topic = *committed.topic.get_or_insert(topic.id) == topic.id;
             let Some(log) = log.filter(|_| is_same_topic) else { continue };
             // The checkpoints and marks of mirrors are offsets at their sources.
-            if committed.offset > log.end && !is_reserved_group(key.group.as_str()) {
+            let is_local = !is_reserved_group(key.group.as_str());
+            if is_local && committed.offset > log.end {
                 committed.offset = log.end;
                 positions.lowered.push(key.group.to_string());
+            } else if is_local && (Offset::ZERO..log.start).contains(&committed.offset) {
+                committed.offset = log.start;
+                positions.raised.insert(key.group.to_string());
             }
             positions.offsets.push((key, committed));
         }

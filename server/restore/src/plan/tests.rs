@@ -289,11 +289,14 @@ fn records_that_expire_by_age_get_a_day_and_old_ones_are_named() {
 }
 
 #[test]
-fn offsets_follow_their_transactions_and_stop_at_the_end() {
+fn offsets_follow_their_transactions_and_stay_within_the_log() {
     // `t` commits in a transaction, `x` deletes, and `o` names another topic id.
+    let mut topics = [planned("t", "", Purpose::Backup)];
+    topics[0].logs[0].start = Offset(3);
     for (log, expected) in [
         ("p3 p5", Some(5)),
         ("p99", Some(10)),
+        ("p1", Some(3)),
         ("p3 x0", None),
         ("o3", None),
         ("p3 t5", Some(3)),
@@ -322,8 +325,10 @@ fn offsets_follow_their_transactions_and_stop_at_the_end() {
             };
             replay.add(&bytes, Offset::ZERO).expect("valid records");
         }
-        let positions = replay.positions(&[planned("t", "", Purpose::Backup)]);
+        let mut report = Report::default();
+        let positions = Positions::join(vec![replay.positions(&topics)], &mut report);
         assert_eq!(positions.offsets.first().map(|(_, one)| one.offset.0), expected, "{log}");
+        assert_eq!(report.changed.iter().any(|line| line.contains("raised")), log == "p1");
     }
 }
 
@@ -404,7 +409,7 @@ fn share_state_stops_at_the_end() {
             let key = OffsetKey { group: group.into(), topic: "t".into(), partition: 0 };
             let (offsets, shares) = (vec![(key, commit(1))], positions.shares.clone());
             let (part, mut report) =
-                (Positions { offsets, shares, lowered: Vec::new() }, Report::default());
+                (Positions { offsets, shares, ..Positions::default() }, Report::default());
             let joined = Positions::join(vec![part], &mut report);
             assert_eq!([joined.shares.len(), report.queues, 1 - report.lost.len()], [kept; 3]);
         }
