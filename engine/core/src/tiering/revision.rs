@@ -26,10 +26,11 @@ pub(super) fn is_outdated(copy: &RemoteLog, is_extended: bool, v: &Visit<'_, '_>
         return copy.start > v.local_start() || (is_compacted && !copy.objects.is_empty());
     }
     let misses_purged = !is_extended && copy.end < log.purged_offset();
+    // Also an empty copy: a busy log outruns every extension before that is listed.
     let misses_pruned = !is_extended && v.policy.has_positions && copy.end < v.local_start();
     let is_bloated = (log.config().compaction.compacts || v.policy.has_positions)
         && copy.bytes > 2 * log.size() + u64::from(v.limits().interval_bytes);
-    !copy.objects.is_empty() && (misses_purged || misses_pruned || is_bloated)
+    misses_pruned || !copy.objects.is_empty() && (misses_purged || is_bloated)
 }
 
 /// Makes `copy` the manifest's log, and keeps the replaced one.
@@ -70,9 +71,7 @@ pub(super) fn due_start(manifest: &Manifest, v: &Visit<'_, '_>) -> Offset {
     match manifest.purpose {
         Purpose::Tiered => Tiers(v.log()).tiered_start().unwrap_or(manifest.log.start),
         // The copy may lack the records that have made the pruned ones redundant.
-        Purpose::Backup if v.policy.has_positions && !manifest.log.objects.is_empty() => {
-            manifest.log.start
-        }
+        Purpose::Backup if v.policy.has_positions => manifest.log.start,
         Purpose::Backup => v.local_start(),
     }
 }

@@ -72,6 +72,19 @@ fn a_pruned_share_state_stays_in_its_copy_until_a_newer_copy_is_listed() {
 }
 
 #[test]
+fn a_share_state_gets_its_first_copy_although_it_is_pruned_all_the_time() {
+    let (mut node, partition) = with_topic(SHARE_GROUP_STATE);
+    node.write_to(partition, 1);
+    for newest in 1..=16 {
+        node.write_to(partition, 1);
+        node.delete_in(partition, newest);
+        node.run(BACKUP_MS / 2);
+    }
+    let RemoteLog { start, end, .. } = node.manifest_of(partition).log;
+    assert!(start < end && end.0 >= 6, "{start}..{end}");
+}
+
+#[test]
 fn a_partly_uploaded_backlog_is_saved_only_up_to_its_last_record() {
     let limits = RemoteLimits { copy_bytes_per_second: 2_000, ..with_backups() };
     let mut node = Node::without_owner(Some(limits), &[]);
