@@ -11,6 +11,9 @@ pub(super) type Pair<'a> = (View<'a>, View<'a>);
 pub(super) trait Judge<'a> {
     fn is_compatible(&mut self, pair: Pair<'a>) -> bool;
 
+    /// Counts the work of reading the keywords of two subschemas, and says whether to go on.
+    fn read(&mut self, pair: Pair<'a>) -> bool;
+
     /// A hash that subschemas share if they are written alike.
     fn likeness(&mut self, view: View<'a>) -> u64;
 

@@ -1,5 +1,5 @@
 //! Whether a reader's schema accepts what a writer's schema does, by Confluent's rules and
-//! those of `unlisted`.
+//! those of `unlisted` and `overlap`.
 //!
 //! Schemas are recursive, so a pair of subschemas counts as compatible until a fault is found in
 //! it; then the pairs that relied on it are judged again. No verdict changes twice, and a list of
@@ -11,6 +11,7 @@ mod content;
 mod faults;
 mod likeness;
 mod object;
+mod overlap;
 mod unlisted;
 mod values;
 mod view;
@@ -127,11 +128,14 @@ impl<'a> Check<'a> {
     }
 
     fn faults(&mut self, pair: Pair<'a>) -> Vec<(String, Fault<'a>)> {
-        if !self.spend((pair.0.node().bytes + pair.1.node().bytes) / STEP_BYTES) {
+        if !self.spend(reading_steps(pair)) {
             return Vec::new();
         }
         let mut faults = Faults { judge: self, found: Vec::new() };
         apply_rules(&mut faults, pair);
+        if faults.found.is_empty() && pair.1.part == Part::OneOf {
+            overlap::compare(&mut faults, pair);
+        }
         faults.found
     }
 
@@ -194,6 +198,10 @@ impl<'a> Check<'a> {
     }
 }
 
+fn reading_steps((writer, reader): Pair<'_>) -> usize {
+    (writer.node().bytes + reader.node().bytes) / STEP_BYTES
+}
+
 fn extend(path: &str, at: &str) -> String {
     let path = if at.is_empty() { path.to_owned() } else { format!("{path}/{at}") };
     if path.len() <= PATH_BYTES {
@@ -225,6 +233,10 @@ impl<'a> Judge<'a> for Check<'a> {
             None => self.settle(),
         }
         self.verdicts[place].is_compatible
+    }
+
+    fn read(&mut self, pair: Pair<'a>) -> bool {
+        self.spend(1 + reading_steps(pair))
     }
 
     fn likeness(&mut self, view: View<'a>) -> u64 {

@@ -159,6 +159,30 @@ const CHANGED: &str = r"
   | PATTERN_PROPERTY_ADDED #/patternProperties/a
 {'const':0.1} | {'const':0.10000000000000000001} | ENUM_ARRAY_CHANGED #/const
 {'multipleOf':0.1} | {'multipleOf':0.10000000000000000001} | MULTIPLE_OF_CHANGED #/multipleOf
+// A record that fits two branches of a oneOf is invalid.
+{'type':'integer'} | {'oneOf':[{'type':'integer'},{'type':'number'}]}
+  | ONE_OF_BRANCHES_OVERLAP #/oneOf
+{'oneOf':[{'type':'null'},{'type':'string'}]}
+  | {'oneOf':[{'type':'null'},{'type':'string'},{'const':'a'}]} | ONE_OF_BRANCHES_OVERLAP #/oneOf
+{'oneOf':[{'enum':[1,2]},{'enum':[3]}]} | {'oneOf':[{'enum':[1,2]},{'enum':[2,3]}]}
+  | ONE_OF_BRANCHES_OVERLAP #/oneOf
+{'oneOf':[{'required':['a']}]} | {'oneOf':[{'required':['a']},{'properties':{'b':{'const':1}}}]}
+  | ONE_OF_BRANCHES_OVERLAP #/oneOf
+{'oneOf':[{'properties':{'a':{}},'additionalProperties':false}]}
+  | {'oneOf':[{'properties':{'a':{}},'additionalProperties':false},
+  {'properties':{'a':{},'b':{}},'additionalProperties':false}]} | ONE_OF_BRANCHES_OVERLAP #/oneOf
+{'oneOf':[{'properties':{'a':{}},'additionalProperties':false}]}
+  | {'oneOf':[{'properties':{'a':{}},'additionalProperties':false},
+  {'properties':{'b':{}},'additionalProperties':false}]}
+{'oneOf':[{'required':['a']}]} | {'oneOf':[{'required':['a']},{'required':['b']}]}
+{'oneOf':[{'properties':{'k':{'const':1},'n':{'$ref':'#'}}}]}
+  | {'oneOf':[{'properties':{'k':{'const':1},'n':{'$ref':'#'}}},
+  {'properties':{'n':{'$ref':'#'},'k':{'const':2}}}]}
+{'oneOf':[{'allOf':[{'properties':{'k':{'const':1}},'required':['k']}]}]}
+  | {'oneOf':[{'allOf':[{'properties':{'k':{'const':1}},'required':['k']}]},
+  {'properties':{'k':{'const':2}}}]}
+{'oneOf':[{'type':'integer'},{'type':'number'}]}
+  | {'oneOf':[{'type':'integer'},{'type':'number','title':'a'},{'type':'null'}]}
 // `b` seems compatible while `a` is being judged, and is not.
 {'properties':{'x':{'$ref':'#/a'},'y':{'$ref':'#/b'}},
   'a':{'items':{'$ref':'#/b'},'maxItems':2},'b':{'items':{'$ref':'#/a'}}}
