@@ -86,7 +86,10 @@ impl<'a> Walk<'a> {
             return Ok(());
         }
         let nodes = self.expand(ids)?;
-        if let Some(keyword) = nodes.iter().find_map(|node| doubtful_keyword(node, json)) {
+        let is_set = nodes.iter().any(|node| node.value("uniqueItems") == Some(&Json::Bool(true)));
+        let keyword = nodes.iter().find_map(|node| doubtful_keyword(node, json));
+        let keyword = keyword.or_else(|| (is_set && has_confused(json)).then_some("uniqueItems"));
+        if let Some(keyword) = keyword {
             let place = if self.path.is_empty() { "record" } else { "field " };
             return Err(SchemaError::Invalid(format!(
                 "the {place}{} cannot be validated: comparing {} with the schema's `{keyword}` \
@@ -151,12 +154,32 @@ fn doubtful_keyword(node: &Node, json: &Json) -> Option<&'static str> {
     COMPARED.into_iter().find(|keyword| node.value(keyword).is_some_and(|it| is_confused(json, it)))
 }
 
+/// What tells a number apart, for validation, from others with the same double.
+fn seen(digits: &str) -> i128 {
+    integer(digits).unwrap_or(double(digits) as i128)
+}
+
+/// Whether rounding changes the order of any two numbers within an array.
+fn has_confused(array: &Json) -> bool {
+    let (mut open, mut numbers) = (Vec::from_iter(array.as_array().unwrap_or_default()), vec![]);
+    while let Some(json) = open.pop() {
+        match json {
+            // Adding zero makes a negative zero positive.
+            Json::Number(digits) => numbers.push((double(digits) + 0.0, seen(digits), json)),
+            Json::Array(elements) => open.extend(elements),
+            Json::Object(fields) => open.extend(fields.iter().map(|(_, value)| value)),
+            Json::Null | Json::Bool(_) | Json::String(_) => {}
+        }
+    }
+    numbers.sort_unstable_by(|one, other| one.0.total_cmp(&other.0).then(one.1.cmp(&other.1)));
+    numbers.windows(2).any(|pair| is_confused(pair[0].2, pair[1].2))
+}
+
 /// Whether rounding changes the order of two numbers at the same place. The schema's objects are
 /// sorted.
 fn is_confused(of_record: &Json, of_schema: &Json) -> bool {
     match (of_record, of_schema) {
         (Json::Number(one), Json::Number(other)) => {
-            let seen = |digits: &str| integer(digits).unwrap_or(double(digits) as i128);
             double(one) == double(other) && order(one, other) != Some(seen(one).cmp(&seen(other)))
         }
         (Json::Array(one), Json::Array(other)) => {

@@ -35,6 +35,10 @@ const RECORDS: &str = r"
 {'items':{'anyOf':[{'multipleOf':2}]}} | [18446744073709551614] | [18446744073709551617]
   | the field /0 cannot be validated
 {'enum':[{'a':[1]}]} | {'a':[1.0]} | {'a':[1.00000000000000000001]} | `enum` takes
+{'uniqueItems':true} | [9007199254740992,9007199254740993,0.10000000000000000001]
+  | [9007199254740993,1,9007199254740993.0] | `uniqueItems` takes
+{'not':{'uniqueItems':true}} | [[1],[1.0]] | [{'a':0.1},{'a':0.10000000000000000001}]
+  | `uniqueItems` takes
 {'items':[{'type':'null'}],'additionalItems':false} | [null] | [null,1] | /1
 {'items':{'type':'null'},'additionalItems':false} | [null,null] | [1] | /0
 {@2019,'items':[{}],'additionalItems':{'type':'null'}} | [1,null] | [1,1] | /1
