@@ -127,6 +127,8 @@ pub(super) struct Graph {
     pub(super) nodes: Vec<Node>,
     pub(super) root: Id,
     pub(super) pattern_count: usize,
+    /// A dynamic reference, in quotes, that may have other targets than the one in the graph.
+    pub(super) unbound: Option<String>,
 }
 
 impl Graph {

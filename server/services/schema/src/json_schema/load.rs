@@ -128,7 +128,7 @@ pub(super) fn load(root: &Json, references: &[(&str, Json)]) -> Result<Graph, Sc
     loader.shorten_aliases()?;
     loader.nodes.shrink_to_fit();
     let pattern_count = loader.nodes.iter().flat_map(Node::patterns).count();
-    Ok(Graph { nodes: loader.nodes, root, pattern_count })
+    Ok(Graph { nodes: loader.nodes, root, pattern_count, unbound: loader.resolver.unbound })
 }
 
 impl<'a> Loader<'a> {

@@ -71,6 +71,10 @@ pub(super) struct Resolver<'a> {
     by_name: HashMap<&'a str, usize>,
     uri_bytes: usize,
     anchors: HashMap<(usize, String), Located<'a>>,
+    /// How often each `$dynamicAnchor` is declared. A `$recursiveAnchor` has the empty name.
+    dynamic_anchors: HashMap<&'a str, usize>,
+    /// A dynamic reference whose target may depend on the way by which a validation reaches it.
+    pub(super) unbound: Option<String>,
     /// By address, the subschemas whose scope differs from their parent's.
     scopes: HashMap<usize, Scope>,
     /// By address, the objects that a pointer has passed through.
@@ -199,6 +203,10 @@ impl<'a> Resolver<'a> {
                 self.anchors.entry(key).or_insert(Located { json, scope });
             }
         }
+        let is_recursive = json.get("$recursiveAnchor") == Some(&Json::Bool(true));
+        for anchor in text("$dynamicAnchor").into_iter().chain(is_recursive.then_some("")) {
+            *self.dynamic_anchors.entry(anchor).or_default() += 1;
+        }
         if scope != outer {
             self.scopes.insert(address(json), scope);
         }
@@ -224,8 +232,8 @@ impl<'a> Resolver<'a> {
     }
 
     /// The target of a `$dynamicRef` or `$recursiveRef`. Only the schema itself, where every
-    /// validation starts, overrides an anchor; a reference in between does not.
-    pub(super) fn rebind(&self, found: Located<'a>, reference: &str) -> Located<'a> {
+    /// validation starts, overrides an anchor. If another could, the reference is `unbound`.
+    pub(super) fn rebind(&mut self, found: Located<'a>, reference: &str) -> Located<'a> {
         let anchor = split_fragment(reference).1;
         let is_dynamic = |one: &Located<'_>| match anchor {
             "" => one.json.get("$recursiveAnchor") == Some(&Json::Bool(true)),
@@ -235,7 +243,14 @@ impl<'a> Resolver<'a> {
             "" => Some(self.root()),
             _ => self.anchors.get(&(0, anchor.to_owned())).copied(),
         };
-        outermost.filter(|outermost| is_dynamic(outermost) && is_dynamic(&found)).unwrap_or(found)
+        if !is_dynamic(&found) {
+            return found;
+        }
+        let outermost = outermost.filter(is_dynamic);
+        if outermost.is_none() && self.dynamic_anchors.get(anchor).is_some_and(|count| *count > 1) {
+            self.unbound.get_or_insert_with(|| quoted(reference));
+        }
+        outermost.unwrap_or(found)
     }
 
     /// An `$id` of the same document comes first, then a reference's name as it is written.

@@ -92,6 +92,12 @@ impl Failure {
 
 impl Validator {
     pub(super) fn new(graph: &Graph) -> Result<Box<Validator>, SchemaError> {
+        if let Some(reference) = &graph.unbound {
+            return Err(SchemaError::Invalid(format!(
+                "the schema cannot validate records: several subschemas declare the anchor of the \
+                 dynamic reference {reference}; declare it in the top schema, or use $ref"
+            )));
+        }
         let ids = lower::reachable(graph);
         let expansion = Expansion::of_schema(graph, &ids)?;
         let count = graph.pattern_count;

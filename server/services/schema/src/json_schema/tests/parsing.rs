@@ -119,6 +119,7 @@ const REFERENCES: &str = r"
 {'$id':'urn:same','$ref':'n','a':{}} | n | {'$id':'urn:same','$ref':'#/a','a':{'type':'integer'}}
 {@2020,'$ref':'n','$defs':{'a':{'$dynamicAnchor':'t','type':'integer'}}}
   | n | {'$dynamicRef':'#t','$defs':{'a':{'$dynamicAnchor':'t'}}}
+{@2020,'$ref':'n'} | n | {'$dynamicRef':'#t','$defs':{'a':{'$dynamicAnchor':'t','type':'integer'}}}
 ";
 
 #[test]

@@ -94,6 +94,17 @@ fn a_schema_that_cannot_validate_says_why() {
     for (text, part) in [
         (r"{'pattern':'\\p{javaLowerCase}'}", "javaLowerCase}\" is not ECMA 262"),
         ("{'oneOf':[{'$ref':'#'},{'type':'null'}]}", "applies itself to the same value"),
+        (
+            "{@2020,'$ref':'a','$defs':{
+              'a':{'$id':'a','$ref':'b','$defs':{'t':{'$dynamicAnchor':'t','type':'null'}}},
+              'b':{'$id':'b','$dynamicRef':'#t','$defs':{'t':{'$dynamicAnchor':'t'}}}}}",
+            "the dynamic reference \"#t\"",
+        ),
+        (
+            "{@2019,'$ref':'a','$defs':{'a':{'$id':'a','$recursiveAnchor':true,'$ref':'b'},
+              'b':{'$id':'b','$recursiveAnchor':true,'items':{'$recursiveRef':'#'}}}}",
+            "the dynamic reference \"#\"",
+        ),
     ] {
         let why = encode(&*schema(text), "'a'").expect_err(text).to_string();
         assert!(why.contains(part), "{why}");
