@@ -20,6 +20,9 @@ pub enum BootEffect {
     ListPartitions(TopicId),
     /// Which segments a partition's directory holds, with the lengths of their files.
     ListSegments(TopicPartition),
+    /// Which [start markers](crate::log::LogImage::start_marker) a partition's directory holds.
+    /// Answered like `ListSegments`.
+    ListStartMarkers(TopicPartition),
     /// Which snapshots of the metadata there are.
     ListSnapshots,
     /// A whole snapshot.
@@ -95,6 +98,7 @@ impl BootEffect {
             | BootEffect::ReadSnapshot(_)
             | BootEffect::ListPartitions(_)
             | BootEffect::ListSegments(_)
+            | BootEffect::ListStartMarkers(_)
             | BootEffect::ReadManifest(_)
             | BootEffect::ReadEntries(..)
             | BootEffect::ReadSegment(..)

@@ -11,6 +11,7 @@
 //! - `metadata`: the metadata partition, which tells which topics there are
 //! - `rescan`: partitions whose manifest is lost, from their segments
 //! - `deletions`: which offsets such a partition may lack
+//! - `start_markers`: where such a partition starts
 //! - `salvage`: in a cluster, the start after damage; `harm`: the logs that the damage affects
 //! - `verify`: whether a manifest's state of such a log still holds
 //! - `settle`: what replaces all that, and what is removed
@@ -40,6 +41,7 @@ mod salvage;
 mod settle;
 mod short_segments;
 mod snapshots;
+mod start_markers;
 mod strays;
 #[cfg(test)]
 mod tests;

@@ -9,6 +9,7 @@ use corelog_mem::BLOCK;
 
 use crate::boot::effect::{BootAnswer, BootEffect, Kept};
 use crate::boot::replay::{Offline, Replay, Verdict};
+use crate::boot::start_markers::StartMarkers;
 use crate::boot::{BootReport, Progress};
 use crate::file::SegmentId;
 use crate::id::TopicPartition;
@@ -87,6 +88,7 @@ enum Asked {
 pub(super) struct Partitions {
     items: Vec<Work>,
     salvaged: BTreeMap<TopicPartition, Salvaged>,
+    markers: StartMarkers,
     /// Entries that count, of all partitions, each partition's in order.
     todo: VecDeque<(usize, FoundEntry)>,
     asked: Vec<Asked>,
@@ -106,12 +108,16 @@ enum Stage {
 
 impl Partitions {
     pub(super) fn new(works: Vec<Work>) -> Partitions {
-        let (salvaged, todo, asked, payload) = Default::default();
-        Partitions { items: works, salvaged, todo, asked, payload, stage: Stage::Lengths }
+        let (salvaged, markers, todo, asked, payload) = Default::default();
+        Partitions { items: works, salvaged, markers, todo, asked, payload, stage: Stage::Lengths }
     }
 
-    pub(super) fn salvaging(self, salvaged: BTreeMap<TopicPartition, Salvaged>) -> Partitions {
-        Partitions { salvaged, ..self }
+    pub(super) fn after_rescan(
+        self,
+        salvaged: BTreeMap<TopicPartition, Salvaged>,
+        markers: StartMarkers,
+    ) -> Partitions {
+        Partitions { salvaged, markers, ..self }
     }
 
     pub(super) fn step(
@@ -169,6 +175,9 @@ impl Partitions {
     fn ask_last_blocks(&mut self, wanted: &mut Vec<BootEffect>) {
         for at in 0..self.items.len() {
             let item = &mut self.items[at];
+            if let (None, Some(log)) = (&item.offline, item.replay.rescanned_log()) {
+                item.offline = self.markers.apply(item.partition, log).err();
+            }
             if item.offline.is_some() {
                 continue;
             }

@@ -445,6 +445,11 @@ impl Replay {
         ))
     }
 
+    /// The log, if it was read from its segments.
+    pub(super) fn rescanned_log(&mut self) -> Option<&mut LogImage> {
+        matches!(self.before, Before::Segments).then_some(&mut self.image)
+    }
+
     /// The recovered log.
     pub(super) fn into_image(self) -> LogImage {
         LogImage { synced: self.frontier, ..self.image }

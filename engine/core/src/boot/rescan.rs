@@ -19,6 +19,7 @@ use crate::boot::replay::{Offline, Replay};
 use crate::boot::salvage::is_redundant;
 use crate::boot::settle::Settle;
 use crate::boot::short_segments::is_repairable;
+use crate::boot::start_markers::StartMarkers;
 use crate::boot::strays::Strays;
 use crate::boot::verify::Verify;
 use crate::boot::{BootPlan, Phase, Progress};
@@ -88,6 +89,7 @@ pub(super) struct Rescan {
     lost: VecDeque<TopicPartition>,
     reading: Option<Reading>,
     verifying: Option<Verify>,
+    markers: StartMarkers,
     salvaged: BTreeMap<TopicPartition, Salvaged>,
     /// Of the logs whose gaps need proof.
     deletions: BTreeMap<TopicPartition, Deletions>,
@@ -144,6 +146,7 @@ pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -
         lost,
         reading: None,
         verifying: None,
+        markers: StartMarkers::default(),
         salvaged,
         deletions,
         states: known,
@@ -157,7 +160,7 @@ pub(super) fn start(loaded: Loaded, mut inventory: Inventory, plan: &BootPlan) -
 
 impl Rescan {
     pub(super) fn step(&mut self, answers: Vec<BootAnswer>) -> Progress<(Partitions, Settle)> {
-        for answer in answers {
+        for answer in self.markers.take_answer(answers) {
             let Some(verify) = self.verifying.take() else {
                 self.take(answer);
                 continue;
@@ -216,7 +219,7 @@ impl Rescan {
             Some(state) => self.verifying = Some(Verify::new(partition, state)),
             None => self.begin_reading(partition),
         }
-        vec![BootEffect::ListSegments(partition)]
+        vec![self.markers.ask(partition), BootEffect::ListSegments(partition)]
     }
 
     fn begin_reading(&mut self, partition: TopicPartition) {
@@ -226,10 +229,15 @@ impl Rescan {
     }
 
     fn take(&mut self, mut answer: BootAnswer) {
-        if let (Some(reading), BootAnswer::Segments(files)) = (&self.reading, &mut answer)
-            && self.salvaged.contains_key(&reading.partition)
-        {
-            self.list_salvaged(reading.partition, files);
+        if let (Some(reading), BootAnswer::Segments(files)) = (&self.reading, &mut answer) {
+            let partition = reading.partition;
+            let entries = self.entries.get(&partition).map_or(&[][..], Vec::as_slice);
+            if files.is_empty() {
+                files.extend(self.markers.first_segment(partition, entries).map(|it| (it, 0)));
+            }
+            if self.salvaged.contains_key(&partition) {
+                self.list_salvaged(partition, files);
+            }
         }
         let Some(reading) = &mut self.reading else { return };
         if reading.remainder.is_some() {
@@ -262,7 +270,9 @@ impl Rescan {
             works.push(work);
         }
         settle.skip_unknown(&entries);
-        Some((Partitions::new(works).salvaging(std::mem::take(&mut self.salvaged)), settle))
+        let (salvaged, markers) =
+            (std::mem::take(&mut self.salvaged), std::mem::take(&mut self.markers));
+        Some((Partitions::new(works).after_rescan(salvaged, markers), settle))
     }
 
     fn work(&mut self, partition: TopicPartition, entries: Vec<FoundEntry>) -> Work {

@@ -196,6 +196,8 @@ pub enum FileAction {
     WriteSnapshot(SnapshotId, Bytes),
     /// Removes one. A crash may bring it back.
     RemoveSnapshot(SnapshotId),
+    /// Replaces a log's [start marker](crate::log::LogImage::start_marker). No barrier covers it.
+    MarkStart(SegmentId),
     /// Replaces `registration.properties` in the metadata directory: temporary file, sync, rename,
     /// directory sync.
     WriteRegistration(Bytes),

@@ -1,8 +1,8 @@
 //! Where a log starts. Records before that are deleted: first a durable manifest says so, then
 //! nobody reads them any more, and only then do files go.
 
-use crate::file::SegmentId;
-use crate::id::Offset;
+use crate::file::{SegmentGeneration, SegmentId};
+use crate::id::{Offset, TopicPartition};
 use crate::log::{FileLease, Log, LogImage, Segment, Tiers};
 use crate::manifest::record::Record;
 
@@ -83,6 +83,12 @@ impl Log {
         moves
     }
 
+    /// See [`LogImage::start_marker`].
+    #[must_use]
+    pub fn start_marker(&self) -> SegmentId {
+        start_marker(self.partition, self.watermarks.log_start(), &self.segments)
+    }
+
     /// Takes out the segments of which no record can be read, and whose ends the manifest knows.
     pub fn take_deleted(&mut self) -> Vec<(SegmentId, FileLease)> {
         let (start, recorded) = (self.watermarks.log_start(), self.recorded.sync.position.segment);
@@ -102,6 +108,13 @@ impl LogImage {
         self.tiered_start.unwrap_or(self.log_start)
     }
 
+    /// The name of an empty file that repeats the log start offset, for a recovery without a
+    /// manifest. It also has the number of truncations, since one can lower that offset.
+    #[must_use]
+    pub fn start_marker(&self, partition: TopicPartition) -> SegmentId {
+        start_marker(partition, self.log_start, &self.segments)
+    }
+
     /// The log starts at `offset`, or later if it did; gives the segments of which no record is
     /// left.
     pub fn start_at(&mut self, offset: Offset) -> Vec<Segment> {
@@ -111,6 +124,11 @@ impl LogImage {
         let deleted = deleted(&self.segments, self.log_start);
         self.segments.drain(..deleted).collect()
     }
+}
+
+fn start_marker(partition: TopicPartition, base: Offset, segments: &[Segment]) -> SegmentId {
+    let cut = segments.last().expect("a log has an active segment").generation.cut;
+    SegmentId { partition, base, generation: SegmentGeneration::appended(cut) }
 }
 
 /// How many segments end at or before a log's start.

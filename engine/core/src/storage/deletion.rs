@@ -4,15 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use bytes::Bytes;
-
 use crate::file::{SegmentId, SnapshotId};
 use crate::id::{Instant, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::FileAction;
 use crate::io::event::Health;
 use crate::limits::BARRIER_LOGS;
-use crate::log::{DeletedFile, FileLease, Log, Pages, Remains, SyncPoint};
+use crate::log::{DeletedFile, FileLease, Log, Remains, SyncPoint};
+use crate::storage::cut::Cutting;
 use crate::storage::{LogSlot, Operation, Storage, StorageNews, Stored};
 
 /// Files that are removed in one step at most.
@@ -191,7 +190,8 @@ impl Storage {
     /// A durable manifest says where a log starts and where its segments end.
     pub(super) fn delete_recorded(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         let Some(stored) = self.logs.get_mut(&slot) else { return };
-        if stored.log.start_as_told() {
+        let has_moved = stored.log.start_as_told();
+        if has_moved {
             if stored.health == Health::Online && stored.is_open() {
                 stored.log.forget_deleted_transactions();
             }
@@ -206,11 +206,15 @@ impl Storage {
             self.memory.index_unloaded(self.indexes.forget_segment(slot, segment.base));
         }
         self.cleaner.note_start((slot, &stored.log), cx.now.instant, None);
-        if !deleted.is_empty() && stored.log.size() == 0 {
-            // Without a manifest, the name of this empty index is all that tells the end offset.
-            let active = stored.log.segment_id(stored.log.watermarks().end().position.segment);
+        let marker = stored.log.start_marker();
+        let is_new = match stored.cutting {
+            Cutting::Begun(_) => true,
+            Cutting::Arrived => marker.base > Offset::ZERO,
+            Cutting::No | Cutting::Settling | Cutting::Settled => has_moved,
+        };
+        if is_new && marker.partition != TopicPartition::METADATA {
             let id = Operation::Nothing.begin(&mut self.pending, cx);
-            cx.file(id, FileAction::WriteIndex(active, Pages { at: 0, bytes: Bytes::new() }));
+            cx.file(id, FileAction::MarkStart(marker));
         }
         let replaced = stored.log.take_replaced();
         // On a full disk, a compaction needs the space of these files for its next one.

@@ -606,6 +606,7 @@ impl Broker {
             FileAction::KeepRecords(_) => panic!("a single node follows no leader"),
             FileAction::WriteRegistration(_) => panic!("a single node stores no registration"),
             FileAction::Quarantine(_) => panic!("no test of this broker skips damage"),
+            FileAction::MarkStart(it) => self.change(|d| d.mark_start(it)),
             FileAction::RemoveSnapshot(id) => {
                 self.change(|d| drop(d.files.remove(&Name::Snapshot(id))))
             }

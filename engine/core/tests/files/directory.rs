@@ -43,6 +43,8 @@ pub(crate) struct Directory {
     pub(crate) drafts: BTreeMap<ManifestName, Vec<u8>>,
     /// Segments that were moved away.
     pub(crate) orphans: Vec<SegmentId>,
+    /// The start marker of each log.
+    pub(crate) start_markers: BTreeMap<TopicPartition, SegmentId>,
     /// The number of the last start.
     pub(crate) starts: u32,
     /// The last start whose manifests were all durable.
@@ -62,6 +64,10 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
+    pub(crate) fn mark_start(&mut self, marker: SegmentId) {
+        self.start_markers.insert(marker.partition, marker);
+    }
+
     /// Whether the process lives on to make one more change.
     pub(crate) fn lives(&mut self) -> bool {
         match &mut self.fuse {
@@ -112,6 +118,7 @@ impl Directory {
         let all = self.segments(None).map(|(segment, _)| segment);
         let removed = Vec::from_iter(all.filter(|segment| which(segment.partition)));
         removed.iter().for_each(|segment| self.remove(*segment));
+        self.start_markers.retain(|partition, _| !which(*partition));
         removed
     }
 
@@ -148,6 +155,9 @@ impl Directory {
             BootEffect::ListSegments(partition) => {
                 BootAnswer::Segments(self.segments(Some(*partition)).collect())
             }
+            BootEffect::ListStartMarkers(of) => BootAnswer::Segments(Vec::from_iter(
+                self.start_markers.get(of).map(|marker| (*marker, 0)),
+            )),
             BootEffect::ListSnapshots => self.list_snapshots(),
             BootEffect::ReadSnapshot(id) => read(Name::Snapshot(*id), 0, u64::MAX >> 1),
             BootEffect::ReadManifest(name) => read(Name::Manifest(*name), 0, u64::MAX >> 1),

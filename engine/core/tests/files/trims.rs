@@ -96,12 +96,27 @@ fn deleted_records_leave_their_segment_once() {
         assert_eq!(segments(&again.directory), files, "{start}");
         assert!(again.segment_bytes_written <= 4_096, "{start}: more than the metadata's block");
 
-        let mut directory = again.stop();
-        let is_lost = |name: &Name| matches!(name, Name::Manifest(it) if it.shard == ShardId(1));
-        directory.files.retain(|name, _| !is_lost(name));
-        let mut rebuilt = Broker::start(&mut directory, SHARDS).expect("it starts again");
-        let base = segments(&rebuilt.directory)[0].base.0;
-        assert_eq!(read(&mut rebuilt, base), live, "{start}: without a manifest");
+        let mut rebuilt = without_manifest(again.stop());
+        assert_eq!(on_disk(&rebuilt.directory), live, "{start}: without a manifest");
+        assert_eq!(read(&mut rebuilt, start), live, "{start}: without a manifest");
+    }
+}
+
+fn without_manifest(mut directory: Directory) -> Broker {
+    let is_lost = |name: &Name| matches!(name, Name::Manifest(it) if it.shard == ShardId(1));
+    directory.files.retain(|name, _| !is_lost(name));
+    Broker::start(&mut directory, SHARDS).expect("it starts again")
+}
+
+#[test]
+fn records_that_are_not_erased_yet_stay_deleted_without_a_manifest() {
+    for (start, is_killed) in [(1, false), (1, true), (9, true), (58, false), (58, true)] {
+        let broker = deleted_before(start, "delete");
+        let mut rebuilt =
+            without_manifest(if is_killed { broker.directory } else { broker.stop() });
+        assert!(rebuilt.fetch(index(), start - 1, 1 << 20).is_err(), "{start}");
+        pass_interval(&mut rebuilt);
+        assert_eq!(read(&mut rebuilt, start), Vec::from_iter(start..RECORDS), "{start}");
     }
 }
 

@@ -131,6 +131,7 @@ fn removed_by(action: &FileAction) -> Option<Removed> {
         | FileAction::Quarantine(_)
         | FileAction::WriteSnapshot(..)
         | FileAction::RemoveSnapshot(_)
+        | FileAction::MarkStart(_)
         | FileAction::WriteRegistration(_)
         | FileAction::Rescue(..) => None,
     }

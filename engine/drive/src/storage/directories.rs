@@ -18,6 +18,7 @@ use crate::storage::identity::{Identity, LogDirectory};
 use crate::storage::meta_properties::spelled;
 use crate::storage::orphans;
 use crate::storage::recovery::recover;
+use crate::storage::start_marker;
 
 /// An empty directory may be where a disk is not mounted.
 const NOT_FORMATTED: &str = "it is empty, and a directory with partitions is missing";
@@ -152,6 +153,7 @@ impl DataDirectories {
             }
             if failures.is_empty() {
                 all.shards.sort_by_key(|shard| shard.id);
+                start_marker::complete(&self.usable, &all);
                 all.report.orphaned_partitions = orphans::remove_copies(&self.usable, &all);
                 all.report.damage =
                     self.usable.iter().flat_map(|one| one.salvaged.clone()).collect();

@@ -31,6 +31,7 @@ pub(crate) mod segment_file;
 pub(crate) mod shared_flush;
 pub(crate) mod spares;
 pub(crate) mod spliced;
+pub(crate) mod start_marker;
 pub(crate) mod sweep;
 mod sweep_pace;
 pub(crate) mod unsynced;

@@ -20,6 +20,7 @@ use corelog_os::file;
 use crate::storage::directory::DataDirectory;
 use crate::storage::file_system::sync_directory;
 use crate::storage::layout::{Layout, parse_orphan, parse_segment};
+use crate::storage::start_marker;
 
 /// An empty file that keeps its orphan, as any unknown file does.
 const KEEP_MARKER: &str = "keep";
@@ -93,7 +94,8 @@ fn is_prefix(orphan: &Path, served: &ServedLog<'_>) -> io::Result<bool> {
             }
             Some(segment) => segments.push((segment, path)),
             None if path.extension().is_some_and(|extension| extension == "index") => {}
-            // The marker, or an operator's file.
+            None if name.to_string_lossy().ends_with(start_marker::SUFFIX) => {}
+            // The file `keep`, or an operator's file.
             None => return Ok(false),
         }
     }

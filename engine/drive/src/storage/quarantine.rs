@@ -15,6 +15,7 @@ use crate::storage::file_system::sync_directory;
 use crate::storage::kept::{DAMAGED, TRUNCATED, create, filled, name_of};
 use crate::storage::layout::{Layout, parse_orphan, parse_rescue, parse_segment};
 use crate::storage::replace::{replace_file, sync_parent};
+use crate::storage::start_marker;
 use crate::storage::sweep::Sweeper;
 
 /// The extension of the file beside an old log's directory.
@@ -116,7 +117,9 @@ impl OldLog {
         let name = name_of(self.partition);
         let (parent, name) = match &self.outline {
             Some(outline) if outline.is_replaced_by(new) => return Ok(()),
-            _ if names(&self.path)?.is_empty() => return Ok(()),
+            _ if names(&self.path)?.iter().all(|it| it.ends_with(start_marker::SUFFIX)) => {
+                return Ok(());
+            }
             Some(_) => (TRUNCATED, format!("{name}.rebuilt")),
             None => (DAMAGED, format!("uncompared-{name}")),
         };

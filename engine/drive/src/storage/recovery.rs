@@ -32,6 +32,7 @@ use crate::storage::replace::{
     publish_draft, replace_file, sync_parent, write_draft, write_snapshot,
 };
 use crate::storage::segment_file;
+use crate::storage::start_marker;
 use crate::storage::sweep::Sweeper;
 
 /// Threads that carry out a batch. More than cores: they wait for the disk.
@@ -154,6 +155,8 @@ impl RecoveryFiles<'_> {
             BootEffect::ListSegments(partition) => {
                 self.list_segments(*partition).map(BootAnswer::Segments)
             }
+            BootEffect::ListStartMarkers(partition) => start_marker::list(self.layout, *partition)
+                .map(|all| BootAnswer::Segments(all.into_iter().map(|it| (it, 0)).collect())),
             BootEffect::ListSnapshots => self.list_snapshots().map(BootAnswer::Snapshots),
             BootEffect::ReadSnapshot(id) => {
                 fs::read(self.layout.snapshot(*id)).map(|bytes| BootAnswer::Bytes(bytes.into()))
@@ -223,6 +226,7 @@ impl RecoveryFiles<'_> {
             | BootEffect::ListSnapshots
             | BootEffect::ReadSnapshot(_)
             | BootEffect::ListSegments(_)
+            | BootEffect::ListStartMarkers(_)
             | BootEffect::ReadManifest(_)
             | BootEffect::ReadEntries(..)
             | BootEffect::ReadSegment(..) => Ok(()),
@@ -262,16 +266,6 @@ impl RecoveryFiles<'_> {
         let mut segments = Vec::new();
         for segment in names.iter().filter_map(|name| layout::parse_segment(partition, name)) {
             segments.push((segment, fs::metadata(self.layout.segment(segment))?.len()));
-        }
-        if segments.is_empty() {
-            // A log whose records are all deleted has left an empty index at its end offset.
-            let stems = names.iter().filter_map(|name| name.strip_suffix(".index"));
-            let all = stems.filter_map(|it| layout::parse_segment(partition, &format!("{it}.log")));
-            let is_empty = |one: &SegmentId| {
-                fs::metadata(self.layout.index(*one)).is_ok_and(|it| it.len() == 0)
-            };
-            let last = all.filter(is_empty).max_by_key(|one| (one.generation.cut, one.base));
-            segments.extend(last.map(|one| (one, 0)));
         }
         // Of generations the names are in another order.
         segments.sort_unstable();

@@ -42,6 +42,7 @@ use crate::storage::replace::{
 use crate::storage::segment_file;
 use crate::storage::spares::Spares;
 use crate::storage::spliced::PendingTruncations;
+use crate::storage::start_marker;
 use crate::storage::sweep::Sweeper;
 use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::bulk::BulkThread;
@@ -249,6 +250,7 @@ impl FilesWorker {
             FileAction::WriteSnapshot(snapshot, bytes) => {
                 write_snapshot(&self.setup.layout, snapshot, &bytes)
             }
+            FileAction::MarkStart(marker) => start_marker::replace(&self.setup.layout, marker),
             FileAction::RemoveSnapshot(snapshot) => {
                 self.setup.sweeper.discard(&self.setup.layout.snapshot(snapshot))
             }

@@ -227,6 +227,7 @@ impl Node {
                 BootAnswer::Partitions(all.filter(|partition| partition.topic == *topic).collect())
             }
             BootEffect::ListSegments(partition) => BootAnswer::Segments(disk.segments(*partition)),
+            BootEffect::ListStartMarkers(_) => BootAnswer::Segments(Vec::new()),
             BootEffect::ListSnapshots => list_snapshots(disk),
             BootEffect::ReadSnapshot(id) => get(disk, Name::Snapshot(*id), 0, u64::MAX >> 1),
             BootEffect::ReadManifest(manifest) => {

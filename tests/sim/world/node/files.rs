@@ -154,6 +154,8 @@ impl Node {
             FileAction::Rescue(file, bytes) => self.replace(shard, Name::Rescue(file), &bytes),
             FileAction::WriteSnapshot(id, bytes) => self.replace(shard, Name::Snapshot(id), &bytes),
             FileAction::WriteRegistration(bytes) => self.replace(shard, Name::Registration, &bytes),
+            // No barrier covers a marker, so recovery must also do without.
+            FileAction::MarkStart(_) => self.change(shard, |disk| disk.remove(|_| false)),
             FileAction::RemoveSnapshot(id) => self.remove_file(shard, Name::Snapshot(id)),
         }
     }

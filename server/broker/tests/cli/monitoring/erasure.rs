@@ -104,34 +104,54 @@ fn files_that_were_set_aside_go_with_their_topic_and_with_no_other() {
 }
 
 #[test]
-fn an_emptied_log_keeps_its_end_offset_without_a_manifest() {
-    let directory = Directory::new();
-    let settings = [&SETTINGS[..], &[OFTEN, "shards.per.core=2"]].concat();
-    let watched = Watched::start(&directory, &settings);
-    // One partition for each shard.
-    watched.ask("topic create t --partitions 2");
-    let produce = |watched: &Watched, text: &[u8]| {
-        for index in ["0", "1"] {
-            printed(watched.broker.feed(&["produce", "t", "--partition", index], text));
+fn a_log_keeps_its_start_and_end_offsets_without_a_manifest() {
+    // An upgrade finds no start markers.
+    for (before, is_erased, is_upgraded, expected) in [
+        (1, false, false, &[1, 1, 2, 2][..]),
+        (2, false, false, &[2, 2]),
+        (2, true, false, &[2, 2]),
+        (2, true, true, &[2, 2]),
+    ] {
+        let (directory, mut settings) = (Directory::new(), vec!["shards.per.core=2"]);
+        settings.extend([&SETTINGS[..], &[OFTEN]].concat().into_iter().filter(|_| is_erased));
+        let mut watched = Watched::start(&directory, &settings);
+        // One partition for each shard.
+        watched.ask("topic create t --partitions 2");
+        let produce = |watched: &Watched, text: &[u8]| {
+            for index in ["0", "1"] {
+                printed(watched.broker.feed(&["produce", "t", "--partition", index], text));
+            }
+        };
+        produce(&watched, b"marker-gone\nmarker-gone\n");
+        watched.ask(&format!("topic delete-records t --before {before}"));
+        let markers = || {
+            let topics = fs::read_dir(directory.0.join("topics")).expect("topics").flatten();
+            let logs = topics.flat_map(|topic| ["0", "1"].map(|index| topic.path().join(index)));
+            let all = logs.map(|log| log.join(format!("{before:020}.start")));
+            Vec::from_iter(all.filter(|path| path.exists()))
+        };
+        let is_over = |_| {
+            sleep(Duration::from_millis(200));
+            markers().len() == 2
+                && (!is_erased || files_with(&directory.0, "marker-gone").is_empty())
+        };
+        assert!((0..300).any(is_over), "{:?}", markers());
+        if is_upgraded {
+            assert!(watched.broker.terminate().0.success());
+            markers().iter().for_each(|path| fs::remove_file(path).expect("a marker"));
+            watched = Watched::start(&directory, &settings);
         }
-    };
-    produce(&watched, b"marker-gone\nmarker-gone\n");
-    watched.ask("topic delete-records t --before end");
-    let is_erased = |_| {
-        sleep(Duration::from_millis(200));
-        let ends = fs::read_dir(directory.0.join("topics")).expect("topics").flatten();
-        let files = ends.flat_map(|topic| ["0", "1"].map(|index| topic.path().join(index)));
-        files_with(&directory.0, "marker-gone").is_empty()
-            && files.filter(|path| path.join(format!("{:020}.index", 2)).exists()).count() == 2
-    };
-    assert!((0..300).any(is_erased));
-    assert!(watched.broker.terminate().0.success());
-    fs::remove_file(directory.0.join("manifest/1-s1.manifest")).expect("the manifest");
+        assert!(watched.broker.terminate().0.success());
+        let manifest = format!("manifest/{}-s1.manifest", 1 + u8::from(is_upgraded));
+        fs::remove_file(directory.0.join(manifest)).expect("the manifest");
 
-    let watched = Watched::start(&directory, &settings);
-    produce(&watched, b"next\n");
-    let read = printed(watched.broker.ask(&["consume", "t", "-o", "json"]));
-    let offset =
-        |line| serde_json::from_str::<serde_json::Value>(line).expect("JSON")["offset"].take();
-    assert_eq!(Vec::from_iter(read.lines().map(offset)), [2, 2]);
+        let watched = Watched::start(&directory, &settings);
+        produce(&watched, b"next\n");
+        let read = printed(watched.broker.ask(&["consume", "t", "-o", "json"]));
+        let record = |line| serde_json::from_str::<serde_json::Value>(line).expect("JSON");
+        let mut offsets =
+            Vec::from_iter(read.lines().filter_map(|it| record(it)["offset"].as_i64()));
+        offsets.sort_unstable();
+        assert_eq!(offsets, expected, "{before} {is_erased} {is_upgraded}");
+    }
 }
