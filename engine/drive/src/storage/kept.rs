@@ -27,6 +27,9 @@ const CAUSES: &str = "damage.txt";
 /// Likewise: one line for each partition that may have lost its last records.
 const LOSSES: &str = "losses.txt";
 
+/// The note for files that have no finding of their own.
+const SET_ASIDE: &str = "files_set_aside";
+
 /// Characters of a topic id.
 const TOPIC_ID_LEN: usize = 22;
 
@@ -172,6 +175,7 @@ pub fn find_kept(directory: &Path, findings: &mut Findings) {
         findings.add(Finding { partition, ..finding });
     }
     find_old_logs(directory, findings);
+    find_others(directory, findings);
     let salvages = filled(&directory.join(DAMAGED));
     for (_, path) in salvages.filter(|(name, _)| name.starts_with(START)) {
         let read = |name| fs::read_to_string(path.join(name)).unwrap_or_default();
@@ -235,7 +239,7 @@ fn topic_of(name: &str) -> Option<TopicId> {
     })
 }
 
-/// Adds a note for each old log of a rebuilt replica, whether or not the broker still hosts it.
+/// Adds a note for each old log or skipped segment, whether or not the broker hosts its partition.
 fn find_old_logs(directory: &Path, findings: &mut Findings) {
     for (name, path) in filled(&directory.join(DAMAGED)) {
         let Some((prefix, partition)) = name.split_once('-') else { continue };
@@ -253,9 +257,35 @@ fn find_old_logs(directory: &Path, findings: &mut Findings) {
                 "if this broker no longer hosts the partition, read what you need with \
                  `corelog log dump`, then remove that directory",
             ),
+            "skipped" => Finding::note(
+                SET_ASIDE,
+                format!("the files in {path} may have records that were skipped as damaged"),
+                "read the files with `corelog log dump`, produce again what you need, then remove \
+                 them",
+            ),
             _ => continue,
         };
         findings.add(Finding { partition: parse_orphan(partition), ..finding });
+    }
+}
+
+/// Adds the notes for `orphans/`, and for the damaged directories of a voter.
+fn find_others(directory: &Path, findings: &mut Findings) {
+    let orphans = directory.join(ORPHANS);
+    if fs::read_dir(&orphans).is_ok_and(|mut all| all.next().is_some()) {
+        findings.add(Finding::note(
+            SET_ASIDE,
+            format!("{} has files that belong to no log of this broker", orphans.display()),
+            "read the files with `corelog log dump`, produce again what you need, then remove them",
+        ));
+    }
+    let all = fs::read_dir(directory).into_iter().flatten().flatten();
+    for one in all.filter(|one| one.file_name().to_string_lossy().starts_with("quorum.damaged-")) {
+        findings.add(Finding::note(
+            SET_ASIDE,
+            format!("{} has a damaged copy of the metadata log", one.path().display()),
+            "check the disk, and remove that directory once this node is a voter again",
+        ));
     }
 }
 
@@ -264,4 +294,39 @@ pub(super) fn filled(directory: &Path) -> impl Iterator<Item = (String, PathBuf)
     let all = fs::read_dir(directory).into_iter().flatten().flatten();
     all.map(|entry| (entry.file_name().to_string_lossy().into_owned(), entry.path()))
         .filter(|(_, path)| file::names(path).is_ok_and(|names| !names.is_empty()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testdir::TestDir;
+
+    #[test]
+    fn every_kind_of_kept_file_has_a_finding() {
+        for (place, kind) in [
+            ("truncated/ID-0.1-1/0.log", "committed_records_truncated"),
+            ("truncated/ID-0.rebuilt/0.log", "committed_records_truncated"),
+            ("truncated/ID-0.1-1.unreplicated/0.log", "unreplicated_records_truncated"),
+            ("damaged/start-1/s0-0.journal", "files_salvaged"),
+            ("damaged/offline-ID-0/log/0.log", "old_log_kept"),
+            ("damaged/uncompared-ID-0/0.log", "old_log_uncompared"),
+            ("damaged/skipped-ID-0/0.log", SET_ASIDE),
+            ("orphans/ID/0/0.log", SET_ASIDE),
+            ("orphans/ID-0-00000000000000000000.log", SET_ASIDE),
+            ("quorum.damaged-1/0.log", SET_ASIDE),
+        ] {
+            let dir = TestDir::new();
+            let kinds = || {
+                let mut findings = Findings::default();
+                find_kept(dir.path(), &mut findings);
+                Vec::from_iter(findings.kinds().map(|(all, _)| all[0].kind))
+            };
+            fs::create_dir_all(dir.path().join(ORPHANS)).unwrap();
+            assert!(kinds().is_empty());
+            let path = dir.path().join(place.replace("ID", &TopicId([1; 16]).to_string()));
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, "records").unwrap();
+            assert_eq!(kinds(), [kind], "{place}");
+        }
+    }
 }

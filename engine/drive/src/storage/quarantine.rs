@@ -206,7 +206,7 @@ mod tests {
             ("offline", "", Some("old_log_kept")),
             ("uncompared", "", Some("old_log_uncompared")),
             ("uncompared", ".1", Some("old_log_uncompared")),
-            ("skipped", "", None),
+            ("skipped", "", Some("files_set_aside")),
         ];
         for (prefix, suffix, kind) in rows {
             let (dir, mut findings) = (TestDir::new(), Findings::default());
