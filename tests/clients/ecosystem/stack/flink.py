@@ -2,10 +2,11 @@
 
 import json
 
+import sql
 from broker import free_port
 from cluster.admin import ask
 
-from . import packages, topics
+from . import topics
 from .deployment import HOST
 from .flow import Flow, totals
 
@@ -18,14 +19,14 @@ LOCAL = {
 
 
 def start(deployment, name, settings):
-    home, state = packages.pypi("flink") / "pyflink", deployment.scratch / "checkpoints"
-    jars = [home / "lib/*", home / "opt/*", *packages.maven("flink-kafka").glob("flink-sql-*")]
+    job = deployment.block("flink", state_dir=deployment.scratch / "checkpoints")
     deployment.file("config.yaml", json.dumps(LOCAL | settings | {"rest.port": free_port()}))
     return deployment.java(
         name, "-Dlog4j2.level=INFO", "--add-opens=java.base/java.util=ALL-UNNAMED",
-        "-cp", ":".join(map(str, jars)), "org.apache.flink.table.client.SqlClient",
+        "-cp", ":".join(map(str, sql.install_flink())), "org.apache.flink.table.client.SqlClient",
+        *(word for jar in sql.jars_for(job, []) for word in ("--jar", jar)),
         "--history", deployment.scratch / "history",
-        "--file", deployment.file("job.sql", deployment.block("flink", state_dir=state)),
+        "--file", deployment.file("job.sql", job),
         FLINK_CONF_DIR=deployment.directory)
 
 
