@@ -186,7 +186,7 @@ def statements(path: Path) -> str:
     return text + ("\n" if not code or code.endswith(";") else "\n;\n")
 
 
-def configuration(chosen: argparse.Namespace) -> dict[str, object]:
+def configuration(chosen: argparse.Namespace, is_bounded: bool) -> dict[str, object]:
     # The shell's own gateway listens at the bind address too.
     settings: dict[str, object] = {"rest.bind-address": HOST, "table.local-time-zone": "UTC",
                                    "sql-client.execution.result-mode": "tableau"}
@@ -196,6 +196,7 @@ def configuration(chosen: argparse.Namespace) -> dict[str, object]:
     else:
         # A local job ends with the shell, so a file must wait for each INSERT.
         settings |= LOCAL | {"table.dml-sync": bool(chosen.file)}
+        settings["metrics.reporter.late.bounded"] = is_bounded
     return settings | dict(chosen.settings)
 
 
@@ -247,7 +248,7 @@ def main() -> int:
             (scratch / name).write_text(text, encoding="utf-8")
             return str(scratch / name)
 
-        file("config.yaml", json.dumps(configuration(chosen)))
+        file("config.yaml", json.dumps(configuration(chosen, "--bounded" in others)))
         logging = file("log4j2.properties", LOGGING.format(HOME / "flink.log"))
         command = [
             "java", "-Dfile.encoding=UTF-8", f"-Djava.io.tmpdir={scratch}",

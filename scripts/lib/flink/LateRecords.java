@@ -1,8 +1,11 @@
 package corelog.flink;
 
+import java.util.HashSet;
 import java.util.IdentityHashMap;
 import java.util.Map;
 import java.util.Properties;
+import java.util.Set;
+import java.util.regex.Pattern;
 import org.apache.flink.metrics.Counter;
 import org.apache.flink.metrics.Metric;
 import org.apache.flink.metrics.MetricConfig;
@@ -13,13 +16,19 @@ import org.apache.flink.metrics.reporter.Scheduled;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Logs how many late records each operator has dropped. Flink itself only counts them. */
+/**
+ * Logs how many late records each operator has dropped, which Flink itself only counts, and names
+ * the operators that drop them without a count.
+ */
 public final class LateRecords implements MetricReporterFactory, MetricReporter, Scheduled {
   private static final Logger LOG = LoggerFactory.getLogger(LateRecords.class);
+  private static final Pattern UNCOUNTED = Pattern.compile("(IntervalJoin|TemporalSort)\\b");
 
   private record Logged(String operator, long count) {}
 
   private final Map<Counter, Logged> counters = new IdentityHashMap<>();
+  private final Set<String> named = new HashSet<>();
+  private boolean isBounded;
 
   @Override
   public MetricReporter createMetricReporter(Properties settings) {
@@ -27,7 +36,9 @@ public final class LateRecords implements MetricReporterFactory, MetricReporter,
   }
 
   @Override
-  public void open(MetricConfig settings) {}
+  public void open(MetricConfig settings) {
+    isBounded = settings.getBoolean("bounded", false);
+  }
 
   @Override
   public void close() {
@@ -37,8 +48,13 @@ public final class LateRecords implements MetricReporterFactory, MetricReporter,
   /** A window join has a counter for each side, with `left` or `right` before the name. */
   @Override
   public synchronized void notifyOfAddedMetric(Metric metric, String name, MetricGroup group) {
+    String operator = group.getAllVariables().getOrDefault("<operator_name>", "");
     if (metric instanceof Counter counter && name.endsWith("umLateRecordsDropped")) {
-      counters.put(counter, new Logged(group.getAllVariables().get("<operator_name>"), 0));
+      counters.put(counter, new Logged(operator, 0));
+    } else if (!isBounded && UNCOUNTED.matcher(operator).lookingAt() && named.add(operator)) {
+      LOG.warn("{} drops records that are late in event time, and Flink does not count them. To "
+          + "wait longer, use ALTER TABLE with MODIFY WATERMARK; with --bounded no record is late",
+          operator);
     }
   }
 
