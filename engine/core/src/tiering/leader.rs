@@ -9,6 +9,7 @@ use crate::log::{Log, Tiers};
 use crate::position::Boundary;
 use crate::remote::manifest::{Manifest, Purpose, RemoteLog};
 use crate::tiered;
+use crate::tiering::backlog::Backlog;
 use crate::tiering::claim::{Progress, Writer};
 use crate::tiering::eviction::{self, Eviction};
 use crate::tiering::hold::Hold;
@@ -31,6 +32,7 @@ pub(super) struct Leader {
     is_disputed: bool,
     hold: Hold,
     schedule: Schedule,
+    backlog: Backlog,
     uploader: Option<Box<Uploader>>,
     /// The end of the offsets that need no upload, and a local boundary near it.
     saved: Offset,
@@ -50,6 +52,10 @@ impl Leader {
         &self.schedule
     }
 
+    pub(super) fn backlog(&self) -> &Backlog {
+        &self.backlog
+    }
+
     pub(super) fn position(&self) -> Option<Boundary> {
         self.position
     }
@@ -64,8 +70,8 @@ impl Leader {
 
     pub(super) fn add_facts(&self, facts: &mut RemoteFacts, log: &Log, now: Instant) {
         facts.end = facts.end.or(self.writer.is_absent().then_some(facts.local_start));
-        (facts.lag_ms, facts.unsaved_ms) =
-            (self.schedule.lag_ms(now), self.schedule.unsaved_ms(now));
+        facts.lag_ms = self.schedule.lag_ms(now);
+        facts.unsaved_ms = self.schedule.unsaved_ms(now).max(self.backlog.age_ms(now));
         let [saved, due] = [self.saved, self.schedule.target()];
         if due > saved.max(facts.local_start) {
             let [all, later] = [saved, due].map(|at| policy::bytes_from(log, at, self.position));
@@ -95,6 +101,9 @@ impl Leader {
                 }
                 step
             });
+        }
+        if let Some(manifest) = self.writer.manifest().filter(|_| self.agrees()) {
+            self.backlog.poll(&manifest.log, v);
         }
         self.schedule.pass(self.saved.max(v.local_start()));
         if !self.is_disputed {
@@ -137,7 +146,10 @@ impl Leader {
         match self.writer.poll(v)? {
             Progress::Claimed { is_new } => {
                 (self.verdict, self.reader) = (None, SpanReader::default());
-                if !is_new {
+                if is_new {
+                    // No earlier leader was to save this log.
+                    self.backlog = Backlog::Empty;
+                } else {
                     self.sweeper.request(EVERYTHING);
                 }
             }

@@ -3,10 +3,11 @@
 //!
 //! - `replica`, `leader`, `follower`: a partition's duties, which each `visit` polls
 //! - `claim`, `revision`: the manifest's writes and contents; `hold`: a leader that is behind it
-//! - `schedule`, `upload`: new objects; `sweep`: unlisted ones
+//! - `schedule`, `upload`: new objects; `sweep`: unlisted ones; `backlog`: what a new leader finds
 //! - `start`: retention; `eviction`: local deletion
 //! - `pool`: the limits that partitions share
 
+mod backlog;
 mod claim;
 mod eviction;
 mod follower;
@@ -291,9 +292,8 @@ impl Tierer {
                 stalled.entry(kind).or_default().push((*partition, replica));
             }
             let interval = self.pool.limits().backup_interval_ms;
-            if interval.is_some_and(|ms| replica.is_late(ms, cx.now.instant)) {
-                late.push(*partition);
-            }
+            let lateness = interval.and_then(|ms| replica.lateness(ms, cx.now.instant));
+            late.extend(lateness.map(|texts| (*partition, texts)));
         }
         for replicas in stalled.into_values() {
             findings.add_all(replicas.into_iter().map(|(partition, replica)| {
@@ -302,11 +302,7 @@ impl Tierer {
                 finding.expect("the replica has stalled")
             }));
         }
-        findings.add_all(late.into_iter().map(|partition| {
-            let problem = "the backup lacks records that are older than two intervals";
-            let remedy = "follow any other finding about the store; otherwise raise \
-                          remote.log.manager.copy.max.bytes.per.second or \
-                          remote.log.backup.interval.ms";
+        findings.add_all(late.into_iter().map(|(partition, (problem, remedy))| {
             Finding::fault("backup_late", problem, remedy).of(partition)
         }));
     }

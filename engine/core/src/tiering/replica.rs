@@ -124,11 +124,29 @@ impl Replica {
         }
     }
 
-    /// Whether a change has been unsaved for two intervals, beyond the time that it must wait.
-    pub(super) fn is_late(&self, interval_ms: u64, now: Instant) -> bool {
+    /// The problem and its remedy, if a change has been unsaved for two intervals, beyond the time
+    /// that it must wait.
+    pub(super) fn lateness(
+        &self,
+        interval_ms: u64,
+        now: Instant,
+    ) -> Option<(&'static str, &'static str)> {
+        let Duties::Leader(leader) = &self.duties else { return None };
         let most = interval_ms.saturating_mul(2).max(LEAST_LATE_MS);
         let most = most.saturating_add(self.tenure.policy.longest_wait_ms());
-        matches!(&self.duties, Duties::Leader(leader) if leader.schedule().unsaved_ms(now) > most)
+        if leader.schedule().unsaved_ms(now) > most {
+            let remedy = "follow any other finding about the store; otherwise raise \
+                          remote.log.manager.copy.max.bytes.per.second or \
+                          remote.log.backup.interval.ms";
+            return Some(("the backup lacks records that are older than two intervals", remedy));
+        }
+        // Without this leader's own wait, so that a single election is no fault.
+        (leader.backlog().inherited_ms() > most).then_some((
+            "the backup's positions of groups or queues are older than six intervals, and each \
+             new leader needs two intervals to save them",
+            "let this leader run for two intervals; if restarts or elections come more often, \
+             lower remote.log.backup.interval.ms",
+        ))
     }
 
     /// The kind of its finding, if it has one.

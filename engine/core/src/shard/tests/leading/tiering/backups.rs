@@ -54,6 +54,33 @@ fn positions_are_listed_only_once_earlier_output_has_had_two_intervals() {
 }
 
 #[test]
+fn positions_that_no_leader_lasts_long_enough_to_save_are_late() {
+    for name in [CONSUMER_OFFSETS, SHARE_GROUP_STATE] {
+        let (mut node, positions) = with_topic(name);
+        node.write_to(positions, 1);
+        // An idle log has an old copy, which lacks nothing.
+        node.run(if name == CONSUMER_OFFSETS { 10 * BACKUP_MS } else { 3 * BACKUP_MS });
+        for epoch in 1..=7 {
+            node.write_to(positions, 1);
+            if name == SHARE_GROUP_STATE {
+                node.write_to(positions, 1);
+                node.delete_in(positions, i64::from(2 * epoch));
+            }
+            node.run(BACKUP_MS);
+            let (leader_epoch, state) = (LeaderEpoch(epoch), state(positions, 1, &[1], &[1]));
+            let state = PartitionRecord { leader_epoch, partition_epoch: epoch, ..state };
+            node.cluster.publish(&[Record::Partition(state)]);
+            node.run(1_000);
+            assert_eq!(node.manifest_of(positions).log.end.0, 1, "{name}");
+            let first_late = if name == CONSUMER_OFFSETS { 6 } else { 4 };
+            assert_eq!(node.findings() == ["backup_late"], epoch >= first_late, "{name} {epoch}");
+        }
+        node.run(3 * BACKUP_MS);
+        assert_eq!(node.findings(), [""; 0], "{name}");
+    }
+}
+
+#[test]
 fn a_pruned_share_state_stays_in_its_copy_until_a_newer_copy_is_listed() {
     let (mut node, partition) = with_topic(SHARE_GROUP_STATE);
     node.write_to(partition, 1);
