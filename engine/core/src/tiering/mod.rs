@@ -267,7 +267,10 @@ impl Tierer {
         cx: &Context<'_>,
     ) -> Option<Offset> {
         let (replica, _) = self.replicas.get(&of)?;
-        replica.unstored_from().filter(|_| self.tenure(of, all, cx) == Some(replica.tenure()))
+        let tenure = self.tenure(of, all, cx).filter(|tenure| *tenure == replica.tenure())?;
+        let (from, log) = (replica.unstored_from()?, all.storage().log(tenure.slot).ok()?);
+        // A truncation needs a new epoch, which plans the upload of the tail at once.
+        Some(if tenure.policy.tail_ms.is_some() { from.max(policy::stable(log)) } else { from })
     }
 
     /// A survey of the logs, with their remote facts.

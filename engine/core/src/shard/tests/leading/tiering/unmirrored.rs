@@ -56,6 +56,20 @@ fn an_end_stays_while_it_is_being_uploaded() {
 }
 
 #[test]
+fn with_backups_the_check_foresees_that_the_next_epoch_uploads_the_end() {
+    let mut node = Node::with(with_backups(), &[ON]);
+    node.write(1);
+    node.run(BACKUP_MS + 1_000);
+    node.write(1);
+    node.run(1_000);
+    assert_eq!(node.manifest().log.end, Offset(1));
+    let checked = node.cluster.delete_range(DeletedRange::UnmirroredCheck(Offset(1)));
+    node.adopt();
+    node.run(1_000);
+    assert_eq!((checked, node.set_aside(1)), (Some(STAYS), STAYS));
+}
+
+#[test]
 fn a_marker_stays_if_its_transaction_began_in_the_store() {
     for configs in [&[ON][..], &[ON, EVICT]] {
         for (first, expected) in [(3, STAYS), (5, Ok(6))] {
