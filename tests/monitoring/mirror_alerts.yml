@@ -22,6 +22,24 @@ tests:
               description: A failover would lose that much. `corelog mirror status` shows where.
       - {alertname: CorelogMirrorLags, eval_time: 7m, exp_alerts: []}
 
+  - name: offsets that are held for long alert, and a transaction of ten minutes does not
+    interval: 1m
+    input_series:
+      - series: corelog_mirror_sync_age_seconds{instance="a",mirror="m"}
+        values: 0+60x16 5
+      - series: corelog_mirror_sync_age_seconds{instance="a",mirror="transaction"}
+        values: 0+60x11 5x5
+    alert_rule_test:
+      - {alertname: CorelogMirrorSyncLate, eval_time: 15m, exp_alerts: []}
+      - alertname: CorelogMirrorSyncLate
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {mirror: m, severity: warning}
+            exp_annotations:
+              summary: The offsets of mirror m are 16m 0s old
+              description: A failover would repeat that much work. `corelog mirror status` has the cause.
+      - {alertname: CorelogMirrorSyncLate, eval_time: 17m, exp_alerts: []}
+
   - name: partitions that do not follow alert, and paused ones do not
     interval: 1m
     input_series:

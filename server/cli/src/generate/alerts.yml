@@ -216,6 +216,14 @@ groups:
           summary: 'Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source'
           description: 'A failover would lose that much. `corelog mirror status` shows where.'
 
+      - alert: CorelogMirrorSyncLate
+        expr: max by (job, mirror) (corelog_mirror_sync_age_seconds) > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The offsets of mirror {{ $labels.mirror }} are {{ $value | humanizeDuration }} old'
+          description: 'A failover would repeat that much work. `corelog mirror status` has the cause.'
+
       - alert: CorelogMirrorStopped
         expr: >-
           sum by (job, mirror, state)

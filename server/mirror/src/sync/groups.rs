@@ -102,7 +102,9 @@ pub(super) async fn sync(
     concurrently(each).await;
     *holds = groups.holds;
     let has_held = groups.has_held.into_inner();
-    if let Some(note) = holds.note().filter(|_| has_held) {
+    if let Some(note) =
+        holds.note(|topic| context.work.topics.contains_key(topic)).filter(|_| has_held)
+    {
         context.report("groups", note);
     }
     Synced { count, held_since: holds.since().filter(|_| has_held) }

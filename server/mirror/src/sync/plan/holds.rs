@@ -108,10 +108,13 @@ impl Holds {
     }
 
     /// Names the partitions that the oldest reading waits for.
-    pub(crate) fn note(&self) -> Option<Problem> {
+    pub(crate) fn note(&self, is_mirrored: impl Fn(&str) -> bool) -> Option<Problem> {
         let behind =
             self.waiting.first()?.behind(&self.copied).map(|((topic, index), copy, end)| {
                 let why = match (copy, end) {
+                    _ if !is_mirrored(topic) => {
+                        "selected, but not copied by this mirror".to_owned()
+                    }
                     (_, None) => "the source does not tell its end".to_owned(),
                     (None, _) => "no leader has a copy".to_owned(),
                     (Some(copy), Some(end)) => format!("committed up to offset {copy} of {end}"),
@@ -122,8 +125,8 @@ impl Holds {
             "groups keep earlier offsets, since their output may be missing from {}",
             some_of(behind, ", ")
         );
-        let remedy = "wait for those copies and their open transactions; if one has a fault, see \
-                      its remedy";
+        let remedy = "wait for those copies and their open transactions; if a topic has a fault or \
+                      is not copied, see its remedy, or leave it out with --topics";
         Some(Problem::note("group_held", text, remedy))
     }
 }
@@ -187,9 +190,21 @@ mod tests {
                 }
                 let released = holds.released("g", AT).map_or(-1, |it| it.offset);
                 assert_eq!(released, expected, "{rounds:?}");
-                let is_named = holds.note().is_some_and(|it| it.problem.contains("0 of `out`"));
+                let is_named =
+                    holds.note(|_| true).is_some_and(|it| it.problem.contains("0 of `out`"));
                 assert_eq!(is_named, released != offset, "{rounds:?}");
             }
+        }
+    }
+
+    #[test]
+    fn a_topic_that_is_not_copied_differs_from_a_copy_without_a_leader() {
+        for (is_mirrored, copied, why) in [(false, -2, "not copied"), (true, -1, "no leader")] {
+            let mut holds = Holds::default();
+            holds.hold(Reading::new(), Instant::now(), output(1));
+            holds.release(output(copied));
+            let note = holds.note(|_| is_mirrored).expect("the reading waits");
+            assert!(note.problem.contains(why), "{note:?}");
         }
     }
 
