@@ -129,6 +129,27 @@ def check_offsets_wait_for_their_output(site):
         expect(later["losses"], first["losses"], "the losses in a later run")
 
 
+def check_a_failover_raises_offsets_that_the_log_start_has_passed(site):
+    with sites(site, "passed") as (east, west):
+        for name in ("in", "out"):
+            topic(east, name, 9)
+        topic(west, "own", 9)
+        commit(west, "behind", "own", 1)
+        west.cli("topic", "delete-records", "own", "--before", "5")
+        east.cli("topic", "delete-records", "in", "--before", "5")
+        for group, offset in (("behind", 2), ("ahead", 7)):
+            commit(east, group, "in", offset)
+        follow(east, west, "in", "out")
+        eventually(lambda: offsets(west, "in", "behind", "ahead"), [2, 7], "the offsets")
+        east.kill()
+        for flags, expected in (("--dry-run", 2), ("--topics=out", 2), ("", 5)):
+            problems = mirror(west, f"failover m {flags}")["problems"]
+            expect(offsets(west, "in", "behind", "ahead"), [expected, 7], f"after `{flags}`")
+        [raised] = [one["problem"] for one in problems if one["kind"] == "group_raised"]
+        assert "behind" in raised and "ahead" not in raised, raised
+        expect(offsets(west, "own", "behind"), [1], "the offset in a local topic")
+
+
 def check_offsets_that_the_source_deletes_are_deleted(site):
     def start(node, to, *flags):
         reset = ("group", "reset", "queue", "--type=share", "--topic=t", f"--to={to}", *flags)

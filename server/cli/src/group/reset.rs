@@ -142,6 +142,22 @@ pub(crate) fn hold_back(
     }
 }
 
+/// Commits these offsets, by partition, for a group without members.
+pub(crate) fn set_offsets(
+    cluster: &mut Cluster,
+    group: &str,
+    topic: &Topic,
+    offsets: &[(i32, i64)],
+) -> Result<(), Failure> {
+    let row = |&(partition, after)| ResetOffset {
+        topic: topic.name.clone(),
+        partition,
+        before: None,
+        after,
+    };
+    commit_rows(cluster, group, topic, &Vec::from_iter(offsets.iter().map(row)))
+}
+
 fn commit_rows(
     cluster: &mut Cluster,
     group: &str,

@@ -30,6 +30,7 @@ fn seal_topics(sealer: &mut Sealer<'_>) -> Result<(), Failure> {
     }
     if !sealer.outcome.dry_run {
         sealer.settle(&Ends::new())?;
+        sealer.raise_offsets()?;
     }
     Ok(())
 }

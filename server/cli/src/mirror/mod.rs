@@ -20,6 +20,7 @@ mod adopt;
 mod control;
 mod create;
 mod failover;
+mod overtaken;
 mod promote;
 mod seal;
 mod set_aside;

@@ -13,6 +13,7 @@ use super::arguments::{Scope, Sealing, Target};
 use super::ask;
 use super::logs::{self, Logs, Open, TopicLogs};
 use super::outcome::{self, Outcome};
+use super::overtaken;
 use super::readiness::Ends;
 use super::stored::{self, Stored};
 use super::topics::{self, Marked, Marks};
@@ -206,6 +207,12 @@ impl<'a> Sealer<'a> {
             progress::set("waiting for the leaders to accept writes");
             ask::pause()?;
         }
+    }
+
+    /// Once the topics are sealed, so that the mirror writes none of their offsets afterwards.
+    pub(super) fn raise_offsets(&mut self) -> Result<(), Failure> {
+        self.outcome.problems.extend(overtaken::raise(&mut self.cluster, &self.marked)?);
+        Ok(())
     }
 
     pub(super) fn print(mut self) -> Result<ExitCode, Failure> {
