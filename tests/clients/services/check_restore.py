@@ -139,7 +139,8 @@ def check_a_node_through_damage_and_a_kill(site):
     old.kill()
 
     untouched = files(store)
-    has(new.cli(*RESTORE, "--dry-run"), "would restore 5 topics, 2 groups, 1 queue, 1 user")
+    has(new.cli(*RESTORE, "--dry-run"), "would restore 5 topics, 2 groups, 1 queue, 1 user",
+        "may skip its restored records")
     new.cli("topic", "create", "early")
     has(refused(new, *RESTORE), "not empty", "early")
     expect(files(store), untouched, "the store")

@@ -156,6 +156,12 @@ impl fmt::Display for Restored {
             ..0 => writeln!(f)?,
             ms => writeln!(f, "; the cluster was last seen at {}", time(Some(ms)))?,
         }
-        write!(f, "lost: unsaved offset commits, group members and transactional ids")
+        writeln!(f, "lost: unsaved offset commits, group members and transactional ids")?;
+        write!(
+            f,
+            "lost: the positions of groups and queues that began to read a partition in the last \
+             three to five backup intervals. They may skip its restored records: before they \
+             start, check `corelog group describe`, and set missing ones with `corelog group reset`"
+        )
     }
 }
