@@ -55,7 +55,7 @@ impl Plan {
         self.heal_at += 1_000_000;
         let mut share = SharePlan {
             queues: QueuePlan::draw(rng),
-            is_read_committed: false,
+            is_read_committed: true,
             has_dead_letters: false,
             refusal_odds: 0,
         };
@@ -76,8 +76,8 @@ impl Plan {
         share.queues.has_members = self.topic(CONSUMER_OFFSETS).is_some() && !rng.one_in(3);
         share.is_read_committed = self.topic(TRANSACTION_STATE).is_some() && !rng.one_in(4);
         let mut configs = vec![("share.auto.offset.reset", "earliest")];
-        if share.is_read_committed {
-            configs.push(("share.isolation.level", "read_committed"));
+        if !share.is_read_committed {
+            configs.push(("share.isolation.level", "read_uncommitted"));
         }
         share.has_dead_letters = rng.one_in(2);
         if share.has_dead_letters {

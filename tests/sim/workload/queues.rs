@@ -1,8 +1,12 @@
 //! Share-partitions on a few of the clients' partitions, and the topic of their state.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use corelog_core::id::{TopicId, TopicPartition};
+use corelog_core::io::request::Request;
+use corelog_core::metadata::Command;
+use corelog_core::metadata::command::{AlterConfigs, Alteration, Configured, Mode};
 use corelog_core::metadata::name::SHARE_GROUP_STATE;
 use corelog_core::share::ShareKey;
 
@@ -10,6 +14,17 @@ use super::{Asking, Setting, Wish, Workload, deadline};
 use crate::sim::model::{Model, Topic, TopicState};
 use crate::sim::queue::{Queue, QueuePlan, Turn, WORKERS};
 use crate::sim::rng::Rng;
+
+const GROUP: &str = "workers";
+
+/// The workers get the records of all transactions, so the checks excuse no skipped record.
+fn read_uncommitted() -> Request {
+    let to = BTreeMap::from([("share.isolation.level".to_owned(), "read_uncommitted".to_owned())]);
+    let (of, from) = (Configured::Group(GROUP.into()), Arc::default());
+    let alterations = vec![Alteration { of, from, to: Arc::new(to) }];
+    let command = AlterConfigs { alterations, mode: Mode::Apply, max_groups: 1 };
+    Request::Metadata(Command::AlterConfigs(command))
+}
 
 /// The share workload.
 #[derive(Debug)]
@@ -57,6 +72,10 @@ impl Workload {
             let configs = BTreeMap::from([("retention.ms".to_owned(), Some("-1".to_owned()))]);
             return Some(self.make(model, setting, id, topic, configs));
         }
+        if !self.groups.image.configured_groups().any(|group| &**group == GROUP) {
+            model.ask_pin();
+            return Some(self.ask(setting, read_uncommitted(), Wish::Pin));
+        }
         let mut partitions = model.partitions(TopicState::Live);
         partitions.retain(|one| !model.is_copied(*one));
         partitions.truncate(3);
@@ -66,7 +85,7 @@ impl Workload {
         }
         let Queues { plan, all, rng, .. } = queues;
         let (partition, who) = (rng.pick(&partitions), rng.below(WORKERS as u64) as usize);
-        let key = ShareKey { group: "workers".into(), partition };
+        let key = ShareKey { group: GROUP.into(), partition };
         let queue = all.entry(partition).or_insert_with(|| Queue::new(key, plan));
         queue.reuses_offsets |= model.topics[&partition.topic].caching;
         let deadline = deadline(setting.now, 100);

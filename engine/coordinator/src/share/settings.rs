@@ -134,7 +134,7 @@ impl ShareSettings {
             delivery_limit: i16::try_from(limit).unwrap_or(i16::MAX),
             max_record_locks: locks.unsigned_abs(),
             offset_reset: reset.unwrap_or(OffsetReset::Latest),
-            is_read_committed: own.text("share.isolation.level") == Some("read_committed"),
+            is_read_committed: own.text("share.isolation.level") != Some("read_uncommitted"),
             allows_renew: own.switch("share.renew.acknowledge.enable").unwrap_or(true),
             dead_letters: self.dead_letters(image, &own),
         }

@@ -68,8 +68,8 @@ pub(crate) const GROUP: &[Setting] = &[
     .default("5s")
     .doc("The time between a member's heartbeats."),
     group_row("share.isolation.level", Kind::Choice(&["read_committed", "read_uncommitted"]), &[])
-        .default("read_uncommitted")
-        .doc("With `read_committed`, the records of aborted transactions are not delivered."),
+        .default("read_committed")
+        .doc("`read_uncommitted`, Kafka's default, also delivers open and aborted transactions."),
     group_row(
         "share.partition.max.record.locks",
         count(100),

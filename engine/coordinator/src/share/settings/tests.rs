@@ -25,12 +25,14 @@ fn config(level: i16, entries: &[&str]) -> ShareGroupConfig {
 #[test]
 fn a_groups_configs_count_within_the_brokers_bounds() {
     type Change = fn(&mut ShareGroupConfig);
-    let cases: [(&[&str], Change); 8] = [
+    let cases: [(&[&str], Change); 10] = [
         (&["g share.record.lock.duration.ms= 2000"], |it| it.lock_ms = 2_000),
         (&["g share.delivery.count.limit=25"], |it| it.delivery_limit = 10),
         (&["g share.partition.max.record.locks=1"], |it| it.max_record_locks = 100),
         (&["g share.auto.offset.reset=earliest"], |it| it.offset_reset = OffsetReset::Earliest),
+        (&[], |it| it.is_read_committed = true),
         (&["g share.isolation.level=read_committed"], |it| it.is_read_committed = true),
+        (&["g share.isolation.level=read_uncommitted"], |it| it.is_read_committed = false),
         (&["g share.renew.acknowledge.enable=FALSE"], |it| it.allows_renew = false),
         (
             &["* group.share.assignment.interval.ms=1", "1 group.share.assignment.interval.ms=2"],

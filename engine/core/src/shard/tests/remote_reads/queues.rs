@@ -14,15 +14,19 @@ use crate::metadata::image::{Image, SHARE_VERSION};
 use crate::metadata::record::{ConfigRecord, ConfigResource, Record};
 use crate::shard::tests::rare_polls::reply_to;
 
-/// The group `g` copies its rejected records to a dead-letter topic.
+/// The group `g` gets uncommitted records too, and copies rejected ones to a dead-letter topic.
 fn image() -> Arc<Image> {
     let mut image = Image::default();
     image.replay(&Record::FeatureLevel { name: SHARE_VERSION.into(), level: 2 }).expect("a level");
-    for (name, value) in [("topic.name", "dlq.g"), ("copy.record.enable", "true")] {
+    for (name, value) in [
+        ("errors.deadletterqueue.topic.name", "dlq.g"),
+        ("errors.deadletterqueue.copy.record.enable", "true"),
+        ("share.isolation.level", "read_uncommitted"),
+    ] {
         let record = ConfigRecord {
             resource: ConfigResource::Group,
             resource_name: "g".to_owned(),
-            name: format!("errors.deadletterqueue.{name}"),
+            name: name.to_owned(),
             value: Some(value.to_owned()),
         };
         image.replay(&Record::Config(record)).expect("a config");
