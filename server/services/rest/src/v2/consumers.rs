@@ -78,7 +78,7 @@ impl Creation {
             });
         }
         let auto_commits = self.auto_commits.as_ref().map_or("true", |text| &text.0);
-        let isolation = self.isolation.as_deref().unwrap_or("read_uncommitted");
+        let isolation = self.isolation.as_deref().unwrap_or("read_committed");
         let wait = self.wait.map(|millis| Duration::from_millis(millis.0.try_into().unwrap_or(0)));
         Ok(Config {
             format,
