@@ -23,6 +23,11 @@ impl Page {
     pub(crate) const FIRST: Page = Page { offset: 0, limit: 1 };
     pub(crate) const ALL: Page = Page { offset: 0, limit: usize::MAX };
 
+    /// This page and the entry after it, which shows whether the list continues.
+    pub(crate) fn and_next(self) -> Page {
+        Page { limit: self.limit.saturating_add(1), ..self }
+    }
+
     pub(crate) fn of<T>(self, items: impl IntoIterator<Item = T>) -> Vec<T> {
         items.into_iter().skip(self.offset).take(self.limit).collect()
     }

@@ -1,6 +1,6 @@
 //! A request to a route: its parameters and its body.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use corelog_client::nonblocking::Caller;
 use corelog_http_listener::Charged;
@@ -29,6 +29,8 @@ pub(super) struct Call {
     pub(super) query: Vec<(String, String)>,
     /// Keeps its share of the memory budget for what is parsed from it.
     pub(super) body: Charged,
+    /// Where the list continues, if the response has only a part of it.
+    pub(super) next_offset: OnceLock<usize>,
 }
 
 #[derive(Default, Deserialize)]
@@ -129,6 +131,15 @@ impl Call {
         let offset = offset.map_err(|_| Code::BadRequest.error("'offset' cannot be negative."))?;
         let limit = usize::try_from(number("limit")?).ok().filter(|limit| *limit > 0);
         Ok(Page { offset, limit: limit.unwrap_or(default_limit) })
+    }
+
+    /// Cuts the entries of [`Page::and_next`] to the page, and notes if the list continues.
+    pub(super) fn cut<T>(&self, page: Page, mut entries: Vec<T>) -> Vec<T> {
+        if entries.len() > page.limit {
+            entries.truncate(page.limit);
+            self.next_offset.get_or_init(|| page.offset + page.limit);
+        }
+        entries
     }
 
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T> {

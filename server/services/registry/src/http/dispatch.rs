@@ -1,6 +1,6 @@
 //! From an HTTP request to its route's handler, and back.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use axum::Router;
 use axum::body::Body;
@@ -87,7 +87,9 @@ async fn respond(
     let caller = head.extensions.remove::<Caller>().expect("the listener has logged the caller in");
     let query = form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
     let query = query.into_owned().collect();
-    let mut call = Call { registry, caller, route, path, query, body: Charged::default() };
+    let next_offset = OnceLock::new();
+    let mut call =
+        Call { registry, caller, route, path, query, body: Charged::default(), next_offset };
     if !route.body.is_empty() {
         call.access().require(right_to_send(route.action), &call.subject()).await?;
         call.body = read(&head.headers, body).await?;
@@ -98,10 +100,14 @@ async fn respond(
         _ => Box::pin(handle(&call)).await,
     };
     let bytes = call.registry.confirm(reply).await?;
-    match route.action {
-        Action::DeleteContext => Ok(StatusCode::NO_CONTENT.into_response()),
-        _ => Ok(Response::new(charged_body(bytes)?)),
+    if route.action == Action::DeleteContext {
+        return Ok(StatusCode::NO_CONTENT.into_response());
     }
+    let mut response = Response::new(charged_body(bytes)?);
+    if let Some(offset) = call.next_offset.get() {
+        response.headers_mut().insert(openapi::NEXT_OFFSET, HeaderValue::from(*offset));
+    }
+    Ok(response)
 }
 
 /// The right without which a body is not read. The handler checks what depends on the body.

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::routes::{ROUTES, Route, parts};
+use super::routes::{Action, ROUTES, Route, parts};
 
 /// The first is the default.
 pub(super) const MEDIA_TYPES: [&str; 3] = [
@@ -10,6 +10,9 @@ pub(super) const MEDIA_TYPES: [&str; 3] = [
     "application/vnd.schemaregistry+json",
     "application/json",
 ];
+
+/// The header of a list that its limit has cut, with the `offset` of the rest.
+pub(super) const NEXT_OFFSET: &str = "corelog-next-offset";
 
 pub(super) fn document(version: &str) -> Value {
     let mut document: Value = serde_json::from_str(include_str!("openapi.json")).expect("JSON");
@@ -56,6 +59,12 @@ fn operation(route: &Route) -> Value {
             "5XX": {"description": "The registry is unavailable", "content": content("Error")},
         },
     });
+    if matches!(route.action, Action::Schemas | Action::ReferencedBy) {
+        operation["responses"][status]["headers"][NEXT_OFFSET] = json!({
+            "description": "The offset of the rest, if the limit has cut the list",
+            "schema": {"type": "integer"},
+        });
+    }
     if !route.body.is_empty() {
         operation["requestBody"] = json!({"required": true, "content": content(route.body)});
     }

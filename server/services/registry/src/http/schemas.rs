@@ -137,7 +137,8 @@ pub(super) async fn list(call: &Call) -> Reply {
     let aliases = if with_aliases { aliases(call, &filter.prefix).await? } else { BTreeMap::new() };
     let mut entries = filter.select(&call.registry.catalog.read(), aliases.keys());
     entries.sort_by(|a, b| (&a.subject, a.version.number).cmp(&(&b.subject, b.version.number)));
-    let entries = call.access().visible(entries, subject_of, page).await?;
+    let entries = call.access().visible(entries, subject_of, page.and_next()).await?;
+    let entries = call.cut(page, entries);
     let texts: usize = entries.iter().map(|entry| entry.version.definition.text.len() + 256).sum();
     let _share = reserve(LISTED_BYTES.min(texts * 2)).await?;
     let mut body = vec![b'['];

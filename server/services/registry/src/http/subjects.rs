@@ -80,7 +80,7 @@ pub(super) async fn referenced_by(call: &Call) -> Reply {
     let mut ids = Vec::from_iter(ids);
     ids.sort_unstable();
     ids.dedup();
-    json(page.of(ids.into_iter().map(|(_, id)| id)))
+    json(call.cut(page, page.and_next().of(ids.into_iter().map(|(_, id)| id))))
 }
 
 pub(super) async fn by_metadata(call: &Call) -> Reply {
