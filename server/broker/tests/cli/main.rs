@@ -193,6 +193,22 @@ fn what_is_produced_is_consumed_with_every_codec() {
 }
 
 #[test]
+fn no_record_is_deleted_if_a_partition_lacks_the_offset() {
+    let directory = Directory::new();
+    let broker = BrokerProcess::start(&directory);
+    printed(broker.ask(&["topic", "create", "t", "--partitions", "2"]));
+    printed(broker.feed(&["produce", "t", "--partition", "0"], b"a\nb\n"));
+    printed(broker.feed(&["produce", "t", "--partition", "1"], b"c\n"));
+    let refused = broker.ask(&["topic", "delete-records", "t", "--before", "2"]);
+    assert_eq!(printed(broker.ask(&["consume", "t", "--partition", "0"])), "a\nb\n");
+    let error = String::from_utf8_lossy(&refused.stderr);
+    assert_eq!(refused.status.code(), Some(1), "{error}");
+    for words in ["partition 1 of `t` has no offset 2, it has 0 to 1", "--partition", "end"] {
+        assert!(error.contains(words), "{error}");
+    }
+}
+
+#[test]
 fn keys_and_partitions_lead_to_the_same_records() {
     let directory = Directory::new();
     let broker = BrokerProcess::start(&directory);

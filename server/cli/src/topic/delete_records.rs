@@ -96,6 +96,13 @@ pub(super) fn run(arguments: &DeleteRecordsArguments) -> Result<(), Failure> {
     if arguments.dry_run {
         return print(arguments.client.output, &preview(&mut cluster, &topic, &wanted)?);
     }
+    // Each leader judges only its own partitions, and a deletion cannot be undone. The preview is
+    // left to word the refusal, since the log starts that it needs may wait for the object store.
+    if let Place::Offset(offset) = arguments.before
+        && cluster.offsets(&topic, &partitions, LATEST)?.values().flatten().any(|end| *end < offset)
+    {
+        preview(&mut cluster, &topic, &wanted)?;
+    }
     let mut starts = Starts::new();
     let mut result = delete(&mut cluster, &topic, &wanted, &mut starts);
     if result.as_ref().is_err_and(is_late) {
@@ -247,7 +254,11 @@ fn deletion(
     let offset = wanted.unwrap_or(latest);
     if offset > latest {
         let topic = topic.name.clone();
-        return Err(Failure::NoOffset { topic, partition, offset, earliest, latest });
+        return Err(Failure::Declined(format!(
+            "{}, so nothing was deleted; each partition has its own offsets: choose one with \
+             --partition, or delete all records with --before end",
+            Failure::NoOffset { topic, partition, offset, earliest, latest }
+        )));
     }
     let left = offset.max(earliest);
     Ok(Deletion { partition, earliest: left, deleted: left - earliest, kept: latest - left })
