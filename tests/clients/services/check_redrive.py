@@ -135,6 +135,25 @@ def check_a_refused_job_is_sent_for_a_later_letter(site):
     expect(values(node, name, 2), ["b", job], "the records")
 
 
+def check_letters_that_are_deleted_or_never_written_are_reported(site):
+    node = single(site)
+    name = new_queue(node, "expired", COPIES)
+    fill(node, name, "abc")
+    reject(node, name, 3)
+    redrive(node, name, "--count", "1", sent=1)
+    for before, deleted in (("1", 0), ("end", 2)):
+        node.cli("topic", "delete-records", f"dlq.{name}", "--before", before)
+        for command in (("group", "describe", name), ("group", "redrive", name, "--dry-run")):
+            text, found = node.cli(*command), ask(node, *command)
+            expect(found.get("dead_letters", found)["deleted_offsets"], deleted, text)
+            expect("dead letters may be lost" in text, deleted > 0, text)
+    assert f"deleted 2 offsets of `dlq.{name}`" in node.cli("group", "redrive", name)
+    discarded = "no dead-letter topic: failed jobs are discarded"
+    assert discarded not in node.cli("group", "describe", name)
+    node.cli("config", "set", "group", name, "--unset", DEAD_LETTER_TOPIC)
+    assert discarded in node.cli("group", "describe", name)
+
+
 def check_a_copy_needs_trust_after_copies_are_turned_off(site):
     node = single(site)
     name = new_queue(node, "turned-off", COPIES)

@@ -12,7 +12,9 @@ use super::{committed, some};
 use crate::acl;
 use crate::client::{Cluster, EARLIEST, Found, LATEST, Resource, Topic};
 use crate::consume::{self, Print, schema_header as last_header};
+use crate::escape::Escaped;
 use crate::failure::Failure;
+use crate::output::counted;
 
 const COPY_CONFIG: &str = "errors.deadletterqueue.copy.record.enable";
 
@@ -57,6 +59,23 @@ pub(super) struct Waiting {
     pub(super) letters: i64,
     /// Offsets that were not read, and may hold further letters.
     pub(super) unread: i64,
+    /// Offsets that were deleted before a redrive had passed them.
+    pub(super) deleted: i64,
+}
+
+/// The offsets of a log that were deleted before a redrive had `passed` them.
+pub(super) fn deleted_unpassed(log: &Range<i64>, passed: Option<i64>) -> i64 {
+    committed::records_behind(passed.unwrap_or(0), log.start)
+}
+
+/// Nothing shows whose letters the deleted offsets held, since groups may share the topic.
+pub(super) fn deletion_notice(topic: &str, offsets: i64) -> String {
+    format!(
+        "dead letters may be lost: retention or `topic delete-records` deleted {} of `{}` that no \
+         redrive had read; to keep letters longer, raise that topic's retention.ms",
+        counted(offsets as usize, "offset"),
+        Escaped(topic)
+    )
 }
 
 struct Tally<'a> {
@@ -92,7 +111,8 @@ pub(super) fn waiting(
     topic: &Topic,
 ) -> Result<Waiting, Failure> {
     let (mut tally, mut unread) = (Tally { group, letters: 0, records: 0, bytes: 0, next: 0 }, 0);
-    for (partition, offsets) in unpassed(cluster, group, topic)? {
+    let (logs, deleted) = unpassed(cluster, group, topic)?;
+    for (partition, offsets) in logs {
         tally.next = offsets.start;
         if !offsets.is_empty() && tally.wants(partition) {
             match consume::read_range(cluster, topic, partition, offsets.clone(), &mut tally) {
@@ -103,24 +123,27 @@ pub(super) fn waiting(
         }
         unread += committed::records_behind(tally.next, offsets.end);
     }
-    Ok(Waiting { letters: tally.letters, unread })
+    Ok(Waiting { letters: tally.letters, unread, deleted })
 }
 
 /// By partition of the dead-letter topic, the offsets that no redrive of `group` has passed.
+/// With them comes the number of such offsets that are deleted.
 fn unpassed(
     cluster: &mut Cluster,
     group: &str,
     topic: &Topic,
-) -> Result<BTreeMap<i32, Range<i64>>, Failure> {
+) -> Result<(BTreeMap<i32, Range<i64>>, i64), Failure> {
     let passed = committed::find(cluster, &bookmark(group), std::slice::from_ref(topic))?;
     let partitions: Vec<i32> = topic.partitions.iter().map(|one| one.index).collect();
     let mut logs = extents(cluster, topic, &partitions)?;
+    let mut deleted = 0;
     for (index, log) in &mut logs {
         let offset = passed.get(&(topic.name.clone(), *index));
+        deleted += deleted_unpassed(log, offset.copied());
         // An offset beyond the end belongs to records that the log has lost.
         log.start = log.start.max(offset.copied().filter(|it| *it <= log.end).unwrap_or(0));
     }
-    Ok(logs)
+    Ok((logs, deleted))
 }
 
 /// The offsets that the logs of these partitions have.

@@ -56,7 +56,8 @@ pub(crate) struct RedriveArguments {
     /// Send only these letters, which an earlier redrive has skipped
     #[arg(long, value_name = "PARTITION:FIRST[-LAST]", value_delimiter = ',')]
     letters: Vec<LetterRange>,
-    /// Send these letters even if they do not match their topic
+    /// Send these letters even if they do not match their topic, or if the original is deleted and
+    /// the letter's copy is not trusted
     #[arg(long, requires = "letters")]
     trust: bool,
     /// Forget the progress of an unfinished redrive of other letters
@@ -227,6 +228,10 @@ impl Redrive<'_> {
         let (committed, topic) = (self.bookmark.load(&mut self.cluster)?, self.letters.topic);
         let partitions = Vec::from_iter(topic.partitions.iter().map(|one| one.index));
         let logs = dead_letters::extents(&mut self.cluster, topic, &partitions)?;
+        let deleted = logs.iter().map(|(partition, log)| {
+            dead_letters::deleted_unpassed(log, committed.get(partition).map(|it| it.0))
+        });
+        self.report.deleted_offsets = deleted.sum();
         let spans = logs.into_iter().map(|(partition, offsets)| {
             let mut position = Position::load(committed.get(&partition), &offsets);
             self.forget_lost(partition, &offsets, &mut position)?;

@@ -9,6 +9,7 @@ use super::letters::{Key, Origin};
 use super::position::UNSENT_RANGES;
 use super::range::LetterRange;
 use crate::escape::Escaped;
+use crate::group::dead_letters::deletion_notice;
 use crate::output::counted;
 use crate::progress;
 
@@ -97,6 +98,8 @@ pub(super) struct Report {
     sent: BTreeMap<String, u64>,
     /// Letters whose copy stands in for a deleted original.
     from_copy: u64,
+    /// Offsets of the dead-letter topic that were deleted before a redrive had passed them.
+    pub(super) deleted_offsets: i64,
     #[serde(flatten)]
     counts: BTreeMap<Reason, u64>,
     skipped: Vec<Skipped>,
@@ -198,7 +201,9 @@ impl fmt::Display for Report {
         }
         if self.from_copy > 0 {
             let copies = letters(self.from_copy);
-            lines.push(format!("unchecked copies replace the deleted originals of {copies}"));
+            lines.push(format!(
+                "{verb} the trusted copy in {copies}, because the original record is deleted"
+            ));
         }
         for (reason, count) in self.counts.iter().filter(|(_, count)| **count > 0) {
             lines.push(format!("skipped {}: {}", letters(*count), reason.words()));
@@ -211,6 +216,9 @@ impl fmt::Display for Report {
         }
         if lines.is_empty() {
             lines.push(format!("`{from}` has no new dead letters of `{}`", Escaped(&self.group)));
+        }
+        if self.deleted_offsets > 0 {
+            lines.push(deletion_notice(&self.from, self.deleted_offsets));
         }
         f.write_str(&lines.join("\n"))
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use corelog_core::group::redrive::TOPIC_CONFIG;
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use corelog_wire::messages::queues::{QueuePartition, QueueQuery};
 use serde::Serialize;
@@ -29,6 +30,9 @@ pub(in crate::group) struct ShareDescription {
     partitions: Vec<Queue>,
     /// Null without a dead-letter topic.
     dead_letters: Option<DeadLetters>,
+    /// Whether the group is known to have no dead-letter topic.
+    #[serde(skip)]
+    discards: bool,
     /// Always empty, and there for programs that read the descriptions of all groups.
     rebalances: [Rebalance; 0],
     #[serde(flatten)]
@@ -71,6 +75,8 @@ struct DeadLetters {
     waiting: Option<i64>,
     /// The offsets that were not read for that count, which is too low if they hold such letters.
     unread: i64,
+    /// The offsets that were deleted before a redrive had passed them.
+    deleted_offsets: i64,
 }
 
 type Rows = BTreeMap<PartitionKey, Queue>;
@@ -90,13 +96,13 @@ pub(in crate::group) fn find(
     }
     add_leaders_view(&mut brokers, name, &topics, &mut rows);
     add_ages(&mut brokers, &topics, &mut rows);
-    let mut gaps = brokers.gaps;
+    let (mut gaps, discards) = (brokers.gaps, matches!(dead_letters, Ok(None)));
     let dead_letters = dead_letters.unwrap_or_else(|failure| {
         gaps.add_failure("dead letters", &failure);
         None
     });
     let (name, partitions) = (name.to_owned(), rows.into_values().collect());
-    Ok(ShareDescription { name, group, partitions, dead_letters, rebalances: [], gaps })
+    Ok(ShareDescription { name, group, partitions, dead_letters, discards, rebalances: [], gaps })
 }
 
 fn rows(queues: &Queues, topics: &[Topic]) -> Rows {
@@ -153,7 +159,8 @@ impl DeadLetters {
         let count = |at: usize| dead_letters::waiting(cluster, group, &topics[at]);
         let found = position(topics, &topic).map(count).transpose()?;
         let (waiting, unread) = (found.map(|it| it.letters), found.map_or(0, |it| it.unread));
-        Ok(Some(DeadLetters { topic, waiting, unread }))
+        let deleted_offsets = found.map_or(0, |it| it.deleted);
+        Ok(Some(DeadLetters { topic, waiting, unread, deleted_offsets }))
     }
 }
 
@@ -211,9 +218,9 @@ impl fmt::Display for ShareDescription {
             true => write!(f, "\n\nno partitions")?,
             false => write!(f, "\n\n{}", Table(rows))?,
         }
-        if let Some(DeadLetters { topic, waiting, unread }) = &self.dead_letters {
-            let topic = crate::escape::Escaped(topic);
-            write!(f, "\n\ndead letters waiting in `{topic}`: {}", number(*waiting))?;
+        if let Some(DeadLetters { topic, waiting, unread, deleted_offsets }) = &self.dead_letters {
+            let shown = crate::escape::Escaped(topic);
+            write!(f, "\n\ndead letters waiting in `{shown}`: {}", number(*waiting))?;
             if waiting.is_none() {
                 write!(f, "; the topic does not exist, or needs DESCRIBE")?;
             }
@@ -223,6 +230,15 @@ impl fmt::Display for ShareDescription {
                     " to {most}; the rest is too large to count, or needs READ on the topic"
                 )?;
             }
+            if *deleted_offsets > 0 {
+                write!(f, "\n{}", dead_letters::deletion_notice(topic, *deleted_offsets))?;
+            }
+        } else if self.discards {
+            write!(
+                f,
+                "\n\nno dead-letter topic: failed jobs are discarded; to keep them, set the \
+                 group's {TOPIC_CONFIG}"
+            )?;
         }
         write!(f, "{}", self.gaps)
     }
