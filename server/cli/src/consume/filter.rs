@@ -197,7 +197,7 @@ impl Filter {
             Test::Equals(text, unquoted, value) => {
                 bytes == text.as_bytes()
                     || unquoted.as_ref().is_some_and(|text| bytes == text.as_bytes())
-                    || value.as_ref().is_some_and(|value| self.has_value(bytes, kind, value))
+                    || self.has_value(bytes, kind, value.as_ref())
             }
             Test::Matches(regex) => regex.is_match(bytes),
             Test::Large(_) => unreachable!("a search compiles its filters"),
@@ -207,12 +207,17 @@ impl Filter {
 
     /// Whether a field within JSON is the operand in another spelling. A string of digits is text,
     /// so `007` is not `7`.
-    fn has_value(&self, bytes: &[u8], kind: Kind, operand: &Operand) -> bool {
-        let is_meant = match kind {
-            Kind::Bytes => false,
-            Kind::String => str::from_utf8(bytes).ok().and_then(Time::parse).is_some(),
-            Kind::Json => matches!(bytes.first(), Some(b'-' | b'0'..=b'9')),
+    fn has_value(&self, bytes: &[u8], kind: Kind, operand: Option<&Operand>) -> bool {
+        let is_number = kind == Kind::Json && matches!(bytes.first(), Some(b'-' | b'0'..=b'9'));
+        let Some(operand) = operand else {
+            if is_number {
+                let advice = "is a number, and the filter's text is not; write a number like 9.50";
+                self.warn_once(&String::from_utf8_lossy(bytes), || advice);
+            }
+            return false;
         };
+        let is_meant = is_number
+            || kind == Kind::String && str::from_utf8(bytes).ok().and_then(Time::parse).is_some();
         is_meant && self.order(bytes, operand).is_some_and(Ordering::is_eq)
     }
 
@@ -221,19 +226,22 @@ impl Filter {
         let field = str::from_utf8(bytes).ok()?;
         let order = operand.order_of(field);
         // The record's other spelling may lack the quotes, or the name of a union's branch.
-        if order.is_none()
-            && !field.starts_with(['{', '"'])
-            && !self.has_warned.load(atomic::Ordering::Relaxed)
-        {
+        if order.is_none() && !field.starts_with(['{', '"']) {
+            self.warn_once(field, || operand.advice(field));
+        }
+        order
+    }
+
+    fn warn_once(&self, field: &str, advice: impl FnOnce() -> &'static str) {
+        if !self.has_warned.load(atomic::Ordering::Relaxed) {
             self.has_warned.store(true, atomic::Ordering::Relaxed);
             progress::warn(format_args!(
                 "the filter `{}` cannot compare some records: `{}` {}",
                 self.text,
                 shortened(field, SHOWN_BYTES),
-                operand.advice(field)
+                advice()
             ));
         }
-        order
     }
 }
 
@@ -287,9 +295,15 @@ pub(super) fn compiled(filters: &[Filter]) -> Result<Vec<Filter>, String> {
 
 impl Test {
     fn new(operator: &str, operand: &str) -> Result<Test, String> {
+        let is_bound = |text: &str| Operand::parse(text.trim()).is_some();
         let order: fn(Ordering) -> bool = match operator {
             "=" if operand.starts_with(['=', '~']) => {
                 return Err("write `=` or `~` alone; `~^=` finds text that begins so".to_owned());
+            }
+            // Other text may begin so, as XML does.
+            "=" if operand.strip_prefix(['<', '>']).is_some_and(is_bound) => {
+                let sign = &operand[..1];
+                return Err(format!("write `{sign}=`, not `={sign}`, or put the text in quotes"));
             }
             "=" | "!=" if operand.trim() != operand => {
                 let why = "leave out the space before or after the text, or put the text in quotes";
@@ -369,6 +383,11 @@ mod tests {
         for (text, is_met, warns) in [
             ("amount=12.50", true, false),
             ("amount=12.5", true, false),
+            ("amount=12,50", false, true),
+            ("amount!=12,50", true, true),
+            ("status=12,50", false, false),
+            ("status=<a>", false, false),
+            ("status='>1'", false, false),
             ("amount!=12.50", false, false),
             (r#"amount="12.5""#, true, false),
             ("amount!='12.5'", false, false),
@@ -438,6 +457,8 @@ mod tests {
             ("value.a=1 ", "leave out the space"),
             ("timestamp>2026-01-31T12:00:00", "and a zone"),
             ("key==1", "write `=` or `~` alone"),
+            ("value.a=>100", "write `>=`, not `=>`"),
+            ("timestamp=<2026-01-31T12:00:00Z", "write `<=`, not `=<`"),
             ("key<x", "`x` is not a number"),
             ("key~(", "unclosed group"),
         ] {
