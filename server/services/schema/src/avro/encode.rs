@@ -166,7 +166,13 @@ impl Encoder<'_> {
             _ => {}
         }
         if let Some(example) = defined.logical.and_then(|logical| logical.example()) {
-            expected += &format!(", or {example}");
+            // A default has to be a string of bytes. Elsewhere, that form would invite quotes.
+            expected = match defined.logical {
+                Some(Logical::Decimal { .. }) if !self.in_default => {
+                    format!("{example}, without quotes")
+                }
+                _ => format!("{expected}, or {example}"),
+            };
         }
         let source = if self.in_default { " in the default" } else { "" };
         Fault::invalid(format!("expected {expected}, found {found}{source}"))
