@@ -244,13 +244,14 @@ def check_local_members_keep_only_their_topics(site):
 
 def check_queues(site):
     source, target, mirror = tapped(site, "jobs")
-    fill(source, queue(source, "jobs", "share.isolation.level=read_committed"), range(3))
+    fill(source, queue(source, "jobs", "share.isolation.level=read_uncommitted"), range(3))
     expect(work(source, "jobs", "-n", "3"), ["0", "1", "2"], "at the source")
     fill(source, "jobs", ["next"])
     with mirror:
         mirror.follows(lambda: mirror.status()["lag_records"], 0, "the lag")
         mirror.sync()
-        expect(config(target, "jobs", "share.isolation.level", "group"), "read_committed", "config")
+        level = config(target, "jobs", "share.isolation.level", "group")
+        expect(level, "read_uncommitted", "the group's config")
         expect(work(target, "jobs", "-n", "1"), ["next"], "at the target")
 
 

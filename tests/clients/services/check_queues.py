@@ -149,6 +149,27 @@ def check_transaction_markers_do_not_block_a_queue(site):
     expect(describe(node, name)["partitions"][0]["start"], 4, "the start offset")
 
 
+def check_a_group_gets_only_committed_jobs_by_default(site):
+    node = site.plain
+    name, eager = queue(node, "queue-committed"), "queue-uncommitted"
+    node.cli("config", "set", "group", eager, "share.auto.offset.reset=earliest",
+             "share.isolation.level=read_uncommitted")
+    producer = Producer(node.kafka_config() | {"transactional.id": name, "log_level": 0})
+    producer.init_transactions(WAIT_S)
+    commit, abort = producer.commit_transaction, producer.abort_transaction
+    for value, finish in (("aborted", abort), ("committed", commit), ("open", producer.flush)):
+        producer.begin_transaction()
+        producer.produce(name, value)
+        producer.flush(WAIT_S)
+        finish(WAIT_S)
+    expect(work(node, name, "-n", "3", group=eager), ["aborted", "committed", "open"], "all jobs")
+    expect(work(node, name, "-n", "1"), ["committed"], "the first job")
+    fill(node, name, ["later"])
+    expect(work(node, name, "--idle", "1s"), [], "the jobs of and behind an open transaction")
+    abort(WAIT_S)
+    expect(work(node, name, "-n", "1"), ["later"], "the job after the abort")
+
+
 def check_the_holder_is_shown_and_keeps_its_lock(site):
     node, gate = site.plain, site.directory / "queue-held"
     name = queue(node, "queue-held", "share.record.lock.duration.ms=4000")

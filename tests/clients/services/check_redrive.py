@@ -23,6 +23,7 @@ QUICK = NO_SERVICES | {
     "share.coordinator.state.topic.num.partitions": 1,
     "transaction.state.log.num.partitions": 1,
 }
+UNCOMMITTED = "share.isolation.level=read_uncommitted"
 REASONS = ("lost", "foreign", "mismatched", "aborted", "duplicate", "refused", "uncertain")
 PRODUCE, OFFSET_COMMIT = 0, 8
 GROUP_RESOURCE, TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED = 32, 29, 30
@@ -380,7 +381,7 @@ def check_an_aborted_record_stays_aborted(site):
     producer.init_transactions(WAIT_S)
     commit, abort = producer.commit_transaction, producer.abort_transaction
     for name, end in (("kept", commit), ("deleted", abort)):
-        new_queue(node, name, COPIES)
+        new_queue(node, name, COPIES, UNCOMMITTED)
         producer.list_topics(name, WAIT_S)
         for value, finish in (("aborted", abort), ("committed", commit), ("open", producer.flush)):
             producer.begin_transaction()
@@ -402,7 +403,7 @@ def check_an_aborted_record_stays_aborted(site):
 
 def check_two_interrupted_partitions_send_their_common_job_once(site):
     node = single(site)
-    name = queue(node, "both", *dead_letters(node, "both"), partitions=2)
+    name = queue(node, "both", *dead_letters(node, "both", UNCOMMITTED), partitions=2)
     node.cli("topic", "grow", f"dlq.{name}", "--partitions", "2")
     write(node, name, [{"value": "common", "partition": 1}])
     producer = Producer(node.kafka_config() | {"transactional.id": name, "log_level": 0})

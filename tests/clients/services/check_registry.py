@@ -12,6 +12,7 @@ import struct
 import time
 import urllib.parse
 
+import check_cli
 from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from report import eventually, expect
@@ -321,6 +322,36 @@ def check_large_delete_and_another_registry(site):
         expect(register(web, "a", record("a:int")), known, "a known schema")
         why = web.post("/subjects/b/versions", record("b:int")).error(42205)
         expect("sr-1" in why, True, why)
+    node.kill()
+
+
+def check_a_cut_list_says_where_it_continues(site):
+    node, count = site.node("registry-long"), 1001
+    create_topic(node, "--config", "cleanup.policy=compact")
+    referrer = {"references": reference("R", "part")}
+    bodies = {"part": record()}
+    bodies |= {f"s{n}": record("a:R", name=f"S{n}") | referrer for n in range(count)}
+    lines = []
+    for id, (subject, body) in enumerate(bodies.items(), 1):
+        key = {"keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1}
+        lines.append(json.dumps({"key": json.dumps(key), "value": json.dumps({"id": id} | body)}))
+    node.cli("produce", "_schemas", "-f", "json", input="\n".join(lines))
+    for route in ("/schemas?subjectPrefix=s", "/subjects/part/versions/1/referencedby?"):
+        for query, length, rest in [
+            ("", 1000, "1000"),
+            ("offset=1", 1000, None),
+            ("offset=1000", 1, None),
+            ("offset=5&limit=2", 2, "7"),
+            (f"limit={count}", count, None),
+        ]:
+            response = node.registry.get(f"{route}&{query}")
+            found = len(response.ok()), response.headers["Corelog-Next-Offset"]
+            expect(found, (length, rest), response.request)
+    # The console shows the results of these commands.
+    listed = check_cli.found(node, "list", "--details")
+    expect({it["subject"] for it in listed if it.get("latest")}, set(bodies), "the subjects")
+    shown = check_cli.found(node, "show", "part", "--details")
+    expect(len(shown["referencedBy"]), count, "the referrers")
     node.kill()
 
 

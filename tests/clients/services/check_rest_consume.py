@@ -265,9 +265,11 @@ def check_readers_can_leave_out_aborted_and_open_transactions(site):
         expect([record["value"]["data"] for record in page["data"]], values, query)
         expect(page["held_back"], held_back, query)
     native.commit_transaction(60)
-    with proxy.consumer(topic, isolation_level="read_committed") as consumer:
-        consumer.assign(topic)
-        expect(consumer.values(2), [0, 2], "the committed values")
+    for level, values in ((None, [0, 2]), ("committed", [0, 2]), ("uncommitted", [0, 1, 2])):
+        settings = {"isolation_level": f"read_{level}"} if level else {}
+        with proxy.consumer(f"{topic}-{level}", **settings) as consumer:
+            consumer.assign(topic)
+            expect(consumer.values(len(values)), values, f"an instance with {settings}")
 
 
 def check_a_page_decodes_on_request(site):
