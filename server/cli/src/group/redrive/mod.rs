@@ -2,7 +2,7 @@
 //!
 //! The letters stay in their topic. Each batch's producer id and sequence are committed with the
 //! position before the batch is sent, so the next redrive can tell whether the batch was written.
-//! A transaction would not do: by default, share groups deliver aborted records too.
+//! A transaction would not do: with `read_uncommitted`, a group delivers aborted records too.
 
 mod bookmark;
 mod content;
