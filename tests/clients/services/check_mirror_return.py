@@ -39,8 +39,9 @@ def fail_over(node):
 
 
 def overrides(node, name):
-    lines = node.cli("config", "get", "topic", name).splitlines()[1:]
-    return [line.split()[0] for line in lines if line and not line.startswith("mirror.")]
+    lines = node.cli("config", "get", "topic", name).splitlines()
+    own = [line.split()[0] for line in lines if line.endswith("(topic)")]
+    return [name for name in own if not name.startswith("mirror.")]
 
 
 def committed(node, name):
@@ -262,7 +263,8 @@ def check_a_replica_that_is_down_sets_its_end_aside_later(site):
         for node in nodes:
             eventually(lambda it=node: kept(it).count(b"stray"), 2, "the records in truncated/")
         eventually(lambda: nodes[0].attempt("cluster", "verify").returncode, 0, "equal replicas")
-        expect(overrides(nodes[0], "plain"), [], "the overrides")
+        # The copy sets its retention until the defaults of the returning broker are known.
+        eventually(lambda: overrides(nodes[0], "plain"), [], "the overrides")
         nodes[0].cli("config", "set", "broker", "3", "log.retention.ms=99999999")
         eventually(lambda: overrides(nodes[0], "plain"), ["retention.ms"], "with a shorter default")
     finally:
