@@ -1,6 +1,9 @@
 //! DescribeProducers: the producers that partitions remember, with their open transactions.
 
+use std::collections::BTreeMap;
+
 use corelog_core::acl::{Operation, ResourceType};
+use corelog_core::id::TopicPartition;
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::{Image, name};
 use corelog_core::producer::ActiveProducer;
@@ -23,10 +26,14 @@ const PRODUCER: u64 = 256;
 /// In place of a sequence, a time or an offset.
 const NONE: i64 = -1;
 
+/// The owners' replies, so that a partition which a request repeats costs one round trip.
+type Replies = BTreeMap<TopicPartition, Result<Vec<ActiveProducer>, ApiError>>;
+
 impl Handler for DescribeProducersRequest {
     async fn handle(self, mut call: Call) -> Result<Answer, Close> {
         let image = call.broker.image();
         let mut answered = Vec::with_capacity(self.topics.len());
+        let mut replies = Replies::new();
         for topic in self.topics {
             let mut partitions = Vec::with_capacity(topic.partition_indexes.len());
             call.broker.shard.yield_if_needed().await;
@@ -34,9 +41,10 @@ impl Handler for DescribeProducersRequest {
             let is_denied = name::check(&topic.name).is_ok()
                 && !call.allows(Operation::Read, ResourceType::Topic, &topic.name);
             for index in topic.partition_indexes {
+                call.broker.shard.yield_if_needed().await;
                 let producers = match call.may_grow() {
                     _ if is_denied => Err(ErrorCode::TopicAuthorizationFailed.into()),
-                    true => producers(&call.broker, &image, &topic.name, index).await,
+                    true => producers(&call.broker, &image, &topic.name, index, &mut replies).await,
                     false => Err(ErrorCode::ThrottlingQuotaExceeded.into()),
                 };
                 call.grow(producers.as_ref().map_or(0, |all| all.len() as u64 * PRODUCER)).await;
@@ -54,6 +62,7 @@ async fn producers(
     image: &Image,
     topic: &str,
     index: i32,
+    replies: &mut Replies,
 ) -> Result<Vec<ActiveProducer>, ApiError> {
     if name::check(topic).is_err() {
         let why = "No topic can have this name; correct it.";
@@ -61,10 +70,15 @@ async fn producers(
     }
     let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let partition = topics::partition(topic, index)?;
-    match broker.shard.submit(Request::Producers(partition)).await {
+    if let Some(reply) = replies.get(&partition) {
+        return reply.clone();
+    }
+    let reply = match broker.shard.submit(Request::Producers(partition)).await {
         Reply::Producers(producers) => producers.map_err(|error| translate::read(error).into()),
         _ => Err(ErrorCode::UnknownServerError.into()),
-    }
+    };
+    replies.insert(partition, reply.clone());
+    reply
 }
 
 fn partition_response(
