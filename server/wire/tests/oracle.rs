@@ -59,6 +59,7 @@ const WITH_OURS: &[&str] = &[
     "FetchResponse",
     "ReadShareGroupStateRequest",
     "ReadShareGroupStateSummaryRequest",
+    "ReadShareGroupStateSummaryResponse",
     "DescribeQuorumResponse",
     "AlterPartitionRequest",
     "AlterPartitionResponse",
@@ -96,6 +97,7 @@ const OURS: &[&str] = &[
     "uncompactable",
     "has_previous_ended",
     "activation",
+    "has_due_letters",
     // Of versions that the oracle does not have.
     "transaction_version",
     "is_cordoned",
