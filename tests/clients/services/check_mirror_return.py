@@ -1,6 +1,7 @@
 """What a seal and the way back leave of configs, offsets and records."""
 
 import contextlib
+import json
 import re
 
 from check_mirror_commands import await_copy, ends, mirror, open_transaction, refused, status
@@ -142,6 +143,12 @@ def check_a_failover_raises_offsets_that_the_log_start_has_passed(site):
             commit(east, group, "in", offset)
         follow(east, west, "in", "out")
         eventually(lambda: offsets(west, "in", "behind", "ahead"), [2, 7], "the offsets")
+
+        def start():
+            described = json.loads(west.cli("topic", "describe", "in", "-o", "json"))
+            return described["partitions"][0]["earliest"]
+
+        eventually(start, 5, "the start of the copy")
         east.kill()
         for flags, expected in (("--dry-run", 2), ("--topics=out", 2), ("", 5)):
             problems = mirror(west, f"failover m {flags}")["problems"]
