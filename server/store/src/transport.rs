@@ -60,7 +60,7 @@ impl Transport {
         Transport { client: self.client.clone(), has_objects: false }
     }
 
-    /// Whoever reads an object checks its size.
+    /// The reader of an object checks its size.
     fn reads_object(&self, request: &HttpRequest) -> bool {
         let mut query = request.uri().query().unwrap_or_default().split('&');
         let is_listing = query.any(|pair| pair == "list-type=2" || pair == "comp=list");

@@ -1,5 +1,5 @@
 //! The deleted records at the front of a log's first segment. The cleaner *trims* such a segment:
-//! it writes the segment anew without them.
+//! it rewrites the segment without them.
 
 use crate::id::{Offset, TopicPartition};
 use crate::log::{Log, Source, Tiers};

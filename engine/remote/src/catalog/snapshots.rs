@@ -19,7 +19,7 @@ use crate::store::{PutMode, Response, StoreResult};
 const TICKS_APART: u64 = 5;
 
 /// The bytes of a snapshot object, which `metadata::snapshot::decode` reads without an id.
-/// Whoever reads the store gets no password from it.
+/// A reader of the store gets no password from it.
 pub fn encode_snapshot(image: &Image, timestamp: Timestamp) -> Result<Bytes, String> {
     let id = SnapshotId { end: Offset(image.version() as i64), epoch: LeaderEpoch(0) };
     Snapshot { id, image: Arc::new(image.clone().without_secrets()), timestamp }.encode()

@@ -30,7 +30,7 @@ pub(super) fn topic_of(cluster: &mut Cluster, group: &str) -> Result<Option<Stri
 }
 
 /// Whether a redrive sends the copy of a deleted record. Nothing can confirm such a copy, so
-/// whoever may write to the dead-letter topic could write to the group's topics. The group's own
+/// any producer of the dead-letter topic could write to the group's topics. The group's own
 /// config decides. Without one, copies are trusted only where everybody may write everywhere.
 pub(super) fn trusts_copies(cluster: &mut Cluster, group: &str) -> Result<bool, Failure> {
     let configs = match cluster.configs(&Resource::group(group)) {

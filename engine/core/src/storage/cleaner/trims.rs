@@ -104,7 +104,7 @@ impl Trims {
         findings.add_all(Vec::from_iter(late).into_iter().map(|one| {
             let minutes = now.ms_since(one.due) / 60_000;
             let problem = format!(
-                "deleted records are still in the first segment, which was due to be written anew \
+                "deleted records are still in the first segment, which was due to be rewritten \
                  {minutes} minutes ago"
             );
             let remedy = "free disk space for a copy of the segment, end the partition's open \
