@@ -129,9 +129,25 @@ impl Partitions {
 
     /// Raises a follower's log start offset towards its leader's, up to the high watermark.
     pub(crate) fn follow_log_start(&mut self, slot: LogSlot, leaders: Offset) {
-        let follows = self.all.get(&slot).is_some_and(|one| one.replica.follows());
-        let Some(log) = self.storage.log(slot).ok().filter(|_| follows) else { return };
-        let start = leaders.min(log.high_watermark_offset());
+        if self.all.get(&slot).is_some_and(|one| one.replica.follows()) {
+            self.adopt_log_start(slot, leaders);
+        }
+    }
+
+    /// Makes up for a deletion that a leader has missed, if it has damage in the deleted records.
+    /// No repair brings those back, and an election of that follower would delete them as well.
+    pub(crate) fn delete_damage_that_followers_deleted(&mut self, slot: LogSlot) {
+        let leader = self.all.get_mut(&slot).and_then(|one| one.replica.leader_mut());
+        let Some(start) = leader.and_then(|leader| leader.highest_start_in_isr()) else { return };
+        let first = self.storage.log(slot).ok().and_then(|log| log.damage().next());
+        if first.is_some_and(|damage| damage.from < start) {
+            self.adopt_log_start(slot, start);
+        }
+    }
+
+    fn adopt_log_start(&mut self, slot: LogSlot, start: Offset) {
+        let Ok(log) = self.storage.log(slot) else { return };
+        let start = start.min(log.high_watermark_offset());
         if start > Tiers(log).log_start() {
             TiersMut(self.storage.any_log_mut(slot)).raise_start(start);
             self.storage.delete_before(slot, start);

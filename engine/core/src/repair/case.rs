@@ -91,6 +91,11 @@ impl Case {
         }
     }
 
+    /// Whether a whole round has failed since the last repair.
+    pub(super) fn has_failed(&self) -> bool {
+        self.failures > 0
+    }
+
     fn plan_round(&mut self, log: &Log, peers: &[Peer], has_store: bool) -> Round {
         let later = log.damage().find(|damage| Some(damage.segment.base) > self.last);
         let segment = later.or_else(|| log.damage().next()).expect("it is damaged").segment;

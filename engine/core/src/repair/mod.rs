@@ -203,6 +203,9 @@ impl Repairs {
         cx: &mut Context<'_>,
     ) -> Option<u64> {
         let partition = self.case(slot).partition;
+        if self.case(slot).has_failed() {
+            partitions.delete_damage_that_followers_deleted(slot);
+        }
         let log = partitions.storage().log(slot);
         if log.is_ok_and(Log::has_replaced) {
             return Some(STORAGE_POLL_MS);

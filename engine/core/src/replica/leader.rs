@@ -288,6 +288,12 @@ impl Leader {
         starts.fold(view.start, Offset::min)
     }
 
+    /// The highest log start offset that a follower in the ISR has reported.
+    pub(crate) fn highest_start_in_isr(&self) -> Option<Offset> {
+        let in_sync = self.followers.iter().filter(|follower| follower.is_in_isr);
+        in_sync.filter_map(|follower| Some(follower.fetch()?.log_start)).max()
+    }
+
     /// Proposes to add a follower that has just fetched, if it has every committed record.
     pub(crate) fn expand(&mut self, id: BrokerId, view: &View<'_>) -> Option<IsrChange> {
         let follower = self.follower(id).filter(|follower| !follower.is_in_isr)?;

@@ -12,7 +12,9 @@ use crate::io::notice::lane::{FollowerEvent, LaneNotice};
 use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::io::peer::{PeerError, PeerFailure, PeerRequest, SendToPeer};
 use crate::io::remote::RemoteLimits;
-use crate::io::request::{Delete, DeletedRange, Deletion, Reply, Request};
+use crate::io::request::{
+    Delete, DeletedRange, Deletion, Fetch, FetchPart, Reader, Reply, Request,
+};
 use crate::io::verify::Verify;
 use crate::metadata::Record;
 use crate::metadata::record::{BrokerId, ConfigResource};
@@ -250,6 +252,33 @@ fn a_follower_that_waits_for_a_repair_learns_that_the_leader_has_deleted_the_dam
     pair.theirs(0).start = Offset(4);
     (0..1_000).for_each(|_| pair.follow_and_repair());
     assert_eq!(pair.repairs(), [RepairNotice::Unrepairable]);
+}
+
+#[test]
+fn a_leader_deletes_damaged_records_that_a_follower_in_sync_has_deleted() {
+    // The ISR, the follower's log start offset, and the leader's in the end.
+    for (name, isr, theirs, ours) in [
+        ("deleted on the follower", &[2, 1][..], 5, 5),
+        ("only earlier records are deleted", &[2, 1], 3, 0),
+        ("a follower that may have another history", &[1], 5, 0),
+    ] {
+        let mut pair = Pair::damaged(ALL, (3, 0), "delete");
+        let other = pair.theirs(0);
+        other.elect(Offset(8));
+        (other.start, other.damaged) = (Offset(theirs), vec![3]);
+        pair.assign(0, 1, &[2, 1], isr);
+        let Request::Fetch(fetch) = pair.world.fetch(pair.own[0].index.0, 8, 0) else { panic!() };
+        let (epoch, log_start) = (Some(pair.theirs(0).epoch), Offset(theirs));
+        let parts = [FetchPart { epoch, log_start, ..fetch.parts[0] }].into();
+        let broker = pair.image.broker(BrokerId(2)).expect("it is registered");
+        let reader = Reader::Follower { id: broker.id, epoch: broker.epoch };
+        pair.world.ask(Request::Fetch(Fetch { parts, reader, ..fetch }));
+        pair.repair(true);
+        assert_eq!(pair.ours(0).watermarks().log_start(), Offset(ours), "{name}");
+        let is_blocked = matches!(pair.repairs()[..], [RepairNotice::Blocked(_)]);
+        let is_damaged = pair.ours(0).damage().next().is_some();
+        assert_eq!((is_blocked, is_damaged), (ours == 0, ours == 0), "{name}");
+    }
 }
 
 #[test]
