@@ -15,8 +15,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from cluster.admin import GROUP, ask, connect, require, until
-from cluster.scenarios import produce
+from tests.cluster.admin import GROUP, ask, connect, require, until
+from tests.cluster.scenarios import produce
 
 from .servers import HOST, TIMEOUT_S, Corelog
 

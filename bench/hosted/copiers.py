@@ -10,12 +10,13 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import CACHE, CLIENTS
-from cluster.admin import NotYet, list_offsets, partitions, until
-from cluster.nodes import Node
 from confluent_kafka import Consumer, Producer, TopicPartition
-from replicated.common import CORES
-from replicated.usage import machine_ticks, steal_since
+
+from bench.replicated.common import CORES
+from bench.replicated.usage import machine_ticks, steal_since
+from tests.cluster import CACHE, CLIENTS
+from tests.cluster.admin import NotYet, list_offsets, partitions, until
+from tests.cluster.nodes import Node
 
 from .loads import Sample, process_seconds
 from .servers import Corelog

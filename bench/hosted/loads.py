@@ -9,8 +9,8 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
-from replicated.common import log
-from replicated.usage import machine_ticks, steal_since
+from bench.replicated.common import log
+from bench.replicated.usage import machine_ticks, steal_since
 
 from .servers import Apicurio, Corelog
 

@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
-from cluster.machine import PRIVATE, run
+from tests.cluster.machine import PRIVATE, run
 
 # A documentation range (RFC 5737).
 NEAR, FAR = "198.51.100.1", "198.51.100.2"

@@ -15,8 +15,8 @@ from itertools import count
 from pathlib import Path
 from typing import TypeVar
 
-from cluster.nodes import Node
-from replicated.common import log
+from bench.replicated.common import log
+from tests.cluster.nodes import Node
 
 from .loads import Sample
 from .servers import Corelog

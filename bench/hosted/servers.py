@@ -13,10 +13,10 @@ import time
 from pathlib import Path
 from typing import Any
 
-from cluster import CLIENTS
-from cluster.nodes import CorelogBroker, Node, Settings
-from replicated.common import RETENTION
-from replicated.usage import pid
+from bench.replicated.common import RETENTION
+from bench.replicated.usage import pid
+from tests.cluster import CLIENTS
+from tests.cluster.nodes import CorelogBroker, Node, Settings
 
 HOST, TIMEOUT_S = "127.0.0.1", 120
 

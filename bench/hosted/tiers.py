@@ -11,12 +11,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from threading import Event
 
-from cluster.admin import EARLIEST_LOCAL, LATEST, Partition, list_offsets, require, until
-from cluster.mirroring.logs import split
-from cluster.nodes import Node, Settings
-from cluster.replicas import fetch
-from cluster.tiering.stores import CURL, ENDPOINT, ENVIRONMENT, URL, Minio, Proxy
 from confluent_kafka import Producer
+
+from tests.cluster.admin import EARLIEST_LOCAL, LATEST, Partition, list_offsets, require, until
+from tests.cluster.mirroring.logs import split
+from tests.cluster.nodes import Node, Settings
+from tests.cluster.replicas import fetch
+from tests.cluster.tiering.stores import CURL, ENDPOINT, ENVIRONMENT, URL, Minio, Proxy
 
 from .loads import run
 from .rows import Site

@@ -14,9 +14,9 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
 
-from cluster.launch import Cluster, install
-from cluster.machine import enter_private_namespaces
-from protocol import Unsupported
+from tests.clients.python.protocol import Unsupported
+from tests.cluster.launch import Cluster, install
+from tests.cluster.machine import enter_private_namespaces
 
 from .common import CORES, OUT, check_options, log, lto_build
 from .failover import DAMAGED, HANDOVERS, UNREACHABLE, Failover, first_record_ms

@@ -10,13 +10,13 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from cluster import replicas
-from cluster.admin import Admin, NotYet, ask, connect, partitions, require, until
-from cluster.faults import link
-from cluster.half_broken import blocked_port
-from cluster.launch import Cluster
-from cluster.nodes import Node
-from cluster.scenarios import produce
+from tests.cluster import replicas
+from tests.cluster.admin import Admin, NotYet, ask, connect, partitions, require, until
+from tests.cluster.faults import link
+from tests.cluster.half_broken import blocked_port
+from tests.cluster.launch import Cluster
+from tests.cluster.nodes import Node
+from tests.cluster.scenarios import produce
 
 TOPIC = "failover"
 # Each node leads the partition of its id less one.

@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from statistics import geometric_mean
 
-from cluster import CACHE
-from cluster.admin import require, until
-from cluster.nodes import JARS, NEWEST_KAFKA, Settings
+from tests.cluster import CACHE
+from tests.cluster.admin import require, until
+from tests.cluster.nodes import JARS, NEWEST_KAFKA, Settings
 
 from .common import CORES, OUT, log, unused_port
 from .matrix import ROWS

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from cluster.nodes import Node
+from tests.cluster.nodes import Node
 
 from .common import CORES, log
 from .usage import cpu_seconds, pid

@@ -3,7 +3,7 @@
 import tomllib
 from dataclasses import dataclass
 
-from cluster.nodes import Settings
+from tests.cluster.nodes import Settings
 
 from .common import ROOT
 from .scenarios import LOADS

@@ -6,7 +6,7 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from cluster.launch import install
+from tests.cluster.launch import install
 
 from .common import OUT, ROOT
 from .matrix import CORELOG, KAFKA

@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from statistics import geometric_mean
 
-from cluster.nodes import NEWEST_KAFKA
+from tests.cluster.nodes import NEWEST_KAFKA
 
 from . import page
 from .balloon import await_reports

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
 
-from cluster.admin import NotYet
+from tests.cluster.admin import NotYet
 
 from .common import OUT, log, lto_build, pgo_build
 from .jit import WARM_COMPILING, WARM_RISE, CompilerMeter, compilers_first

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from cluster.admin import Admin, eventually, require
-from cluster.launch import Cluster
-from cluster.metadata import MetadataLog
+from tests.cluster.admin import Admin, eventually, require
+from tests.cluster.launch import Cluster
+from tests.cluster.metadata import MetadataLog
 
 from .failover import FAILURES, HANDOVERS, ROLLING
 from .many_topics import MANY_TOPICS

@@ -3,9 +3,9 @@
 import hashlib
 import secrets
 
-from cluster.admin import ask, require, until
-from cluster.nodes import Node
-from cluster.security import CLIENT, Security
+from tests.cluster.admin import ask, require, until
+from tests.cluster.nodes import Node
+from tests.cluster.security import CLIENT, Security
 
 from .common import unused_port
 

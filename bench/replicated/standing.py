@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from cluster.admin import Admin, require, until
-from cluster.nodes import scrape
+from tests.cluster.admin import Admin, require, until
+from tests.cluster.nodes import scrape
 
 from .balloon import await_reports
 from .common import log

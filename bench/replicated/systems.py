@@ -4,10 +4,10 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import CACHE
-from cluster.launch import COMBINED, Cluster
-from cluster.machine import Link
-from cluster.nodes import JARS, NEWEST_KAFKA, JavaBroker, Node, Settings
+from tests.cluster import CACHE
+from tests.cluster.launch import COMBINED, Cluster
+from tests.cluster.machine import Link
+from tests.cluster.nodes import JARS, NEWEST_KAFKA, JavaBroker, Node, Settings
 
 from .common import CORES, RETENTION
 from .scram import ScramListener

@@ -5,7 +5,7 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster.admin import Admin, ask, require, until
+from tests.cluster.admin import Admin, ask, require, until
 
 from .jit import CompilerMeter
 from .matrix import COMPILING, JOURNALS, SPARES, STORED, Row

@@ -7,7 +7,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster.nodes import Node
+from tests.cluster.nodes import Node
 
 # Positions in `machine_ticks`. Idle time includes iowait.
 IDLE, STEAL = slice(3, 5), slice(7, 8)

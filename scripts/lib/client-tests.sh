@@ -102,6 +102,9 @@ install_kcat() {
 }
 
 mkdir -p "$cache"
+# Tests that run side by side install one after the other.
+exec 9>"$cache/install.lock"
+flock 9
 for part in "$@"; do
-    "install_$part"
+    "install_$part" 9>&-
 done

@@ -1,9 +1,13 @@
 """Clusters of real processes on one machine, and their tests. See README.md."""
 
-import sys
+import subprocess
 from pathlib import Path
 
 CLIENTS = Path(__file__).resolve().parent.parent / "clients"
 CACHE = (CLIENTS / ".cache").resolve()
 
-sys.path += [str(CLIENTS / name) for name in ("suite", "python", "../../scripts/lib")]
+
+def install(*parts: str) -> None:
+    """Installs those parts of scripts/lib/client-tests.sh that are missing."""
+    script = CLIENTS.parent.parent / "scripts/lib/client-tests.sh"
+    subprocess.run([script, CACHE, *parts], check=True)

@@ -13,7 +13,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from report import Report, say
+from tests.clients.suite.report import Report, say
 
 from . import (
     absence,

@@ -4,7 +4,8 @@ import contextlib
 import shutil
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
-from report import Report
+
+from tests.clients.suite.report import Report
 
 from . import replicas
 from .admin import GROUP, PATIENCE_S, ask, partitions, require, until

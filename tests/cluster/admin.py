@@ -11,7 +11,8 @@ from typing import Any, TypeVar
 
 from kafka.protocol import admin, metadata, producer, sasl
 from kafka.protocol.consumer import fetch, group, offsets
-from raw import built
+
+from tests.clients.python.raw import built
 
 from .checks import Anomaly
 from .launch import Cluster

@@ -7,7 +7,7 @@ import struct
 import subprocess
 from typing import Any
 
-from report import Report
+from tests.clients.suite.report import Report
 
 from .admin import GROUP, ask, connect, require, until
 from .joining import FEATURES

@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from confluent_kafka import AcknowledgeType, Consumer, Producer, ShareConsumer
-from report import Report, say, side_by_side
+
+from tests.clients.suite.report import Report, say, side_by_side
 
 from .admin import PATIENCE_S, Admin, ask, connect, require, until
 from .growing import SingleNode

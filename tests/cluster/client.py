@@ -12,7 +12,8 @@ from concurrent.futures import Future
 from typing import Any
 
 from confluent_kafka import Consumer, KafkaException, Message, Producer
-from protocol import KafkaFailure
+
+from tests.clients.python.protocol import KafkaFailure
 
 from . import checks
 from .admin import Overdue, require, until

@@ -7,7 +7,7 @@ import signal
 import time
 from collections.abc import Callable, Iterable
 
-from protocol import Unsupported
+from tests.clients.python.protocol import Unsupported
 
 from . import checks, voters
 from .admin import require, until

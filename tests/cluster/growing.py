@@ -3,7 +3,7 @@
 import collections
 import subprocess
 
-from report import Report
+from tests.clients.suite.report import Report
 
 from .admin import ask, partitions, require, until
 from .changes import PREFIX

@@ -5,7 +5,7 @@ import functools
 import time
 from collections.abc import Callable
 
-from report import Report, say
+from tests.clients.suite.report import Report, say
 
 from .admin import NotYet, connect, partitions, require, until
 from .client import SPREAD_REPLICAS

@@ -2,7 +2,7 @@
 
 import re
 
-from report import Report
+from tests.clients.suite.report import Report
 
 from .admin import ask, partitions, require, until
 from .nodes import CorelogNode, Node, random_id

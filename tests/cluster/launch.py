@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NotRequired, Self, TypedDict
 
-from broker import free_port
-from peer import Peer
+from tests.clients.suite.peer import Peer
+from tests.cluster.ports import free_port
 
 from . import CACHE, CLIENTS
 from .nodes import (

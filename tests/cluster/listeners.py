@@ -1,7 +1,8 @@
 """Brokers with one listener for clients and one for each other, as in docs/cluster.md."""
 
 from confluent_kafka import Producer
-from report import Report
+
+from tests.clients.suite.report import Report
 
 from .admin import PATIENCE_S, ask, require, until
 from .client import SPREAD_REPLICAS, client_settings

@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
-from protocol import Unsupported
+from tests.clients.python.protocol import Unsupported
 
 PRIVATE = "CLUSTER_TESTS_PRIVATE_NAMESPACES"
 UNSHARE = ["unshare", "--net", "--mount", "--propagation", "private"]

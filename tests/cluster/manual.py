@@ -11,8 +11,8 @@ import tempfile
 import textwrap
 from pathlib import Path
 
-from broker import last_lines
-from report import Report, expect, say, side_by_side
+from tests.clients.suite.report import Report, expect, say, side_by_side
+from tests.cluster.logs import last_lines
 
 from .machine import Link, need_private_namespaces
 from .stage import Options

@@ -12,10 +12,12 @@ import time
 import uuid
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Self
 from urllib.request import ProxyHandler, build_opener
 
-from broker import free_port, last_lines, logged
-from protocol import Unsupported
+from tests.clients.python.protocol import Unsupported
+from tests.cluster.logs import last_lines, logged
+from tests.cluster.ports import free_port
 
 from . import CACHE
 from .checks import check_exit
@@ -74,6 +76,9 @@ class Node:
         # Only a broker that is a controller too has another port for that role.
         self.controller_port = self.port
         self.settings: Settings = {}
+        # What goes before the command, such as `tests/seccomp`, and what follows it.
+        self.wrapper: list[str] = []
+        self.flags: list[str] = []
         self.environment: Mapping[str, str] = os.environ
         self.jvm = java("256m", "info")
         self.process: subprocess.Popen[bytes] | None = None
@@ -83,7 +88,18 @@ class Node:
         self.controller_login: bytes | None = None
         self.link: Link | Unsupported = Unsupported("the node is on loopback")
         self.disk: Disk | Unsupported = Unsupported("the node has no disk of its own")
-        directory.mkdir(parents=True)
+        directory.mkdir(parents=True, exist_ok=True)
+
+    def __enter__(self) -> Self:
+        try:
+            self.start()
+        except BaseException:
+            self.close()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
     def __str__(self) -> str:
         return f"{self.kind} {self.id}"
@@ -131,8 +147,8 @@ class Node:
         with open(self.log, "ab") as log:
             self.log_start = log.tell()
             self.process = subprocess.Popen(
-                [*enter, *self.command()], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                env={**self.environment, "TZ": "UTC"})
+                [*enter, *self.wrapper, *self.command(), *self.flags], stdin=subprocess.DEVNULL,
+                stdout=log, stderr=log, env={**self.environment, "TZ": "UTC"})
         LAUNCHED.append(self.process)
 
     def output(self) -> str:
@@ -179,6 +195,10 @@ class Node:
         # A JVM reports the signal even after a clean stop.
         expected = 0 if isinstance(self, CorelogNode) else 128 + signal.SIGTERM
         assert status == expected, f"{self} stopped with status {status}; {last_lines(self.log)}"
+
+    def restart(self) -> None:
+        self.stop()
+        self.start()
 
     def kill(self) -> None:
         self.send(signal.SIGKILL)

@@ -12,7 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from confluent_kafka import Producer
-from report import Report
+
+from tests.clients.suite.report import Report
 
 from .admin import GROUP, TRANSACTION, partitions, require, until
 from .faults import hosts

@@ -8,7 +8,8 @@ import subprocess
 import time
 
 from confluent_kafka import Producer
-from report import Report
+
+from tests.clients.suite.report import Report
 
 from . import checks
 from .admin import PATIENCE_S, require, until

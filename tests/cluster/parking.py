@@ -11,7 +11,8 @@ import time
 from collections.abc import Iterable, Iterator
 
 from confluent_kafka import KafkaError, Producer
-from report import Report
+
+from tests.clients.suite.report import Report
 
 from .admin import PATIENCE_S, partitions, require, until
 from .client import client_settings

@@ -17,8 +17,8 @@ import uuid
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from protocol import Unsupported
-from report import Report
+from tests.clients.python.protocol import Unsupported
+from tests.clients.suite.report import Report
 
 from . import checks, machine
 from .admin import require, until

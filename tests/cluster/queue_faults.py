@@ -9,8 +9,9 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from confluent_kafka import AcknowledgeType, Producer, ShareConsumer
-from protocol import Unsupported
-from report import Report, say
+
+from tests.clients.python.protocol import Unsupported
+from tests.clients.suite.report import Report, say
 
 from . import replicas
 from .admin import GROUP, LATEST, PATIENCE_S, ask, list_offsets, partitions, require, until

@@ -8,7 +8,7 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-from peer import Peer
+from tests.clients.suite.peer import Peer
 
 from . import CLIENTS, checks, replicas
 from .admin import PATIENCE_S, Admin, ask, partitions, require, until

@@ -7,7 +7,8 @@ from collections.abc import Callable
 from typing import Any
 
 from confluent_kafka import KafkaError
-from report import Report
+
+from tests.clients.suite.report import Report
 
 from .admin import PATIENCE_S, ask, partitions, require, until
 from .client import LEDGER

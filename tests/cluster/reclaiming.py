@@ -4,7 +4,8 @@ import itertools
 import shutil
 
 from confluent_kafka import KafkaError, Producer
-from report import Report
+
+from tests.clients.suite.report import Report
 
 from .admin import PATIENCE_S, require, until
 from .client import client_settings

@@ -12,9 +12,10 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from broker import free_port
 from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
-from report import Report
+
+from tests.clients.suite.report import Report
+from tests.cluster.ports import free_port
 
 from . import checks
 from .admin import PATIENCE_S, NotYet, eventually, require, until

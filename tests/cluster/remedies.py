@@ -15,7 +15,8 @@ from pathlib import Path
 from typing import Any
 
 from confluent_kafka import Consumer, Producer
-from report import Report
+
+from tests.clients.suite.report import Report
 
 from . import machine, registry
 from .admin import GROUP, PATIENCE_S, NotYet, require, until

@@ -3,7 +3,8 @@
 import subprocess
 
 from confluent_kafka import Producer
-from report import Report
+
+from tests.clients.suite.report import Report
 
 from . import machine, voters
 from .admin import PATIENCE_S

@@ -6,7 +6,7 @@ from pathlib import Path
 from subprocess import check_output
 from typing import Any
 
-from report import Report
+from tests.clients.suite.report import Report
 
 from . import machine, replicas
 from .admin import PATIENCE_S, require, until

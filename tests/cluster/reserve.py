@@ -1,7 +1,8 @@
 """With every disk at its reserve, only producers stop."""
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
-from report import Report
+
+from tests.clients.suite.report import Report
 
 from .admin import PATIENCE_S, require, until
 from .client import INDEXES, SPREAD_REPLICAS, client_settings

@@ -2,7 +2,7 @@
 
 import time
 
-from report import Report, say
+from tests.clients.suite.report import Report, say
 
 from .admin import PATIENCE_S, require, until
 from .launch import ARRANGEMENTS

@@ -8,7 +8,8 @@ from typing import Any
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from kafka.record import MemoryRecordsBuilder
-from report import say
+
+from tests.clients.suite.report import say
 
 from . import checks, replicas
 from .admin import CLIENT_ID, PATIENCE_S, Partition, ask, connect, partitions, require, until

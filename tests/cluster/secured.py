@@ -4,8 +4,8 @@ import signal
 import ssl
 from collections.abc import Callable
 
-from broker import free_port
-from report import Report
+from tests.clients.suite.report import Report
+from tests.cluster.ports import free_port
 
 from .admin import NotYet, ask, connect, require, until
 from .client import LEDGER, SPREAD_REPLICAS

@@ -5,7 +5,7 @@ import math
 from collections.abc import Callable
 from pathlib import Path
 
-from report import Report
+from tests.clients.suite.report import Report
 
 from . import checks
 from .checks import (

@@ -8,8 +8,8 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from protocol import Unsupported
-from report import Report
+from tests.clients.python.protocol import Unsupported
+from tests.clients.suite.report import Report
 
 from . import machine
 from .admin import require, until

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from broker import logged
-from protocol import Unsupported
-from report import Report, say
+from tests.clients.python.protocol import Unsupported
+from tests.clients.suite.report import Report, say
+from tests.cluster.logs import logged
 
 from . import checks
 from .admin import Admin

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from report import Report
+from tests.clients.suite.report import Report
 
 from . import CLIENTS, growing, registry
 from .admin import require, until

@@ -14,8 +14,9 @@ from confluent_kafka import (
     Producer,
     TopicPartition,
 )
-from peer import Peer
-from protocol import KafkaFailure
+
+from tests.clients.python.protocol import KafkaFailure
+from tests.clients.suite.peer import Peer
 
 from . import checks, replicas
 from .admin import (

@@ -4,13 +4,13 @@ import itertools
 import json
 import pathlib
 
-import identity
-import kafka_clients
-from broker import free_port
-from console_support import BY_CERTIFICATE, tls_settings
-from nodes import PASSWORDS
-from report import eventually, side_by_side
-from secured import write_properties
+from tests.clients.security import identity
+from tests.clients.security.secured import write_properties
+from tests.clients.services.console_support import BY_CERTIFICATE, tls_settings
+from tests.clients.services.nodes import PASSWORDS
+from tests.clients.suite.report import eventually, side_by_side
+from tests.cluster.ports import free_port
+from tests.console import kafka_clients
 
 
 class Fixtures:

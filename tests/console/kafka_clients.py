@@ -9,7 +9,8 @@ import threading
 import time
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
-from report import eventually, expect
+
+from tests.clients.suite.report import eventually, expect
 
 WAIT_S = 60
 QUIET = {"log_level": 0, "message.max.bytes": 64 << 20}

@@ -6,9 +6,8 @@ import subprocess
 import sys
 import tomllib
 
-import mocked
-import tools
-from common import run, run_tests
+from tests.kubernetes import mocked, tools
+from tests.package.common import run, run_tests
 
 TLS = {"tlsSecret": "tls"}
 EVERYTHING = {

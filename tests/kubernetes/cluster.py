@@ -12,8 +12,8 @@ import subprocess
 import time
 from pathlib import Path
 
-import podman
-from podman import call
+from tests.package import podman
+from tests.package.podman import call
 
 HOST, PODS, SERVICES, BALANCERS = "10.200.0.1", "10.201.0.0/16", "10.202.0.0/16", "10.203.0.0/24"
 NODES = {f"node{number}": f"10.200.0.1{number}" for number in range(3)}

@@ -9,10 +9,11 @@ import secrets
 import socket
 import ssl
 
-from cluster import HOST, NODES, ZONE, create, issue, kubectl, until
 from confluent_kafka import Producer
-from podman import call
-from release import release
+
+from tests.kubernetes.cluster import HOST, NODES, ZONE, create, issue, kubectl, until
+from tests.kubernetes.release import release
+from tests.package.podman import call
 
 SERVICES = {"registry": True, "rest": True, "console": True}
 ROUTES = {8081: "/subjects", 8082: "/topics", 8080: "/api/jobs"}

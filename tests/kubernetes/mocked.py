@@ -11,8 +11,8 @@ import time
 from collections import Counter
 from pathlib import Path
 
-import tools
-from common import run
+from tests.kubernetes import tools
+from tests.package.common import run
 
 DOMAIN = "logs-nodes.test.svc"
 ZONE = "topology.kubernetes.io/zone"

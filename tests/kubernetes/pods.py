@@ -9,13 +9,10 @@ import shutil
 import sys
 from pathlib import Path
 
-import features
-import podman
-import scaling
-import tools
-import updates
-from cluster import Cluster
-from common import Skipped, run_tests
+from tests.kubernetes import features, scaling, tools, updates
+from tests.kubernetes.cluster import Cluster
+from tests.package import podman
+from tests.package.common import Skipped, run_tests
 
 binaries, version, *words = sys.argv[1:]
 tests = [test for module in (updates, scaling, features) for test in module.TESTS

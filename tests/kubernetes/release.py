@@ -7,11 +7,12 @@ import subprocess
 import threading
 import time
 
-from cluster import DEADLINE, create, get, kubectl, until
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
-from podman import call
-from tools import CHART
+
+from tests.kubernetes.cluster import DEADLINE, create, get, kubectl, until
+from tests.kubernetes.tools import CHART
+from tests.package.podman import call
 
 PARTITIONS = 6
 # The three nodes are one machine, whose cores the pods share.

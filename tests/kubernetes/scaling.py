@@ -2,11 +2,12 @@
 
 import threading
 
-from cluster import until
 from confluent_kafka import Consumer, TopicPartition
-from features import certify
-from release import release
-from tools import MANIFEST
+
+from tests.kubernetes.cluster import until
+from tests.kubernetes.features import certify
+from tests.kubernetes.release import release
+from tests.kubernetes.tools import MANIFEST
 
 
 def replicas(site):

@@ -4,8 +4,9 @@ import contextlib
 import shutil
 from pathlib import Path
 
-from common import Skipped
 from installer import ROOT, Installer
+
+from tests.package.common import Skipped
 
 CHART = ROOT / "packaging/helm/corelog"
 MANIFEST = ROOT / "packaging/kubernetes/corelog.yaml"

@@ -4,10 +4,10 @@ import json
 import re
 import time
 
-from cluster import until
-from podman import CHECKOUT, call
-from release import release
-from tools import MANIFEST
+from tests.kubernetes.cluster import until
+from tests.kubernetes.release import release
+from tests.kubernetes.tools import MANIFEST
+from tests.package.podman import CHECKOUT, call
 
 EARLIER = "0dccbc55"
 # Several periods of the readiness probe.

@@ -4,8 +4,8 @@ import re
 import tempfile
 from pathlib import Path
 
-import check
-from cluster.launch import OWN, Cluster
+from tests.cluster.launch import OWN, Cluster
+from tests.monitoring import check
 
 ALERTS = 'ALERTS{alertname=~".*(Controller|Unclean).*"}'
 

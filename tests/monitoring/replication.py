@@ -6,8 +6,8 @@ import signal
 import tempfile
 from pathlib import Path
 
-import check
-from cluster.launch import Cluster
+from tests.cluster.launch import Cluster
+from tests.monitoring import check
 
 UNDER_REPLICATED = "kafka_server_replicamanager_underreplicatedpartitions"
 

@@ -12,7 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from common import DEADLINE, broker, consume, produce, run, run_tests
+from tests.package.common import DEADLINE, broker, consume, produce, run, run_tests
 
 ROOT, COMMIT = Path(sys.argv[1]), sys.argv[2]
 CORELOG = "./corelog"

@@ -11,10 +11,10 @@ import socket
 import sys
 from pathlib import Path
 
-import podman
-from common import DEADLINE, consume, produce, run_tests, wait_until
-from podman import CHECKOUT
-from stack import PUBLISHED, Ledger, Stack, check_image, check_services, container
+from tests.package import podman
+from tests.package.common import DEADLINE, consume, produce, run_tests, wait_until
+from tests.package.podman import CHECKOUT
+from tests.package.stack import PUBLISHED, Ledger, Stack, check_image, check_services, container
 
 TARBALL, BINARIES = map(Path, sys.argv[1:])
 CORELOG = BINARIES / "corelog"

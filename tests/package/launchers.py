@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from common import broker, run
+from tests.package.common import broker, run
 
 STAND_IN = """#!/bin/sh -e
 for word; do

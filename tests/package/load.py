@@ -9,8 +9,16 @@ from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPException
 from pathlib import Path
 
-from common import wait_until
-from stack import PUBLISHED, Ledger, check_services, console, container, has_succeeded, request
+from tests.package.common import wait_until
+from tests.package.stack import (
+    PUBLISHED,
+    Ledger,
+    check_services,
+    console,
+    container,
+    has_succeeded,
+    request,
+)
 
 SECONDS = 180
 MEMORY = 512 << 20

@@ -16,8 +16,9 @@ import zlib
 from pathlib import Path
 
 import seccomp
-from common import broker, consume, produce, run, run_tests, wait_until
-from launchers import check_scripts
+
+from tests.package.common import broker, consume, produce, run, run_tests, wait_until
+from tests.package.launchers import check_scripts
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 CONTAINER_CONFIG = (CHECKOUT / "packaging/container.toml").read_text()

@@ -5,11 +5,11 @@ import os
 import sys
 from pathlib import Path
 
-import podman
-from common import run_tests
-from load import check_limits
-from podman import CHECKOUT
-from stack import Ledger, Stack, check_image, check_services
+from tests.package import podman
+from tests.package.common import run_tests
+from tests.package.load import check_limits
+from tests.package.podman import CHECKOUT
+from tests.package.stack import Ledger, Stack, check_image, check_services
 
 BINARIES, EARLIER, EARLIER_BINARY = Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3])
 CORELOG = BINARIES / "corelog"

@@ -12,8 +12,8 @@ import threading
 import time
 from pathlib import Path
 
-import podman
-from common import DEADLINE, Skipped, consume, produce, wait_until
+from tests.package import podman
+from tests.package.common import DEADLINE, Skipped, consume, produce, wait_until
 
 SOCKET = Path("/run/podman.sock")
 PUBLISHED = "--publish=127.0.0.1:9092:9092", "--env=CORELOG_ADVERTISED_LISTENERS=127.0.0.1:9092"

@@ -7,10 +7,10 @@ import os
 import subprocess
 import sys
 
-import podman
-from common import RECORDS, run_tests, wait_until
-from podman import CHECKOUT
-from stack import container
+from tests.package import podman
+from tests.package.common import RECORDS, run_tests, wait_until
+from tests.package.podman import CHECKOUT
+from tests.package.stack import container
 
 # The masked units would change the machine's kernel.
 MACHINE = f"""FROM {podman.BASE}

@@ -4,7 +4,7 @@ import gzip
 import struct
 import time
 
-from codec import varint
+from tests.clients.differential.codec import varint
 
 NOW = int(time.time()) * 1000 - 60_000
 GZIP, APPEND_TIME, TRANSACTIONAL, CONTROL = 1, 8, 16, 32

@@ -9,7 +9,7 @@ import socket
 import struct
 import time
 
-import codec
+from tests.clients.differential import codec
 
 WAIT_S = 60
 CLOSED = {"ErrorCode": "closed"}

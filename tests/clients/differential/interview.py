@@ -2,10 +2,10 @@
 
 import collections
 
-import codec
-from connection import Connection
-from neutral import Neutral
-from variations import UNANSWERED, variations
+from tests.clients.differential import codec
+from tests.clients.differential.connection import Connection
+from tests.clients.differential.neutral import Neutral
+from tests.clients.differential.variations import UNANSWERED, variations
 
 CASES = []
 # Kafka advertises these only with a plug-in, Corelog only with a subscription. Both answer them.

@@ -4,7 +4,7 @@ import json
 import re
 import subprocess
 
-import metadata_records
+from tests.clients.differential import metadata_records
 
 SETTING = "metadata.log.max.record.bytes.between.snapshots=4096"
 # Lists that Kafka holds in maps, or sorts.

@@ -3,7 +3,7 @@
 import re
 import uuid
 
-import batches
+from tests.clients.differential import batches
 
 # Of these only -1, which means none, is told from other values.
 MEASURED = {"TransactionStartTimeMs", "LastTimestamp", "LogAppendTimeMs", "LastFetchTimestamp",

@@ -2,7 +2,7 @@
 
 import uuid
 
-from codec import NO_ID
+from tests.clients.differential.codec import NO_ID
 
 UNKNOWN_ID = uuid.UUID(int=0xABCDEF)
 

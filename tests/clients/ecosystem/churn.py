@@ -5,10 +5,10 @@ import contextlib
 import functools
 import json
 
-from programs import JAVA, Program
-from protocol import KafkaFailure, Record
-from report import eventually, expect, side_by_side
-from scenarios import make
+from tests.clients.ecosystem.programs import JAVA, Program
+from tests.clients.python.protocol import KafkaFailure, Record
+from tests.clients.suite.report import eventually, expect, side_by_side
+from tests.clients.suite.scenarios import make
 
 CLIENTS, TOPICS, PRODUCERS, ROUNDS = 10, 1_000, 2, 100
 UNKNOWN_TOPIC, TOPIC_EXISTS, INVALID_PARTITIONS, UNKNOWN_TOPIC_ID = 3, 36, 37, 100

@@ -5,9 +5,9 @@ import pathlib
 import shutil
 import tempfile
 
-from broker import Broker
-from clients import peers
-from programs import LOGS
+from tests.clients.suite.broker import Broker
+from tests.clients.suite.clients import peers
+from tests.clients.ecosystem.programs import LOGS
 
 BOTH = ("offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
         "group.initial.rebalance.delay.ms=0")

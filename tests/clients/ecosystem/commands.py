@@ -8,15 +8,15 @@ import shlex
 import string
 import subprocess
 
-import known
-import scene
-from clients import CACHE
-from outputs import comparable
-from peer import Peer
-from programs import JAVA, LOGS, PATIENCE_S, Program, installed
-from report import expect, say
-from scenarios import START_MS
-from tools import JVM
+from tests.clients.differential import known
+from tests.clients.ecosystem import scene
+from tests.clients.suite.clients import CACHE
+from tests.clients.ecosystem.outputs import comparable
+from tests.clients.suite.peer import Peer
+from tests.clients.ecosystem.programs import JAVA, LOGS, PATIENCE_S, Program, installed
+from tests.clients.suite.report import expect, say
+from tests.clients.suite.scenarios import START_MS
+from tests.clients.suite.tools import JVM
 
 HERE = pathlib.Path(__file__).resolve().parent
 PACKAGE = "org.apache.kafka.tools."

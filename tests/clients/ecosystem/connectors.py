@@ -9,11 +9,11 @@ import shutil
 import subprocess
 import tempfile
 
-from broker import free_port
-from connect import STRINGS
-from programs import JAVA, Program, http, installed
-from report import expect
-from tools import checked
+from tests.cluster.ports import free_port
+from tests.clients.suite.connect import STRINGS
+from tests.clients.ecosystem.programs import JAVA, Program, http, installed
+from tests.clients.suite.report import expect
+from tests.clients.suite.tools import checked
 
 INTERNAL = ("config", "offset", "status")
 LINES = 500

@@ -3,10 +3,10 @@
 import json
 import os
 
-import scene
-from broker import free_port
-from programs import Program, http, installed
-from report import expect
+from tests.clients.ecosystem import scene
+from tests.cluster.ports import free_port
+from tests.clients.ecosystem.programs import Program, http, installed
+from tests.clients.suite.report import expect
 
 GROUPS = ("classic", "consumer", "idle")
 LAGS = [end - committed for end, committed in zip(scene.ENDS, scene.COMMITTED)]

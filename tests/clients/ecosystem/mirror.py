@@ -1,9 +1,9 @@
 """MirrorMaker 2 copies records, configs and the offsets of groups, both ways at once."""
 
-from programs import JAVA, Program
-from protocol import Record
-from report import expect
-from scenarios import START_MS, make
+from tests.clients.ecosystem.programs import JAVA, Program
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import expect
+from tests.clients.suite.scenarios import START_MS, make
 
 MAIN = "org.apache.kafka.connect.mirror.MirrorMaker"
 OFTEN = ("refresh.topics", "refresh.groups", "sync.topic.configs", "sync.topic.acls",

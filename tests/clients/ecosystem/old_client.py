@@ -1,12 +1,12 @@
 """The Java client of Kafka 3.4 runs some of the tests that the present one runs."""
 
-import copying
-import scenarios
-import transactions
-from clients import CACHE
-from peer import Peer
-from programs import LOGS
-from tools import JVM
+from tests.clients.suite import copying
+from tests.clients.suite import scenarios
+from tests.clients.suite import transactions
+from tests.clients.suite.clients import CACHE
+from tests.clients.suite.peer import Peer
+from tests.clients.ecosystem.programs import LOGS
+from tests.clients.suite.tools import JVM
 
 SCENARIOS = ("create-and-delete", "codec", "acks", "idempotent", "consume", "offsets")
 

@@ -6,11 +6,11 @@ import subprocess
 import time
 import urllib.request
 
-from broker import logged
-from clients import CACHE
-from protocol import Unsupported
-from report import eventually, expect
-from tools import JVM
+from tests.cluster.logs import logged
+from tests.clients.suite.clients import CACHE
+from tests.clients.python.protocol import Unsupported
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.tools import JVM
 
 LOGS = CACHE / "ecosystem-logs"
 CLASSES = ("java", "ecosystem-java", "jars/*", "ecosystem-jars/*")

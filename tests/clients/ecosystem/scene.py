@@ -2,11 +2,11 @@
 
 import functools
 
-from members import Group, places
-from producers import Producer
-from protocol import Record
-from report import eventually
-from scenarios import START_MS, make
+from tests.clients.suite.members import Group, places
+from tests.clients.suite.producers import Producer
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import eventually
+from tests.clients.suite.scenarios import START_MS, make
 
 ENDS, COMMITTED = (10, 20), (4, 7)
 BYTES = 2_540  # of `events`

@@ -2,10 +2,10 @@
 
 import contextlib
 
-from clusters import Cluster
-from programs import JAVA_4_4, PATIENCE_S
-from report import eventually
-from tools import DUMP_LOG, checked, contains
+from tests.clients.ecosystem.clusters import Cluster
+from tests.clients.ecosystem.programs import JAVA_4_4, PATIENCE_S
+from tests.clients.suite.report import eventually
+from tests.clients.suite.tools import DUMP_LOG, checked, contains
 
 SHELL = "org.apache.kafka.shell.MetadataShell"
 OFTEN = "metadata.log.max.record.bytes.between.snapshots=4096"

@@ -4,11 +4,11 @@ import collections
 import random
 import shutil
 
-from members import SESSION_MS
-from programs import JAVA, JAVA_4_4, Program
-from protocol import Record
-from report import expect
-from scenarios import START_MS, make
+from tests.clients.suite.members import SESSION_MS
+from tests.clients.ecosystem.programs import JAVA, JAVA_4_4, Program
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import expect
+from tests.clients.suite.scenarios import START_MS, make
 
 WORD_COUNT = "org.apache.kafka.streams.examples.wordcount.WordCountDemo"
 LINES, COUNTS = "streams-plaintext-input", "streams-wordcount-output"

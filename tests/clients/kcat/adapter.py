@@ -7,7 +7,7 @@ import subprocess
 import sys
 import time
 
-from protocol import KafkaFailure, Record, Unsupported, serve
+from tests.clients.python.protocol import KafkaFailure, Record, Unsupported, serve
 
 KEY_END, RECORD_END = b"<key-ends-here>", b"<record-ends-here>"
 FORMAT = r"%p %o %T %K %S %h\n%k%s\n"

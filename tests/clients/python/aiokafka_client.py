@@ -9,9 +9,9 @@ from aiokafka.admin.config_resource import ConfigResource
 from aiokafka.admin.records_to_delete import RecordsToDelete
 from aiokafka.errors import BrokerResponseError, for_code
 
-from aiokafka_groups import Groups
-from kafka_python import EARLIEST, LATEST, record_of
-from protocol import Unsupported, serve
+from tests.clients.python.aiokafka_groups import Groups
+from tests.clients.python.kafka_python import EARLIEST, LATEST, record_of
+from tests.clients.python.protocol import Unsupported, serve
 
 WAIT_S = 30
 

@@ -6,7 +6,7 @@ from aiokafka import AIOKafkaConsumer, ConsumerRebalanceListener, TopicPartition
 from aiokafka.coordinator.assignors.range import RangePartitionAssignor
 from aiokafka.coordinator.protocol import ConsumerProtocol
 
-from protocol import Unsupported
+from tests.clients.python.protocol import Unsupported
 
 POLL_MS = 100
 HEARTBEAT_MS = 500

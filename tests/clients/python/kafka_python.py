@@ -8,9 +8,9 @@ from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import ConfigResource
 from kafka.errors import BrokerResponseError, LogTruncationError, for_code
 
-from kafka_python_groups import Groups
-from protocol import Record, Unsupported, serve
-from raw import Raw
+from tests.clients.python.kafka_python_groups import Groups
+from tests.clients.python.protocol import Record, Unsupported, serve
+from tests.clients.python.raw import Raw
 
 WAIT_MS = 30_000
 FETCH_WAIT_MS = 5_000  # with an empty answer it forgets in which epoch it has read

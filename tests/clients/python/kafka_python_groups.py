@@ -9,7 +9,7 @@ from kafka.coordinator.assignors.cooperative_sticky import CooperativeStickyAssi
 from kafka.coordinator.assignors.range import RangePartitionAssignor
 from kafka.structs import OffsetAndMetadata
 
-from protocol import Unsupported
+from tests.clients.python.protocol import Unsupported
 
 POLL_MS = 250  # with a pattern a poll may spend 100 ms on metadata before it joins
 HEARTBEAT_MS = 500

@@ -10,10 +10,10 @@ from confluent_kafka.admin import (
     AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ConfigSource, NewPartitions,
     NewTopic, OffsetSpec)
 
-from librdkafka_groups import Groups
-from librdkafka_shares import Shares
-from librdkafka_transactions import Transactions, acknowledged
-from protocol import Record, Unsupported, serve
+from tests.clients.python.librdkafka_groups import Groups
+from tests.clients.python.librdkafka_shares import Shares
+from tests.clients.python.librdkafka_transactions import Transactions, acknowledged
+from tests.clients.python.protocol import Record, Unsupported, serve
 
 WAIT_S = 30
 UNKNOWN_TOPIC, NETWORK_EXCEPTION, PRODUCER_FENCED = 3, 13, 90

@@ -4,7 +4,7 @@ import time
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaException, TopicPartition
 
-from protocol import Unsupported
+from tests.clients.python.protocol import Unsupported
 
 WAIT_S = 30
 POLL_S = 0.05

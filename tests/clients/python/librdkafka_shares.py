@@ -1,7 +1,8 @@
 """The operations on share groups of the adapter of librdkafka."""
 
 from confluent_kafka import AcknowledgeType, KafkaException, ShareConsumer
-from protocol import Unsupported
+
+from tests.clients.python.protocol import Unsupported
 
 COMMIT_S = 30
 

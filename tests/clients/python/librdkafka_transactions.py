@@ -6,7 +6,7 @@ import time
 from confluent_kafka import (
     OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition)
 
-from librdkafka_groups import settings_of
+from tests.clients.python.librdkafka_groups import settings_of
 
 WAIT_S = 30
 

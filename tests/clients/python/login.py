@@ -11,7 +11,7 @@ import sys
 import time
 import types
 
-from protocol import serve
+from tests.clients.python.protocol import serve
 
 WAIT_S = 50
 # Debian's python3-gssapi: PyPI has no wheel of it.

@@ -6,12 +6,12 @@ the controllers, from a broker to the controller, and from the follower to the l
 
 import functools
 
-import identity
-from commands import Commands, add_user
-from leaks import check_log, scram_secrets
-from logins import with_password
-from report import Report, side_by_side
-from secured import LISTENERS, OAUTH, Realm, Secured, free_ports, jaas
+from tests.clients.security import identity
+from tests.clients.security.commands import Commands, add_user
+from tests.clients.security.leaks import check_log, scram_secrets
+from tests.clients.security.logins import with_password
+from tests.clients.security.secured import LISTENERS, OAUTH, Realm, Secured, free_ports, jaas
+from tests.clients.suite.report import Report, side_by_side
 
 # The listeners between nodes. Each has only the mechanism under test.
 INTERNAL = {"inter.broker": "renewed", "controller": "controller"}

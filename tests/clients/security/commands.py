@@ -8,11 +8,11 @@ import secrets
 import subprocess
 import tempfile
 
-from leaks import expect_none, scram_secrets
-from logins import Login, Logins, with_password
-from report import Report, eventually, expect, side_by_side
-from secured import MECHANISMS, Realm, Secured, write_properties
-from tools import TOOL_S, checked
+from tests.clients.security.leaks import expect_none, scram_secrets
+from tests.clients.security.logins import Login, Logins, with_password
+from tests.clients.security.secured import MECHANISMS, Realm, Secured, write_properties
+from tests.clients.suite.report import Report, eventually, expect, side_by_side
+from tests.clients.suite.tools import TOOL_S, checked
 
 REFUSED = re.compile("authentication at|TLS with|certificate")
 LOAD = ("--bytes", "1MiB", "--warm-up", "0s", "--no-errors")

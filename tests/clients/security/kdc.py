@@ -4,9 +4,9 @@ import os
 import secrets
 import subprocess
 
-from broker import free_port
-from report import eventually
-from tools import checked
+from tests.clients.suite.report import eventually
+from tests.clients.suite.tools import checked
+from tests.cluster.ports import free_port
 
 REALM = "CORELOG.TEST"
 BROKER = f"kafka/localhost@{REALM}"

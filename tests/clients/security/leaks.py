@@ -5,11 +5,11 @@ import hashlib
 import hmac
 import pathlib
 
-from broker import logged
-from connection import Connection
-from report import expect
-from secured import MECHANISMS, Secured
-from tools import CONFIGS, checked
+from tests.clients.differential.connection import Connection
+from tests.clients.security.secured import MECHANISMS, Secured
+from tests.clients.suite.report import expect
+from tests.clients.suite.tools import CONFIGS, checked
+from tests.cluster.logs import logged
 
 # How the `Debug` of Rust's `Bytes` prints each byte.
 ESCAPED = [chr(byte) if 32 <= byte < 127 else f"\\x{byte:02x}" for byte in range(256)]

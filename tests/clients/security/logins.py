@@ -13,13 +13,12 @@ import secrets
 import time
 import urllib.request
 
-import kdc
-import secured
-from clients import CACHE, HERE
-from peer import Peer
-from report import eventually, expect, side_by_side
-from secured import LISTENERS, MECHANISMS, SESSION_MS, jaas
-from tools import JVM, TOPICS
+from tests.clients.security import kdc, secured
+from tests.clients.security.secured import LISTENERS, MECHANISMS, SESSION_MS, jaas
+from tests.clients.suite.clients import CACHE, HERE
+from tests.clients.suite.peer import Peer
+from tests.clients.suite.report import eventually, expect, side_by_side
+from tests.clients.suite.tools import JVM, TOPICS
 
 ACLS = "org.apache.kafka.tools.AclCommand"
 USERS = ("certified", "plain", "salted", "bearer", "ticketed")

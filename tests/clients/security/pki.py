@@ -2,7 +2,7 @@
 
 import secrets
 
-from tools import checked
+from tests.clients.suite.tools import checked
 
 
 class Pki:

@@ -4,11 +4,11 @@ import itertools
 import pathlib
 import secrets
 
-import identity
-import kdc
-from broker import SMALL, Broker, free_port
-from clients import CACHE
-from tools import JVM, Tools, checked
+from tests.clients.security import identity, kdc
+from tests.clients.suite.broker import SMALL, Broker
+from tests.clients.suite.clients import CACHE
+from tests.clients.suite.tools import JVM, Tools, checked
+from tests.cluster.ports import free_port
 
 CLUSTER_ID = "c2VjdXJpdHktdGVzdHMtMQ"
 MODULES = "org.apache.kafka.common.security"

@@ -4,10 +4,10 @@ import re
 import shlex
 import time
 
-from logins import ACLS, Login, with_password
-from report import expect
-from secured import write_properties
-from tools import CONFIGS
+from tests.clients.security.logins import ACLS, Login, with_password
+from tests.clients.security.secured import write_properties
+from tests.clients.suite.report import expect
+from tests.clients.suite.tools import CONFIGS
 
 TOKENS = "org.apache.kafka.tools.DelegationTokenCommand"
 TOOLS = {"acls": ACLS, "configs": CONFIGS, "tokens": TOKENS}

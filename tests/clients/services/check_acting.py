@@ -4,10 +4,10 @@ import contextlib
 import socket
 import struct
 
-import codec
-from batches import batch
-from nodes import PASSWORDS
-from report import eventually, expect
+from tests.clients.differential import codec
+from tests.clients.differential.batches import batch
+from tests.clients.services.nodes import PASSWORDS
+from tests.clients.suite.report import eventually, expect
 
 NODE_ID, PRINCIPAL, ADDRESS = 32_031, 32_032, 32_033
 IS_ACTING, REFUSES = (codec.varint(tag) + b"\1\1" for tag in (32_032, 32_033))

@@ -6,7 +6,8 @@ import threading
 import time
 
 from confluent_kafka import Producer
-from report import eventually, expect
+
+from tests.clients.suite.report import eventually, expect
 
 WAIT_S = 90
 PERIOD_MS = 5000

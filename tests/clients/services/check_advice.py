@@ -6,9 +6,10 @@ import re
 import shlex
 import urllib.parse
 
-from check_cli import has, run
 from confluent_kafka import Consumer, TopicPartition
-from report import eventually, expect
+
+from tests.clients.services.check_cli import has, run
+from tests.clients.suite.report import eventually, expect
 
 
 @functools.cache

@@ -10,10 +10,11 @@ import pathlib
 import re
 import subprocess
 
-from avro_pairs import generate
-from clients import CACHE
 from confluent_kafka import Consumer, TopicPartition
-from report import expect
+
+from tests.clients.services.avro_pairs import generate
+from tests.clients.suite.clients import CACHE
+from tests.clients.suite.report import expect
 
 INSTALLER = pathlib.Path(__file__).resolve().parents[3] / "scripts/lib/client-tests.sh"
 SEEDS = range(*map(int, os.environ.get("AVRO_SEEDS", "0:150").split(":")))

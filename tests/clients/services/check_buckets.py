@@ -2,11 +2,11 @@
 
 import json
 
-from bucket import Bucket
-from check_queues import fill
-from check_restore import RESTORE, await_backup, records
-from loss_support import SETTINGS
-from report import eventually, expect
+from tests.clients.services.bucket import Bucket
+from tests.clients.services.check_queues import fill
+from tests.clients.services.check_restore import RESTORE, await_backup, records
+from tests.clients.services.loss_support import SETTINGS
+from tests.clients.suite.report import eventually, expect
 
 KEYS = {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "not-a-secret"}
 

@@ -8,11 +8,11 @@ import subprocess
 import threading
 import uuid
 
-from broker import free_port
-from nodes import PASSWORDS
-from report import expect
-from secured import write_properties
-from tools import TOOL_S
+from tests.clients.security.secured import write_properties
+from tests.clients.services.nodes import PASSWORDS
+from tests.clients.suite.report import expect
+from tests.clients.suite.tools import TOOL_S
+from tests.cluster.ports import free_port
 
 ID = {"name": "id", "type": "long"}
 NOTE = {"name": "note", "type": ["null", "string"], "default": None}

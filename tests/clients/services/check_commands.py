@@ -3,8 +3,8 @@
 import json
 import re
 
-from broker import free_port
-from report import eventually, expect, side_by_side
+from tests.clients.suite.report import eventually, expect, side_by_side
+from tests.cluster.ports import free_port
 
 RECORD = json.dumps({"type": "record", "name": "R", "fields": [{"name": "id", "type": "long"}]})
 EXTREMES = (

@@ -7,10 +7,10 @@ import json
 import ssl
 import threading
 
-from broker import free_port
-from check_cli import has, run
-from console_support import Console
-from report import expect
+from tests.clients.services.check_cli import has, run
+from tests.clients.services.console_support import Console
+from tests.clients.suite.report import expect
+from tests.cluster.ports import free_port
 
 PIN, PASSWORD = "pin-4711", "hunter2-of-the-url"
 CONFIG = {"name": "c", "connector.class": "Sink", "pin": PIN, "table": "orders",

@@ -4,9 +4,9 @@ import runpy
 import socket
 from pathlib import Path
 
-from broker import free_port
-from check_cli import has, run
-from report import expect
+from tests.clients.services.check_cli import has, run
+from tests.clients.suite.report import expect
+from tests.cluster.ports import free_port
 
 SCRIPTS = Path(__file__).resolve().parents[3] / "scripts"
 

@@ -14,9 +14,8 @@ import subprocess
 import threading
 import time
 
-import identity
-from broker import SMALL
-from console_support import (
+from tests.clients.security import identity
+from tests.clients.services.console_support import (
     BY_CERTIFICATE,
     Console,
     add_user,
@@ -25,10 +24,11 @@ from console_support import (
     first,
     tls_settings,
 )
-from nodes import PASSWORDS
-from report import eventually, expect
-from tools import TOOL_S
-from web import Web
+from tests.clients.services.nodes import PASSWORDS
+from tests.clients.services.web import Web
+from tests.clients.suite.broker import SMALL
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.tools import TOOL_S
 
 LIST = {"args": ["topic", "list"]}
 

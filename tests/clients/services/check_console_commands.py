@@ -8,8 +8,14 @@ import os
 import resource
 import signal
 
-from console_support import Console, add_user, await_commands, export_path, first
-from report import eventually, expect
+from tests.clients.services.console_support import (
+    Console,
+    add_user,
+    await_commands,
+    export_path,
+    first,
+)
+from tests.clients.suite.report import eventually, expect
 
 
 def check_a_closed_request_cancels_a_read(site):

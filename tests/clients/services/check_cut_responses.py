@@ -8,9 +8,9 @@ import signal
 import socket
 import ssl
 
-from console_support import Console, export_path
-from report import expect
-from web import TIMEOUT_S, Web
+from tests.clients.services.console_support import Console, export_path
+from tests.clients.services.web import TIMEOUT_S, Web
+from tests.clients.suite.report import expect
 
 RECORDS = 3000
 WHOLE, FAILING = export_path("consume", "t"), export_path("consume", "t", "--decode=value")

@@ -5,9 +5,9 @@ import os
 import re
 import time
 
-from nodes import PASSWORDS
-from report import expect
-from tools import checked
+from tests.clients.services.nodes import PASSWORDS
+from tests.clients.suite.report import expect
+from tests.clients.suite.tools import checked
 
 FIELDS = [{"name": "at", "type": {"type": "long", "logicalType": "timestamp-micros"}},
           {"name": "u", "type": ["int", "string"]}]

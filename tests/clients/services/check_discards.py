@@ -3,10 +3,17 @@
 import contextlib
 import json
 
-from check_queues import await_letters, dead_letters, depth, fill, queue, work
-from check_redrive import DEAD_LETTER_TOPIC, GROUP_RESOURCE, QUICK, single
-from check_validation import connect
-from report import eventually, expect
+from tests.clients.services.check_queues import (
+    await_letters,
+    dead_letters,
+    depth,
+    fill,
+    queue,
+    work,
+)
+from tests.clients.services.check_redrive import DEAD_LETTER_TOPIC, GROUP_RESOURCE, QUICK, single
+from tests.clients.services.check_validation import connect
+from tests.clients.suite.report import eventually, expect
 
 
 def delayed(node):

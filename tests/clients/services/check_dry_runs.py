@@ -4,12 +4,13 @@ import json
 import pathlib
 import re
 
-from check_connect import changes, worker
-from check_queues import fill
-from check_redrive import new_queue, reject
 from confluent_kafka.admin import AdminClient, NewTopic
-from console_support import Console
-from report import eventually, expect
+
+from tests.clients.services.check_connect import changes, worker
+from tests.clients.services.check_queues import fill
+from tests.clients.services.check_redrive import new_queue, reject
+from tests.clients.services.console_support import Console
+from tests.clients.suite.report import eventually, expect
 
 ALLOWLIST = pathlib.Path(__file__).parents[3] / "server/cli/src/embedded/allowed.rs"
 # Each runs with --dry-run and then without, which prepares for those below.

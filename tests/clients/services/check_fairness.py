@@ -6,8 +6,8 @@ import json
 import select
 import zlib
 
-from report import expect
-from rest_support import Proxy, media
+from tests.clients.services.rest_support import Proxy, media
+from tests.clients.suite.report import expect
 
 JSON = "application/json"
 SCHEMA = {"schema": '"string"'}

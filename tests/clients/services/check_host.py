@@ -12,14 +12,15 @@ import ssl
 import subprocess
 import threading
 
-import identity
-from broker import SMALL
 from confluent_kafka import Producer
-from nodes import AUTHORIZER, PASSWORDS, sasl_settings
-from report import eventually, expect
-from secured import MODULES, OAUTH, jaas
-from tools import TOOL_S, checked
-from web import Web
+
+from tests.clients.security import identity
+from tests.clients.security.secured import MODULES, OAUTH, jaas
+from tests.clients.services.nodes import AUTHORIZER, PASSWORDS, sasl_settings
+from tests.clients.services.web import Web
+from tests.clients.suite.broker import SMALL
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.tools import TOOL_S, checked
 
 JSON_V2 = "application/vnd.kafka.json.v2+json"
 SCHEMA = {"schema": '"string"'}

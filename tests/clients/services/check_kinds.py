@@ -1,8 +1,8 @@
 """The kinds of the console's errors, notes and gaps, and the numbers of its progress."""
 
-from broker import free_port
-from console_support import Console, add_user
-from report import expect
+from tests.clients.services.console_support import Console, add_user
+from tests.clients.suite.report import expect
+from tests.cluster.ports import free_port
 
 NAME = "access-denied"
 

@@ -10,13 +10,13 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from check_fairness import JSON, RECORD, SCHEMA, begin
-from nodes import PASSWORDS, SERVICES, sasl_settings
-from report import eventually, expect
-from rest_support import Proxy, b64, media
-from secured import CLUSTER_ID
-from tools import TOOL_S, checked
-from web import Web
+from tests.clients.security.secured import CLUSTER_ID
+from tests.clients.services.check_fairness import JSON, RECORD, SCHEMA, begin
+from tests.clients.services.nodes import PASSWORDS, SERVICES, sasl_settings
+from tests.clients.services.rest_support import Proxy, b64, media
+from tests.clients.services.web import Web
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.tools import TOOL_S, checked
 
 
 def check_a_node_without_its_quorum_answers_503(site):

@@ -12,7 +12,8 @@ from confluent_kafka import (
     TopicPartition,
 )
 from confluent_kafka.admin import AdminClient, NewTopic
-from report import eventually, expect
+
+from tests.clients.suite.report import eventually, expect
 
 HOUR_S = 3600
 QUIET = {"log_level": 0}

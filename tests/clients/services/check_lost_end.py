@@ -5,9 +5,9 @@ import functools
 import json
 import re
 
-from check_queues import ask, queue
-from check_shares import connect
-from loss_support import (
+from tests.clients.services.check_queues import ask, queue
+from tests.clients.services.check_shares import connect
+from tests.clients.services.loss_support import (
     SETTINGS,
     add_jobs,
     damage,
@@ -17,8 +17,8 @@ from loss_support import (
     pass_jobs,
     take,
 )
-from report import eventually, expect
-from share_leader import Queue
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.share_leader import Queue
 
 WARNING = 'share group "jobs" falls back from offset'
 

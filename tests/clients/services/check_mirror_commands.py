@@ -8,12 +8,13 @@ import signal
 import subprocess
 import time
 
-from broker import free_port
-from check_queues import fill
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-from nodes import PASSWORDS
-from report import eventually, expect, side_by_side
+
+from tests.clients.services.check_queues import fill
+from tests.clients.services.nodes import PASSWORDS
+from tests.clients.suite.report import eventually, expect, side_by_side
+from tests.cluster.ports import free_port
 
 
 def long(test):

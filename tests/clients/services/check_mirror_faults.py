@@ -9,13 +9,14 @@ import signal
 import socket
 import struct
 
-from broker import free_port
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
-from faulty_link import CORRUPT, OVERSIZED, FaultyLink
-from nodes import PASSWORDS, SERVICES
-from relay import frame
-from report import eventually, expect, side_by_side
-from secured import PLAIN, SCRAM, jaas, write_properties
+
+from tests.clients.security.secured import PLAIN, SCRAM, jaas, write_properties
+from tests.clients.services.faulty_link import CORRUPT, OVERSIZED, FaultyLink
+from tests.clients.services.nodes import PASSWORDS, SERVICES
+from tests.clients.services.relay import frame
+from tests.clients.suite.report import eventually, expect, side_by_side
+from tests.cluster.ports import free_port
 
 NO_SERVICES = dict.fromkeys(SERVICES.values(), "off")
 UNHEALTHY = 10

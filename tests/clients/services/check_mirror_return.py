@@ -4,14 +4,22 @@ import contextlib
 import json
 import re
 
-from check_mirror_commands import await_copy, ends, mirror, open_transaction, refused, status
-from check_mirror_sync import commit, config, offsets, topic
-from check_queues import ask, fill, work
-from check_restore import settings as with_store
-from check_validation import NO_SERVICES
 from confluent_kafka import Producer
-from connection import Connection
-from report import eventually, expect, side_by_side
+
+from tests.clients.differential.connection import Connection
+from tests.clients.services.check_mirror_commands import (
+    await_copy,
+    ends,
+    mirror,
+    open_transaction,
+    refused,
+    status,
+)
+from tests.clients.services.check_mirror_sync import commit, config, offsets, topic
+from tests.clients.services.check_queues import ask, fill, work
+from tests.clients.services.check_restore import settings as with_store
+from tests.clients.services.check_validation import NO_SERVICES
+from tests.clients.suite.report import eventually, expect, side_by_side
 
 
 @contextlib.contextmanager

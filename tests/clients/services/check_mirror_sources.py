@@ -6,12 +6,12 @@ import socket
 import struct
 import time
 
-from check_mirror_commands import ends, status
-from check_mirror_sync import Mirror, commit, offsets, topic
-from check_queues import ask, fill
-from check_validation import NO_SERVICES
-from relay import Relay, frame
-from report import eventually, expect, side_by_side
+from tests.clients.services.check_mirror_commands import ends, status
+from tests.clients.services.check_mirror_sync import Mirror, commit, offsets, topic
+from tests.clients.services.check_queues import ask, fill
+from tests.clients.services.check_validation import NO_SERVICES
+from tests.clients.services.relay import Relay, frame
+from tests.clients.suite.report import eventually, expect, side_by_side
 
 FETCH, METADATA, LIST_GROUPS = 1, 3, 16
 # From the start of a batch to the value of its only record.

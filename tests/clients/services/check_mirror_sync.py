@@ -13,15 +13,16 @@ import shlex
 import socket
 import struct
 
-from broker import free_port
-from check_queues import ask, fill, queue, work
-from check_validation import NO_SERVICES
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource
-from connection import Connection
-from protocol import Unsupported
-from relay import Relay, frame
-from report import eventually, expect, side_by_side
+
+from tests.clients.differential.connection import Connection
+from tests.clients.python.protocol import Unsupported
+from tests.clients.services.check_queues import ask, fill, queue, work
+from tests.clients.services.check_validation import NO_SERVICES
+from tests.clients.services.relay import Relay, frame
+from tests.clients.suite.report import eventually, expect, side_by_side
+from tests.cluster.ports import free_port
 
 IS_FULL = bool(os.environ.get("MIRROR_SYNC_FULL"))
 WAIT_S = 60

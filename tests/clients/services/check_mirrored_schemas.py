@@ -3,7 +3,10 @@
 import functools
 import json
 
-from check_registry import (
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import AdminClient
+
+from tests.clients.services.check_registry import (
     KARAPACE,
     create_topic,
     delete_topic,
@@ -13,12 +16,10 @@ from check_registry import (
     topics,
     walk,
 )
-from check_skipped_damage import compact_schemas
-from check_takeover import has, store
-from confluent_kafka import TopicPartition
-from confluent_kafka.admin import AdminClient
-from loss_support import own_node
-from report import eventually, expect
+from tests.clients.services.check_skipped_damage import compact_schemas
+from tests.clients.services.check_takeover import has, store
+from tests.clients.services.loss_support import own_node
+from tests.clients.suite.report import eventually, expect
 
 LEAP = 1_000_000
 

@@ -9,9 +9,9 @@ import os
 import pathlib
 import subprocess
 
-from clients import CACHE
-from nodes import PASSWORDS
-from report import expect
+from tests.clients.services.nodes import PASSWORDS
+from tests.clients.suite.clients import CACHE
+from tests.clients.suite.report import expect
 
 HERE = pathlib.Path(__file__).resolve().parent
 INSTALLER = HERE.parents[2] / "scripts/lib/client-tests.sh"

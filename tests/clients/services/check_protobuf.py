@@ -9,11 +9,11 @@ import json
 import os
 import subprocess
 
-from check_serializers import ADAPTERS, HERE, INSTALLER, PYTHON
-from clients import CACHE
-from peer import Peer
-from report import expect
-from rest_support import Proxy
+from tests.clients.services.check_serializers import ADAPTERS, HERE, INSTALLER, PYTHON
+from tests.clients.services.rest_support import Proxy
+from tests.clients.suite.clients import CACHE
+from tests.clients.suite.peer import Peer
+from tests.clients.suite.report import expect
 
 SEEDS = range(*map(int, os.environ.get("PROTOBUF_SEEDS", "0:8").split(":")))
 RULES = [{"name": "rules.proto", "subject": "rules.proto", "version": 1}]

@@ -8,11 +8,12 @@ import subprocess
 import time
 import uuid
 
-from check_validation import NO_SERVICES
 from confluent_kafka import Producer
-from connection import Connection
-from console_support import Console
-from report import eventually, expect
+
+from tests.clients.differential.connection import Connection
+from tests.clients.services.check_validation import NO_SERVICES
+from tests.clients.services.console_support import Console
+from tests.clients.suite.report import eventually, expect
 
 HOUR_S = 3600
 INVALID_REQUEST = 42

@@ -9,10 +9,11 @@ import json
 import secrets
 from concurrent.futures import ThreadPoolExecutor
 
-from broker import free_port
 from confluent_kafka import Producer
-from console_support import Console, await_commands, export_path, first
-from report import eventually, expect
+
+from tests.clients.services.console_support import Console, await_commands, export_path, first
+from tests.clients.suite.report import eventually, expect
+from tests.cluster.ports import free_port
 
 START = 1_700_000_000_000
 LARGE = "--config=max.message.bytes=20000000"

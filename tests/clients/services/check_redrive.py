@@ -9,11 +9,29 @@ import subprocess
 import time
 import uuid
 
-from check_queues import WAIT_S, ask, await_letters, dead_letters, depth, fields, fill, queue, work
-from check_validation import NO_SERVICES, VALUES, connect, create_schemas, framed, register
 from confluent_kafka import Consumer, Producer, TopicPartition
-from relay import Relay
-from report import eventually, expect
+
+from tests.clients.services.check_queues import (
+    WAIT_S,
+    ask,
+    await_letters,
+    dead_letters,
+    depth,
+    fields,
+    fill,
+    queue,
+    work,
+)
+from tests.clients.services.check_validation import (
+    NO_SERVICES,
+    VALUES,
+    connect,
+    create_schemas,
+    framed,
+    register,
+)
+from tests.clients.services.relay import Relay
+from tests.clients.suite.report import eventually, expect
 
 COPIES = "errors.deadletterqueue.copy.record.enable=true"
 NO_COPIES = COPIES.replace("true", "false")

@@ -2,11 +2,19 @@
 
 import time
 
-from check_mirror_commands import await_copy, mirror, pair
-from check_queues import ask, await_letters, fill, work
-from check_redrive import NO_COPIES, kafka_letter, new_queue, redrive, reject, values, write
-from check_restore import RESTORE, await_backup, settings
-from report import eventually, expect
+from tests.clients.services.check_mirror_commands import await_copy, mirror, pair
+from tests.clients.services.check_queues import ask, await_letters, fill, work
+from tests.clients.services.check_redrive import (
+    NO_COPIES,
+    kafka_letter,
+    new_queue,
+    redrive,
+    reject,
+    values,
+    write,
+)
+from tests.clients.services.check_restore import RESTORE, await_backup, settings
+from tests.clients.suite.report import eventually, expect
 
 
 def leave_three_letters(node):

@@ -12,10 +12,11 @@ import struct
 import time
 import urllib.parse
 
-import check_cli
 from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import AdminClient
-from report import eventually, expect
+
+from tests.clients.services import check_cli
+from tests.clients.suite.report import eventually, expect
 
 KARAPACE = pathlib.Path(__file__).with_name("inputs") / "karapace.jsonl"
 V1_JSON = "application/vnd.schemaregistry.v1+json"

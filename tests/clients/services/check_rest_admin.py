@@ -4,8 +4,9 @@ import contextlib
 import re
 
 import confluent_kafka
-from report import eventually, expect
-from rest_support import AVRO, Proxy, document
+
+from tests.clients.services.rest_support import AVRO, Proxy, document
+from tests.clients.suite.report import eventually, expect
 
 # What every user may read. The lists have only what the user may describe.
 OPEN = re.compile(

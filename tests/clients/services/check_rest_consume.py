@@ -4,8 +4,9 @@ import contextlib
 import json
 
 import confluent_kafka
-from report import eventually, expect
-from rest_support import AVRO, V2, Proxy, b64, media, partitions
+
+from tests.clients.services.rest_support import AVRO, V2, Proxy, b64, media, partitions
+from tests.clients.suite.report import eventually, expect
 
 
 def offsets(cursor):

@@ -3,8 +3,9 @@
 import json
 
 import confluent_kafka
-from report import eventually, expect
-from rest_support import AVRO, FORMATS, V2, Proxy, b64, media
+
+from tests.clients.services.rest_support import AVRO, FORMATS, V2, Proxy, b64, media
+from tests.clients.suite.report import eventually, expect
 
 
 def native_records(node, topic, count, partition=0):

@@ -6,15 +6,16 @@ import shutil
 import subprocess
 import time
 
-from check_mirrored_schemas import LEAP, new_id
-from check_queues import ask, fields, fill, queue, work
-from check_takeover import has
 from confluent_kafka import Consumer, Producer, TopicPartition
-from connection import Connection
-from loss_support import SETTINGS
-from report import eventually, expect, side_by_side
-from secured import CLUSTER_ID
-from tools import checked
+
+from tests.clients.differential.connection import Connection
+from tests.clients.security.secured import CLUSTER_ID
+from tests.clients.services.check_mirrored_schemas import LEAP, new_id
+from tests.clients.services.check_queues import ask, fields, fill, queue, work
+from tests.clients.services.check_takeover import has
+from tests.clients.services.loss_support import SETTINGS
+from tests.clients.suite.report import eventually, expect, side_by_side
+from tests.clients.suite.tools import checked
 
 RESTORE = ("cluster", "restore", "--take-over")
 TOPICS = {

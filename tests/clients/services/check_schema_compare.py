@@ -3,11 +3,21 @@
 import json
 import re
 
-from check_advice import paste
-from check_cli import ID, NOTE, fill, found, has, record, register, schema, serving
-from nodes import PASSWORDS
-from report import expect
-from secured import write_properties
+from tests.clients.security.secured import write_properties
+from tests.clients.services.check_advice import paste
+from tests.clients.services.check_cli import (
+    ID,
+    NOTE,
+    fill,
+    found,
+    has,
+    record,
+    register,
+    schema,
+    serving,
+)
+from tests.clients.services.nodes import PASSWORDS
+from tests.clients.suite.report import expect
 
 
 def differences(node, old, *flags, **options):

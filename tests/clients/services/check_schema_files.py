@@ -4,13 +4,13 @@ import base64
 import json
 import subprocess
 
-from check_cli import ID, NOTE, found, has, record, register, schema
-from check_serializers import ADAPTERS, INSTALLER, PYTHON
-from clients import CACHE
-from nodes import PASSWORDS
-from peer import Peer
-from report import expect
-from secured import write_properties
+from tests.clients.security.secured import write_properties
+from tests.clients.services.check_cli import ID, NOTE, found, has, record, register, schema
+from tests.clients.services.check_serializers import ADAPTERS, INSTALLER, PYTHON
+from tests.clients.services.nodes import PASSWORDS
+from tests.clients.suite.clients import CACHE
+from tests.clients.suite.peer import Peer
+from tests.clients.suite.report import expect
 
 
 def proto(body, *imports):

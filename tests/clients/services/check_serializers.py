@@ -16,11 +16,12 @@ import os
 import pathlib
 import subprocess
 
-from clients import CACHE
 from confluent_kafka import Producer
-from nodes import PASSWORDS
-from peer import Peer
-from report import expect, side_by_side
+
+from tests.clients.services.nodes import PASSWORDS
+from tests.clients.suite.clients import CACHE
+from tests.clients.suite.peer import Peer
+from tests.clients.suite.report import expect, side_by_side
 
 HERE = pathlib.Path(__file__).resolve().parent
 ADAPTERS, PROTOS = HERE / "serializers", HERE / "serializers/protos"

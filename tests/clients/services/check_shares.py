@@ -7,12 +7,22 @@ import struct
 import time
 import uuid
 
-import codec
-from check_queues import ask, dead_letters, depth, describe, fill, queue, until, work, worker
-from connection import Connection
-from nodes import PASSWORDS
-from protocol import Unsupported
-from report import eventually, expect
+from tests.clients.differential import codec
+from tests.clients.differential.connection import Connection
+from tests.clients.python.protocol import Unsupported
+from tests.clients.services.check_queues import (
+    ask,
+    dead_letters,
+    depth,
+    describe,
+    fill,
+    queue,
+    until,
+    work,
+    worker,
+)
+from tests.clients.services.nodes import PASSWORDS
+from tests.clients.suite.report import eventually, expect
 
 TOPIC, SET = 2, 0
 GROUP_AUTHORIZATION_FAILED = 30

@@ -8,12 +8,13 @@ import functools
 import itertools
 import subprocess
 
-from batches import TRANSACTIONAL, batch
-from check_cli import record, schema
-from check_queues import ask, describe, queue
-from check_shares import connect
 from confluent_kafka import Consumer, Producer, TopicPartition
-from loss_support import (
+
+from tests.clients.differential.batches import TRANSACTIONAL, batch
+from tests.clients.services.check_cli import record, schema
+from tests.clients.services.check_queues import ask, describe, queue
+from tests.clients.services.check_shares import connect
+from tests.clients.services.loss_support import (
     SETTINGS,
     add_jobs,
     damage,
@@ -24,7 +25,7 @@ from loss_support import (
     pass_jobs,
     take,
 )
-from report import eventually, expect
+from tests.clients.suite.report import eventually, expect
 
 WAIT_S = 60
 ALL, FIRST, LAST, ALL_BUT_FIRST = slice(None), slice(1), slice(-1, None), slice(1, None)

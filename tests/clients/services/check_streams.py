@@ -6,7 +6,7 @@ import http.client
 import os
 import time
 
-from report import eventually, expect
+from tests.clients.suite.report import eventually, expect
 
 
 def check_a_stream_ends_with_its_user(site):

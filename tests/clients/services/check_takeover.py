@@ -5,9 +5,10 @@ import os
 import re
 import signal
 
-from check_registry import create_topic, record, reference, register, walk
 from confluent_kafka import Producer
-from report import eventually, expect
+
+from tests.clients.services.check_registry import create_topic, record, reference, register, walk
+from tests.clients.suite.report import eventually, expect
 
 SMALL = {"services.memory.bytes": "256MiB"}
 # The process's memory limit grows with its two to four threads for schemas.

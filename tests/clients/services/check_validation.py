@@ -11,12 +11,13 @@ import re
 import struct
 import uuid
 
-import batches
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
-from connection import Connection
-from nodes import PASSWORDS, SERVICES
-from report import eventually, expect, side_by_side
+
+from tests.clients.differential import batches
+from tests.clients.differential.connection import Connection
+from tests.clients.services.nodes import PASSWORDS, SERVICES
+from tests.clients.suite.report import eventually, expect, side_by_side
 
 SCHEMAS = "_schemas"
 KEYS, VALUES = "confluent.key.schema.validation", "confluent.value.schema.validation"

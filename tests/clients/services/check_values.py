@@ -10,15 +10,15 @@ import os
 import pickle
 import subprocess
 
-import avro_pairs
-from check_cli import ID, NOTE, client, has, record, register, run, serving
-from check_cli import schema as run_schema
-from check_serializers import ADAPTERS, INSTALLER, PYTHON
-from clients import CACHE
-from console_support import Console
-from report import expect
-from rest_support import Proxy
-from value_cases import Avro, JsonSchema
+from tests.clients.services import avro_pairs
+from tests.clients.services.check_cli import ID, NOTE, client, has, record, register, run, serving
+from tests.clients.services.check_cli import schema as run_schema
+from tests.clients.services.check_serializers import ADAPTERS, INSTALLER, PYTHON
+from tests.clients.services.console_support import Console
+from tests.clients.services.rest_support import Proxy
+from tests.clients.services.value_cases import Avro, JsonSchema
+from tests.clients.suite.clients import CACHE
+from tests.clients.suite.report import expect
 
 SEEDS = range(*map(int, os.environ.get("VALUE_SEEDS", "0:10").split(":")))
 MONEY = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}

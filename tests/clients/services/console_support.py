@@ -8,12 +8,12 @@ import pathlib
 import time
 import urllib.parse
 
-import identity
-from nodes import PASSWORDS, sasl_settings
-from report import eventually, expect
-from secured import MODULES, OAUTH, jaas
-from tools import TOOL_S
-from web import Web
+from tests.clients.security import identity
+from tests.clients.security.secured import MODULES, OAUTH, jaas
+from tests.clients.services.nodes import PASSWORDS, sasl_settings
+from tests.clients.services.web import Web
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.tools import TOOL_S
 
 # With `tls_settings`: the console's user is that of the client's certificate.
 BY_CERTIFICATE = {

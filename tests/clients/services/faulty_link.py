@@ -4,7 +4,7 @@ import contextlib
 import socket
 import struct
 
-from relay import Relay, frame
+from tests.clients.services.relay import Relay, frame
 
 FETCH = 1
 # A response with such a value gets a changed record, or claims to have 2 GiB.

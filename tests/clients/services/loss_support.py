@@ -5,8 +5,8 @@ import functools
 import re
 import struct
 
-from check_queues import ask, fill, work
-from report import eventually, expect, side_by_side
+from tests.clients.services.check_queues import ask, fill, work
+from tests.clients.suite.report import eventually, expect, side_by_side
 
 SETTINGS = {
     "offsets.topic.num.partitions": 1,

@@ -9,13 +9,15 @@ import secrets
 import ssl
 import subprocess
 
-from broker import SMALL, Broker, free_port, logged
-from clients import CACHE
-from pki import Pki
-from report import eventually, side_by_side
-from secured import CLUSTER_ID, PLAIN, SCRAM, jaas, write_properties
-from tools import TOOL_S, checked
-from web import Web
+from tests.clients.security.pki import Pki
+from tests.clients.security.secured import CLUSTER_ID, PLAIN, SCRAM, jaas, write_properties
+from tests.clients.services.web import Web
+from tests.clients.suite.broker import SMALL, Broker
+from tests.clients.suite.clients import CACHE
+from tests.clients.suite.report import eventually, side_by_side
+from tests.clients.suite.tools import TOOL_S, checked
+from tests.cluster.logs import logged
+from tests.cluster.ports import free_port
 
 # `admin` and the nodes' own user are super users. `nobody` must never get an ACL.
 USERS = ("admin", "node", "alice", "bob", "carol", "dave", "erin", "frank", "nobody")

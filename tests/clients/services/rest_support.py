@@ -7,8 +7,8 @@ import json
 import re
 import secrets
 
-from report import eventually, expect
-from web import Web
+from tests.clients.services.web import Web
+from tests.clients.suite.report import eventually, expect
 
 V2 = "application/vnd.kafka.v2+json"
 AVRO = json.dumps(

@@ -6,7 +6,7 @@ import json
 import random
 import uuid
 
-from avro_pairs import TEXTS
+from tests.clients.services.avro_pairs import TEXTS
 
 VALUES = 5
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)

@@ -6,7 +6,7 @@ import http.client
 import json
 import ssl
 
-from report import expect
+from tests.clients.suite.report import expect
 
 TIMEOUT_S = 60
 

@@ -7,10 +7,10 @@ import base64
 import pathlib
 import subprocess
 
-from producers import Producer
-from protocol import Record
-from report import eventually, expect
-from scenarios import await_leaders, noise
+from tests.clients.suite.producers import Producer
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.scenarios import await_leaders, noise
 
 FETCH, METADATA, FIND_COORDINATOR, DESCRIBE_GROUPS, SASL_HANDSHAKE = 1, 3, 10, 15, 17
 CREATE_TOPICS, INIT_PRODUCER_ID, DESCRIBE_CONFIGS, ALTER_CONFIGS = 19, 22, 32, 33

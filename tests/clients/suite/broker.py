@@ -1,21 +1,19 @@
 """Brokers that the suite starts itself, on loopback."""
 
 import contextlib
-import itertools
 import pathlib
-import random
 import shutil
 import socket
 import subprocess
 import sys
 import time
 
+from tests.cluster.logs import last_lines, logged
+from tests.cluster.ports import free_port
+
 HERE = pathlib.Path(__file__).resolve().parent.parent
 START_S = 120
 READY = "corelog ready on"
-# Below the ephemeral range, so that no connection takes the port of a broker that is down, and
-# below the ports of tests/live.
-PORTS = itertools.cycle(random.sample(range(10_000, 20_000, 2), 1_000))
 SMALL = ("memory.per.core=128MiB", "journal.file.bytes=8MiB", "journal.files=2",
          "group.initial.rebalance.delay.ms=0")
 
@@ -122,25 +120,3 @@ class Broker:
         shutil.rmtree(self.data)
         self.data.with_suffix(".kept").rename(self.data)
         self.start()
-
-
-def logged(log, since=0):
-    with open(log, "rb") as file:
-        file.seek(since)
-        return file.read().decode(errors="replace")
-
-
-def last_lines(log):
-    """For who sees nothing but the suite's output."""
-    lines = logged(log).splitlines()
-    errors = [line for line in lines[:-6] if "ERROR" in line or "panicked" in line]
-    return "\n".join([f"{log} ends:", *errors[-3:], *lines[-6:]])
-
-
-def free_port():
-    """A port that is free, and the next one, too: Kafka's controller takes it."""
-    while True:
-        port = next(PORTS)
-        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
-            with socket.create_server(("127.0.0.1", port + 1)):
-                return port

@@ -7,9 +7,9 @@ import random
 import re
 import time
 
-from protocol import Record
-from report import BUSY_AT_ONCE, eventually, expect, say, side_by_side
-from tools import DUMP_LOG, checked
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import BUSY_AT_ONCE, eventually, expect, say, side_by_side
+from tests.clients.suite.tools import DUMP_LOG, checked
 
 MIB = 1 << 20
 COMPACTED = {"cleanup_policy": "compact", "segment_bytes": str(MIB),

@@ -4,8 +4,8 @@ import os
 import pathlib
 import subprocess
 
-import tools
-from peer import Peer
+from tests.clients.suite import tools
+from tests.clients.suite.peer import Peer
 
 HERE = pathlib.Path(__file__).resolve().parent.parent
 CACHE = HERE / ".cache"

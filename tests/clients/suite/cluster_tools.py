@@ -4,9 +4,9 @@ import json
 import re
 import tempfile
 
-from report import expect
-from scenarios import make
-from tools import TOPICS, contains, refusal
+from tests.clients.suite.report import expect
+from tests.clients.suite.scenarios import make
+from tests.clients.suite.tools import TOPICS, contains, refusal
 
 LEADER_ELECTION = "org.apache.kafka.tools.LeaderElectionCommand"
 METADATA_QUORUM = "org.apache.kafka.tools.MetadataQuorumCommand"

@@ -1,7 +1,7 @@
 """kafka-configs with brokers, loggers and quotas. What is set changes nothing for other tests."""
 
-from report import eventually, side_by_side
-from tools import CONFIGS, contains, refusal
+from tests.clients.suite.report import eventually, side_by_side
+from tests.clients.suite.tools import CONFIGS, contains, refusal
 
 BROKER = "1"
 

@@ -7,10 +7,10 @@ import subprocess
 import tempfile
 import urllib.request
 
-from broker import free_port
-from members import SESSION_MS
-from report import eventually, expect
-from scenarios import make
+from tests.cluster.ports import free_port
+from tests.clients.suite.members import SESSION_MS
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.scenarios import make
 
 WORKER = "org.apache.kafka.connect.cli.ConnectDistributed"
 STRINGS = "org.apache.kafka.connect.storage.StringConverter"

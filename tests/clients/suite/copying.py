@@ -5,11 +5,11 @@ import random
 import threading
 import time
 
-from members import SESSION_MS
-from producers import Copier, Producer
-from protocol import KafkaFailure, Record
-from report import eventually, expect, say
-from scenarios import make
+from tests.clients.suite.members import SESSION_MS
+from tests.clients.suite.producers import Copier, Producer
+from tests.clients.python.protocol import KafkaFailure, Record
+from tests.clients.suite.report import eventually, expect, say
+from tests.clients.suite.scenarios import make
 
 PARTITIONS = 3
 RECORDS, BATCH = 480, 8

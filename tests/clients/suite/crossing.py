@@ -7,10 +7,10 @@ import itertools
 import pathlib
 import subprocess
 
-from protocol import Record
-from report import expect
-from scenarios import CODECS, make, noise
-from tools import CONSOLE_CONSUMER, CONSOLE_PRODUCER, checked
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import expect
+from tests.clients.suite.scenarios import CODECS, make, noise
+from tests.clients.suite.tools import CONSOLE_CONSUMER, CONSOLE_PRODUCER, checked
 
 RECORDS = 60
 BULK_S = 900

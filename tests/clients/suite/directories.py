@@ -4,13 +4,13 @@ import concurrent.futures
 import json
 import tempfile
 
-from answers import UNKNOWN_TOPIC_OR_PARTITION, Asker
-from cluster_tools import REASSIGN
-from members import Group, span
-from protocol import Record
-from report import eventually, expect
-from scenarios import make
-from tools import contains
+from tests.clients.suite.answers import UNKNOWN_TOPIC_OR_PARTITION, Asker
+from tests.clients.suite.cluster_tools import REASSIGN
+from tests.clients.suite.members import Group, span
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.scenarios import make
+from tests.clients.suite.tools import contains
 
 LOG_DIRS = "org.apache.kafka.tools.LogDirsCommand"
 ALTER_REPLICA_LOG_DIRS, LOG_DIR_NOT_FOUND = 34, 57

@@ -8,8 +8,8 @@ offsets 0..9, 10..14, none, 15..19.
 import itertools
 import time
 
-from protocol import Record
-from report import eventually, expect
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import eventually, expect
 
 NONE, UNKNOWN_TOPIC, OUT_OF_RANGE, FENCED, UNKNOWN_EPOCH = 0, 3, 1, 74, 75
 NO_LEADER = {"leader_id": -1, "leader_epoch": -1}  # what a tagged field left out stands for

@@ -1,10 +1,10 @@
 """Fetch sessions (KIP-227), request by request, and what Apache Kafka 4.3.1 answers to them."""
 
-from answers import (
+from tests.clients.suite.answers import (
     FETCH, FETCH_SESSION_ID_NOT_FOUND, UNKNOWN_ID, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION)
-from protocol import Record
-from report import eventually, expect
-from scenarios import noise
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.scenarios import noise
 
 INVALID_FETCH_SESSION_EPOCH, INCONSISTENT_TOPIC_ID, FETCH_SESSION_TOPIC_ID_ERROR = 71, 103, 106
 NAMES, IDS = (7, 12), (13, 16)

@@ -2,11 +2,11 @@
 
 import functools
 
-from members import Group, places, span
-from protocol import Record
-from report import eventually, expect
-from scenarios import make
-from tools import contains
+from tests.clients.suite.members import Group, places, span
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.scenarios import make
+from tests.clients.suite.tools import contains
 
 CONSUMER_GROUPS = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
 PARTITIONS, COMMITTED, END = 3, 4, 5

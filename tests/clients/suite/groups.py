@@ -5,10 +5,10 @@ import functools
 import time
 from typing import Callable
 
-from members import Group, Member, places, span
-from protocol import Record, Unsupported
-from report import eventually, expect, expect_code
-from scenarios import INVALID_CONFIG, make
+from tests.clients.suite.members import Group, Member, places, span
+from tests.clients.python.protocol import Record, Unsupported
+from tests.clients.suite.report import eventually, expect, expect_code
+from tests.clients.suite.scenarios import INVALID_CONFIG, make
 
 UNKNOWN_MEMBER_ID, NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND = 25, 68, 69
 GROUP_SUBSCRIBED_TO_TOPIC = 86

@@ -1,9 +1,9 @@
 """A record of 90 MiB, on a broker with nothing but `message.max.bytes` raised."""
 
-from peer import MIB
-from protocol import Record
-from report import expect
-from scenarios import noise
+from tests.clients.suite.peer import MIB
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import expect
+from tests.clients.suite.scenarios import noise
 
 RECORD_BYTES, LIMIT = 90 * MIB, 91 * MIB
 SETTING = f"message.max.bytes={LIMIT}"

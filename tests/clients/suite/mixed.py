@@ -2,10 +2,10 @@
 
 import functools
 
-from members import Group, places, span
-from protocol import Record
-from report import side_by_side
-from scenarios import make
+from tests.clients.suite.members import Group, places, span
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import side_by_side
+from tests.clients.suite.scenarios import make
 
 PARTITIONS = 12
 CLASSIC, CONSUMER = "classic", "consumer"

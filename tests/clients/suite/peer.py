@@ -9,7 +9,7 @@ import subprocess
 import threading
 import time
 
-from protocol import KafkaFailure, Record, Unsupported
+from tests.clients.python.protocol import KafkaFailure, Record, Unsupported
 
 ANSWER_S = 60
 LEADER_S = 10

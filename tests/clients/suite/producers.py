@@ -2,7 +2,7 @@
 
 import itertools
 
-from members import SESSION_MS
+from tests.clients.suite.members import SESSION_MS
 
 NUMBERS = itertools.count(1)
 TIMEOUT_MS = 60_000

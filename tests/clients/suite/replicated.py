@@ -2,20 +2,14 @@
 
 import functools
 import pathlib
-import sys
 from collections.abc import Sequence
 from typing import Any
 
-import answers
-import resuming
-import tools
-from clients import peers
-from peer import Peer
-from report import eventually, expect
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2]))
-
-from cluster.launch import Cluster
+from tests.clients.suite import answers, resuming, tools
+from tests.clients.suite.clients import peers
+from tests.clients.suite.peer import Peer
+from tests.clients.suite.report import eventually, expect
+from tests.cluster.launch import Cluster
 
 BROKERS = (1, 2, 3)
 MIN_ISR = 2

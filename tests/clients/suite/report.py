@@ -8,7 +8,7 @@ import threading
 import time
 import traceback
 
-from protocol import KafkaFailure, Unsupported
+from tests.clients.python.protocol import KafkaFailure, Unsupported
 
 
 class BrokerGone(Exception):

@@ -2,8 +2,8 @@
 
 import time
 
-from protocol import Record
-from report import expect, expect_code
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import expect, expect_code
 
 READ_S = 2  # for ten records
 FIRST, LOST, KEPT = 10, 5, 5

@@ -1,10 +1,10 @@
 """Whoever ends a transaction that another process has begun, with that one's producer id and epoch,
 as Flink's exactly-once sink does after a restart. It does not know whether that was done before."""
 
-from producers import Producer
-from protocol import Record
-from report import eventually, expect
-from scenarios import make
+from tests.clients.suite.producers import Producer
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.scenarios import make
 
 INIT_PRODUCER_ID, END_TXN, DESCRIBE_TRANSACTIONS = 22, 26, 65
 NONE, INVALID_TXN_STATE = 0, 48

@@ -7,9 +7,9 @@ import re
 import time
 from typing import Callable
 
-from peer import ANSWER_S, Peer
-from protocol import Record, Unsupported
-from report import (
+from tests.clients.suite.peer import ANSWER_S, Peer
+from tests.clients.python.protocol import Record, Unsupported
+from tests.clients.suite.report import (
     BUSY_AT_ONCE, eventually, expect, expect_code, expect_in_time, expect_records, side_by_side)
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")

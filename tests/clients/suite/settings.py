@@ -3,8 +3,8 @@
 import json
 import subprocess
 
-from broker import HERE
-from tools import JVM, checked
+from tests.clients.suite.broker import HERE
+from tests.clients.suite.tools import JVM, checked
 
 NAME = "settings/all-of-kafka"
 WITHOUT_DEFAULT = {"node.id": "1", "process.roles": "broker", "log.dirs": "data"}

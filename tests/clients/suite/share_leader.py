@@ -8,20 +8,15 @@ import contextlib
 import functools
 import itertools
 import os
-import pathlib
 import socket
 import struct
-import sys
 import time
 
-from broker import logged
-from report import eventually, expect, side_by_side
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "differential"))
-
-import codec
-from batches import batch
-from connection import WAIT_S, Connection, until
+from tests.clients.differential import codec
+from tests.clients.differential.batches import batch
+from tests.clients.differential.connection import WAIT_S, Connection, until
+from tests.clients.suite.report import eventually, expect, side_by_side
+from tests.cluster.logs import logged
 
 PREFIX = "share-leader"
 SETTINGS = ("share.coordinator.state.topic.num.partitions=2", "offsets.topic.num.partitions=1",

@@ -1,14 +1,9 @@
 """The share coordinator, by single requests: its states outlive pruning and kill -9, and go with
 their topic."""
 
-import pathlib
-import sys
 
-from report import expect
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "differential"))
-
-from connection import Connection, until
+from tests.clients.differential.connection import Connection, until
+from tests.clients.suite.report import expect
 
 NAME = "share-state/pruned-and-killed"
 SETTINGS = ("share.coordinator.state.topic.num.partitions=1",

@@ -6,11 +6,11 @@ import functools
 import time
 from typing import NamedTuple
 
-from group_tools import table
-from protocol import Record, Unsupported
-from report import eventually, expect, side_by_side
-from scenarios import make
-from tools import contains
+from tests.clients.python.protocol import Record, Unsupported
+from tests.clients.suite.group_tools import table
+from tests.clients.suite.report import eventually, expect, side_by_side
+from tests.clients.suite.scenarios import make
+from tests.clients.suite.tools import contains
 
 CLIENTS = ("librdkafka", "java", "franz-go")
 SHARE_GROUPS = "org.apache.kafka.tools.consumer.group.ShareGroupCommand"

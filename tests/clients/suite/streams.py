@@ -7,13 +7,13 @@ import random
 import subprocess
 import time
 
-import streams_groups
-from cleaning import COMPACTED
-from members import SESSION_MS
-from peer import dotted
-from protocol import Record
-from report import eventually, expect
-from scenarios import make
+from tests.clients.suite import streams_groups
+from tests.clients.suite.cleaning import COMPACTED
+from tests.clients.suite.members import SESSION_MS
+from tests.clients.suite.peer import dotted
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.scenarios import make
 
 PARTITIONS = 2
 SETTINGS = {

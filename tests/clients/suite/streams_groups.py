@@ -8,12 +8,12 @@ import re
 import subprocess
 import tempfile
 
-from clients import CACHE
-from group_tools import table
-from protocol import Record
-from report import eventually, expect
-from scenarios import make
-from tools import JVM, checked
+from tests.clients.python.protocol import Record
+from tests.clients.suite.clients import CACHE
+from tests.clients.suite.group_tools import table
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.scenarios import make
+from tests.clients.suite.tools import JVM, checked
 
 JAVA = [*JVM, "-cp", f"{CACHE}/reference-java:{CACHE}/java:{CACHE}/reference-jars/*"]
 STREAMS_GROUPS = "org.apache.kafka.tools.streams.StreamsGroupCommand"

@@ -3,11 +3,11 @@
 import re
 import urllib.request
 
-from broker import logged
-from members import Group
-from report import eventually, expect
-from scenarios import make
-from tools import contains
+from tests.cluster.logs import logged
+from tests.clients.suite.members import Group
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.scenarios import make
+from tests.clients.suite.tools import contains
 
 CLIENT_METRICS = "org.apache.kafka.tools.ClientMetricsCommand"
 NAME = "telemetry/java-and-librdkafka"

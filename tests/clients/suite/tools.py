@@ -8,11 +8,11 @@ import subprocess
 import tempfile
 import time
 
-from broker import logged
-from peer import Peer
-from protocol import Record, Unsupported
-from report import eventually, expect
-from scenarios import START_MS, make
+from tests.cluster.logs import logged
+from tests.clients.suite.peer import Peer
+from tests.clients.python.protocol import Record, Unsupported
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.scenarios import START_MS, make
 
 TOPICS = "org.apache.kafka.tools.TopicCommand"
 CONFIGS = "kafka.admin.ConfigCommand"

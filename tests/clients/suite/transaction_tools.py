@@ -2,13 +2,13 @@
 
 import functools
 
-from group_tools import table
-from producers import Producer
-from protocol import Record
-from report import eventually, expect, expect_code
-from scenarios import make
-from tools import contains, refusal
-from transactions import expect_fenced
+from tests.clients.suite.group_tools import table
+from tests.clients.suite.producers import Producer
+from tests.clients.python.protocol import Record
+from tests.clients.suite.report import eventually, expect, expect_code
+from tests.clients.suite.scenarios import make
+from tests.clients.suite.tools import contains, refusal
+from tests.clients.suite.transactions import expect_fenced
 
 TRANSACTIONS = "org.apache.kafka.tools.TransactionsCommand"
 TRANSACTIONAL_ID_NOT_FOUND = 105

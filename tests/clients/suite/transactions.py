@@ -4,12 +4,12 @@ import dataclasses
 import functools
 import time
 
-import copying
-from members import Group
-from producers import Producer
-from protocol import KafkaFailure, Record
-from report import eventually, expect, expect_in_time
-from scenarios import make
+from tests.clients.suite import copying
+from tests.clients.suite.members import Group
+from tests.clients.suite.producers import Producer
+from tests.clients.python.protocol import KafkaFailure, Record
+from tests.clients.suite.report import eventually, expect, expect_in_time
+from tests.clients.suite.scenarios import make
 
 COMMITTED, UNCOMMITTED = "read_committed", "read_uncommitted"
 

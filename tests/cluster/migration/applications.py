@@ -5,8 +5,9 @@ import subprocess
 import sys
 from collections.abc import Callable
 
-from broker import last_lines
 from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
+
+from tests.cluster.logs import last_lines
 
 from .. import checks
 from ..admin import PATIENCE_S, Admin, require, until

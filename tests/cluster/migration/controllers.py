@@ -4,7 +4,7 @@ import shutil
 import subprocess
 import time
 
-from report import say
+from tests.clients.suite.report import say
 
 from ..admin import ask, require, until
 from ..nodes import START_S, CorelogNode, Node

@@ -3,7 +3,7 @@
 import functools
 from typing import Any
 
-from report import Report, say
+from tests.clients.suite.report import Report, say
 
 from ..launch import COMBINED
 from ..nodes import USUAL_KAFKA, CorelogNode

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from broker import free_port
+from tests.cluster.ports import free_port
 
 from .. import CACHE, CLIENTS
 from ..launch import TIMEOUTS, Cluster

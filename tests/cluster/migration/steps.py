@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from report import say
+from tests.clients.suite.report import say
 
 from ..admin import require, until
 from ..checking import expect_denied

@@ -4,7 +4,7 @@ import functools
 from collections.abc import Callable
 from typing import Any
 
-from report import Report
+from tests.clients.suite.report import Report
 
 from .. import upgrading
 from ..migration.site import install_old_kafka

@@ -4,7 +4,7 @@ import functools
 import os
 import signal
 
-from report import say
+from tests.clients.suite.report import say
 
 from .. import checks, faults, registry
 from ..admin import require, until

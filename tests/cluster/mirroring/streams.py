@@ -4,7 +4,7 @@ import contextlib
 import subprocess
 from collections.abc import Iterator
 
-from broker import last_lines
+from tests.cluster.logs import last_lines
 
 from .. import checks
 from ..admin import EARLIEST, require, until

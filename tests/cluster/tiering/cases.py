@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
-from protocol import Unsupported
-from report import Report, side_by_side
+from tests.clients.python.protocol import Unsupported
+from tests.clients.suite.report import Report, side_by_side
 
 from .. import upgrading
 from ..stage import Options, Stage

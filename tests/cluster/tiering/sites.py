@@ -3,7 +3,7 @@
 import subprocess
 from typing import Any
 
-from broker import free_port
+from tests.cluster.ports import free_port
 
 from .. import registry
 from ..admin import EARLIEST_LOCAL, LATEST_TIERED, require, until

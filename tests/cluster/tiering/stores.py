@@ -17,7 +17,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from installer import Installer
-from protocol import Unsupported
+
+from tests.clients.python.protocol import Unsupported
 
 from .. import CACHE
 from ..admin import PATIENCE_S, require, until

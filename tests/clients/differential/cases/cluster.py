@@ -1,7 +1,7 @@
 """Requests about the cluster, its features and where replicas are."""
 
-from cases.steps import topic
-from interview import cases
+from tests.clients.differential.cases.steps import topic
+from tests.clients.differential.interview import cases
 
 
 @cases("ApiVersions")

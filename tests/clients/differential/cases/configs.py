@@ -1,7 +1,7 @@
 """Requests about configs and quotas."""
 
-from cases.steps import pairs, topic
-from interview import cases
+from tests.clients.differential.cases.steps import pairs, topic
+from tests.clients.differential.interview import cases
 
 TOPIC, BROKER, LOGGER, CLIENT_METRICS, GROUP = 2, 4, 8, 16, 32
 VALUES = (

@@ -1,7 +1,7 @@
 """Requests about the members of groups, in both protocols."""
 
-from cases.steps import commit, consumer, consumer_join, join, member, stable_member, sync
-from interview import cases
+from tests.clients.differential.cases.steps import commit, consumer, consumer_join, join, member, stable_member, sync
+from tests.clients.differential.interview import cases
 
 UPGRADE, DOWNGRADE = 1, 2
 

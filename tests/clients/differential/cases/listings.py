@@ -1,7 +1,7 @@
 """Requests that can ask for all topics, groups or transactions."""
 
-from codec import NO_ID
-from interview import cases
+from tests.clients.differential.codec import NO_ID
+from tests.clients.differential.interview import cases
 
 
 @cases("Metadata")

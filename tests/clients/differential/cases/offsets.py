@@ -1,7 +1,7 @@
 """Requests about the offsets of groups."""
 
-from cases.steps import commit, consumer, offsets_of, stable_member
-from interview import cases
+from tests.clients.differential.cases.steps import commit, consumer, offsets_of, stable_member
+from tests.clients.differential.interview import cases
 
 
 @cases("OffsetFetch")

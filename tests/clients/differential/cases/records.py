@@ -1,8 +1,8 @@
 """Requests that write, read, find and delete records."""
 
-from batches import APPEND_TIME, CONTROL, GZIP, NOW, batch
-from cases.steps import LONG_MS, append, produce, producer, topic, transactional_batch
-from interview import cases
+from tests.clients.differential.batches import APPEND_TIME, CONTROL, GZIP, NOW, batch
+from tests.clients.differential.cases.steps import LONG_MS, append, produce, producer, topic, transactional_batch
+from tests.clients.differential.interview import cases
 
 # With one broker and no remote storage, these requests never wait for their timeout.
 SHORT_MS = (-1, 0, 1)

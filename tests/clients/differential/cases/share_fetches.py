@@ -6,13 +6,19 @@ and an open transaction.
 
 import io
 
-from batches import batch
-from codec import read_varint
-from connection import Connection, until
-from interview import cases
-
-from cases.configs import GROUP
-from cases.steps import LONG_MS, append, initialized, pairs, share_group, topic
+from tests.clients.differential.batches import batch
+from tests.clients.differential.cases.configs import GROUP
+from tests.clients.differential.cases.steps import (
+    LONG_MS,
+    append,
+    initialized,
+    pairs,
+    share_group,
+    topic,
+)
+from tests.clients.differential.codec import read_varint
+from tests.clients.differential.connection import Connection, until
+from tests.clients.differential.interview import cases
 
 GAP, ACCEPT, RELEASE, REJECT, RENEW = range(5)
 RECORD_LIMIT = 1

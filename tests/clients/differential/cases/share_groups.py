@@ -1,10 +1,7 @@
 """Requests about the members and the offsets of share groups, and other requests to such groups."""
 
-from connection import until
-from interview import cases
-
-from cases.groups import DOWNGRADE, UPGRADE, set_level
-from cases.steps import (
+from tests.clients.differential.cases.groups import DOWNGRADE, UPGRADE, set_level
+from tests.clients.differential.cases.steps import (
     commit,
     consumer_join,
     join,
@@ -15,6 +12,8 @@ from cases.steps import (
     streams_join,
     topic,
 )
+from tests.clients.differential.connection import until
+from tests.clients.differential.interview import cases
 
 OTHER_TYPES = ["classic", "consumer", "offsets", "streams"]
 

@@ -1,8 +1,7 @@
 """Requests to the share coordinator, which brokers send."""
 
-from interview import cases
-
-from cases.steps import initialized, share_state
+from tests.clients.differential.cases.steps import initialized, share_state
+from tests.clients.differential.interview import cases
 
 AVAILABLE, ACKNOWLEDGED, ARCHIVING, ARCHIVED = 0, 2, 3, 4
 EPOCH = 5

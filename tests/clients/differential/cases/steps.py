@@ -3,8 +3,8 @@
 Here and in all cases `b` is the `Interview` of a broker.
 """
 
-from batches import GZIP, NOW, TRANSACTIONAL, batch
-from connection import MARK, until
+from tests.clients.differential.batches import GZIP, NOW, TRANSACTIONAL, batch
+from tests.clients.differential.connection import MARK, until
 
 LONG_MS = 600_000
 SUBSCRIPTION = b"\0\0\0\0\0\1\0\4read\xff\xff\xff\xff"  # to the topic "read"

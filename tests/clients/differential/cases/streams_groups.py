@@ -1,9 +1,8 @@
 """Requests about streams groups."""
 
-from connection import until
-from interview import cases
-
-from cases.steps import commit, streams_join, streams_member, topic
+from tests.clients.differential.cases.steps import commit, streams_join, streams_member, topic
+from tests.clients.differential.connection import until
+from tests.clients.differential.interview import cases
 
 OTHER_TYPES = ["classic", "consumer", "offsets", "share"]
 NO_TASKS = dict(ActiveTasks=[], StandbyTasks=[], WarmupTasks=[])

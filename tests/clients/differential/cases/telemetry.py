@@ -2,9 +2,9 @@
 
 import uuid
 
-from cases.configs import CLIENT_METRICS, describe
-from cases.steps import pairs
-from interview import cases
+from tests.clients.differential.cases.configs import CLIENT_METRICS, describe
+from tests.clients.differential.cases.steps import pairs
+from tests.clients.differential.interview import cases
 
 
 def subscribe(b, name, configs):

@@ -1,7 +1,7 @@
 """Requests that create, grow and delete topics."""
 
-from cases.steps import LONG_MS, pairs, topic
-from interview import cases
+from tests.clients.differential.cases.steps import LONG_MS, pairs, topic
+from tests.clients.differential.interview import cases
 
 
 def metadata_of(b, name):

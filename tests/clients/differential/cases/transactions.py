@@ -1,6 +1,6 @@
 """Requests of transactions."""
 
-from cases.steps import (
+from tests.clients.differential.cases.steps import (
     LONG_MS,
     add_partition,
     consumer,
@@ -10,7 +10,7 @@ from cases.steps import (
     topic,
     write,
 )
-from interview import cases
+from tests.clients.differential.interview import cases
 
 
 def begun(b):

@@ -9,13 +9,13 @@ import uuid
 from collections.abc import Iterator
 from typing import Any
 
-import codec
-import table
-from cases import steps
-from compare import key_of
-from connection import MARK
-from matrix import Matrix, User
-from scenarios import ONE_KIND, SCENARIOS
+from tests.clients.differential import codec
+from tests.clients.differential.cases import steps
+from tests.clients.differential.compare import key_of
+from tests.clients.differential.connection import MARK
+from tests.clients.differential.rights import table
+from tests.clients.differential.rights.matrix import Matrix, User
+from tests.clients.differential.rights.scenarios import ONE_KIND, SCENARIOS
 
 Fields = dict[str, Any]
 Answers = dict[tuple[str, int, str, str], Fields]

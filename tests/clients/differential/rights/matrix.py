@@ -4,12 +4,12 @@ import socket
 import uuid
 from typing import Any
 
-import codec
-import table
-from cases import steps
-from connection import WAIT_S, until
-from interview import Interview
-from scenarios import SCENARIOS, Resources
+from tests.clients.differential import codec
+from tests.clients.differential.cases import steps
+from tests.clients.differential.connection import WAIT_S, until
+from tests.clients.differential.interview import Interview
+from tests.clients.differential.rights import table
+from tests.clients.differential.rights.scenarios import SCENARIOS, Resources
 
 ADMIN = "admin"
 # Fields whose wording, or whose random value, two correct brokers need not agree on.

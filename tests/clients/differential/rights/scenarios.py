@@ -2,9 +2,9 @@
 
 import uuid
 
-from batches import TRANSACTIONAL, batch
-from cases.steps import LONG_MS, join
-from table import HIDDEN
+from tests.clients.differential.batches import TRANSACTIONAL, batch
+from tests.clients.differential.cases.steps import LONG_MS, join
+from tests.clients.differential.rights.table import HIDDEN
 
 SCENARIOS = []
 ALL_KINDS = ("existing", "missing", "hidden")

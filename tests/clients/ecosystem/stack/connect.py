@@ -3,13 +3,14 @@
 import json
 import os
 
-from broker import free_port
-from cluster.admin import TRANSACTION
 from installer import ROOT
-from programs import http
-from protocol import Unsupported
-from report import expect
-from tools import checked
+
+from tests.clients.ecosystem.programs import http
+from tests.clients.python.protocol import Unsupported
+from tests.clients.suite.report import expect
+from tests.clients.suite.tools import checked
+from tests.cluster.admin import TRANSACTION
+from tests.cluster.ports import free_port
 
 from . import manual, topics
 from .deployment import HOST

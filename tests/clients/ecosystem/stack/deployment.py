@@ -7,15 +7,16 @@ import re
 import shutil
 import subprocess
 
-from broker import free_port, logged
-from cluster.admin import GROUP, Admin, require, until
-from cluster.checks import check_log
-from cluster.launch import COMBINED, Cluster
-from cluster.nodes import JVM, CorelogNode
-from cluster.security import ADMIN
-from programs import LOGS, PATIENCE_S, Program
-from report import expect
-from tools import checked
+from tests.clients.ecosystem.programs import LOGS, PATIENCE_S, Program
+from tests.clients.suite.report import expect
+from tests.clients.suite.tools import checked
+from tests.cluster.admin import GROUP, Admin, require, until
+from tests.cluster.checks import check_log
+from tests.cluster.launch import COMBINED, Cluster
+from tests.cluster.logs import logged
+from tests.cluster.nodes import JVM, CorelogNode
+from tests.cluster.ports import free_port
+from tests.cluster.security import ADMIN
 
 from . import manual
 

@@ -3,8 +3,9 @@
 import json
 
 import sql
-from broker import free_port
-from cluster.admin import ask
+
+from tests.cluster.admin import ask
+from tests.cluster.ports import free_port
 
 from . import topics
 from .deployment import HOST

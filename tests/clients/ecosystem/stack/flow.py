@@ -4,7 +4,7 @@ import collections
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from report import expect, say
+from tests.clients.suite.report import expect, say
 
 BATCH, PAUSE_S = 6, 0.15
 # A multiple of the partitions, so that a customer's orders stay in one.

@@ -3,9 +3,9 @@
 import json
 import socket
 
-from broker import free_port
-from programs import PATIENCE_S
-from tools import checked
+from tests.clients.ecosystem.programs import PATIENCE_S
+from tests.clients.suite.tools import checked
+from tests.cluster.ports import free_port
 
 from . import packages, topics
 from .deployment import HOST

@@ -10,13 +10,14 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from broker import free_port
-from cluster.security import ADMIN
-from connectors import postgres
 from installer import ROOT
-from programs import LOGS, PATIENCE_S, Program, http
-from report import expect, say
-from tools import checked
+
+from tests.clients.ecosystem.connectors import postgres
+from tests.clients.ecosystem.programs import LOGS, PATIENCE_S, Program, http
+from tests.clients.suite.report import expect, say
+from tests.clients.suite.tools import checked
+from tests.cluster.ports import free_port
+from tests.cluster.security import ADMIN
 
 from . import manual
 from .connect import install

@@ -2,7 +2,7 @@
 
 import re
 
-from cluster import CLIENTS
+from tests.cluster import CLIENTS
 
 
 def blocks_of(page):

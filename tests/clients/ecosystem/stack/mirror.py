@@ -1,12 +1,12 @@
 """MirrorMaker 2 copies a topic and a group's offsets from Apache Kafka, exactly once."""
 
-from broker import free_port
-from cluster import CACHE
-from cluster.admin import TRANSACTION
-from clusters import Cluster
-from mirror import MAIN
-from report import expect
-from scenarios import make
+from tests.clients.ecosystem.clusters import Cluster
+from tests.clients.ecosystem.mirror import MAIN
+from tests.clients.suite.report import expect
+from tests.clients.suite.scenarios import make
+from tests.cluster import CACHE
+from tests.cluster.admin import TRANSACTION
+from tests.cluster.ports import free_port
 
 from . import topics
 from .deployment import HOST

@@ -4,9 +4,10 @@ import importlib
 import sys
 from pathlib import Path
 
-from cluster import CACHE
 from installer import Installer
-from programs import installed
+
+from tests.clients.ecosystem.programs import installed
+from tests.cluster import CACHE
 
 HERE = Path(__file__).resolve().parent
 INSTALLER = Installer(CACHE / "stack")

@@ -5,11 +5,12 @@ import json
 from http import HTTPStatus
 from urllib.error import HTTPError
 
-from broker import free_port
-from cluster.admin import partitions
 from confluent_kafka.serialization import MessageField, SerializationContext
-from programs import PATIENCE_S, http
-from report import expect
+
+from tests.clients.ecosystem.programs import PATIENCE_S, http
+from tests.clients.suite.report import expect
+from tests.cluster.admin import partitions
+from tests.cluster.ports import free_port
 
 from . import packages, topics
 from .deployment import HOST

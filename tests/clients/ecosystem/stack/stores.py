@@ -5,10 +5,10 @@ import os
 import secrets
 import shutil
 
-from broker import free_port
-from connectors import postgres
-from programs import http
-from tools import checked
+from tests.clients.ecosystem.connectors import postgres
+from tests.clients.ecosystem.programs import http
+from tests.clients.suite.tools import checked
+from tests.cluster.ports import free_port
 
 from . import packages
 from .deployment import HOST

@@ -1,6 +1,6 @@
 """Kafka Streams: two instances, exactly once, each with standby replicas of the other's state."""
 
-from cluster import CACHE
+from tests.cluster import CACHE
 
 from . import packages, topics
 from .flow import Flow, totals

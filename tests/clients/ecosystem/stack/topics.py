@@ -3,8 +3,9 @@
 import json
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
-from programs import PATIENCE_S
-from report import expect
+
+from tests.clients.ecosystem.programs import PATIENCE_S
+from tests.clients.suite.report import expect
 
 PARTITIONS = range(3)
 # librdkafka would report each connection to the dead node.

@@ -11,7 +11,8 @@ from confluent_kafka.schema_registry import avro, json_schema, protobuf
 from confluent_kafka.serialization import SerializationContext
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
 from grpc_tools import protoc
-from report import expect
+
+from tests.clients.suite.report import expect
 
 KNOWN = [importlib.import_module(f"{name}_pb2").DESCRIPTOR for name in (
     "google.protobuf.descriptor", "google.protobuf.timestamp", "google.protobuf.wrappers",

@@ -12,12 +12,13 @@ import types
 import uuid
 
 import sql as script
-from broker import free_port
-from clients import CACHE
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
-from peer import Peer
-from report import expect
-from tools import checked
+
+from tests.clients.suite.clients import CACHE
+from tests.clients.suite.peer import Peer
+from tests.clients.suite.report import expect
+from tests.clients.suite.tools import checked
+from tests.cluster.ports import free_port
 
 from .cases import JSON_PRICE, PLAIN_READS, PRICE, READS, ROUND_TRIPS, STRING, WRITES, Refused
 from .confluent import IMPORTS, Avro, Json, Protobuf, decimal_message, json_object, record

@@ -5,7 +5,8 @@ from datetime import UTC, datetime
 from decimal import Decimal
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
-from report import expect
+
+from tests.clients.suite.report import expect
 
 from .cases import CENTS, JSON_PRICE, formatted, logical, money
 from .confluent import IMPORTS, Avro, Json, Protobuf, decimal_message, json_object, record

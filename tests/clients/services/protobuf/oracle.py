@@ -12,10 +12,11 @@ sys.path += [str(HERE.parents[1] / "python"), str(OUT)]
 
 from confluent_kafka.schema_registry import SchemaRegistryClient, protobuf  # noqa: E402
 from confluent_kafka.serialization import MessageField, SerializationContext  # noqa: E402
-from generate import File, Values  # noqa: E402
 from google.protobuf import descriptor_pool, json_format, message_factory  # noqa: E402
 from google.protobuf.wrappers_pb2 import DoubleValue  # noqa: E402
-from protocol import serve  # noqa: E402
+
+from tests.clients.python.protocol import serve
+from tests.clients.services.protobuf.generate import File, Values
 
 RECORDS = 5
 

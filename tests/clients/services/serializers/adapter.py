@@ -4,8 +4,6 @@ import base64
 import pathlib
 import sys
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "python"))
-
 from confluent_kafka import schema_registry  # noqa: E402
 from confluent_kafka.schema_registry import avro, json_schema, protobuf  # noqa: E402
 from confluent_kafka.serialization import MessageField, SerializationContext  # noqa: E402
@@ -15,7 +13,8 @@ from google.protobuf import (  # noqa: E402
     json_format,
     message_factory,
 )
-from protocol import serve  # noqa: E402
+
+from tests.clients.python.protocol import serve
 
 HEADER = "__value_schema_id"
 FILES = descriptor_pb2.FileDescriptorSet.FromString(pathlib.Path(sys.argv[1]).read_bytes())
