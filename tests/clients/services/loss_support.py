@@ -5,7 +5,7 @@ import functools
 import re
 import struct
 
-from tests.clients.services.check_queues import ask, fill, work
+from tests.clients.services.test_queues import ask, fill, work
 from tests.clients.suite.report import eventually, expect, side_by_side
 
 SETTINGS = {

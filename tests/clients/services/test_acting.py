@@ -64,7 +64,7 @@ class Link:
         return response["Responses"][0]["PartitionResponses"][0]["ErrorCode"]
 
 
-def check_the_identity_is_fixed(site):
+def test_the_identity_is_fixed(site):
     settings = {
         # Not three: a node has every third partition, and those would share one shard.
         "shards.per.core": 4,
@@ -93,7 +93,7 @@ def check_the_identity_is_fixed(site):
             node.kill()
 
 
-def check_the_services_can_forward_only_the_creation_of_topics(site):
+def test_the_services_can_forward_only_the_creation_of_topics(site):
     with contextlib.closing(Link(site.cluster[0], "internal", "node")) as link:
         assert link.act(None)
         response = link.call("ListPartitionReassignments", 0, TimeoutMs=30_000, Topics=None)

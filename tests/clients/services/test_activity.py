@@ -69,7 +69,7 @@ def traffic(node, *topics):
         producer.purge()
 
 
-def check_history_without_a_listener(site):
+def test_history_without_a_listener(site):
     off = ("http.listener", "console.listener", "rest.listener", "schema.registry.listener")
     node = site.node("activity", dict.fromkeys(off, "off"))
     lagging(node, "late", "old", 7)
@@ -107,7 +107,7 @@ def check_history_without_a_listener(site):
     node.kill()
 
 
-def check_rights(site):
+def test_rights(site):
     node = site.node("activity-rights", is_secured=True)
     for name in ("open", "secret"):
         lagging(node, f"{name}-group", name, 1)
@@ -133,7 +133,7 @@ def check_rights(site):
     node.kill()
 
 
-def check_cluster_with_a_node_down(site):
+def test_cluster_with_a_node_down(site):
     one, two, three = nodes = site.new_cluster("activity", is_secured=False)
     spread = [f"spread-{number}" for number in range(3)]
     for topic in spread:

@@ -8,7 +8,7 @@ import urllib.parse
 
 from confluent_kafka import Consumer, TopicPartition
 
-from tests.clients.services.check_cli import has, run
+from tests.clients.services.test_cli import has, run
 from tests.clients.suite.report import eventually, expect
 
 
@@ -30,7 +30,7 @@ def suggested(text):
     return re.search("`(corelog [^`]*)`", text)[1]
 
 
-def check_a_denial_of_the_registry_suggests_one_acl(site):
+def test_a_denial_of_the_registry_suggests_one_acl(site):
     node = own_node(site)
 
     def attempt(name):
@@ -53,7 +53,7 @@ def check_a_denial_of_the_registry_suggests_one_acl(site):
         assert "acl add" not in why and "use another subject" in why, why
 
 
-def check_names_survive_a_shell(site):
+def test_names_survive_a_shell(site):
     node, topic = own_node(site), "-t"
 
     def refusal(command, name):
@@ -79,7 +79,7 @@ def check_names_survive_a_shell(site):
     paste(node, f"corelog topic delete --yes -- {topic}")
 
 
-def check_a_command_asks_only_for_what_it_needs(site):
+def test_a_command_asks_only_for_what_it_needs(site):
     node = own_node(site)
     node.cli("topic", "create", "least")
     reading = ("cluster activity", "cluster status", "topic describe least", "acl list",
@@ -100,7 +100,7 @@ def check_a_command_asks_only_for_what_it_needs(site):
         node.cli("acl", "remove", "--principal", "bob", "--yes")
 
 
-def check_more_rights_never_show_less(site):
+def test_more_rights_never_show_less(site):
     node, counts = own_node(site), []
     node.cli("topic", "create", "more")
     for grant in ("describe,describe-configs --cluster", "read --topic more", "read --group *",

@@ -94,7 +94,7 @@ def compare_verdict(registry, case, direction, references):
     return java
 
 
-def check_texts_and_verdicts_are_javas(site):
+def test_texts_and_verdicts_are_javas(site):
     registry, kinds = site.plain.registry, set()
     for case in cases():
         references = register_references(registry, case)
@@ -105,7 +105,7 @@ def check_texts_and_verdicts_are_javas(site):
     expect(kinds | {AMBIGUOUS}, KINDS, "the error types that the pairs reach")
 
 
-def check_records_are_javas(site):
+def test_records_are_javas(site):
     node, topic = site.plain, "avro-records"
     node.cli("topic", "create", topic, "--partitions", "1")
     node.registry.put(f"/config/{topic}-value", {"compatibility": "NONE"}).ok()

@@ -3,8 +3,8 @@
 import json
 
 from tests.clients.services.bucket import Bucket
-from tests.clients.services.check_queues import fill
-from tests.clients.services.check_restore import RESTORE, await_backup, records
+from tests.clients.services.test_queues import fill
+from tests.clients.services.test_restore import RESTORE, await_backup, records
 from tests.clients.services.loss_support import SETTINGS
 from tests.clients.suite.report import eventually, expect
 
@@ -41,7 +41,7 @@ def await_finding(node, *words):
     return codes[-1]
 
 
-def check_a_restore_with_bare_tags_object_lock_and_versions(site):
+def test_a_restore_with_bare_tags_object_lock_and_versions(site):
     with Bucket("bare-tags", "locked", "versioned") as bucket:
         old = start(site, "old", bucket)
         expect(await_finding(old, "versions", "lifecycle rule"), 0, "the exit code")
@@ -56,7 +56,7 @@ def check_a_restore_with_bare_tags_object_lock_and_versions(site):
         new.kill()
 
 
-def check_a_throttled_manifest_is_only_sent_again(site):
+def test_a_throttled_manifest_is_only_sent_again(site):
     with Bucket() as bucket:
         node = start(site, "throttled", bucket)
         node.cli("topic", "create", "plain", "--partitions", "1")
@@ -79,7 +79,7 @@ def check_a_throttled_manifest_is_only_sent_again(site):
         node.kill()
 
 
-def check_an_unordered_bucket_is_refused(site):
+def test_an_unordered_bucket_is_refused(site):
     with Bucket("unordered") as bucket:
         node = start(site, "unordered", bucket)
         expect(await_finding(node, "keys in order", "S3 Express"), 10, "the exit code")
@@ -87,7 +87,7 @@ def check_an_unordered_bucket_is_refused(site):
         node.kill()
 
 
-def check_a_credential_service_is_quoted(site):
+def test_a_credential_service_is_quoted(site):
     token = site.directory / "web-identity"
     token.write_text("not-a-token")
     for status, words in ((400, "invalid_grant: The token is stale"), (404, "may have no role")):

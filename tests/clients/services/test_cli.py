@@ -52,7 +52,7 @@ def has(text, *parts):
     assert all(part in text for part in parts), f"not all of {parts} in {text}"
 
 
-def check_register_show_check_diff_delete(site):
+def test_register_show_check_diff_delete(site):
     node, subject = site.plain, "cli life/100%-value"
     first = register(node, subject, record(ID))
     expect(first["existed"], False, "a first registration")
@@ -86,7 +86,7 @@ def check_register_show_check_diff_delete(site):
     has(schema(node, "show", subject, code=1).stderr, "40401", "corelog schema list")
 
 
-def check_details_show_the_latest_versions_and_the_referrers(site):
+def test_details_show_the_latest_versions_and_the_referrers(site):
     node = site.plain
     for context in ("", ":.cli:"):
         part, whole = f"{context}cli-details-part", f"{context}cli-details-whole"
@@ -105,7 +105,7 @@ def check_details_show_the_latest_versions_and_the_referrers(site):
         expect(json.loads(shown["indented"]), json.loads(text), "the indented schema")
 
 
-def check_details_of_more_schemas_than_a_response_holds(site):
+def test_details_of_more_schemas_than_a_response_holds(site):
     node = site.node("large-schemas")
     body = {"schema": record(ID | {"doc": "x" * 1_000_000})}
     for number in range(18):
@@ -114,7 +114,7 @@ def check_details_of_more_schemas_than_a_response_holds(site):
     node.kill()
 
 
-def check_files_as_people_save_them(site):
+def test_files_as_people_save_them(site):
     node = site.plain
     texts = {"a.avsc": record(ID | {"doc": "é"}), "a.proto": PROTO, "a.json": OBJECT}
     for name, text in texts.items():
@@ -182,7 +182,7 @@ def fill(node):
         node.registry.put(f"/{path}", body).ok()
 
 
-def check_an_interrupted_import_round_trips(site):
+def test_an_interrupted_import_round_trips(site):
     old, new = site.node("cli-old"), site.node("cli-new")
     fill(old)
     file = site.directory / "schemas.json"
@@ -225,7 +225,7 @@ def check_an_interrupted_import_round_trips(site):
         node.kill()
 
 
-def check_an_import_reserves_the_ids_of_permanently_deleted_schemas(site):
+def test_an_import_reserves_the_ids_of_permanently_deleted_schemas(site):
     old, new = site.node("cli-ids-old"), site.node("cli-ids-new")
     for subject, text in (("kept", '"int"'), ("gone", '"long"'), (":.empty:gone", '"long"')):
         register(old, subject, text)
@@ -248,7 +248,7 @@ def check_an_import_reserves_the_ids_of_permanently_deleted_schemas(site):
         node.kill()
 
 
-def check_records_are_encoded_and_decoded(site):
+def test_records_are_encoded_and_decoded(site):
     node = site.plain
     for kind, text, payload in (("avro", record(ID), b"\x0e"), ("protobuf", PROTO, b"\0\x08\x07"),
                                 ("json", OBJECT, b'{"id":7}')):
@@ -277,7 +277,7 @@ def check_records_are_encoded_and_decoded(site):
     expect(client(node, *last, "--decode", "value").stdout, '{"b":"x"}\n{"b":""}\n', "message B")
 
 
-def check_an_undecodable_record_loses_no_other(site):
+def test_an_undecodable_record_loses_no_other(site):
     node, topic = site.plain, "cli-mixed"
     node.cli("topic", "create", topic, "--partitions", "1")
     register(node, ":.cli:part", record(ID, name="Part"))
@@ -298,7 +298,7 @@ def check_an_undecodable_record_loses_no_other(site):
     assert done.stderr.endswith("corelog: a fault (error 400)\n"), done.stderr
 
 
-def check_a_verdict_needs_no_right_to_look_up(site):
+def test_a_verdict_needs_no_right_to_look_up(site):
     node, subject = site.plain, "cli-no-lookup"
     register(node, subject, record(ID))
 
@@ -315,7 +315,7 @@ def check_a_verdict_needs_no_right_to_look_up(site):
             has(done.stdout, verdict)
 
 
-def check_a_delete_survives_a_lost_response(site):
+def test_a_delete_survives_a_lost_response(site):
     node, seen = site.plain, set()
     register(node, "cli-twice", record(ID))
 
@@ -330,7 +330,7 @@ def check_a_delete_survives_a_lost_response(site):
     expect(found(node, "list", "--deleted", "--prefix", "cli-twice"), [], "the subjects")
 
 
-def check_credentials_reach_only_their_server(site):
+def test_credentials_reach_only_their_server(site):
     node, file, seen = site.secured, site.directory / "cli.properties", []
     url, login = node.registry.url, f"admin:{PASSWORDS['admin']}"
     listing = [site.corelog, "schema", "list"]
@@ -360,7 +360,7 @@ def check_credentials_reach_only_their_server(site):
     expect(seen, [None, None, "Basic YTpi"], "the credentials that the server saw")
 
 
-def check_tls(site):
+def test_tls(site):
     settings = {"schema.registry.security.protocol": "SSL", "ssl.keystore.type": "PEM",
                 "ssl.keystore.location": site.pki.server}
     node = site.node("cli-tls", settings)
@@ -371,7 +371,7 @@ def check_tls(site):
     node.kill()
 
 
-def check_ddl(site):
+def test_ddl(site):
     node = site.secured
     kinds = ("json", "avro", "money", "schema", "proto", "empty")
     topics = {kind: f"cli-ddl-{kind}" for kind in kinds}

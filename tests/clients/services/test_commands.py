@@ -60,7 +60,7 @@ def kinds(status):
     return sorted(finding["kind"] for finding in status["findings"] if finding["is_fault"])
 
 
-def check_each_broker_applies_the_callers_rights(site):
+def test_each_broker_applies_the_callers_rights(site):
     node = site.cluster[0]
     run(node, "topic create acting-commands --partitions=3")
     for partition in range(3):
@@ -77,7 +77,7 @@ def check_each_broker_applies_the_callers_rights(site):
     expect(run(node, "schema list", user="nobody"), [[]], "the subjects")
 
 
-def check_input_replaces_files_and_no_variable_counts(site):
+def test_input_replaces_files_and_no_variable_counts(site):
     closed = f"127.0.0.1:{free_port()}"
     variables = {
         "CORELOG_BOOTSTRAP": closed,
@@ -107,7 +107,7 @@ def check_input_replaces_files_and_no_variable_counts(site):
     node.kill()
 
 
-def check_extreme_values_do_not_end_the_services(site):
+def test_extreme_values_do_not_end_the_services(site):
     node = site.plain
     run(node, "topic create extreme --partitions=1")
     run(node, "produce extreme", input="a\n")
@@ -123,7 +123,7 @@ def check_extreme_values_do_not_end_the_services(site):
     expect(node.child(), child, "the process of the services")
 
 
-def check_a_cancelled_reassignment_ends(site):
+def test_a_cancelled_reassignment_ends(site):
     node = site.cluster[0]
     run(node, "topic create throttled --partitions=1 --replication-factor=1")
     run(node, "produce throttled", input=f"{'x' * 100_000}\n" * 50)
@@ -141,7 +141,7 @@ def check_a_cancelled_reassignment_ends(site):
     run(node, "topic delete throttled")
 
 
-def check_controllers_with_their_own_login_are_asked(site):
+def test_controllers_with_their_own_login_are_asked(site):
     """Only nodes have a certificate for the controllers."""
     keystore = site.pki.issue("voter", "/CN=node", "ca")
 

@@ -7,7 +7,7 @@ import json
 import ssl
 import threading
 
-from tests.clients.services.check_cli import has, run
+from tests.clients.services.test_cli import has, run
 from tests.clients.services.console_support import Console
 from tests.clients.suite.report import expect
 from tests.cluster.ports import free_port
@@ -87,7 +87,7 @@ def changes(server):
             if not route.startswith("GET") and route != VALIDATE]
 
 
-def check_secrets_are_hidden(site):
+def test_secrets_are_hidden(site):
     invalid = {"configs": [{"value": {"name": "table", "errors": [f"no login with {PIN}"]}}]}
     refusal = {"PUT /connectors/c/pause": (500, {"message": f"lost {PASSWORD}"})}
     with worker(refusal | {VALIDATE: (200, invalid)}) as server:
@@ -106,7 +106,7 @@ def check_secrets_are_hidden(site):
         has(connect(site, server.url, "describe", "c"), "table = [hidden]", "class = Sink")
 
 
-def check_alter_changes_single_settings(site):
+def test_alter_changes_single_settings(site):
     patch, put = "PATCH /connectors/c/config", "PUT /connectors/c/config"
     given = {"tasks.max": "2", "table": None}
     whole = {name: value for name, value in (CONFIG | given).items() if value}
@@ -118,7 +118,7 @@ def check_alter_changes_single_settings(site):
             expect(changes(server), expected, f"the changes after {status}")
 
 
-def check_failover_and_retries(site):
+def test_failover_and_retries(site):
     dead, rebalance = f"http://127.0.0.1:{free_port()}", (409, {"message": "stale configuration"})
     with (worker({LIST: None}) as rude, worker({LIST: (503, "")}) as busy,
           worker({"DELETE /connectors/c": [rebalance, rebalance, (204, "")]}) as good):
@@ -135,7 +135,7 @@ def check_failover_and_retries(site):
         expect(len(changes(server)), 1, "the attempts")
 
 
-def check_a_starting_worker_is_passed_over(site):
+def test_a_starting_worker_is_passed_over(site):
     no_routes, delete = (404, {"message": "Not Found", "status": "404"}), "DELETE /connectors/c"
     no_topics = {LIST: (200, {}), "GET /health": (503, {"status": "starting"})}
     with (worker(dict.fromkeys(ROUTES, no_routes)) as early, worker(no_topics) as later,
@@ -152,7 +152,7 @@ def check_a_starting_worker_is_passed_over(site):
         expect(changes(good), [(delete, None)], "the changes")
 
 
-def check_forms_of_a_config(site):
+def test_forms_of_a_config(site):
     file, config = site.directory / "connector", {"name": "d", "connector.class": "Sink", "a": "ë"}
     request = {"name": "d", "config": config}
     output = request | {"tasks": [{"connector": "d", "task": 0}], "type": "sink"}
@@ -175,7 +175,7 @@ def check_forms_of_a_config(site):
             has(connect(site, server.url, verb, "c", "--config=initial_state=x", code=2), words)
 
 
-def check_headers_are_hidden_and_never_stored_as_hidden(site):
+def test_headers_are_hidden_and_never_stored_as_hidden(site):
     headers = f"Authorization: Token {PIN}|X-Client-Secret: {PASSWORD}"
     info = {"config": {"connector.class": "Sink", "headers": headers}, "type": "source"}
     offset = {"partition": {"url": f"http://a/{PIN}", "headers": {"A": "b"}}, "offset": {"page": 7}}
@@ -196,7 +196,7 @@ def check_headers_are_hidden_and_never_stored_as_hidden(site):
         expect(changes(server), [], "the changes")
 
 
-def check_stop_and_offsets(site):
+def test_stop_and_offsets(site):
     stop, reset, status = (f"{verb} /connectors/c/{part}" for verb, part in (
         ("PUT", "stop"), ("DELETE", "offsets"), ("GET", "status")))
     offsets = [{"partition": {"kafka_topic": "t", "kafka_partition": index},
@@ -221,7 +221,7 @@ def check_stop_and_offsets(site):
         node.kill()
 
 
-def check_bad_responses(site):
+def test_bad_responses(site):
     for response, words in (
         ((307, ""), "redirects are not followed"),
         ((200, PIN), "is this a Connect worker?"),
@@ -232,14 +232,14 @@ def check_bad_responses(site):
             expect(len(server.requests), 1, "the requests")
 
 
-def check_names_stay_one_segment(site):
+def test_names_stay_one_segment(site):
     for name, segment in ((".", "%2E"), ("..", "%2E%2E"), ("../c?x#", "..%2Fc%3Fx%23")):
         with worker() as server:
             has(connect(site, server.url, "delete", "--yes", name, code=1), "connect list")
             expect(server.requests, [(f"GET /connectors/{segment}", None, None)], name)
 
 
-def check_tls_and_login(site):
+def test_tls_and_login(site):
     file = site.directory / "connect.properties"
     file.write_text(f"connect.basic.auth.user.info=al:{PASSWORD}\n")
     trust = ["list", "--tls-ca", site.pki.ca]

@@ -4,14 +4,14 @@ import runpy
 import socket
 from pathlib import Path
 
-from tests.clients.services.check_cli import has, run
+from tests.clients.services.test_cli import has, run
 from tests.clients.suite.report import expect
 from tests.cluster.ports import free_port
 
 SCRIPTS = Path(__file__).resolve().parents[3] / "scripts"
 
 
-def check_mistakes_are_named_before_a_download(site):
+def test_mistakes_are_named_before_a_download(site):
     kcat, broken = site.directory / "kcat.conf", site.directory / "broken.properties"
     kcat.write_text("sasl.password=pepper\n")
     broken.write_text("a=b\\\n c\npepper\n")
@@ -35,7 +35,7 @@ def check_mistakes_are_named_before_a_download(site):
             assert not any(word in said for word in ("pepper", "Traceback", "once")), said
 
 
-def check_each_client_gets_the_login(site):
+def test_each_client_gets_the_login(site):
     module = runpy.run_path(SCRIPTS / "lib/connect_settings.py")
     file = site.directory / "login.properties"
     text = "# a \\\ngroup.id=mine\nssl.key.password : zoë\\\n   \\\\\n"

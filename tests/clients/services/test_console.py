@@ -1,6 +1,6 @@
 """The console's server: its files, its guards, its sessions and the rights of its users.
 
-`check_console_commands.py` has streams, jobs and limits, and `tests/console` has the pages.
+`test_console_commands.py` has streams, jobs and limits, and `tests/console` has the pages.
 """
 
 import gzip
@@ -33,7 +33,7 @@ from tests.clients.suite.tools import TOOL_S
 LIST = {"args": ["topic", "list"]}
 
 
-def check_files_and_headers(site):
+def test_files_and_headers(site):
     web = site.secured.web("console", None)
     page = web.get("/")
     script = re.search(r'src="(/assets/[^"]+\.js)"', page.body.decode())[1]
@@ -61,7 +61,7 @@ def check_files_and_headers(site):
         expect(web.get(script, headers={"If-None-Match": tag}).status, status, "a revalidation")
 
 
-def check_other_sites_reach_no_open_console(site):
+def test_other_sites_reach_no_open_console(site):
     node = site.node("console-origins", {"services.allowed.origins": "*,https://b.test"})
     web, create = node.console, {"args": ["topic", "create", "foreign"]}
     for headers in (
@@ -91,7 +91,7 @@ def check_other_sites_reach_no_open_console(site):
     node.kill()
 
 
-def check_login_and_logout(site):
+def test_login_and_logout(site):
     node = site.secured
     web = node.web("console", None)
     visitor = {"principal": None, "has_login": True, "takes_tokens": False}
@@ -126,7 +126,7 @@ def check_login_and_logout(site):
     expect((leaving.principal(), staying.principal()), (None, "User:admin"), "after a logout")
 
 
-def check_sessions_expire(site):
+def test_sessions_expire(site):
     """A session that may be idle for an hour can end only by its lifetime."""
     for idle, lifetime, is_background in (("3s", "1h", True), ("1h", "3s", False)):
         settings = {"console.session.idle.ms": idle, "console.session.lifetime.ms": lifetime}
@@ -143,7 +143,7 @@ def check_sessions_expire(site):
         node.kill()
 
 
-def check_a_session_and_its_streams_end_with_the_user(site):
+def test_a_session_and_its_streams_end_with_the_user(site):
     node, topic = site.secured, "console-outlasting"
     node.cli("topic", "create", topic)
     for user in ("console-leaving", "console-staying"):
@@ -168,7 +168,7 @@ def check_a_session_and_its_streams_end_with_the_user(site):
     expect(leaving.principal(), None, "the old session of a user who is back")
 
 
-def check_tls_with_tokens_and_certificates(site):
+def test_tls_with_tokens_and_certificates(site):
     pki = site.pki
     provider = identity.IdentityProvider(pki)
     settings = tls_settings(pki, provider)
@@ -193,7 +193,7 @@ def check_tls_with_tokens_and_certificates(site):
     node.kill()
 
 
-def check_a_user_has_only_its_own_rights_on_every_node(site):
+def test_a_user_has_only_its_own_rights_on_every_node(site):
     nodes, topic = site.cluster, "console-rights"
     admin, nobody = Console.of(nodes[0]), Console.of(nodes[0], "nobody")
     earlier = {job["id"] for job in nobody.jobs()}
@@ -229,7 +229,7 @@ def check_a_user_has_only_its_own_rights_on_every_node(site):
     expect(Console(Web(nodes[1].console.port, None, admin.web.headers)).principal(), None, "node 2")
 
 
-def check_read_only_and_no_exports(site):
+def test_read_only_and_no_exports(site):
     settings = {"console.read.only": "true", "console.export.enable": "false"}
     node = site.node("console-read-only", settings)
     node.cli("topic", "create", "t")
@@ -253,7 +253,7 @@ def check_read_only_and_no_exports(site):
     node.kill()
 
 
-def check_refused_commands_and_flags(site):
+def test_refused_commands_and_flags(site):
     node = site.plain
     console, file = Console.of(node), str(node.file)
     for args, named in (
@@ -302,7 +302,7 @@ class Worker(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def check_secrets_are_never_sent_and_connect_needs_rights(site):
+def test_secrets_are_never_sent_and_connect_needs_rights(site):
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Worker) as worker:
         worker.logins = []
         threading.Thread(target=worker.serve_forever, daemon=True).start()
@@ -334,7 +334,7 @@ def check_secrets_are_never_sent_and_connect_needs_rights(site):
     node.kill()
 
 
-def check_dev_prints_the_url_and_survives_a_taken_port(site):
+def test_dev_prints_the_url_and_survives_a_taken_port(site):
     node = site.node("console-dev", starts=False)
     address = f"127.0.0.1:{node.ports['console']}"
     settings = (*SMALL, "http.listener=off", "rest.listener=off", "schema.registry.listener=off")

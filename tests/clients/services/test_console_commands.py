@@ -18,7 +18,7 @@ from tests.clients.services.console_support import (
 from tests.clients.suite.report import eventually, expect
 
 
-def check_a_closed_request_cancels_a_read(site):
+def test_a_closed_request_cancels_a_read(site):
     node, topic = site.plain, "console-live"
     console = Console.of(node)
     any_time = "--config=message.timestamp.after.max.ms=9223372036854775807"
@@ -32,7 +32,7 @@ def check_a_closed_request_cancels_a_read(site):
     await_commands(node, 0)
 
 
-def check_large_records_and_slow_browsers(site):
+def test_large_records_and_slow_browsers(site):
     node = site.node("console-large", {"message.max.bytes": "16MiB", "memory.per.core": "512MiB"})
     console, value = Console.of(node), base64.b64encode(b"\xff" + os.urandom(10 << 20)).decode()
     console.values("topic", "create", "t")
@@ -52,7 +52,7 @@ def check_large_records_and_slow_browsers(site):
     node.kill()
 
 
-def check_exports(site):
+def test_exports(site):
     node, topic = site.plain, "console-export"
     node.cli("topic", "create", topic)
     node.cli("produce", topic, input="=1+1\n<b>\n" * 20_000)
@@ -68,7 +68,7 @@ def check_exports(site):
     assert "no topic" in node.console.get(export_path("consume", "console-none")).error(422)
 
 
-def check_a_change_outlasts_its_request_and_session_but_not_its_user(site):
+def test_a_change_outlasts_its_request_and_session_but_not_its_user(site):
     """A quota makes the change slow."""
     node, name = site.secured, "console-jobs"
     node.cli("topic", "create", name)
@@ -101,7 +101,7 @@ def check_a_change_outlasts_its_request_and_session_but_not_its_user(site):
     assert "credentials" in job(revoked)["error"], job(revoked)
 
 
-def check_streams_starve_no_command_and_no_user(site):
+def test_streams_starve_no_command_and_no_user(site):
     node = site.node("console-lanes", {"services.memory.bytes": "256MiB"}, is_secured=True)
     admin, other = Console.of(node), Console.of(node, "node")
     admin.values("topic", "create", "t")
@@ -121,7 +121,7 @@ def check_streams_starve_no_command_and_no_user(site):
     node.kill()
 
 
-def check_a_killed_child_ends_streams_and_sessions_but_no_broker(site):
+def test_a_killed_child_ends_streams_and_sessions_but_no_broker(site):
     node = site.node("console-killed", {"schema.registry.listener": None}, is_secured=True)
     console = Console.of(node)
     console.values("topic", "create", "t")

@@ -53,7 +53,7 @@ def filled_node(site, has_tls):
     return node, console.web
 
 
-def check_a_failed_export_does_not_look_whole(site):
+def test_a_failed_export_does_not_look_whole(site):
     for has_tls in (False, True):
         node, web = filled_node(site, has_tls)
         for path, wanted in ((WHOLE, RECORDS), (FAILING, "cut")):
@@ -62,7 +62,7 @@ def check_a_failed_export_does_not_look_whole(site):
         node.kill()
 
 
-def check_no_stream_of_a_killed_process_looks_whole(site):
+def test_no_stream_of_a_killed_process_looks_whole(site):
     node, follow = site.node("cut-killed"), ["consume", "t", "--follow"]
     node.cli("topic", "create", "t")
     with (

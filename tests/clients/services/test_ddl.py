@@ -44,7 +44,7 @@ CASES = [
 ]
 
 
-def check_registry_format(site):
+def test_registry_format(site):
     node, registry = site.secured, ("--registry", site.secured.registry.url)
     for topic in {case[0].split()[0] for case in CASES}:
         node.cli("topic", "create", topic)
@@ -65,7 +65,7 @@ def check_registry_format(site):
     assert f"url' = '{urls}'" in ddl, ddl
 
 
-def check_the_advised_copies_keep_every_record(site):
+def test_the_advised_copies_keep_every_record(site):
     node = site.plain
     environment = os.environ | {"CORELOG_BOOTSTRAP": node.bootstrap,
                                 "CORELOG_SCHEMA_REGISTRY_URL": node.registry.url}

@@ -3,7 +3,7 @@
 import contextlib
 import json
 
-from tests.clients.services.check_queues import (
+from tests.clients.services.test_queues import (
     await_letters,
     dead_letters,
     depth,
@@ -11,8 +11,8 @@ from tests.clients.services.check_queues import (
     queue,
     work,
 )
-from tests.clients.services.check_redrive import DEAD_LETTER_TOPIC, GROUP_RESOURCE, QUICK, single
-from tests.clients.services.check_validation import connect
+from tests.clients.services.test_redrive import DEAD_LETTER_TOPIC, GROUP_RESOURCE, QUICK, single
+from tests.clients.services.test_validation import connect
 from tests.clients.suite.report import eventually, expect
 
 
@@ -32,7 +32,7 @@ def set_unchecked(node, group, topic):
     expect(result["ErrorCode"], 0, f"the config of {group}")
 
 
-def check_a_job_waits_for_a_dead_letter_topic_that_takes_its_letter(site):
+def test_a_job_waits_for_a_dead_letter_topic_that_takes_its_letter(site):
     node = single(site)
     node.cli("topic", "create", "dlq.closed")
     for name, topic, cause, remedy in (
@@ -64,7 +64,7 @@ def discarded(node, cause):
     return node.metric(f'corelog_share_discarded_records_total{{cause="{cause}')
 
 
-def check_every_discarded_job_is_logged_and_counted(site):
+def test_every_discarded_job_is_logged_and_counted(site):
     node = single(site)
     for cause, flags, words in (
         ("rejected", ["-n", "20", "--exec", "exit 65"], "rejected by a worker"),
@@ -111,7 +111,7 @@ def expect_work_done(nodes, partitions):
     assert any('"idle" has discarded 1 job' in one.logged() for one in nodes)
 
 
-def check_no_worker_is_needed_after_a_restart(site):
+def test_no_worker_is_needed_after_a_restart(site):
     node = site.node("discards-restart", QUICK)
     leave_work(node, 1)
     node.broker.restart()
@@ -121,7 +121,7 @@ def check_no_worker_is_needed_after_a_restart(site):
     node.kill()
 
 
-def check_no_worker_is_needed_after_a_change_of_leader(site):
+def test_no_worker_is_needed_after_a_change_of_leader(site):
     """Each broker leads a partition, so most leaders are not the groups' coordinator."""
     nodes = site.new_cluster("discards-leader", QUICK, is_secured=False)
     with contextlib.ExitStack() as cleanup:

@@ -6,9 +6,9 @@ import re
 
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from tests.clients.services.check_connect import changes, worker
-from tests.clients.services.check_queues import fill
-from tests.clients.services.check_redrive import new_queue, reject
+from tests.clients.services.test_connect import changes, worker
+from tests.clients.services.test_queues import fill
+from tests.clients.services.test_redrive import new_queue, reject
 from tests.clients.services.console_support import Console
 from tests.clients.suite.report import eventually, expect
 
@@ -54,7 +54,7 @@ QUIET = {
 }
 
 
-def check_each_dry_run_of_the_allowlist_has_a_case(site):
+def test_each_dry_run_of_the_allowlist_has_a_case(site):
     """The binary is asked, since a row may take its flags from a constant."""
     table = ALLOWLIST.read_text().split("const ALLOWED")[1]
     rows = re.findall(r'\(\s*"([a-z -]+)",\s*[A-Z]', table)
@@ -109,7 +109,7 @@ def compare(console, cases, observe):
             before = after
 
 
-def check_only_the_command_without_the_flag_changes_something(site):
+def test_only_the_command_without_the_flag_changes_something(site):
     with worker(ACCEPTING) as connect:
         workers = {"console.connect.clusters": f"main={connect.url}"}
         nodes = site.new_cluster("dry-runs", QUIET | workers)

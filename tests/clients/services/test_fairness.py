@@ -24,7 +24,7 @@ def begin(web, method, path, content_type, length, **options):
     return contextlib.closing(connection)
 
 
-def check_rights_come_before_the_body(site):
+def test_rights_come_before_the_body(site):
     node = site.secured
     records = f"{Proxy(node).v3}/topics/unread/records"
     for service, user, method, path, content_type, code in (
@@ -49,7 +49,7 @@ def check_rights_come_before_the_body(site):
             expect(json.load(connection.getresponse())["error_code"], 40301, f"chunks to {path}")
 
 
-def check_slow_uploads_use_up_only_their_own_share(site):
+def test_slow_uploads_use_up_only_their_own_share(site):
     """A user has 64 MiB. Each upload holds 16 MiB, so the fifth is refused."""
     node = site.node("uploads", {"services.memory.bytes": "256MiB"})
     proxy = Proxy(node)
@@ -71,7 +71,7 @@ def check_slow_uploads_use_up_only_their_own_share(site):
     node.kill()
 
 
-def check_a_byte_order_mark_is_dropped_and_compression_is_named(site):
+def test_a_byte_order_mark_is_dropped_and_compression_is_named(site):
     node, proxy = site.plain, Proxy(site.plain)
     topic = proxy.topic()
     records = f"{proxy.v3}/topics/{topic}/records"

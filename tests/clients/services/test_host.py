@@ -41,7 +41,7 @@ def is_running(pid):
     return False
 
 
-def check_a_killed_child_disturbs_no_kafka_client(site):
+def test_a_killed_child_disturbs_no_kafka_client(site):
     node = site.node("killed", {"log.format": "json", "services.memory.bytes": "2GiB"})
     expect((node.child(), node.metric("corelog_services_running")), (None, 0), "an unused child")
     id = node.registry.post("/subjects/kept-value/versions", SCHEMA).ok()["id"]
@@ -81,7 +81,7 @@ def check_a_killed_child_disturbs_no_kafka_client(site):
     eventually(lambda: is_running(child), False, "the child of a killed broker")
 
 
-def check_the_child_has_no_descriptor_of_the_broker(site):
+def test_the_child_has_no_descriptor_of_the_broker(site):
     node = site.node("descriptors")
     node.registry.get("/subjects").ok()
 
@@ -102,7 +102,7 @@ def check_the_child_has_no_descriptor_of_the_broker(site):
     assert not is_running(child) and "ERROR" not in node.logged(), node.logged()
 
 
-def check_taken_ports(site):
+def test_taken_ports(site):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         settings = {"rest.listener": f"127.0.0.1:{taken.getsockname()[1]}"}
         node = site.node("taken", settings, starts=False)
@@ -117,7 +117,7 @@ def check_taken_ports(site):
     node.kill()
 
 
-def check_hosts_and_origins(site):
+def test_hosts_and_origins(site):
     allowed = {"services.allowed.hosts": "*.a.test", "services.allowed.origins": "https://b.test"}
     node = site.node("origins", allowed)
     for web, path in ((node.registry, "/subjects"), (node.rest, "/topics")):
@@ -133,7 +133,7 @@ def check_hosts_and_origins(site):
     node.kill()
 
 
-def check_passwords_and_the_audit_log(site):
+def test_passwords_and_the_audit_log(site):
     node = site.secured
     node.cli("user", "add", "salted", env=os.environ | {"CORELOG_NEW_PASSWORD": "pepper"})
     for service, path in (("registry", "/subjects"), ("rest", "/topics")):
@@ -156,7 +156,7 @@ def check_passwords_and_the_audit_log(site):
     assert not any(password in node.logged() for password in PASSWORDS.values())
 
 
-def check_a_kept_connection_logs_in_with_each_request(site):
+def test_a_kept_connection_logs_in_with_each_request(site):
     connection = site.secured.registry.connect()
     with contextlib.closing(connection):
         for user, status in (("admin", 200), (None, 401), ("nobody", 403), ("admin", 200)):
@@ -183,7 +183,7 @@ def serial_number(web):
             return secured.getpeercert()["serialNumber"]
 
 
-def check_tls_with_certificates_and_tokens(site):
+def test_tls_with_certificates_and_tokens(site):
     """The proxy is secured like the Kafka listener. The registry has settings of its own."""
     pki = site.pki
     provider, keystore = identity.IdentityProvider(pki), pki.issue("host", "/CN=broker", "ca")
@@ -233,7 +233,7 @@ def check_tls_with_certificates_and_tokens(site):
     node.kill()
 
 
-def check_the_client_file_of_a_secure_dev_node_reaches_the_registry(site):
+def test_the_client_file_of_a_secure_dev_node_reaches_the_registry(site):
     node = site.node("dev-secure", starts=False)
     settings = (*SMALL, "http.listener=off", "rest.listener=off", "console.listener=off")
     settings += (f"schema.registry.listener=127.0.0.1:{node.ports['registry']}",)
@@ -247,7 +247,7 @@ def check_the_client_file_of_a_secure_dev_node_reaches_the_registry(site):
     node.kill()
 
 
-def check_slow_clients_lock_out_nobody(site):
+def test_slow_clients_lock_out_nobody(site):
     """256 MiB allow 512 connections."""
     node = site.node("slow", {"services.memory.bytes": "256MiB"})
     address = ("127.0.0.1", node.ports["registry"])
@@ -266,7 +266,7 @@ def check_slow_clients_lock_out_nobody(site):
     node.kill()
 
 
-def check_a_stream_is_answered_while_it_is_sent(site):
+def test_a_stream_is_answered_while_it_is_sent(site):
     """As curl does, the client waits for `100 Continue`."""
     node = site.plain
     node.cli("topic", "create", "host-stream")
@@ -287,7 +287,7 @@ def check_a_stream_is_answered_while_it_is_sent(site):
             expect(json.loads(answer)["offset"], offset, "the answer before the next record")
 
 
-def check_callers_keep_their_rights_on_other_nodes(site):
+def test_callers_keep_their_rights_on_other_nodes(site):
     """Each node leads one of the three partitions."""
     nodes, topic = site.cluster, "host-callers"
     nodes[0].cli("topic", "create", topic, "--partitions", "3")
@@ -309,7 +309,7 @@ def check_callers_keep_their_rights_on_other_nodes(site):
     eventually(lambda: offsets("frank"), 3, "records of a caller with Write")
 
 
-def check_a_caller_has_its_quota(site):
+def test_a_caller_has_its_quota(site):
     """The broker reads nothing of a throttled connection, so the next response is late."""
     node = site.node("quota", is_secured=True)
     node.cli("topic", "create", "t", "--partitions", "1")

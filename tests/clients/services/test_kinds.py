@@ -7,7 +7,7 @@ from tests.cluster.ports import free_port
 NAME = "access-denied"
 
 
-def check_no_name_changes_the_kind_of_an_error(site):
+def test_no_name_changes_the_kind_of_an_error(site):
     workers = {"console.connect.clusters": f"main=http://127.0.0.1:{free_port()}"}
     node = site.node("kinds", workers, is_secured=True)
     admin, nobody = Console.of(node), Console.of(node, "nobody")
@@ -38,7 +38,7 @@ def check_no_name_changes_the_kind_of_an_error(site):
     node.kill()
 
 
-def check_notes_and_gaps(site):
+def test_notes_and_gaps(site):
     node = site.cluster[0]
     node.allow("kinds", "--operation", "describe", "--topic", NAME)
     node.cli("topic", "create", NAME, "--partitions=1")
@@ -57,7 +57,7 @@ def check_notes_and_gaps(site):
     node.cli("topic", "delete", NAME)
 
 
-def check_progress_has_its_numbers(site):
+def test_progress_has_its_numbers(site):
     console = Console.of(site.plain)
     console.values("topic", "create", NAME, "--partitions=1")
     console.values("produce", NAME, input="a\nb\nc\n")

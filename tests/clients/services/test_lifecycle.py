@@ -11,7 +11,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.clients.security.secured import CLUSTER_ID
-from tests.clients.services.check_fairness import JSON, RECORD, SCHEMA, begin
+from tests.clients.services.test_fairness import JSON, RECORD, SCHEMA, begin
 from tests.clients.services.nodes import PASSWORDS, SERVICES, sasl_settings
 from tests.clients.services.rest_support import Proxy, b64, media
 from tests.clients.services.web import Web
@@ -19,7 +19,7 @@ from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.tools import TOOL_S, checked
 
 
-def check_a_node_without_its_quorum_answers_503(site):
+def test_a_node_without_its_quorum_answers_503(site):
     nodes = [site.node(f"waiting-{id}", starts=False) for id in (1, 2)]
     voters = [f"{id}@127.0.0.1:{node.ports['controller']}" for id, node in enumerate(nodes, 1)]
     for id, node in enumerate(nodes, 1):
@@ -53,7 +53,7 @@ def check_a_node_without_its_quorum_answers_503(site):
         node.kill()
 
 
-def check_sigterm_finishes_requests_commits_and_leaves_groups(site):
+def test_sigterm_finishes_requests_commits_and_leaves_groups(site):
     """systemd signals both processes, and others only the broker."""
     node = site.node("terminated", {"group.initial.rebalance.delay.ms": 0})
     body = json.dumps(SCHEMA).encode()
@@ -94,7 +94,7 @@ def produce_steadily(sock):
             time.sleep(0.02)
 
 
-def check_a_stop_loses_nothing_of_clients_that_outlast_it(site):
+def test_a_stop_loses_nothing_of_clients_that_outlast_it(site):
     node = site.node("outlasted")
     proxy = Proxy(node)
     unread, streamed = proxy.topic(), proxy.topic()
@@ -126,7 +126,7 @@ def check_a_stop_loses_nothing_of_clients_that_outlast_it(site):
     node.kill()
 
 
-def check_the_protocol_ssl_opens_no_service(site):
+def test_the_protocol_ssl_opens_no_service(site):
     pki, prefix = site.pki, "listener.name.client.ssl."
     shared = {name.replace("listener", "security.protocol"): "SSL" for name in SERVICES.values()}
     shared |= {

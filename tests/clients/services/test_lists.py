@@ -85,7 +85,7 @@ def opened(node, id, topic, partition, timeout_ms=600_000):
     return producer
 
 
-def check_topic_details_agree_with_describe(site):
+def test_topic_details_agree_with_describe(site):
     node, topic = site.cluster[0], "lists-details"
     create(node, topic, 3)
     producer = Producer(node.kafka_config())
@@ -112,7 +112,7 @@ def check_topic_details_agree_with_describe(site):
     expect(list(plain), ["name", "id", "partitions", "replication_factor", "internal"], "fields")
 
 
-def check_lag_agrees_with_describe(site):
+def test_lag_agrees_with_describe(site):
     node, one, large = site.cluster[0], "lists-lag", "lists-lag-large"
     create(node, one, 2)
     create(node, large, 6)
@@ -141,7 +141,7 @@ def check_lag_agrees_with_describe(site):
     expect(found, {"lists-end": (1, 7), "lists-large": (12, 15)}, "the readers of one topic")
 
 
-def check_members_of_both_protocols_count(site):
+def test_members_of_both_protocols_count(site):
     node, topic = site.cluster[0], "lists-members"
     create(node, topic, 1)
     for protocol in ("classic", "consumer"):
@@ -158,7 +158,7 @@ def check_members_of_both_protocols_count(site):
             eventually(listed, [protocol, 1, None], group)
 
 
-def check_requests_do_not_grow_with_the_list(site):
+def test_requests_do_not_grow_with_the_list(site):
     node, count = site.node("lists-many"), 300
     names = [f"many-{number}" for number in range(count)]
     admin = AdminClient(node.kafka_config() | QUIET)
@@ -190,7 +190,7 @@ def check_requests_do_not_grow_with_the_list(site):
     node.kill()
 
 
-def check_missing_rights_leave_gaps(site):
+def test_missing_rights_leave_gaps(site):
     node = site.node("lists-rights", is_secured=True)
     producer = Producer(node.kafka_config() | QUIET)
     for name in ("seen", "hidden"):
@@ -228,7 +228,7 @@ def check_missing_rights_leave_gaps(site):
     node.kill()
 
 
-def check_a_config_has_its_default(site):
+def test_a_config_has_its_default(site):
     node = site.node("lists-configs", {"log.retention.hours": 2})
     create(node, "t", 1, "--config", "retention.ms=1d", "--config", "write.delay.ms=5")
     keys = ("retention.ms", "write.delay.ms", "segment.bytes")
@@ -241,7 +241,7 @@ def check_a_config_has_its_default(site):
     node.kill()
 
 
-def check_a_node_that_is_down_leaves_gaps(site):
+def test_a_node_that_is_down_leaves_gaps(site):
     nodes = site.new_cluster("lists-down", {"transaction.state.log.num.partitions": 3})
     node = nodes[0]
     create(node, "copied", 3)
@@ -282,7 +282,7 @@ def check_a_node_that_is_down_leaves_gaps(site):
         one.kill()
 
 
-def check_a_list_says_that_it_lacks_a_coordinator(site):
+def test_a_list_says_that_it_lacks_a_coordinator(site):
     settings = {"offsets.topic.replication.factor": 1, "min.insync.replicas": 1}
     nodes = site.new_cluster("lists-lone", settings, is_secured=False)
     create(nodes[0], "t", 1)

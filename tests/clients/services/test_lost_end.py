@@ -5,8 +5,8 @@ import functools
 import json
 import re
 
-from tests.clients.services.check_queues import ask, queue
-from tests.clients.services.check_shares import connect
+from tests.clients.services.test_queues import ask, queue
+from tests.clients.services.test_shares import connect
 from tests.clients.services.loss_support import (
     SETTINGS,
     add_jobs,
@@ -111,7 +111,7 @@ def skipped_damage(node):
     assert WARNING not in node.logged()
 
 
-def check_on_a_single_node(site):
+def test_on_a_single_node(site):
     each_on_a_node(site, {
         "caching": functools.partial(crash_under_caching, is_in_order=True, restarts=False),
         "caching-ranges": functools.partial(crash_under_caching, is_in_order=False, restarts=True),
@@ -120,7 +120,7 @@ def check_on_a_single_node(site):
     })
 
 
-def check_after_an_unclean_election(site):
+def test_after_an_unclean_election(site):
     """Only the third node stays in sync, so the new leader's share coordinator is remote."""
     first, second, third = nodes = site.new_cluster("loss-unclean", SETTINGS, is_secured=False)
     with contextlib.ExitStack() as cleanup:

@@ -11,7 +11,7 @@ import time
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from tests.clients.services.check_queues import fill
+from tests.clients.services.test_queues import fill
 from tests.clients.services.nodes import PASSWORDS
 from tests.clients.suite.report import eventually, expect, side_by_side
 from tests.cluster.ports import free_port
@@ -86,7 +86,7 @@ def stored(node):
             if line.startswith("mirror.")]
 
 
-def check_wrong_flags(site):
+def test_wrong_flags(site):
     node, closed = site.plain, f"127.0.0.1:{free_port()}"
     for line, code, part in (
         ("create m", 2, "needs --from"),
@@ -107,7 +107,7 @@ def check_wrong_flags(site):
     expect(mirror(node, "status"), {"mirrors": []}, "the mirrors")
 
 
-def check_from_creation_through_a_failover_to_deletion(site):
+def test_from_creation_through_a_failover_to_deletion(site):
     with pair(site, "life", "t", "t2") as (source, copy):
         refused(copy, f"create m --from={copy.bootstrap}", "own_cluster")
         create = f"create m --from={source.bootstrap} --topics=t --limit=1MiB"
@@ -147,7 +147,7 @@ def check_from_creation_through_a_failover_to_deletion(site):
         expect(stored(copy), [], "the configs of a deleted mirror")
 
 
-def check_a_topic_whose_mirror_is_missing_is_shown_and_fails_over(site):
+def test_a_topic_whose_mirror_is_missing_is_shown_and_fails_over(site):
     node = site.plain
     node.cli("topic", "create", "orphan", "--config=mirror.name=gone")
     shown = node.attempt("mirror", "status")
@@ -157,7 +157,7 @@ def check_a_topic_whose_mirror_is_missing_is_shown_and_fails_over(site):
 
 
 @long
-def check_a_promotion_and_the_way_back(site):
+def test_a_promotion_and_the_way_back(site):
     with pair(site, "back", "t", "u") as (east, west):
         mirror(west, f"create m --from={east.bootstrap} --topics=[tuv]")
         expect(mirror(west, "promote m --topics=u")["promoted"], ["u"], "a part")
@@ -186,7 +186,7 @@ def check_a_promotion_and_the_way_back(site):
 
 
 @long
-def check_a_timeout_names_partitions_and_groups(site):
+def test_a_timeout_names_partitions_and_groups(site):
     with pair(site, "timeout", "t", "gone") as (source, copy):
         mirror(copy, f"create m --from={source.bootstrap}")
         producer = open_transaction(source, "t")
@@ -211,7 +211,7 @@ def check_a_timeout_names_partitions_and_groups(site):
 
 
 @long
-def check_a_failover_reports_the_lag_of_a_limited_mirror_whose_source_hangs(site):
+def test_a_failover_reports_the_lag_of_a_limited_mirror_whose_source_hangs(site):
     with pair(site, "limit", "t") as (source, copy):
         fill(source, "t", ["x" * 10_000] * 3000, "--partition=0", "--compression=none")
         mirror(copy, f"create m --from={source.bootstrap} --topics=t --limit=20KiB")
@@ -225,7 +225,7 @@ def check_a_failover_reports_the_lag_of_a_limited_mirror_whose_source_hangs(site
 
 
 @long
-def check_rights_credentials_and_the_audit_log(site):
+def test_rights_credentials_and_the_audit_log(site):
     with pair(site, "rights", "t", is_secured=True) as (source, copy):
         create = f"create m --from={source.bootstrap} --from-config="
         copy.allow("alice", "--cluster", "--operation=describe", "--operation=describe-configs")
@@ -254,7 +254,7 @@ def check_rights_credentials_and_the_audit_log(site):
 
 
 @long
-def check_schemas_follow_and_ids_leap_at_each_failover(site):
+def test_schemas_follow_and_ids_leap_at_each_failover(site):
     def register(node, name):
         schema = json.dumps({"type": "fixed", "name": name, "size": 1})
         return node.registry.post(f"/subjects/{name}/versions", {"schema": schema})
@@ -275,7 +275,7 @@ def check_schemas_follow_and_ids_leap_at_each_failover(site):
 
 
 @long
-def check_killed_commands_continue_with_2000_topics(site):
+def test_killed_commands_continue_with_2000_topics(site):
     def kill_at(node, line, logged):
         """Kills a command when the audit log shows its first such change."""
         seen = node.logged().count(logged)
@@ -306,7 +306,7 @@ def check_killed_commands_continue_with_2000_topics(site):
 
 
 @long
-def check_a_failover_with_a_frozen_local_node(site):
+def test_a_failover_with_a_frozen_local_node(site):
     with pair(site, "down", "t", "u", "v") as (source, _):
         nodes = site.new_cluster("mirror-down", is_secured=False)
         mirror(nodes[0], f"create m --from={source.bootstrap} --topics=[tuv]")

@@ -327,7 +327,7 @@ def a_failover_without_source_and_copier(site):
         expect(values(copy, "t"), [b"first", b"own"], "the topic")
 
 
-def check_faults(site):
+def test_faults(site):
     """Side by side, since most of these wait 10 s for the copier to report a fault."""
     failures = []
 
@@ -358,7 +358,7 @@ def ask(node, query):
     return json.loads(response[response.index(b'{"'):])
 
 
-def check_a_node_without_mirrors(site):
+def test_a_node_without_mirrors(site):
     node = site.node("no-mirrors", NO_SERVICES)
     expect(ask(node, b'{"status":null}'), {"status": {}}, "the status")
     for query, kind in ((b"", "invalid"), (b'{"check":"hunter2"}', "invalid"),

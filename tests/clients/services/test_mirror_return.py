@@ -7,7 +7,7 @@ import re
 from confluent_kafka import Producer
 
 from tests.clients.differential.connection import Connection
-from tests.clients.services.check_mirror_commands import (
+from tests.clients.services.test_mirror_commands import (
     await_copy,
     ends,
     mirror,
@@ -15,10 +15,10 @@ from tests.clients.services.check_mirror_commands import (
     refused,
     status,
 )
-from tests.clients.services.check_mirror_sync import commit, config, offsets, topic
-from tests.clients.services.check_queues import ask, fill, work
-from tests.clients.services.check_restore import settings as with_store
-from tests.clients.services.check_validation import NO_SERVICES
+from tests.clients.services.test_mirror_sync import commit, config, offsets, topic
+from tests.clients.services.test_queues import ask, fill, work
+from tests.clients.services.test_restore import settings as with_store
+from tests.clients.services.test_validation import NO_SERVICES
 from tests.clients.suite.report import eventually, expect, side_by_side
 
 
@@ -61,7 +61,7 @@ def kept(node):
     return b"".join(file.read_bytes() for file in node.data.glob("truncated/*/*.log"))
 
 
-def check_a_refused_cleanup_policy_blocks_the_promotion_and_keeps_the_records(site):
+def test_a_refused_cleanup_policy_blocks_the_promotion_and_keeps_the_records(site):
     with sites(site, "policy", west=with_store(site, "policy-store")) as (east, west):
         topic(east, "t", 0, "retention.ms=99999999")
         follow(east, west)
@@ -73,7 +73,7 @@ def check_a_refused_cleanup_policy_blocks_the_promotion_and_keeps_the_records(si
         expect(config(west, "t", "retention.ms"), "-1", "the retention after a failover")
 
 
-def check_topics_follow_the_defaults_after_the_way_back(site):
+def test_topics_follow_the_defaults_after_the_way_back(site):
     with sites(site, "defaults", west={"log.retention.ms": 5_000_000}) as (east, west):
         topic(east, "plain", 1)
         topic(east, "own", 1, "retention.ms=604800000", "segment.ms=604800000")
@@ -88,7 +88,7 @@ def check_topics_follow_the_defaults_after_the_way_back(site):
         expect(config(east, "plain", "retention.ms"), "2592000000", "a later default")
 
 
-def check_a_first_copy_that_retention_overtakes_starts_again(site):
+def test_a_first_copy_that_retention_overtakes_starts_again(site):
     with sites(site, "first") as (east, west):
         topic(east, "t")
         for _ in range(5):
@@ -107,7 +107,7 @@ def held_by(node):
     return re.findall(r"of `(\w+)`", "".join(notes))
 
 
-def check_offsets_wait_for_their_output(site):
+def test_offsets_wait_for_their_output(site):
     with sites(site, "held") as (east, west):
         for name in ("in", "moved", "out"):
             topic(east, name, 9)
@@ -139,7 +139,7 @@ def check_offsets_wait_for_their_output(site):
         expect(later["losses"], first["losses"], "the losses in a later run")
 
 
-def check_a_failover_raises_offsets_that_the_log_start_has_passed(site):
+def test_a_failover_raises_offsets_that_the_log_start_has_passed(site):
     with sites(site, "passed") as (east, west):
         for name in ("in", "out"):
             topic(east, name, 9)
@@ -166,7 +166,7 @@ def check_a_failover_raises_offsets_that_the_log_start_has_passed(site):
         expect(offsets(west, "own", "behind"), [1], "the offset in a local topic")
 
 
-def check_offsets_that_the_source_deletes_are_deleted(site):
+def test_offsets_that_the_source_deletes_are_deleted(site):
     def start(node, to, *flags):
         reset = ("group", "reset", "queue", "--type=share", "--topic=t", f"--to={to}", *flags)
         return ask(node, *reset)["partitions"][0]["before"]
@@ -195,7 +195,7 @@ def check_offsets_that_the_source_deletes_are_deleted(site):
         expect(found(), [[-1, -1, 8, 2], [4], None], "the offsets after the promotion")
 
 
-def check_a_rewind_on_the_standby_comes_back(site):
+def test_a_rewind_on_the_standby_comes_back(site):
     with sites(site, "rewind") as (east, west):
         topic(east, "t", 9)
         commit(east, "g", "t", 6)
@@ -250,7 +250,7 @@ def go_back(east, west):
     expect(tails(f"{back} --set-aside"), [], "a second run")
 
 
-def check_only_the_divergent_end_is_set_aside(site):
+def test_only_the_divergent_end_is_set_aside(site):
     with sites(site, "tail") as (east, west):
         diverge(east, west)
         east.cli("config", "set", "group", "q", "share.auto.offset.reset=earliest")
@@ -267,7 +267,7 @@ def check_only_the_divergent_end_is_set_aside(site):
         expect(committed(east, "plain")[499:], ["499", "new", "newer"], "after a restart")
 
 
-def check_a_replica_that_is_down_sets_its_end_aside_later(site):
+def test_a_replica_that_is_down_sets_its_end_aside_later(site):
     nodes = site.new_cluster("tail", NO_SERVICES, is_secured=False)
     west = site.node("tail-standby", NO_SERVICES)
     try:
@@ -287,7 +287,7 @@ def check_a_replica_that_is_down_sets_its_end_aside_later(site):
             node.kill()
 
 
-def check_an_end_stays_if_compaction_may_have_used_it(site):
+def test_an_end_stays_if_compaction_may_have_used_it(site):
     with sites(site, "compacted") as (east, west):
         topic(east, "t", 0, "cleanup.policy=compact", "segment.ms=1")
         fill(east, "t", ["old"], "--key=k")
@@ -304,7 +304,7 @@ def check_an_end_stays_if_compaction_may_have_used_it(site):
         expect(committed(east, "t"), ["old", "stray", "another"], "the records")
 
 
-def check_a_tiered_end_is_set_aside_unless_the_store_has_it(site):
+def test_a_tiered_end_is_set_aside_unless_the_store_has_it(site):
     without_backups = with_store(site, "tiered-store") | {"remote.log.backup.interval.ms": -1}
     with sites(site, "tiered", east=without_backups) as (east, west):
         def roll(name):

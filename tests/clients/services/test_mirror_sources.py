@@ -6,10 +6,10 @@ import socket
 import struct
 import time
 
-from tests.clients.services.check_mirror_commands import ends, status
-from tests.clients.services.check_mirror_sync import Mirror, commit, offsets, topic
-from tests.clients.services.check_queues import ask, fill
-from tests.clients.services.check_validation import NO_SERVICES
+from tests.clients.services.test_mirror_commands import ends, status
+from tests.clients.services.test_mirror_sync import Mirror, commit, offsets, topic
+from tests.clients.services.test_queues import ask, fill
+from tests.clients.services.test_validation import NO_SERVICES
 from tests.clients.services.relay import Relay, frame
 from tests.clients.suite.report import eventually, expect, side_by_side
 
@@ -53,7 +53,7 @@ def linked(site, name):
         copy.kill()
 
 
-def check_groups_that_event_hubs_does_not_list(site):
+def test_groups_that_event_hubs_does_not_list(site):
     with linked(site, "unlisted") as (source, link, copy, address):
         topic(source, "m", 9)
         commit(source, "hidden-seen", "m", 1)
@@ -69,7 +69,7 @@ def check_groups_that_event_hubs_does_not_list(site):
             mirror.follows(both, [7, 7], "a named group")
 
 
-def check_responses_above_the_total_size_of_a_fetch(site):
+def test_responses_above_the_total_size_of_a_fetch(site):
     def inflate(api, _, response):
         is_large = api == FETCH and response.count(b"bulky") > 1
         return struct.pack(">i", 250 << 20) + response[4:] if is_large else response
@@ -83,7 +83,7 @@ def check_responses_above_the_total_size_of_a_fetch(site):
         eventually(lambda: ends(copy, "m"), [1] * 20, "the copy")
 
 
-def check_a_remote_read_that_outlasts_the_usual_wait(site):
+def test_a_remote_read_that_outlasts_the_usual_wait(site):
     def cancel(api, request, response):
         if api != FETCH or b"remote" not in response:
             return response
@@ -104,7 +104,7 @@ def check_a_remote_read_that_outlasts_the_usual_wait(site):
         eventually(lambda: ends(copy, "m"), [1], "the copy")
 
 
-def check_internal_topics_of_vendors_and_excluded_ones(site):
+def test_internal_topics_of_vendors_and_excluded_ones(site):
     with linked(site, "vendors") as (source, _, copy, address):
         for name in ("_confluent-metrics", "_redpanda.audit_log", "kept", "noise"):
             topic(source, name)
@@ -115,7 +115,7 @@ def check_internal_topics_of_vendors_and_excluded_ones(site):
         expect([one["topic"] for one in status(copy)["topics"]], ["kept"], "the topics")
 
 
-def check_a_source_that_closes_within_a_response(site):
+def test_a_source_that_closes_within_a_response(site):
     cuts = []
 
     def halve(cut_api, api, _, response):

@@ -18,8 +18,8 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 
 from tests.clients.differential.connection import Connection
 from tests.clients.python.protocol import Unsupported
-from tests.clients.services.check_queues import ask, fill, queue, work
-from tests.clients.services.check_validation import NO_SERVICES
+from tests.clients.services.test_queues import ask, fill, queue, work
+from tests.clients.services.test_validation import NO_SERVICES
 from tests.clients.services.relay import Relay, frame
 from tests.clients.suite.report import eventually, expect, side_by_side
 from tests.cluster.ports import free_port
@@ -151,7 +151,7 @@ def join(client, name):
     eventually(lambda: (client.poll(0.05), len(client.assignment()))[1], 1, "the assignment")
 
 
-def check_topics_and_configs(site):
+def test_topics_and_configs(site):
     source, target, mirror = tapped(site, "configs")
     topic(source, "configs", 3, "max.message.bytes=2000000", "flush.ms=77")
     with mirror:
@@ -170,7 +170,7 @@ def check_topics_and_configs(site):
         expect(target.logged().count("flush.ms=77"), 1, "lines about one problem")
 
 
-def check_a_recreated_topic_changes_nothing(site):
+def test_a_recreated_topic_changes_nothing(site):
     only_in_full()
     source, target, mirror = tapped(site, "again")
     topic(source, "again", 5)
@@ -188,7 +188,7 @@ def check_a_recreated_topic_changes_nothing(site):
         expect(config(target, "again", "retention.ms"), "-1", "the retention")
 
 
-def check_groups_resume_exactly(site):
+def test_groups_resume_exactly(site):
     source, target, mirror = tapped(site, "exact")
     end = 1_000_017 if IS_FULL else 1_017
     topic(source, "exact")
@@ -215,7 +215,7 @@ def check_groups_resume_exactly(site):
         mirror.follows(both, [3, end + 2], "after a rewind, and with more records")
 
 
-def check_local_members_keep_only_their_topics(site):
+def test_local_members_keep_only_their_topics(site):
     source, target, mirror = tapped(site, "trial")
     names = ("trial-read", "trial-other")
     for name in names:
@@ -243,7 +243,7 @@ def check_local_members_keep_only_their_topics(site):
         mirror.follows(found, [[5, 4], [4, 4]], "after a commit at the source")
 
 
-def check_queues(site):
+def test_queues(site):
     source, target, mirror = tapped(site, "jobs")
     fill(source, queue(source, "jobs", "share.isolation.level=read_uncommitted"), range(3))
     expect(work(source, "jobs", "-n", "3"), ["0", "1", "2"], "at the source")
@@ -256,7 +256,7 @@ def check_queues(site):
         expect(work(target, "jobs", "-n", "1"), ["next"], "at the target")
 
 
-def check_moved_groups_and_resets_outlast_a_restart(site):
+def test_moved_groups_and_resets_outlast_a_restart(site):
     source, target, mirror = tapped(site, "moved")
     topic(source, "moved", 9)
     # A local client's offset, the source's while the node is down, and the local one in the end.
@@ -294,7 +294,7 @@ def check_moved_groups_and_resets_outlast_a_restart(site):
         mirror.follows(found, dict.fromkeys(groups, 3), "after a later reset")
 
 
-def check_a_source_with_the_versions_of_kafka_2_1(site):
+def test_a_source_with_the_versions_of_kafka_2_1(site):
     source, target, mirror = tapped(site, "old")
     tap = pair(site)[2]
     topic(source, "old", 9)
@@ -310,7 +310,7 @@ def check_a_source_with_the_versions_of_kafka_2_1(site):
         tap.is_old = False
 
 
-def check_obstacles_to_a_promotion(site):
+def test_obstacles_to_a_promotion(site):
     only_in_full()
     source, target, mirror = tapped(site, "last")
     topic(source, "last", 9)
@@ -340,7 +340,7 @@ def check_obstacles_to_a_promotion(site):
         expect(offsets(target, "last", "far", "open", "elsewhere"), [9, 5, 1], "the offsets")
 
 
-def check_adoption(site):
+def test_adoption(site):
     only_in_full()
     source, target, mirror = tapped(site, "back")
     for name in ("back", "back-forked", "back-purged"):
@@ -368,7 +368,7 @@ def check_adoption(site):
             eventually(lambda it=name: target.cli("consume", it).split()[4:], ["4", "new"], name)
 
 
-def check_offsets_outlast_the_local_retention(site):
+def test_offsets_outlast_the_local_retention(site):
     only_in_full()
     source = pair(site)[0]
     brief = {"offsets.retention.minutes": 1, "offsets.retention.check.interval.ms": 200}
@@ -388,7 +388,7 @@ def check_offsets_outlast_the_local_retention(site):
     target.kill()
 
 
-def check_a_cluster_replicates_copies(site):
+def test_a_cluster_replicates_copies(site):
     only_in_full()
     source = pair(site)[0]
     nodes = site.new_cluster("sync", NO_SERVICES | {"default.replication.factor": None})
@@ -411,7 +411,7 @@ def check_a_cluster_replicates_copies(site):
         node.kill()
 
 
-def check_refused_settings(site):
+def test_refused_settings(site):
     source, target, mirror = tapped(site, "taken")
     nowhere = f"127.0.0.1:{free_port()}"
     astray = site.node("sync-astray", NO_SERVICES | {"advertised.listeners": f"CLIENT://{nowhere}"})
@@ -431,7 +431,7 @@ def check_refused_settings(site):
     astray.kill()
 
 
-def check_rights_and_acls(site):
+def test_rights_and_acls(site):
     source, target = (site.node(f"sync-acls-{it}", NO_SERVICES, is_secured=True) for it in "ab")
     login = ("--from-config", source.command(user="alice")[-1], "--acls")
     mirror = Mirror(target, "shop", source.bootstrap, *login)
@@ -490,7 +490,7 @@ def check_rights_and_acls(site):
 
 
 # Last, since its groups slow down every mirror of this source.
-def check_many_groups_take_few_requests(site):
+def test_many_groups_take_few_requests(site):
     only_in_full()
     source, target, mirror = tapped(site, "many")
     tap, count = pair(site)[2], 10_000

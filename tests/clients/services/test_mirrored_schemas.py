@@ -6,7 +6,7 @@ import json
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from tests.clients.services.check_registry import (
+from tests.clients.services.test_registry import (
     KARAPACE,
     create_topic,
     delete_topic,
@@ -16,8 +16,8 @@ from tests.clients.services.check_registry import (
     topics,
     walk,
 )
-from tests.clients.services.check_skipped_damage import compact_schemas
-from tests.clients.services.check_takeover import has, store
+from tests.clients.services.test_skipped_damage import compact_schemas
+from tests.clients.services.test_takeover import has, store
 from tests.clients.services.loss_support import own_node
 from tests.clients.suite.report import eventually, expect
 
@@ -79,7 +79,7 @@ def serve_reads(standby, source):
         has(web.request(*change).error(42205), "read-only", "corelog mirror promote site")
 
 
-def check_a_standby_and_two_failovers(site):
+def test_a_standby_and_two_failovers(site):
     with own_node(site, "east") as east, own_node(site, "west") as west:
         fill_source(east)
         west.cli("topic", "create", "t", "--config", "confluent.value.schema.validation=true")

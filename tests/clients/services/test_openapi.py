@@ -43,7 +43,7 @@ def explore(node, service, **known):
     node.kill()
 
 
-def check_registry(site):
+def test_registry(site):
     node = site.node("openapi-registry", is_secured=True)
     for kind, text in SCHEMAS.items():
         body = {"schema": text, "schemaType": kind}
@@ -51,7 +51,7 @@ def check_registry(site):
     explore(node, "registry", GUID=guid)
 
 
-def check_rest(site):
+def test_rest(site):
     node = site.node("openapi-rest", is_secured=True)
     cluster = node.rest.get("/v3/clusters").ok()["data"][0]["cluster_id"]
     node.cli("topic", "create", "known")

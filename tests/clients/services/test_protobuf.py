@@ -9,7 +9,7 @@ import json
 import os
 import subprocess
 
-from tests.clients.services.check_serializers import ADAPTERS, HERE, INSTALLER, PYTHON
+from tests.clients.services.test_serializers import ADAPTERS, HERE, INSTALLER, PYTHON
 from tests.clients.services.rest_support import Proxy
 from tests.clients.suite.clients import CACHE
 from tests.clients.suite.peer import Peer
@@ -52,7 +52,7 @@ def read(proxy, topic, view):
     return [one["value"]["data"] for one in page["data"]]
 
 
-def check_a_file_is_found_by_text_and_descriptor(site):
+def test_a_file_is_found_by_text_and_descriptor(site):
     for case in cases(site):
         plain, normal = f"{case['name']}-value", f"{case['name']}-normal"
         post(site, f"{normal}/versions?normalize=true", case["text"], RULES).ok()
@@ -63,7 +63,7 @@ def check_a_file_is_found_by_text_and_descriptor(site):
                 expect(found.get("version", found), 1, f"the {form} at {path}")
 
 
-def check_go_and_javascript_find_custom_options(site):
+def test_go_and_javascript_find_custom_options(site):
     environment = os.environ | {"NODE_PATH": f"{CACHE}/serializers-js/node_modules"}
     common = {"url": site.plain.registry.url, "login": "a:b", "format": "PROTOBUF", "value": {}}
     commands = {"js": ["node", ADAPTERS / "js/adapter.js"], "go": [CACHE / "serializers-go"]}
@@ -79,7 +79,7 @@ def check_go_and_javascript_find_custom_options(site):
             expect(found, case["id"], f"the id of {case['name']} in {language}")
 
 
-def check_records_keep_their_values(site):
+def test_records_keep_their_values(site):
     node, proxy = site.plain, Proxy(site.plain)
     registry = ("--registry", node.registry.url)
     for case in cases(site):
@@ -105,7 +105,7 @@ def check_records_keep_their_values(site):
             expect(copies, [original] * 6, f"record {at} of {case['name']}")
 
 
-def check_a_nested_message_after_a_map_keeps_its_type(site):
+def test_a_nested_message_after_a_map_keeps_its_type(site):
     head = 'syntax = "proto3"; package %s; message Events { map<string, string> labels = 1; %s }'
     texts = {name: head % (name, it) for name, it in (("one", PAID), ("two", PAID + REFUNDED))}
     oracle(site).call("compile", texts=texts)
@@ -131,7 +131,7 @@ def check_a_nested_message_after_a_map_keeps_its_type(site):
         expect(found, wanted, f"{name} with {settings}")
 
 
-def check_a_descriptor_finds_what_has_lost_its_options(site):
+def test_a_descriptor_finds_what_has_lost_its_options(site):
     """A compiler drops options of source retention, and the registry those of a descriptor."""
     text = """syntax = "proto3"; import "google/protobuf/descriptor.proto";
         extend google.protobuf.FieldOptions {

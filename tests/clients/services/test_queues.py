@@ -11,7 +11,7 @@ import uuid
 from confluent_kafka import Producer
 
 from tests.clients.differential.connection import Connection
-from tests.clients.services.check_validation import NO_SERVICES
+from tests.clients.services.test_validation import NO_SERVICES
 from tests.clients.services.console_support import Console
 from tests.clients.suite.report import eventually, expect
 
@@ -79,7 +79,7 @@ def await_letters(node, group, count):
     eventually(lambda: describe(node, group)["dead_letters"]["waiting"], count, "the dead letters")
 
 
-def check_a_worker_takes_exactly_its_count(site):
+def test_a_worker_takes_exactly_its_count(site):
     node = site.plain
     name = queue(node, "queue-count")
     fill(node, name, range(10))
@@ -96,7 +96,7 @@ def check_a_worker_takes_exactly_its_count(site):
     expect(depth(node, name), 0, "the depth")
 
 
-def check_workers_share_the_partitions_of_a_cluster(site):
+def test_workers_share_the_partitions_of_a_cluster(site):
     node = site.cluster[0]
     name = queue(node, "queue-shared", partitions=3)
     for partition in range(3):
@@ -119,7 +119,7 @@ def check_workers_share_the_partitions_of_a_cluster(site):
     expect(describe(node, name)["state"], "Empty", "the state after the workers have left")
 
 
-def check_a_worker_outlasts_its_leader(site):
+def test_a_worker_outlasts_its_leader(site):
     nodes = site.new_cluster("queue-failover", is_secured=False)
     name = queue(nodes[0], "queue-failover")
     leader = ask(nodes[0], "topic", "describe", name)["partitions"][0]["leader"]
@@ -137,7 +137,7 @@ def check_a_worker_outlasts_its_leader(site):
         node.kill()
 
 
-def check_transaction_markers_do_not_block_a_queue(site):
+def test_transaction_markers_do_not_block_a_queue(site):
     node = site.plain
     name = queue(node, "queue-markers")
     producer = Producer(node.kafka_config() | {"transactional.id": name, "log_level": 0})
@@ -150,7 +150,7 @@ def check_transaction_markers_do_not_block_a_queue(site):
     expect(describe(node, name)["partitions"][0]["start"], 4, "the start offset")
 
 
-def check_a_group_gets_only_committed_jobs_by_default(site):
+def test_a_group_gets_only_committed_jobs_by_default(site):
     node = site.plain
     name, eager = queue(node, "queue-committed"), "queue-uncommitted"
     node.cli("config", "set", "group", eager, "share.auto.offset.reset=earliest",
@@ -171,7 +171,7 @@ def check_a_group_gets_only_committed_jobs_by_default(site):
     expect(work(node, name, "-n", "1"), ["later"], "the job after the abort")
 
 
-def check_the_holder_is_shown_and_keeps_its_lock(site):
+def test_the_holder_is_shown_and_keeps_its_lock(site):
     node, gate = site.plain, site.directory / "queue-held"
     name = queue(node, "queue-held", "share.record.lock.duration.ms=4000")
     fill(node, name, "a", "--timestamp", f"@{int((time.time() - HOUR_S) * 1000)}")
@@ -195,7 +195,7 @@ def check_the_holder_is_shown_and_keeps_its_lock(site):
     expect(depth(node, name), 1, "the depth")
 
 
-def check_a_worker_that_cannot_work_accepts_nothing(site):
+def test_a_worker_that_cannot_work_accepts_nothing(site):
     node = site.plain
     name = queue(node, "queue-broken")
     fill(node, name, "ab")
@@ -216,7 +216,7 @@ def check_a_worker_that_cannot_work_accepts_nothing(site):
         expect(node.attempt("consume", name, *flags.split()).returncode, 2, flags)
 
 
-def check_an_idle_worker_ends_after_its_topic_is_deleted(site):
+def test_an_idle_worker_ends_after_its_topic_is_deleted(site):
     node = site.plain
     name = queue(node, "queue-deleted")
     fill(node, name, "a")
@@ -227,7 +227,7 @@ def check_an_idle_worker_ends_after_its_topic_is_deleted(site):
     assert done.returncode == 1 and name in done.stderr, done
 
 
-def check_reset_makes_and_moves_a_share_group(site):
+def test_reset_makes_and_moves_a_share_group(site):
     node, name = site.plain, "queue-reset"
     node.cli("topic", "create", name, "--partitions", "1")
     fill(node, name, "abcd")
@@ -247,7 +247,7 @@ def check_reset_makes_and_moves_a_share_group(site):
     assert done.returncode == 1 and "GROUP_ID_NOT_FOUND" in done.stderr, done
 
 
-def check_share_groups_series_have_their_own_bound(site):
+def test_share_groups_series_have_their_own_bound(site):
     bound, metric = "metrics.share.groups.max", "corelog_share_delivered_records_total"
     quick = NO_SERVICES | {"share.coordinator.state.topic.num.partitions": 1}
     node = site.node("queue-series", quick | {"metrics.series.max": 1, bound: 2})
@@ -262,7 +262,7 @@ def check_share_groups_series_have_their_own_bound(site):
     node.kill()
 
 
-def check_dead_letters_go_back_once_with_their_headers(site):
+def test_dead_letters_go_back_once_with_their_headers(site):
     node, name = site.plain, "queue-dead"
     queue(node, name, *dead_letters(node, name, "share.delivery.count.limit=2"), partitions=2)
     fill(node, name, ["k1:0", "k2:65", "k3:1"], "-K", ":", "-H", "trace=7", "--partition", "1")
@@ -287,7 +287,7 @@ def check_dead_letters_go_back_once_with_their_headers(site):
     expect(depth(node, name), 0, "the depth")
 
 
-def check_a_copy_stands_in_for_a_deleted_original(site):
+def test_a_copy_stands_in_for_a_deleted_original(site):
     node, name = site.plain, "queue-copied"
     shared = dead_letters(node, name)
     queue(node, name, *shared)
@@ -310,7 +310,7 @@ def check_a_copy_stands_in_for_a_deleted_original(site):
     expect(found, ["job trace=7\n", ""], "the topics")
 
 
-def check_a_secured_cluster_sends_a_copy_only_if_it_is_trusted(site):
+def test_a_secured_cluster_sends_a_copy_only_if_it_is_trusted(site):
     node, name = site.secured, "queue-trust"
     queue(node, name, *dead_letters(node, name))
     fill(node, name, "ab")
@@ -326,7 +326,7 @@ def check_a_secured_cluster_sends_a_copy_only_if_it_is_trusted(site):
     expect(node.cli("consume", name).split(), ["a", "b"], "the trusted copies")
 
 
-def check_a_redrive_needs_the_callers_rights(site):
+def test_a_redrive_needs_the_callers_rights(site):
     node, name = site.secured, "queue-rights"
     queue(node, name, *dead_letters(node, name))
     fill(node, name, ["job"])
@@ -372,7 +372,7 @@ def streams_member(node, group, topic):
     return heartbeat
 
 
-def check_a_streams_group_shows_tasks_and_their_lag(site):
+def test_a_streams_group_shows_tasks_and_their_lag(site):
     node, name = site.plain, "queue-streams"
     node.cli("topic", "create", name, "--partitions", "2")
     fill(node, name, "abc", "--partition", "1")
@@ -395,7 +395,7 @@ def check_a_streams_group_shows_tasks_and_their_lag(site):
     node.cli("group", "delete", name)
 
 
-def check_a_large_streams_group_is_assigned_and_a_larger_one_refused(site):
+def test_a_large_streams_group_is_assigned_and_a_larger_one_refused(site):
     node, name = site.plain, "queue-streams-large"
     node.cli("topic", "create", name, "--partitions", "4")
     node.cli("group", "reset", name, "--topic", name, "--to", "0")

@@ -48,7 +48,7 @@ def numbered(count, partitions):
             for n in range(count)]
 
 
-def check_newest_and_oldest_merge_partitions(site):
+def test_newest_and_oldest_merge_partitions(site):
     node, topic = site.plain, "records-merge"
     create(node, topic, partitions=7)
     produce(node, topic, numbered(3000, 7))
@@ -79,7 +79,7 @@ def check_newest_and_oldest_merge_partitions(site):
         assert done.returncode and words in done.stderr, (flags, done.stderr)
 
 
-def check_cursors_neither_repeat_nor_miss_records(site):
+def test_cursors_neither_repeat_nor_miss_records(site):
     node, topic = site.plain, "records-cursors"
     create(node, topic, partitions=5)
     produce(node, topic, numbered(100, 5))
@@ -94,7 +94,7 @@ def check_cursors_neither_repeat_nor_miss_records(site):
     expect(numbers(consume(node, topic, "--oldest=30", f"--from={top}")), [100, 101], "the newer")
 
 
-def check_newest_passes_markers_and_compaction_gaps(site):
+def test_newest_passes_markers_and_compaction_gaps(site):
     node = site.node("records-cleaner", {"log.cleaner.backoff.ms": 100,
                                          "log.retention.check.interval.ms": 200})
     create(node, "markers")
@@ -123,7 +123,7 @@ def check_newest_passes_markers_and_compaction_gaps(site):
     node.kill()
 
 
-def check_large_records_are_truncated_and_copied_exactly(site):
+def test_large_records_are_truncated_and_copied_exactly(site):
     node, topic, copy = site.plain, "records-large", "records-large-copy"
     create(node, topic, LARGE, partitions=2)
     create(node, copy, LARGE, partitions=2)
@@ -148,7 +148,7 @@ def check_large_records_are_truncated_and_copied_exactly(site):
     assert consume(node, copy, "--oldest=9", "--base64") == whole, "the copy differs"
 
 
-def check_csv_has_no_formulas_and_loses_nothing(site):
+def test_csv_has_no_formulas_and_loses_nothing(site):
     node, topic = site.plain, "records-csv"
     create(node, topic)
     values = [None, b"", b'a,"b"\r\nc', b"=cmd|' /C calc'!A0", b" +1", b"\t@x", b"'", b"\xf8\xff"]
@@ -167,7 +167,7 @@ def check_csv_has_no_formulas_and_loses_nothing(site):
         expect(None if encoding == "null" else restored, expected, f"the value of {row}")
 
 
-def check_lenient_decoding_shows_every_record(site):
+def test_lenient_decoding_shows_every_record(site):
     node, topic, subject = site.secured, "records-lenient", "records-private"
     create(node, topic)
     console = Console.of(node)
@@ -194,7 +194,7 @@ def check_lenient_decoding_shows_every_record(site):
         expect((records, errors), (stored, [True, False, True]), "the records as stored")
 
 
-def check_a_live_view_skips_to_the_newest_and_ends_when_closed(site):
+def test_a_live_view_skips_to_the_newest_and_ends_when_closed(site):
     node, topic = site.plain, "records-live"
     create(node, topic)
     console = Console.of(node)
@@ -210,7 +210,7 @@ def check_a_live_view_skips_to_the_newest_and_ends_when_closed(site):
     await_commands(node, 0)
 
 
-def check_following_reads_new_partitions_and_notices_a_new_topic(site):
+def test_following_reads_new_partitions_and_notices_a_new_topic(site):
     node, topic = site.plain, "records-changing"
     create(node, topic)
     produce(node, topic, [{"value": "0"}])
@@ -231,7 +231,7 @@ def check_following_reads_new_partitions_and_notices_a_new_topic(site):
     assert "created again" in Console.of(node).failure("consume", topic, f"--topic-id={id}")
 
 
-def check_a_cursor_before_the_start_gets_a_warning(site):
+def test_a_cursor_before_the_start_gets_a_warning(site):
     node, topic = site.plain, "records-trimmed"
     create(node, topic)
     produce(node, topic, numbered(4, 1))
@@ -242,7 +242,7 @@ def check_a_cursor_before_the_start_gets_a_warning(site):
         assert "offsets 1 to 2 of partition 0 have been deleted" in done.stderr, done.stderr
 
 
-def check_the_console_outlives_batches_that_expand_hugely(site):
+def test_the_console_outlives_batches_that_expand_hugely(site):
     node, topic = site.plain, "records-expanding"
     create(node, topic)
     # A broker refuses a batch that expands 10,000 times.
@@ -266,7 +266,7 @@ def check_the_console_outlives_batches_that_expand_hugely(site):
            "the size at a terminal")
 
 
-def check_offline_partitions_are_skipped_on_request(site):
+def test_offline_partitions_are_skipped_on_request(site):
     nodes = site.new_cluster("records-offline", is_secured=False)
     node, topic = nodes[0], "records-offline"
     create(node, topic, "--replication-factor=1", "--config=min.insync.replicas=1", partitions=3)
@@ -286,7 +286,7 @@ def check_offline_partitions_are_skipped_on_request(site):
         one.kill()
 
 
-def check_read_committed_omits_aborted_and_open_transactions(site):
+def test_read_committed_omits_aborted_and_open_transactions(site):
     node, topic = site.plain, "records-isolation"
     create(node, topic)
     first_writer, second_writer = writers = [
@@ -342,7 +342,7 @@ def check_read_committed_omits_aborted_and_open_transactions(site):
     assert "open transaction" not in node.attempt("consume", topic).stderr
 
 
-def check_the_oldest_records_are_incomplete_if_an_older_one_is_hidden(site):
+def test_the_oldest_records_are_incomplete_if_an_older_one_is_hidden(site):
     node, topic = site.plain, "records-hidden"
     create(node, topic, partitions=2)
     produce(node, topic, [{"partition": 0, "timestamp": START + n, "value": str(n)}

@@ -11,7 +11,7 @@ import uuid
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from tests.clients.services.check_queues import (
+from tests.clients.services.test_queues import (
     WAIT_S,
     ask,
     await_letters,
@@ -22,7 +22,7 @@ from tests.clients.services.check_queues import (
     queue,
     work,
 )
-from tests.clients.services.check_validation import (
+from tests.clients.services.test_validation import (
     NO_SERVICES,
     VALUES,
     connect,
@@ -115,7 +115,7 @@ def redrive(node, name, *flags, sent=0, **skipped):
     return names
 
 
-def check_a_refused_letter_is_named_and_passed(site):
+def test_a_refused_letter_is_named_and_passed(site):
     node = single(site)
     create_schemas(node)
     name, guid = new_queue(node, "refused", COPIES), uuid.uuid4()
@@ -138,7 +138,7 @@ def check_a_refused_letter_is_named_and_passed(site):
     expect([it[-1] for it in values(node, name, 4)], list("habde"), "the ends of the records")
 
 
-def check_a_refused_job_is_sent_for_a_later_letter(site):
+def test_a_refused_job_is_sent_for_a_later_letter(site):
     node = single(site)
     name, job = new_queue(node, "retried"), "".join(uuid.uuid4().hex for _ in range(100))
     fill(node, name, [job, "b"])
@@ -154,7 +154,7 @@ def check_a_refused_job_is_sent_for_a_later_letter(site):
     expect(values(node, name, 2), ["b", job], "the records")
 
 
-def check_letters_that_are_deleted_or_never_written_are_reported(site):
+def test_letters_that_are_deleted_or_never_written_are_reported(site):
     node = single(site)
     name = new_queue(node, "expired", COPIES)
     fill(node, name, "abc")
@@ -173,7 +173,7 @@ def check_letters_that_are_deleted_or_never_written_are_reported(site):
     assert discarded in node.cli("group", "describe", name)
 
 
-def check_a_copy_needs_trust_after_copies_are_turned_off(site):
+def test_a_copy_needs_trust_after_copies_are_turned_off(site):
     node = single(site)
     name = new_queue(node, "turned-off", COPIES)
     fill(node, name, "ab")
@@ -188,7 +188,7 @@ def check_a_copy_needs_trust_after_copies_are_turned_off(site):
     expect(values(node, name, 0), ["a"], "the records")
 
 
-def check_a_restored_job_needs_trust(site):
+def test_a_restored_job_needs_trust(site):
     node = single(site)
     name = new_queue(node, "restored", COPIES)
     fill(node, name, "a")
@@ -205,7 +205,7 @@ def check_a_restored_job_needs_trust(site):
     expect(values(node, name, 2), ["a"], "the records")
 
 
-def check_letters_at_lost_offsets_are_sent(site):
+def test_letters_at_lost_offsets_are_sent(site):
     node = site.node("redrive-loss", QUICK)
     name, second = new_queue(node, "loss"), node.data.with_suffix(".second")
     dead, group = f"dlq.{name}", f"{name}.redrive"
@@ -248,7 +248,7 @@ def check_letters_at_lost_offsets_are_sent(site):
     node.kill()
 
 
-def check_batches_fit_their_topic(site):
+def test_batches_fit_their_topic(site):
     node = single(site)
     large = {"compression.type": "zstd", "message.max.bytes": 4 << 20}
     for name, jobs, settings in (
@@ -263,7 +263,7 @@ def check_batches_fit_their_topic(site):
         assert values(node, name, len(jobs)) == jobs, f"{name} has other records"
 
 
-def check_a_topic_that_was_created_again_gets_no_old_letter(site):
+def test_a_topic_that_was_created_again_gets_no_old_letter(site):
     node = single(site)
     # Only a letter without a topic id depends on the new records' timestamps.
     for name, configs, flags in (
@@ -290,7 +290,7 @@ def check_a_topic_that_was_created_again_gets_no_old_letter(site):
     expect(values(node, "again-copied", 3), ["a", "b"], "the trusted copies")
 
 
-def check_made_up_letters_send_nothing_and_hide_nothing(site):
+def test_made_up_letters_send_nothing_and_hide_nothing(site):
     node = single(site)
     name = new_queue(node, "made-up", NO_COPIES)
     fill(node, name, "a")
@@ -312,7 +312,7 @@ def check_made_up_letters_send_nothing_and_hide_nothing(site):
     redrive(node, name, mismatched=1)
 
 
-def check_no_job_is_repeated_beyond_the_limit_of_ranges(site):
+def test_no_job_is_repeated_beyond_the_limit_of_ranges(site):
     node, limit = single(site), 32
     name = new_queue(node, "ranges")
     fill(node, name, list(range(limit)))
@@ -342,7 +342,7 @@ def check_no_job_is_repeated_beyond_the_limit_of_ranges(site):
     expect(values(node, name, 3), ["z"], "the new topic's job 2")
 
 
-def check_progress_past_the_end_repeats_nothing(site):
+def test_progress_past_the_end_repeats_nothing(site):
     node = single(site)
     name = new_queue(node, "past", COPIES)
     fill(node, name, "ab")
@@ -356,7 +356,7 @@ def check_progress_past_the_end_repeats_nothing(site):
     expect(fields(done, "sent", "from_copy"), [{name: 1}, 1], "the redrive after the remedy")
 
 
-def check_duplicate_letters_are_passed_also_by_later_runs(site):
+def test_duplicate_letters_are_passed_also_by_later_runs(site):
     node = single(site)
     name = new_queue(node, "doubled", COPIES)
     fill(node, name, "abcd")
@@ -382,7 +382,7 @@ def check_duplicate_letters_are_passed_also_by_later_runs(site):
     expect(values(node, name, 2), list("bcdabcd"), "the records")
 
 
-def check_kafkas_letters_go_back_whatever_the_producers_clock_says(site):
+def test_kafkas_letters_go_back_whatever_the_producers_clock_says(site):
     node, now = single(site), int(time.time() * 1000)
     name = new_queue(node, "clocks")
     times = (now - 9000, now - 1000, now + 600_000)
@@ -393,7 +393,7 @@ def check_kafkas_letters_go_back_whatever_the_producers_clock_says(site):
     redrive(node, name, sent=3)
 
 
-def check_an_aborted_record_stays_aborted(site):
+def test_an_aborted_record_stays_aborted(site):
     node = single(site)
     producer = Producer(node.kafka_config() | {"transactional.id": "redrive", "log_level": 0})
     producer.init_transactions(WAIT_S)
@@ -419,7 +419,7 @@ def check_an_aborted_record_stays_aborted(site):
     expect(values(node, "deleted", 0), ["committed"], "the copies")
 
 
-def check_two_interrupted_partitions_send_their_common_job_once(site):
+def test_two_interrupted_partitions_send_their_common_job_once(site):
     node = single(site)
     name = queue(node, "both", *dead_letters(node, "both", UNCOMMITTED), partitions=2)
     node.cli("topic", "grow", f"dlq.{name}", "--partitions", "2")
@@ -476,7 +476,7 @@ KILLS = (
 )
 
 
-def check_a_killed_redrive_repeats_nothing(site):
+def test_a_killed_redrive_repeats_nothing(site):
     for api, number, is_late, sent in KILLS:
         name = f"killed-{api}-{number}-{is_late}"
         with interrupted(site, name, api, number) as (node, process, deliver):
@@ -488,7 +488,7 @@ def check_a_killed_redrive_repeats_nothing(site):
             deliver()
 
 
-def check_a_killed_redrive_of_named_letters_repeats_nothing(site):
+def test_a_killed_redrive_of_named_letters_repeats_nothing(site):
     flags = ("--letters", "0:3-7,0:0-2")
     for api, number, is_late, sent in KILLS:
         name = f"named-{api}-{number}-{is_late}"
@@ -508,7 +508,7 @@ def check_a_killed_redrive_of_named_letters_repeats_nothing(site):
             redrive(node, name)
 
 
-def check_a_second_redrive_fences_the_first(site):
+def test_a_second_redrive_fences_the_first(site):
     with interrupted(site, "fenced", PRODUCE, 2) as (node, process, deliver):
         redrive(node, "fenced", "-n", "3", sent=3)
         deliver()
@@ -516,7 +516,7 @@ def check_a_second_redrive_fences_the_first(site):
         redrive(node, "fenced", sent=5)
 
 
-def check_a_redrive_outlasts_its_session(site):
+def test_a_redrive_outlasts_its_session(site):
     with interrupted(site, "dropped", PRODUCE, 2) as (node, process, deliver):
         members = [{"MemberId": "", "GroupInstanceId": "corelog-redrive"}]
         left = connect(node).send("LeaveGroup", 4, GroupId="dropped.redrive", Members=members)
@@ -525,7 +525,7 @@ def check_a_redrive_outlasts_its_session(site):
         assert "sent 8 dead letters" in process.communicate(timeout=WAIT_S)[0]
 
 
-def check_a_letter_has_its_true_cause(site):
+def test_a_letter_has_its_true_cause(site):
     node = single(site)
     name = new_queue(node, "cause", "share.delivery.count.limit=2")
     fill(node, name, [65, 1])
@@ -534,7 +534,7 @@ def check_a_letter_has_its_true_cause(site):
     expect([b"rejected" in cause for cause in causes], [True, False], f"rejections in {causes}")
 
 
-def check_jobs_that_expire_get_their_letters_when_the_topic_is_back(site):
+def test_jobs_that_expire_get_their_letters_when_the_topic_is_back(site):
     nodes = site.new_cluster("redrive", QUICK, is_secured=False)
     name, jobs = new_queue(nodes[0], "expired", COPIES), list(map(str, range(20)))
     nodes[0].cli("config", "set", "topic", f"dlq.{name}", "min.insync.replicas=3")
@@ -559,7 +559,7 @@ def check_jobs_that_expire_get_their_letters_when_the_topic_is_back(site):
         one.kill()
 
 
-def check_a_dead_letter_topic_needs_the_right_to_write(site):
+def test_a_dead_letter_topic_needs_the_right_to_write(site):
     for node in (site.secured, site.cluster[0]):
         group, connection = "redrive-own", connect(node, "dave")
 

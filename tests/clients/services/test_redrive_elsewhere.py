@@ -2,9 +2,9 @@
 
 import time
 
-from tests.clients.services.check_mirror_commands import await_copy, mirror, pair
-from tests.clients.services.check_queues import ask, await_letters, fill, work
-from tests.clients.services.check_redrive import (
+from tests.clients.services.test_mirror_commands import await_copy, mirror, pair
+from tests.clients.services.test_queues import ask, await_letters, fill, work
+from tests.clients.services.test_redrive import (
     NO_COPIES,
     kafka_letter,
     new_queue,
@@ -13,7 +13,7 @@ from tests.clients.services.check_redrive import (
     values,
     write,
 )
-from tests.clients.services.check_restore import RESTORE, await_backup, settings
+from tests.clients.services.test_restore import RESTORE, await_backup, settings
 from tests.clients.suite.report import eventually, expect
 
 
@@ -33,7 +33,7 @@ def send_them_once(node):
     expect(values(node, "jobs", 4), list("abcd"), "the records")
 
 
-def check_after_a_restore(site):
+def test_after_a_restore(site):
     own = settings(site, "redrive-store")
     old, new = (site.node(f"redrive-{name}", own) for name in ("old", "new"))
     old.cli("topic", "create", "plain")
@@ -45,7 +45,7 @@ def check_after_a_restore(site):
     new.kill()
 
 
-def check_after_a_failover(site):
+def test_after_a_failover(site):
     with pair(site, "redrive") as (source, copy):
         leave_three_letters(source)
         source_id = ask(source, "topic", "describe", "jobs")["id"]

@@ -67,7 +67,7 @@ def topics(node):
     return admin.list_topics(timeout=30).topics
 
 
-def check_routes(site):
+def test_routes(site):
     node = site.node("registry-routes")
     web = node.registry
     one, two, bad = record("a:int"), record("a:int", "b:int=0"), record("a:string")
@@ -239,7 +239,7 @@ def delete_topic(node):
     admin.delete_topics(["_schemas"])["_schemas"].result(30)
 
 
-def check_takeover_of_karapace(site):
+def test_takeover_of_karapace(site):
     node = site.node("registry-takeover")
     web = node.registry
     create_topic(node, "--config", "cleanup.policy=compact")
@@ -305,7 +305,7 @@ def join_as_registry(node, group):
     return member
 
 
-def check_large_delete_and_another_registry(site):
+def test_large_delete_and_another_registry(site):
     node = site.node("registry-other", {"group.initial.rebalance.delay.ms": 0})
     web, subject, count = node.registry, "s" * 1000, 1200
     create_topic(node, "--config", "cleanup.policy=compact")
@@ -326,7 +326,7 @@ def check_large_delete_and_another_registry(site):
     node.kill()
 
 
-def check_a_cut_list_says_where_it_continues(site):
+def test_a_cut_list_says_where_it_continues(site):
     node, count = site.node("registry-long"), 1001
     create_topic(node, "--config", "cleanup.policy=compact")
     referrer = {"references": reference("R", "part")}
@@ -356,7 +356,7 @@ def check_a_cut_list_says_where_it_continues(site):
     node.kill()
 
 
-def check_bad_input(site):
+def test_bad_input(site):
     web, versions = site.plain.registry, "POST /subjects/registry-bad/versions"
     nested = '{"type":"array","items":' * 200 + '"int"' + "}" * 200
     many = record("a:int", references=reference("R", "registry-bad") * 1001)
@@ -421,7 +421,7 @@ def follower(cluster):
     return next(node for node in cluster if node.id != leader)
 
 
-def check_writers_on_three_nodes(site):
+def test_writers_on_three_nodes(site):
     def write(number):
         node, reader = site.cluster[number % 3], site.cluster[(number + 1) % 3]
         body = record(f"race{number}:int=0")
@@ -439,7 +439,7 @@ def check_writers_on_three_nodes(site):
         eventually(lambda n=node: n.registry.get(f"/schemas/ids/{ids[0]}").status, 404, "the id")
 
 
-def check_a_leader_that_is_cut_off_denies_no_id(site):
+def test_a_leader_that_is_cut_off_denies_no_id(site):
     known = register(site.cluster[0].registry, "registry-cut", record("cut:int"))
     leader = topics(site.cluster[0])["_schemas"].partitions[0].leader
     web = site.cluster[leader - 1].registry
@@ -456,7 +456,7 @@ def check_a_leader_that_is_cut_off_denies_no_id(site):
         eventually(lambda n=node: n.registry.get("/schemas/ids/999999").status, 404, "a miss")
 
 
-def check_a_client_that_leaves_does_not_break_a_write(site):
+def test_a_client_that_leaves_does_not_break_a_write(site):
     web = site.plain.registry
     for number in range(20):
         connection = web.connect()
@@ -482,7 +482,7 @@ OPEN = {
 PUBLIC = ("/", "/config", "/mode", "/schemas/types", "/status/ready", "/openapi.json")
 
 
-def check_every_route_without_rights(site):
+def test_every_route_without_rights(site):
     admin, body = site.cluster[0].registry, record("secret:int")
     known = register(admin, "registry-secret-value", body)
     register(admin, ":.registry-secret:a", body)
@@ -509,7 +509,7 @@ def check_every_route_without_rights(site):
     expect(log_end(node), end, "the log's end")
 
 
-def check_rights_of_a_topic(site):
+def test_rights_of_a_topic(site):
     admin = site.cluster[0].registry
     hidden = register(admin, "registry-hidden", record("hidden:int", name="H"))
     node = follower(site.cluster)

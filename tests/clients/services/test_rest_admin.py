@@ -36,7 +36,7 @@ def crawl(proxy, path):
     return found
 
 
-def check_v2_describes_the_cluster(site):
+def test_v2_describes_the_cluster(site):
     proxy = Proxy(site.plain)
     web, topic = proxy.web, proxy.topic(2)
     proxy.fill(topic, [1, 2], 1)
@@ -65,7 +65,7 @@ def check_v2_describes_the_cluster(site):
     web.put("/topics").error(405)
 
 
-def check_v3_manages_topics(site):
+def test_v3_manages_topics(site):
     proxy = Proxy(site.plain)
     web, topics = proxy.web, f"{proxy.v3}/topics"
     topic = proxy.topic(1, configs=[{"name": "retention.ms", "value": "86400001"}])
@@ -103,7 +103,7 @@ def check_v3_manages_topics(site):
         gone.error(40403)
 
 
-def check_v3_alters_configs(site):
+def test_v3_alters_configs(site):
     proxy = Proxy(site.plain)
     web, topic = proxy.web, proxy.topic()
 
@@ -147,7 +147,7 @@ def acl(user, name, operation, resource_type="TOPIC"):
     return resource | entry | {"permission": "ALLOW"}
 
 
-def check_v3_manages_acls(site):
+def test_v3_manages_acls(site):
     proxy = Proxy(site.secured)
     web, acls, name = proxy.web, f"{proxy.v3}/acls", "rest acl&"
     created = web.post(acls, acl("erin", name, "WRITE"))
@@ -168,7 +168,7 @@ def check_v3_manages_acls(site):
     expect(len(operations(web.delete(query))), 3, "the deleted ACLs")
 
 
-def check_v3_describes_groups_of_both_protocols(site):
+def test_v3_describes_groups_of_both_protocols(site):
     proxy = Proxy(site.plain)
     topic, groups = proxy.topic(2), f"{proxy.v3}/consumer-groups"
     proxy.fill(topic, range(5), 1)
@@ -215,7 +215,7 @@ def remote_topic(site):
     return node, admin, topic
 
 
-def check_every_route_denies_a_user_without_rights(site):
+def test_every_route_denies_a_user_without_rights(site):
     node, admin, topic = remote_topic(site)
     nobody, tried = Proxy(node, "nobody"), 0
     change = {"name": "retention.ms", "value": "1"}
@@ -255,7 +255,7 @@ def check_every_route_denies_a_user_without_rights(site):
     expect(admin.web.get(f"/topics/{topic}/partitions/0/offsets").ok()["end_offset"], 1, "records")
 
 
-def check_a_user_has_its_own_rights_on_other_nodes(site):
+def test_a_user_has_its_own_rights_on_other_nodes(site):
     node, admin, topic = remote_topic(site)
     frank, records = Proxy(node, "frank"), f"/topics/{topic}/records"
 

@@ -14,7 +14,7 @@ def offsets(cursor):
     return cursor.split("@")[0]
 
 
-def check_an_instance_commits_only_what_it_delivered(site):
+def test_an_instance_commits_only_what_it_delivered(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic()
     proxy.fill(topic, range(10, 20))
@@ -37,7 +37,7 @@ def check_an_instance_commits_only_what_it_delivered(site):
         expect(consumer.committed(topic), [10], "a commit without a body")
 
 
-def check_the_records_of_a_client_that_dies_are_delivered_again(site):
+def test_the_records_of_a_client_that_dies_are_delivered_again(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic()
     with proxy.consumer(topic, name="dying") as dying, proxy.consumer(topic, name="a") as heir:
@@ -50,7 +50,7 @@ def check_the_records_of_a_client_that_dies_are_delivered_again(site):
         eventually(lambda: heir.committed(topic), [1], "the commit of the rebalance")
 
 
-def check_an_instance_seeks(site):
+def test_an_instance_seeks(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic(configs=[{"name": "retention.ms", "value": "-1"}])
     for year in (2011, 2012, 2013):
@@ -76,7 +76,7 @@ def check_an_instance_seeks(site):
         expect(consumer.values(1), [2014], "the record after the end")
 
 
-def check_an_undecodable_record_keeps_its_neighbours(site):
+def test_an_undecodable_record_keeps_its_neighbours(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic()
     proxy.produce(topic, [{"value": b64(text)} for text in ("1", "{", "3")], "binary").ok()
@@ -89,7 +89,7 @@ def check_an_undecodable_record_keeps_its_neighbours(site):
         expect(consumer.values(1), [3], "the record after")
 
 
-def check_an_instance_refuses_bad_requests(site):
+def test_an_instance_refuses_bad_requests(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic()
     with proxy.consumer(topic, name="a/b c") as consumer:
@@ -124,7 +124,7 @@ def check_an_instance_refuses_bad_requests(site):
     expect("base_uri" in consumer.poll().error(40403), True, "the remedy")
 
 
-def check_instances_are_capped(site):
+def test_instances_are_capped(site):
     node = site.node("rest-capped", {"rest.advertised.url": "https://proxy.example:8443"})
     created = [node.rest.post("/consumers/g", {"name": str(n)}) for n in range(257)]
     uri = created[255].ok()["base_uri"]
@@ -136,7 +136,7 @@ def check_instances_are_capped(site):
     node.kill()
 
 
-def check_an_instance_shares_a_group_with_native_consumers(site):
+def test_an_instance_shares_a_group_with_native_consumers(site):
     proxy = Proxy(site.plain)
     topic, values = proxy.topic(4), []
     settings = {"group.id": topic, "auto.offset.reset": "earliest", "heartbeat.interval.ms": 200}
@@ -174,7 +174,7 @@ def check_an_instance_shares_a_group_with_native_consumers(site):
         pass_on(8)
 
 
-def check_pages_lead_through_a_topic(site):
+def test_pages_lead_through_a_topic(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic(2)
     for index in range(2):
@@ -207,7 +207,7 @@ def check_pages_lead_through_a_topic(site):
     proxy.web.get(f"/topics/{topic}/partitions/2/records").error(40402)
 
 
-def check_a_cursor_skips_no_record_in_silence(site):
+def test_a_cursor_skips_no_record_in_silence(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic()
     proxy.fill(topic, range(5))
@@ -231,7 +231,7 @@ def check_a_cursor_skips_no_record_in_silence(site):
     expect(read(f"cursor={offsets(cursor)}").ok()["data"][0]["offset"], 1, "without the id")
 
 
-def check_a_cursor_skips_no_record_of_a_partition_that_it_lacks(site):
+def test_a_cursor_skips_no_record_of_a_partition_that_it_lacks(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic(2)
     proxy.fill(topic, range(5), 1)
@@ -246,7 +246,7 @@ def check_a_cursor_skips_no_record_of_a_partition_that_it_lacks(site):
     expect(read(refusal.split()[-1]).ok()["data"][0]["offset"], 3, refusal)
 
 
-def check_readers_can_leave_out_aborted_and_open_transactions(site):
+def test_readers_can_leave_out_aborted_and_open_transactions(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic()
     native = confluent_kafka.Producer(site.plain.kafka_config() | {"transactional.id": topic})
@@ -273,7 +273,7 @@ def check_readers_can_leave_out_aborted_and_open_transactions(site):
             expect(consumer.values(len(values)), values, f"an instance with {settings}")
 
 
-def check_a_page_decodes_on_request(site):
+def test_a_page_decodes_on_request(site):
     proxy = Proxy(site.plain)
     topic, order = proxy.topic(), {"id": {"long": 1}}
     id = proxy.produce(topic, [{"value": order}], "avro", value_schema=AVRO).ok()["value_schema_id"]
@@ -290,7 +290,7 @@ def check_a_page_decodes_on_request(site):
     expect((text["data"], broken["data"], "error" in broken), ("a b", unknown, True), "the others")
 
 
-def check_small_records_cannot_make_a_page_endless(site):
+def test_small_records_cannot_make_a_page_endless(site):
     proxy = Proxy(site.plain)
     topic, schema = proxy.topic(), '{"type": "array", "items": "null"}'
     id = proxy.produce(topic, [{}], "avro", value_schema=schema).ok()["value_schema_id"]
@@ -319,7 +319,7 @@ def events(web, path, headers=None):
         yield next_event
 
 
-def check_events_resume_by_their_id(site):
+def test_events_resume_by_their_id(site):
     proxy = Proxy(site.plain)
     topic, web = proxy.topic(2), site.plain.rest
     path = f"/topics/{topic}/records"
@@ -343,7 +343,7 @@ def check_events_resume_by_their_id(site):
         expect(next_event(), {}, "the end")
 
 
-def check_events_of_many_partitions_resume_without_repeats(site):
+def test_events_of_many_partitions_resume_without_repeats(site):
     proxy = Proxy(site.plain)
     topic, web = proxy.topic(65), site.plain.rest
     path = f"/topics/{topic}/records?offset=earliest"
@@ -358,7 +358,7 @@ def check_events_of_many_partitions_resume_without_repeats(site):
     web.delete(f"{proxy.v3}/topics/{topic}").ok(204)
 
 
-def check_a_reader_that_pauses_misses_nothing(site):
+def test_a_reader_that_pauses_misses_nothing(site):
     proxy = Proxy(site.plain)
     topic, web = proxy.topic(), site.plain.rest
     path = f"/topics/{topic}/records?format=string&max_records=60"

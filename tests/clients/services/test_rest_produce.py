@@ -22,7 +22,7 @@ def native_records(node, topic, count, partition=0):
     return found
 
 
-def check_every_format_comes_back(site):
+def test_every_format_comes_back(site):
     proxy = Proxy(site.plain)
     for format, (schema, value, misfit) in FORMATS.items():
         topic = proxy.topic()
@@ -40,7 +40,7 @@ def check_every_format_comes_back(site):
         expect(found, [(value, value), (None, value), (None, None)], format)
 
 
-def check_json_keeps_its_text_and_keys_choose_as_in_java(site):
+def test_json_keeps_its_text_and_keys_choose_as_in_java(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic(5)
     text = '{"records": [{"value": {"z": 1.50, "a": 123456789012345678901234, "s": "a b"}}]}'
@@ -58,7 +58,7 @@ def check_json_keeps_its_text_and_keys_choose_as_in_java(site):
     expect([one["partition"] for one in offsets], expected, "the partitions")
 
 
-def check_v2_refuses_bad_requests(site):
+def test_v2_refuses_bad_requests(site):
     proxy = Proxy(site.plain)
     topic, one = proxy.topic(), [{"value": {"id": None}}]
     proxy.produce(topic, one, "avro", value_schema=AVRO).ok()
@@ -87,7 +87,7 @@ def check_v2_refuses_bad_requests(site):
     expect([it["error_code"] for it in offsets], [None, 50002, 50002], offsets)
 
 
-def check_defaults_cannot_make_a_small_request_endless(site):
+def test_defaults_cannot_make_a_small_request_endless(site):
     proxy, schema = Proxy(site.plain), "null"
     for depth in range(14):
         default = {} if depth else None
@@ -99,7 +99,7 @@ def check_defaults_cannot_make_a_small_request_endless(site):
     proxy.produce(proxy.topic(), records, "avro", value_schema=json.dumps(schema)).error(413)
 
 
-def check_v3_has_every_type_and_strategy(site):
+def test_v3_has_every_type_and_strategy(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic()
     path = f"{proxy.v3}/topics/{topic}/records"
@@ -145,7 +145,7 @@ def record(value):
     return json.dumps({"value": {"type": "JSON", "data": value}}).encode()
 
 
-def check_a_stream_answers_each_record_at_once(site):
+def test_a_stream_answers_each_record_at_once(site):
     proxy = Proxy(site.plain)
     topic = proxy.topic()
     connection = proxy.web.connect()
@@ -169,7 +169,7 @@ def check_a_stream_answers_each_record_at_once(site):
     connection.close()
 
 
-def check_a_body_without_a_record_gets_no_line(site):
+def test_a_body_without_a_record_gets_no_line(site):
     proxy = Proxy(site.plain)
     path = f"{proxy.v3}/topics/{proxy.topic()}/records"
     for body, lines, kind in [(b"\n", 0, "text/plain"), (b" \r\n\t", 0, "text/plain"),
@@ -179,7 +179,7 @@ def check_a_body_without_a_record_gets_no_line(site):
         expect(found, (200, lines, kind), body)
 
 
-def check_a_long_stream_keeps_its_order(site):
+def test_a_long_stream_keeps_its_order(site):
     proxy = Proxy(site.plain)
     topic, web = proxy.topic(), site.plain.rest
     path = f"{proxy.v3}/topics/{topic}/records"
@@ -191,7 +191,7 @@ def check_a_long_stream_keeps_its_order(site):
     expect(values, list(range(5000)), "the values")
 
 
-def check_a_batch_has_a_result_for_each_entry(site):
+def test_a_batch_has_a_result_for_each_entry(site):
     proxy = Proxy(site.plain)
     path = f"{proxy.v3}/topics/{proxy.topic()}/records:batch"
     entries = [{"id": f"e{n}", "value": {"type": "STRING", "data": n or "x"}} for n in (0, 1)]

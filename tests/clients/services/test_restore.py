@@ -10,9 +10,9 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.clients.differential.connection import Connection
 from tests.clients.security.secured import CLUSTER_ID
-from tests.clients.services.check_mirrored_schemas import LEAP, new_id
-from tests.clients.services.check_queues import ask, fields, fill, queue, work
-from tests.clients.services.check_takeover import has
+from tests.clients.services.test_mirrored_schemas import LEAP, new_id
+from tests.clients.services.test_queues import ask, fields, fill, queue, work
+from tests.clients.services.test_takeover import has
 from tests.clients.services.loss_support import SETTINGS
 from tests.clients.suite.report import eventually, expect, side_by_side
 from tests.clients.suite.tools import checked
@@ -127,7 +127,7 @@ def files(store):
     return {path: path.read_bytes() for path in paths}
 
 
-def check_a_node_through_damage_and_a_kill(site):
+def test_a_node_through_damage_and_a_kill(site):
     store, own = site.directory / "store", settings(site, "store")
     old = site.node("restore-old", own, is_secured=True)
     populate(old)
@@ -167,7 +167,7 @@ def check_a_node_through_damage_and_a_kill(site):
     new.kill()
 
 
-def check_a_shorter_default_retention(site):
+def test_a_shorter_default_retention(site):
     own = settings(site, "brief")
     old = site.node("brief-old", own | {"log.retention.ms": 86_400_000})
     old.cli("topic", "create", "plain", "--partitions", "1")
@@ -195,7 +195,7 @@ def initialize(node, producer=-1, epoch=-1):
     return response["ErrorCode"], response["ProducerId"], response["ProducerEpoch"]
 
 
-def check_what_is_not_saved(site):
+def test_what_is_not_saved(site):
     """A mirror's login, a broker's own config, and the holder of a transactional id."""
     store, own = site.directory / "partial", settings(site, "partial")
     source, old = site.secured, site.node("partial-old", own)
@@ -229,7 +229,7 @@ def earliest(node, topic):
     return ask(node, "topic", "describe", topic)["partitions"][0]["earliest"]
 
 
-def check_expired_records_stay_for_a_day(site):
+def test_expired_records_stay_for_a_day(site):
     own = settings(site, "aged") | {"remote.log.manager.task.interval.ms": 100}
     old = site.node("aged-old", own | {"log.retention.check.interval.ms": 3_600_000})
     for topic, configs in (("plain", ()), ("tiered", (TOPICS["tiered"], "retention.ms=-1"))):
@@ -266,7 +266,7 @@ def check_expired_records_stay_for_a_day(site):
     new.kill()
 
 
-def check_huge_objects_are_refused_by_their_size(site):
+def test_huge_objects_are_refused_by_their_size(site):
     store, own = site.directory / "huge", settings(site, "huge")
     old = site.node("huge-old", own)
     old.cli("topic", "create", "plain", "--partitions", "1")
@@ -293,7 +293,7 @@ def check_huge_objects_are_refused_by_their_size(site):
     new.kill()
 
 
-def check_damaged_metadata_fail_a_verification(site):
+def test_damaged_metadata_fail_a_verification(site):
     store, verify = site.directory / "verified", ("cluster", "verify", "--remote")
     own = settings(site, "verified") | {"remote.log.backup.interval.ms": 60_000}
     node = site.node("verified-old", own)

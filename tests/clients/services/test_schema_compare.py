@@ -4,8 +4,8 @@ import json
 import re
 
 from tests.clients.security.secured import write_properties
-from tests.clients.services.check_advice import paste
-from tests.clients.services.check_cli import (
+from tests.clients.services.test_advice import paste
+from tests.clients.services.test_cli import (
     ID,
     NOTE,
     fill,
@@ -36,7 +36,7 @@ def altered(node, change):
     return serving(respond)
 
 
-def check_each_difference_is_named(site):
+def test_each_difference_is_named(site):
     old, new = site.node("compare-old"), site.node("compare-new")
     fill(old)
     url = old.registry.url
@@ -88,7 +88,7 @@ def check_each_difference_is_named(site):
     new.kill()
 
 
-def check_a_default_level_and_two_logins(site):
+def test_a_default_level_and_two_logins(site):
     old = site.node("compare-default", {"schema.compatibility.level": "FULL"})
     new, logins = site.node("compare-secured", is_secured=True), set()
     for node in (old, new):
@@ -117,7 +117,7 @@ def check_a_default_level_and_two_logins(site):
     new.kill()
 
 
-def check_the_password_of_the_environment_is_not_for_the_old_registry(site):
+def test_the_password_of_the_environment_is_not_for_the_old_registry(site):
     theirs, logins = site.directory / "compare-no-password", []
     write_properties(theirs, {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
                               "sasl.username": "old"})

@@ -5,8 +5,8 @@ import json
 import subprocess
 
 from tests.clients.security.secured import write_properties
-from tests.clients.services.check_cli import ID, NOTE, found, has, record, register, schema
-from tests.clients.services.check_serializers import ADAPTERS, INSTALLER, PYTHON
+from tests.clients.services.test_cli import ID, NOTE, found, has, record, register, schema
+from tests.clients.services.test_serializers import ADAPTERS, INSTALLER, PYTHON
 from tests.clients.services.nodes import PASSWORDS
 from tests.clients.suite.clients import CACHE
 from tests.clients.suite.peer import Peer
@@ -52,7 +52,7 @@ def stored(node, context):
     return node.registry.get(f"/schemas?subjectPrefix=:.{context}:").ok()
 
 
-def check_a_directory_is_checked_registered_and_evolved(site):
+def test_a_directory_is_checked_registered_and_evolved(site):
     skipped = {"google/protobuf/timestamp.proto": "?", ".git/a.proto": "?", "README": "?"}
     node, shop = site.plain, write(site, "shop", SHOP | skipped)
     (shop / "loop").symlink_to(".")
@@ -85,7 +85,7 @@ def check_a_directory_is_checked_registered_and_evolved(site):
            "lib/money.proto=unchanged", "a part of the include path")
 
 
-def check_an_import_may_be_a_subject_of_the_same_command(site):
+def test_an_import_may_be_a_subject_of_the_same_command(site):
     order = {"o.proto": proto("message O { Money total = 1; }", "money.proto")}
     for version, files in enumerate((money("int32 cents = 1;"), RICHER), 1):
         shop = write(site, "renamed", order | files)
@@ -95,7 +95,7 @@ def check_an_import_may_be_a_subject_of_the_same_command(site):
         expect(reference["version"], version, "the import's version")
 
 
-def check_confluents_serializer_finds_the_files(site):
+def test_confluents_serializer_finds_the_files(site):
     node, shop = site.plain, write(site, "serializer", SHOP)
     listed = found(node, "register", "files-value", shop / "a-order.proto", "-I", shop)["schemas"]
     if not PYTHON.exists():
@@ -109,7 +109,7 @@ def check_confluents_serializer_finds_the_files(site):
     expect(int.from_bytes(base64.b64decode(written["payload"])[1:5]), listed[-1]["id"], "the id")
 
 
-def check_avro_types_are_found_across_files(site):
+def test_avro_types_are_found_across_files(site):
     unit = {"type": "enum", "name": "Unit", "symbols": ["EUR"]}
     node, types = site.plain, write(site, "avro", {
         "a.avsc": using("shop.Order", ["null", "Order", "Line"], "lib.Unit", "lib.Money"),
@@ -124,7 +124,7 @@ def check_avro_types_are_found_across_files(site):
         expect(states(node, command, *flags).split(), expected, command)
 
 
-def check_one_fault_registers_nothing(site):
+def test_one_fault_registers_nothing(site):
     node = site.plain
     write(site, "outside", {"x.proto": proto("")})
     for index, (files, code, *words) in enumerate((
@@ -146,14 +146,14 @@ def check_one_fault_registers_nothing(site):
         expect(stored(node, "bad"), [], f"the versions after {files}")
 
 
-def check_a_lenient_subject_takes_a_file_with_new_imports(site):
+def test_a_lenient_subject_takes_a_file_with_new_imports(site):
     files = write(site, "lenient", {"x.avsc": using("X"), "y.avsc": using("a-b.Y", "X")})
     site.plain.registry.put("/config/:.lenient:", {"validateNewSchemas": False}).ok()
     expect(states(site.plain, "register", "--dir", files, "--context", "lenient"),
            "X=registered a-b.Y=registered", "the states")
 
 
-def check_a_predicted_verdict_is_the_registrys(site):
+def test_a_predicted_verdict_is_the_registrys(site):
     """The context `real` has the changed import, and so tests the importing file itself."""
     node, verdicts = site.plain, set()
 
@@ -190,7 +190,7 @@ def check_a_predicted_verdict_is_the_registrys(site):
                code=code)
 
 
-def check_a_missing_right_or_a_mode_registers_nothing(site):
+def test_a_missing_right_or_a_mode_registers_nothing(site):
     node, shop = site.secured, write(site, "rights", SHOP)
     write_properties(shop / "login", {"basic.auth.user.info": f"frank:{PASSWORDS['frank']}"})
     flags = "--dir", shop, "--context", "rights", "--command-config", shop / "login"
@@ -207,7 +207,7 @@ def check_a_missing_right_or_a_mode_registers_nothing(site):
         node.cli("acl", "remove", "--principal", "frank", *grant)
 
 
-def check_data_is_no_json_schema(site):
+def test_data_is_no_json_schema(site):
     export = json.dumps({"corelogSchemaExport": 1, "configs": {}, "modes": {}, "versions": []})
     for text, advice in (('{\n  "amount": 12.50\n}', "--format json"), (export, "schema import")):
         file = write(site, "data", {"record.json": text}) / "record.json"

@@ -237,19 +237,19 @@ def references(site, format):
         topic.expect_read_by(language)
 
 
-def check_avro(site):
+def test_avro(site):
     own_schemas(site, AVRO)
 
 
-def check_json_schema(site):
+def test_json_schema(site):
     own_schemas(site, JSON)
 
 
-def check_protobuf(site):
+def test_protobuf(site):
     own_schemas(site, PROTOBUF)
 
 
-def check_protobuf_text_and_descriptor_are_one_version(site):
+def test_protobuf_text_and_descriptor_are_one_version(site):
     """Go sends a file's text, and the others send its descriptor."""
     for first in ("go", "python"):
         topic = Topic(site, PROTOBUF, f"{first}-first")
@@ -261,19 +261,19 @@ def check_protobuf_text_and_descriptor_are_one_version(site):
     expect(topic.node.registry.get(versions).ok(), [1], "the versions of the imported file")
 
 
-def check_avro_references(site):
+def test_avro_references(site):
     references(site, AVRO)
 
 
-def check_json_schema_references(site):
+def test_json_schema_references(site):
     references(site, JSON)
 
 
-def check_protobuf_references(site):
+def test_protobuf_references(site):
     references(site, PROTOBUF)
 
 
-def check_refusals_reach_the_application(site):
+def test_refusals_reach_the_application(site):
     for format in (AVRO, JSON, PROTOBUF):
         topic = Topic(site, format, "refused")
         topic.register(format.incompatible)

@@ -10,7 +10,7 @@ import uuid
 from tests.clients.differential import codec
 from tests.clients.differential.connection import Connection
 from tests.clients.python.protocol import Unsupported
-from tests.clients.services.check_queues import (
+from tests.clients.services.test_queues import (
     ask,
     dead_letters,
     depth,
@@ -54,7 +54,7 @@ def acquire(node, group, topic_id, count):
                         for _ in range(one["FirstOffset"], one["LastOffset"] + 1)]
 
 
-def check_sessions_that_end_in_a_handover_release_their_records(site):
+def test_sessions_that_end_in_a_handover_release_their_records(site):
     """No lock expires within the test, and each session's end counts as one delivery."""
     cores = sorted(os.sched_getaffinity(0))[:2]
     if len(cores) < 2:
@@ -106,7 +106,7 @@ def attributes(node, topic):
     return found
 
 
-def check_local_and_remote_dead_letters_follow_their_topic(site):
+def test_local_and_remote_dead_letters_follow_their_topic(site):
     """Each broker leads a partition of the queue, and one of them also the dead-letter topic."""
     nodes, name = site.cluster, "shares-letters"
     node = nodes[0]
@@ -163,7 +163,7 @@ def leaders_view(node, user, name):
         return source.read(int.from_bytes(source.read(4), "big"))
 
 
-def check_a_queues_view_needs_rights_to_the_group_and_the_topic(site):
+def test_a_queues_view_needs_rights_to_the_group_and_the_topic(site):
     node, gate = site.secured, site.directory / "shares-view"
     name = queue(node, "shares-view")
     fill(node, name, ["job"])

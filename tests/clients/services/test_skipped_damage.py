@@ -11,9 +11,9 @@ import subprocess
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.clients.differential.batches import TRANSACTIONAL, batch
-from tests.clients.services.check_cli import record, schema
-from tests.clients.services.check_queues import ask, describe, queue
-from tests.clients.services.check_shares import connect
+from tests.clients.services.test_cli import record, schema
+from tests.clients.services.test_queues import ask, describe, queue
+from tests.clients.services.test_shares import connect
 from tests.clients.services.loss_support import (
     SETTINGS,
     add_jobs,
@@ -196,11 +196,11 @@ def run(topic, batches, scenario, is_loaded, node):
     node.await_log("WARN", "has dropped the damaged offsets", warning)
 
 
-def check_internal_topics(site):
+def test_internal_topics(site):
     each_on_a_node(site, {name: functools.partial(run, *row) for name, row in ROWS.items()})
 
 
-def check_the_metadata_log_is_never_skipped(site):
+def test_the_metadata_log_is_never_skipped(site):
     """Its last batch reserves producer ids, which a start without that batch would give again."""
     def producer_id():
         return connect(node).send("InitProducerId", 4, TransactionalId=None)["ProducerId"]

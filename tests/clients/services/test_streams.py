@@ -9,7 +9,7 @@ import time
 from tests.clients.suite.report import eventually, expect
 
 
-def check_a_stream_ends_with_its_user(site):
+def test_a_stream_ends_with_its_user(site):
     node, topic = site.secured, "outlasting"
     node.cli("topic", "create", topic)
     with contextlib.ExitStack() as stack:

@@ -7,7 +7,7 @@ import signal
 
 from confluent_kafka import Producer
 
-from tests.clients.services.check_registry import create_topic, record, reference, register, walk
+from tests.clients.services.test_registry import create_topic, record, reference, register, walk
 from tests.clients.suite.report import eventually, expect
 
 SMALL = {"services.memory.bytes": "256MiB"}
@@ -36,7 +36,7 @@ def restart(node, settings):
     node.start()
 
 
-def check_settings_and_old_clients(site):
+def test_settings_and_old_clients(site):
     settings = {
         "schema.compatibility.level": "full_transitive",
         "schema.validate.new.schemas": "false",
@@ -80,7 +80,7 @@ def check_settings_and_old_clients(site):
     node.kill()
 
 
-def check_the_stated_version_wins(site):
+def test_the_stated_version_wins(site):
     node = site.plain
     web, flags = node.registry, ("value", "--registry", node.registry.url)
     money, line = reference("M", "stated-money", 2), reference("L", "stated-line")
@@ -98,7 +98,7 @@ def check_the_stated_version_wins(site):
     expect([json.loads(one) for one in lines], [value, value], "the records")
 
 
-def check_one_user_cannot_fill_the_registry(site):
+def test_one_user_cannot_fill_the_registry(site):
     node = site.node("takeover-room", SMALL, is_secured=True)
     alice, bob = (node.web("registry", user) for user in ("alice", "bob"))
     for user in ("alice", "bob"):
@@ -135,7 +135,7 @@ def check_one_user_cannot_fill_the_registry(site):
     node.kill()
 
 
-def check_an_oversized_topic(site):
+def test_an_oversized_topic(site):
     node = site.node("takeover-oversized", SMALL)
     last = 2 + 7 * THREADS
     web, names = node.registry, [f"s{number}" for number in range(1, last + 1)]
@@ -164,7 +164,7 @@ def check_an_oversized_topic(site):
     node.kill()
 
 
-def check_a_full_node_surveys_many_keys(site):
+def test_a_full_node_surveys_many_keys(site):
     """Beside a full state the survey has room for too few keys, so the node frees the state."""
     node = site.node("takeover-survey", SMALL)
     create_topic(node, "--config", "cleanup.policy=compact")

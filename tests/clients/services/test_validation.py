@@ -110,7 +110,7 @@ def metric(node, name):
     return float(re.search(rf"(?m)^{name} (\S+)$", page)[1])
 
 
-def check_configs(site):
+def test_configs(site):
     node = single(site)
     admin = AdminClient(node.kafka_config())
 
@@ -141,7 +141,7 @@ def registered(site):
     return connect(single(site))
 
 
-def check_records(site):
+def test_records(site):
     node, connection, guid = single(site), registered(site), uuid.uuid4()
     create(node, "orders", {KEYS: "true", VALUES: "true"})
     register(connection, "orders-key", 1)
@@ -176,7 +176,7 @@ def check_records(site):
     expect(node.child(), None, "the process of the services")
 
 
-def check_record_errors(site):
+def test_record_errors(site):
     node, connection = single(site), registered(site)
     register(connection, "mixed-value", 10)
     create(node, "mixed", {VALUES: "true", "compression.type": "zstd"})
@@ -197,7 +197,7 @@ def check_record_errors(site):
     expect((answer["ErrorCode"], answer["BaseOffset"]), (0, 0), "the first stored batch")
 
 
-def check_strategies(site):
+def test_strategies(site):
     node, connection = single(site), registered(site)
     subjects = {20: "shop.Order", 21: "by-both-shop.Order", 22: "by-both-value", 23: "any-key"}
     subjects |= {25: "shop.Other", 26: "by-both-eu-shop.Order"}
@@ -213,7 +213,7 @@ def check_strategies(site):
         expect(found, accepted, f"the ids of {strategy}")
 
 
-def check_transactions(site):
+def test_transactions(site):
     node = single(site)
     register(registered(site), "payments-value", 30)
     create(node, "payments", {VALUES: "true"})
@@ -227,7 +227,7 @@ def check_transactions(site):
     expect(values(node, "payments", 2), [framed(30, b"first"), framed(30, b"last")], "the records")
 
 
-def check_deletes_and_restart(site):
+def test_deletes_and_restart(site):
     node, connection = single(site), registered(site)
     create(node, "deletes", {VALUES: "true"})
     for version, id in enumerate((40, 41), 1):
@@ -265,7 +265,7 @@ def race(node, writers=6, rounds=10):
     return first + rounds
 
 
-def check_conditional_append(site):
+def test_conditional_append(site):
     node, connection = single(site), registered(site)
     create(node, "unconditional", {})
     expect(send(connection, "unconditional", noop(0))["ErrorCode"], 0, "the first batch")
@@ -285,7 +285,7 @@ def check_conditional_append(site):
     expect(codes, [0, OFFSET_OUT_OF_RANGE], "batches that the broker compresses")
 
 
-def check_cluster(site):
+def test_cluster(site):
     nodes = site.new_cluster("validation", NO_SERVICES)
     follow_schemas(*nodes)
     lose_schemas(*nodes)
@@ -363,7 +363,7 @@ def cut_off(first, second, third):
     first.kill()
 
 
-def check_with_the_registry(site):
+def test_with_the_registry(site):
     """A schema that one node has just registered passes on each of the others."""
     nodes = site.cluster
     create(nodes[0], "validated", {VALUES: "true"}, [[1, 2, 3], [2, 3, 1], [3, 1, 2]])

@@ -11,9 +11,9 @@ import pickle
 import subprocess
 
 from tests.clients.services import avro_pairs
-from tests.clients.services.check_cli import ID, NOTE, client, has, record, register, run, serving
-from tests.clients.services.check_cli import schema as run_schema
-from tests.clients.services.check_serializers import ADAPTERS, INSTALLER, PYTHON
+from tests.clients.services.test_cli import ID, NOTE, client, has, record, register, run, serving
+from tests.clients.services.test_cli import schema as run_schema
+from tests.clients.services.test_serializers import ADAPTERS, INSTALLER, PYTHON
 from tests.clients.services.console_support import Console
 from tests.clients.services.rest_support import Proxy
 from tests.clients.services.value_cases import Avro, JsonSchema
@@ -65,7 +65,7 @@ class Topic:
         expect(self.stored(), before * 2, "the records and their copies")
 
 
-def check_text_is_no_decimal(site):
+def test_text_is_no_decimal(site):
     topic = Topic(site, PAYMENT)
     for text in ("12.50", "5", "n/a", ""):
         has(topic.produce(json.dumps({"amount": text}), code=1), "'amount'", "without quotes")
@@ -85,7 +85,7 @@ def check_text_is_no_decimal(site):
     topic.expect_copy()
 
 
-def check_another_scale_gets_a_warning(site):
+def test_another_scale_gets_a_warning(site):
     topic, file = Topic(site, PAYMENT), site.directory / "scale" / "payment.avsc"
     file.parent.mkdir()
     file.write_text(record({"name": "amount", "type": MONEY | {"scale": 4}}))
@@ -95,7 +95,7 @@ def check_another_scale_gets_a_warning(site):
     expect(run_schema(topic.node, "check", topic.subject, file).stderr, "", "the same scale")
 
 
-def check_a_level_refuses_another_scale(site):
+def test_a_level_refuses_another_scale(site):
     topic, registry = Topic(site, PAYMENT), site.plain.registry
     registry.delete(f"/config/{topic.subject}").ok()
     body = {"schema": record({"name": "amount", "type": MONEY | {"scale": 4}})}
@@ -103,7 +103,7 @@ def check_a_level_refuses_another_scale(site):
     has(refusal, "LOGICAL_TYPE_CHANGED", "'amount'", "a decimal of scale 4")
 
 
-def check_the_proxy_skips_no_rule(site):
+def test_the_proxy_skips_no_rule(site):
     topic, rule = Topic(site), {"name": "hide", "type": "ENCRYPT", "tags": ["PII"]}
     body = {"schema": '"string"', "ruleSet": {"domainRules": [rule]}}
     topic.node.registry.post(f"/subjects/{topic.subject}/versions", body).ok()
@@ -111,7 +111,7 @@ def check_the_proxy_skips_no_rule(site):
     expect(topic.stored(), [], "the records")
 
 
-def check_filters_see_decoded_values(site):
+def test_filters_see_decoded_values(site):
     topic = Topic(site, record({"name": "amount", "type": MONEY}, {"name": "at", "type": MILLIS}))
     topic.produce('{"amount":12.5,"at":1706745540000}')
     topic.register('"string"')
@@ -136,7 +136,7 @@ def check_filters_see_decoded_values(site):
         has(next(line["note"] for line in lines if "note" in line), "--decode value")
 
 
-def check_a_decoded_copy_keeps_keys_headers_times_and_tombstones(site):
+def test_a_decoded_copy_keeps_keys_headers_times_and_tombstones(site):
     topic, other = Topic(site, record(ID)), Topic(site)
     flags = ("--key=k", "--header=app=shop", "--tombstone", "--schema-header")
     topic.produce('{"id":1}\n\n', *flags)
@@ -150,7 +150,7 @@ def check_a_decoded_copy_keeps_keys_headers_times_and_tombstones(site):
         expect({name: json.loads(copy)[name] for name in expected}, expected, "a copy")
 
 
-def check_a_copy_keeps_the_branch_and_filters_need_not_name_it(site):
+def test_a_copy_keeps_the_branch_and_filters_need_not_name_it(site):
     topic = Topic(site, record({"name": "v", "type": ["string", MILLIS]}))
     topic.produce('{"v":{"long":0}}')
     topic.register(f"[{record(ID, name='Opened')},{record(ID, name='Closed')}]")
@@ -162,7 +162,7 @@ def check_a_copy_keeps_the_branch_and_filters_need_not_name_it(site):
     topic.expect_copy()
 
 
-def check_a_copy_takes_the_latest_version_only_on_request_or_if_it_must(site):
+def test_a_copy_takes_the_latest_version_only_on_request_or_if_it_must(site):
     topic, other = Topic(site, record(ID)), Topic(site, record(ID, NOTE))
     topic.produce('{"id":1}')
     line, prefix = topic.consume("-o", "json"), topic.register(record(ID, NOTE))["id"].to_bytes(5)
@@ -176,7 +176,7 @@ def check_a_copy_takes_the_latest_version_only_on_request_or_if_it_must(site):
     expect(topic.stored()[1:] + other.stored(), expected, "the copies")
 
 
-def check_a_copy_trusts_no_id_of_another_registry(site):
+def test_a_copy_trusts_no_id_of_another_registry(site):
     topic = Topic(site, record(ID))
     node = topic.node
     topic.produce('{"id":1}')
@@ -202,7 +202,7 @@ def check_a_copy_trusts_no_id_of_another_registry(site):
             expect(topic.stored()[-1], expected, f"the copy with {edit} through {url}")
 
 
-def check_a_copy_keeps_the_message(site):
+def test_a_copy_keeps_the_message(site):
     topic = Topic(site)
     for schema in (EVENTS, EVENTS + "message Other {}"):
         topic.register(schema, "protobuf")
@@ -226,7 +226,7 @@ def check_a_copy_keeps_the_message(site):
     other.produce(lines, "--json", "--value-message=Ended")
 
 
-def check_a_copy_keeps_fields_that_the_schema_lacks(site):
+def test_a_copy_keeps_fields_that_the_schema_lacks(site):
     topic = Topic(site, EVENTS, "protobuf")
     value = base64.b64encode(topic.id.to_bytes(5) + b"\0\x0a\x01a\x10\x07").decode()
     topic.proxy.produce(topic.name, [{"value": value}], "binary").ok()
@@ -237,7 +237,7 @@ def check_a_copy_keeps_fields_that_the_schema_lacks(site):
     topic.expect_copy()
 
 
-def check_the_proxy_writes_and_names_messages(site):
+def test_the_proxy_writes_and_names_messages(site):
     topic, event = Topic(site, EVENTS, "protobuf"), {"id": "a"}
     topic.post(data=event)
     by_name = {"type": "PROTOBUF", "schema": EVENTS, "subject_name_strategy": "TOPIC_RECORD_NAME"}
@@ -263,7 +263,7 @@ def check_the_proxy_writes_and_names_messages(site):
         expect([one.get("value_message") for one in records], of_instance, f"a poll with {query}")
 
 
-def check_the_console_finds_a_word_of_32_characters(site):
+def test_the_console_finds_a_word_of_32_characters(site):
     topic = Topic(site)
     client(topic.node, "produce", topic.name, input="é" * 31 + "\n" + "é" * 32)
     console, search = Console.of(topic.node), ("consume", topic.name)
@@ -298,12 +298,12 @@ def generated_values(site, cases, kind):
     return stored, topic.stored()[2 * len(stored) :], [text for text, _ in pairs]
 
 
-def check_generated_avro_values(site):
+def test_generated_avro_values(site):
     stored, of_proxy, _ = generated_values(site, Avro, "avro")
     expect(of_proxy, stored, "the proxy's copies")
 
 
-def check_generated_json_values(site):
+def test_generated_json_values(site):
     results = generated_values(site, JsonSchema, "json")
     for payload, of_proxy, text in zip(*results, strict=True):
         expect(exact(payload[5:]), exact(text), "the stored JSON")
@@ -311,7 +311,7 @@ def check_generated_json_values(site):
         expect(repr(json.loads(of_proxy[5:])), repr(json.loads(text)), "the proxy's copy")
 
 
-def check_generated_schemas_are_found_by_their_text(site):
+def test_generated_schemas_are_found_by_their_text(site):
     registry, spellings = site.plain.registry, ("", "?normalize=true")
     schemas = [("JSON", JsonSchema(seed).case()[0]) for seed in SEEDS]
     schemas += [("AVRO", Avro(seed).case()[0]) for seed in SEEDS]

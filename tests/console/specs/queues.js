@@ -66,7 +66,7 @@ test("a queue shows its depth and holder, and its dead letters go back", async (
   await see(await openAction(page, "Redrive dead letters"), "There is nothing to send back");
 });
 
-// services/check_queues.py checks this JSON against a real streams group.
+// services/test_queues.py checks this JSON against a real streams group.
 test("a streams group shows its tasks", async () => {
   const task = { subtopology: "0", partition: 1, topics: ["clicks"] };
   const tasks = [

@@ -1,4 +1,4 @@
-"""Confluent's serializers for Python. check_serializers.py describes the requests."""
+"""Confluent's serializers for Python. test_serializers.py describes the requests."""
 
 import base64
 import pathlib

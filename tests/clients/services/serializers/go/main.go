@@ -1,4 +1,4 @@
-// Confluent's serializers for Go. check_serializers.py describes the requests.
+// Confluent's serializers for Go. test_serializers.py describes the requests.
 package main
 
 import (

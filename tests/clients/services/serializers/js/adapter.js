@@ -1,4 +1,4 @@
-// Confluent's serializers for JavaScript. check_serializers.py describes the requests.
+// Confluent's serializers for JavaScript. test_serializers.py describes the requests.
 'use strict';
 
 const fs = require('node:fs');

@@ -1,4 +1,4 @@
-//! Avro through the crate's interface. `tests/clients/services/check_avro.py` compares generated
+//! Avro through the crate's interface. `tests/clients/services/test_avro.py` compares generated
 //! schemas with Java's library.
 
 mod generated;
