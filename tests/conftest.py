@@ -8,6 +8,8 @@ import pytest
 
 from tests.clients.python.protocol import Unsupported
 from tests.clients.suite import report
+from tests.cluster.logs import last_lines
+from tests.cluster.nodes import LAUNCHED
 
 TARGET = Path(__file__).resolve().parent.parent / "target"
 
@@ -38,6 +40,21 @@ def pytest_runtest_call():
 
 
 pytest_runtest_setup = pytest_runtest_call
+
+
+def pytest_runtest_logstart():
+    for node in [node for node in list(LAUNCHED) if not node.is_running]:
+        del LAUNCHED[node]
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport():
+    """Adds to a failure the end of the log of each node that ran during the test."""
+    outcome = yield
+    if outcome.failed:
+        outcome.sections += [(f"log of {node}", last_lines(node.log))
+                             for node in list(LAUNCHED) if node.log.exists()]
+    return outcome
 
 
 @pytest.fixture(scope="session")

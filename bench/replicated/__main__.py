@@ -15,8 +15,9 @@ from dataclasses import asdict
 from pathlib import Path
 
 from tests.clients.python.protocol import Unsupported
-from tests.cluster.launch import Cluster, install
+from tests.cluster.launch import Cluster
 from tests.cluster.machine import enter_private_namespaces
+from tests.cluster.single import install_kafka
 
 from .common import CORES, OUT, check_options, log, lto_build
 from .failover import DAMAGED, HANDOVERS, UNREACHABLE, Failover, first_record_ms
@@ -236,7 +237,7 @@ def main() -> int:
     if isinstance(comparison, Comparison) and UNREACHABLE in (
             comparison.options.scenarios or SCENARIOS):
         # Nothing can be downloaded afterwards.
-        install()
+        install_kafka()
         enter_private_namespaces()
     # Kafka keeps a file open for each replica.
     _, open_files = resource.getrlimit(resource.RLIMIT_NOFILE)

@@ -6,7 +6,7 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from tests.cluster.launch import install
+from tests.cluster.single import install_kafka
 
 from .common import OUT, ROOT
 from .matrix import CORELOG, KAFKA
@@ -22,7 +22,7 @@ SPREAD_LOAD = "open --rate 2000 --order random --connections 4 --record-size 1Ki
 
 def restart(runner: Runner, system: str) -> Values:
     """The load generator starts a broker of bench/rivals. Its log stays after a failure."""
-    install()
+    install_kafka()
     count = max(round(IDLE_PARTITIONS * min(runner.options.scale, 1)), 1)
     settings = runner.options.corelog_set if system == CORELOG else []
     os.environ |= {"BENCH_CORELOG": str(runner.binaries.get(system, "")),

@@ -45,10 +45,11 @@ from . import (
     slow_disks,
     upgrading,
 )
-from .launch import ARRANGEMENTS, NO_REBALANCE, Arrangement, Cluster, install
+from .launch import ARRANGEMENTS, NO_REBALANCE, Arrangement, Cluster
 from .migration import drill
 from .mirroring import cases as mirroring
-from .nodes import JARS, NEWEST_KAFKA, CorelogNode, kill_all
+from .nodes import JARS, NEWEST_KAFKA, CorelogNode
+from .single import install_kafka
 from .stage import SETTINGS, Options, Stage
 from .tiering import cases as tiering
 
@@ -251,7 +252,7 @@ def main() -> int:
             up(chosen)
         return 0
     if chosen.command != "manual":
-        install()  # before the network is gone
+        install_kafka()  # before the network is gone
     if chosen.command == "migration":
         drill.install(chosen.only)
     elif chosen.command == "mirror":
@@ -291,9 +292,6 @@ def on_signal(*_: object) -> None:
 
 
 if __name__ == "__main__":
-    try:
-        status = main()
-    finally:
-        kill_all()
+    status = main()
     sys.stdout.flush()
     os._exit(status)  # librdkafka's destructors would wait for the brokers

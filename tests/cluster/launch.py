@@ -1,10 +1,7 @@
 """Configures, formats and starts a cluster. Needs only Python's standard library."""
 
-import fcntl
 import os
 import re
-import subprocess
-import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NotRequired, Self, TypedDict
@@ -12,10 +9,7 @@ from typing import NotRequired, Self, TypedDict
 from tests.clients.suite.peer import Peer
 from tests.cluster.ports import free_port
 
-from . import CACHE, CLIENTS
 from .nodes import (
-    ARCHIVE,
-    JVM,
     USUAL_KAFKA,
     ApacheController,
     CorelogBroker,
@@ -28,6 +22,7 @@ from .nodes import (
     random_id,
 )
 from .security import ADMIN, AUTHORIZER, Security
+from .single import install_kafka
 
 
 class Arrangement(TypedDict):
@@ -199,7 +194,7 @@ class Cluster:
 
     def prepare(self) -> None:
         """Creates, configures and formats the nodes."""
-        install()
+        install_kafka(self.kafka)
         if self.is_combined:
             self.controllers = [self.new_broker(kind) for kind in self.kinds]
             for node in self.controllers:
@@ -345,46 +340,3 @@ class Cluster:
         self.tool_host.stop()
         for node in reversed(self.nodes):
             node.close()
-
-
-def install() -> None:
-    """Fetches the jars, and builds a class data archive, which halves a JVM's start."""
-    script = CLIENTS.parent.parent / "scripts/lib/client-tests.sh"
-    CACHE.mkdir(exist_ok=True)
-    with open(ARCHIVE.with_suffix(".lock"), "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        subprocess.run([script, CACHE, "jars", "java"], check=True)
-        if not ARCHIVE.exists() or ARCHIVE.stat().st_mtime < (CACHE / "jars.stamp").stat().st_mtime:
-            with tempfile.TemporaryDirectory() as directory:
-                ArchivingNode(1, Path(directory) / "node").run()
-
-
-class ArchivingNode(Node):
-    """A broker and controller in one JVM, which archives its classes when it exits."""
-
-    kind = "Apache Kafka"
-
-    def command(self) -> list[str]:
-        return [*JVM, "-Xmx256m", f"-XX:ArchiveClassesAtExit={ARCHIVE}", "-cp", f"{CACHE}/jars/*",
-                "kafka.Kafka", str(self.properties)]
-
-    def run(self) -> None:
-        controller = f"{self.host}:{self.port + 1}"
-        self.settings = JAVA | JAVA_BROKERS | {
-            "process.roles": "broker,controller",
-            "node.id": self.id,
-            "log.dirs": self.data,
-            "listeners": f"PLAINTEXT://{self.address},CONTROLLER://{controller}",
-            "controller.listener.names": "CONTROLLER",
-            "controller.quorum.voters": f"{self.id}@{controller}",
-        }
-        self.write_properties()
-        subprocess.run(
-            [*JVM, "-cp", f"{CACHE}/jars/*", "kafka.tools.StorageTool", "format",
-             "--cluster-id", random_id(), "--config", self.properties],
-            check=True, capture_output=True)
-        try:
-            self.start()
-            self.stop()
-        finally:
-            self.close()

@@ -22,6 +22,7 @@ from tests.cluster.ports import free_port
 from . import CACHE
 from .checks import check_exit
 from .machine import Disk, Link
+from .processes import spawn
 from .security import ADMIN, Security
 
 Settings = dict[str, object]
@@ -30,36 +31,41 @@ Settings = dict[str, object]
 START_S = 120
 STOP_S = 90
 
-ARCHIVE = CACHE / "cluster.jsa"
 JVM = [
     "java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Xlog:disable",
     "-Dorg.slf4j.simpleLogger.showDateTime=true",
     "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
 
-# The cache's folder with the jars of each release of Kafka. The archive is that of the usual one.
+# The cache's folder with the jars of each release of Kafka.
 USUAL_KAFKA, NEWEST_KAFKA = "4.3.1", "4.4.0"
 JARS = {USUAL_KAFKA: "jars", NEWEST_KAFKA: "reference-jars"}
 
-LAUNCHED: list[subprocess.Popen[bytes]] = []
+# A failed test's report shows their logs; see tests/conftest.py.
+LAUNCHED: dict["Node", None] = {}
 
 
-def kill_all() -> None:
-    """For the nodes that a signal has left behind, by interrupting their cluster's `close`."""
-    for process in LAUNCHED:
-        process.kill()
+def archive(kafka: str) -> Path:
+    """The class data archive of a release's jars, which `single.install_kafka` builds."""
+    return CACHE / f"{JARS[kafka]}.jsa"
 
 
 def java(heap: str, log_level: str, kafka: str = USUAL_KAFKA) -> list[str]:
     """The command of a JVM with Kafka's jars and the classes of tests/clients/java."""
-    archive = [f"-XX:SharedArchiveFile={ARCHIVE}"] if kafka == USUAL_KAFKA else []
     return [
-        *JVM, f"-Xmx{heap}", *archive, f"-Dorg.slf4j.simpleLogger.defaultLogLevel={log_level}",
+        *JVM, f"-Xmx{heap}", f"-XX:SharedArchiveFile={archive(kafka)}",
+        f"-Dorg.slf4j.simpleLogger.defaultLogLevel={log_level}",
         "-cp", f"{CACHE}/{JARS[kafka]}/*:{CACHE}/java"]
 
 
 def random_id() -> str:
     """An id in Kafka's format that no tool takes for an option."""
     return base64.urlsafe_b64encode(b"\x10" + uuid.uuid4().bytes[1:]).decode().rstrip("=")
+
+
+def write_meta(data: Path, cluster_id: str, node_id: int) -> None:
+    data.mkdir(parents=True, exist_ok=True)
+    (data / "meta.properties").write_text(
+        f"version=1\ncluster.id={cluster_id}\nnode.id={node_id}\ndirectory.id={random_id()}\n")
 
 
 class Node:
@@ -146,10 +152,10 @@ class Node:
         enter = self.link.enter if isinstance(self.link, Link) else []
         with open(self.log, "ab") as log:
             self.log_start = log.tell()
-            self.process = subprocess.Popen(
+            self.process = spawn(
                 [*enter, *self.wrapper, *self.command(), *self.flags], stdin=subprocess.DEVNULL,
                 stdout=log, stderr=log, env={**self.environment, "TZ": "UTC"})
-        LAUNCHED.append(self.process)
+        LAUNCHED[self] = None
 
     def output(self) -> str:
         """The log since the latest launch."""
@@ -202,7 +208,20 @@ class Node:
 
     def kill(self) -> None:
         self.send(signal.SIGKILL)
+        self.await_death()
+
+    def await_death(self) -> None:
+        """After a kill. With io_uring each shard's socket listens for some milliseconds more."""
         self.await_exit()
+        deadline = time.monotonic() + STOP_S
+        # A socket that closes resets a connection, while another may still accept the next. A reset
+        # that follows a FIN fails `connect` with EPIPE. A node behind a partition gives no answer.
+        with contextlib.suppress(OSError):
+            while True:
+                with contextlib.suppress(ConnectionResetError, BrokenPipeError):
+                    socket.create_connection((self.host, self.port), 1).close()
+                assert time.monotonic() < deadline, f"the port of {self} stays open"
+                time.sleep(0.005)
 
     def wipe(self) -> None:
         assert not self.is_running
@@ -227,9 +246,7 @@ class JavaBroker(Node):
 
     def format(self, cluster_id: str) -> None:
         """Writes the one file of `kafka-storage format` that a broker needs, without a JVM."""
-        self.data.mkdir(parents=True)
-        (self.data / "meta.properties").write_text(
-            f"version=1\ncluster.id={cluster_id}\nnode.id={self.id}\ndirectory.id={random_id()}\n")
+        write_meta(self.data, cluster_id, self.id)
 
 
 class CorelogNode(Node):
@@ -283,4 +300,4 @@ def kill_together(nodes: Sequence[Node]) -> None:
         for node in nodes:
             node.send(number)
     for node in nodes:
-        node.await_exit()
+        node.await_death()

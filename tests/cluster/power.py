@@ -24,8 +24,9 @@ from . import checks, machine
 from .admin import require, until
 from .client import LEDGER
 from .launch import ARRANGEMENTS, Cluster
-from .nodes import LAUNCHED, Node
+from .nodes import Node
 from .operating import corelog
+from .processes import spawn
 from .stage import Options, Stage
 from .voters import recovering_cleanly
 from .workload import Ledger
@@ -104,8 +105,7 @@ class RecordedDisk:
             path.write_bytes(b"")
         if shutil.which(RECORDER[0]) is None:
             raise Unsupported(f"needs {RECORDER[0]}")
-        recorder = self.recorder = subprocess.Popen(RECORDER, cwd=self.directory)
-        LAUNCHED.append(recorder)
+        recorder = self.recorder = spawn(RECORDER, cwd=self.directory)
 
         def is_exported() -> None:
             if recorder.poll() is not None:

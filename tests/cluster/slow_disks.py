@@ -14,7 +14,8 @@ from tests.clients.suite.report import Report
 from . import machine
 from .admin import require, until
 from .launch import ARRANGEMENTS
-from .nodes import LAUNCHED, Node, scrape
+from .nodes import Node, scrape
+from .processes import spawn
 from .remedies import await_finding, await_none
 from .stage import Options, Stage
 from .workload import Ledger
@@ -44,9 +45,8 @@ class SlowDisk:
         machine.run("truncate", "--size", str(DISK_BYTES), image)
         cleanup.callback(image.unlink)
         machine.run("mkfs.ext4", "-q", "-F", "-O", "^has_journal", image)
-        self.daemon = subprocess.Popen(DAEMON, cwd=directory, bufsize=0, stdin=subprocess.PIPE,
-                                       stdout=subprocess.DEVNULL)
-        LAUNCHED.append(self.daemon)
+        self.daemon = spawn(DAEMON, cwd=directory, bufsize=0, stdin=subprocess.PIPE,
+                            stdout=subprocess.DEVNULL)
         cleanup.enter_context(self.daemon)
         cleanup.callback(self.daemon.kill)
 

@@ -1,7 +1,6 @@
 """The applications of the drill. None is restarted, and an error that reaches one fails it."""
 
 import collections
-import subprocess
 import sys
 from collections.abc import Callable
 
@@ -13,7 +12,8 @@ from .. import checks
 from ..admin import PATIENCE_S, Admin, require, until
 from ..client import INDEXES, LEDGER, SPREAD_REPLICAS, Client, poll
 from ..launch import Cluster
-from ..nodes import LAUNCHED, java
+from ..nodes import java
+from ..processes import spawn
 from ..queues import Queue
 from ..workload import ABORT_EVERY, Ledger
 from .site import Site
@@ -156,11 +156,10 @@ class Applications:
         # Kafka 3.9 has no share groups.
         self.queues = [] if site.is_old else [Queue(admin, settings={"socket.timeout.ms": 60_000})]
         with open(self.log, "wb") as log:
-            self.streams = subprocess.Popen(
+            self.streams = spawn(
                 [*java("192m", "warn", site.kafka), "WordCount", site.bootstrap, "streams", WORDS,
                  COUNTS, *(f"{name}={value}" for name, value in settings.items())],
                 stdout=log, stderr=log)
-        LAUNCHED.append(self.streams)
         for client in (*self.clients, *self.queues):
             client.start()
 

@@ -12,7 +12,8 @@ from tests.clients.suite.report import say
 from ..admin import require, until
 from ..checking import expect_denied
 from ..client import LEDGER
-from ..nodes import LAUNCHED, Node
+from ..nodes import Node
+from ..processes import spawn
 from ..stage import Stage
 from . import state
 from .applications import Applications
@@ -49,10 +50,9 @@ class Operator:
 
     def launch(self, words: str) -> subprocess.Popen[bytes]:
         self.stage.note(f"corelog {words}")
-        LAUNCHED.append(subprocess.Popen(
+        return spawn(
             [self.site.binary, *words.split(), "-o", "json", *self.site.operator_flags()],
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE))
-        return LAUNCHED[-1]
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
     def run(self, words: str, status: int = 0) -> Any:
         command = self.launch(words)

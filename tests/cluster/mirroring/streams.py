@@ -1,7 +1,6 @@
 """An exactly-once Streams application is killed at the source, and counts on at the copy."""
 
 import contextlib
-import subprocess
 from collections.abc import Iterator
 
 from tests.cluster.logs import last_lines
@@ -10,7 +9,8 @@ from .. import checks
 from ..admin import EARLIEST, require, until
 from ..client import INDEXES, SPREAD_REPLICAS
 from ..migration.applications import COUNTS, WORDS, Transactions
-from ..nodes import LAUNCHED, NEWEST_KAFKA, java
+from ..nodes import NEWEST_KAFKA, java
+from ..processes import spawn
 from ..stage import Stage
 from . import logs
 from .applications import COMPACTED
@@ -31,11 +31,10 @@ def counting(stage: Stage, protocol: str) -> Iterator[None]:
     if protocol == "classic":
         settings["session.timeout.ms"] = 10_000
     with open(log, "wb") as output:
-        process = subprocess.Popen(
+        process = spawn(
             [*java("192m", "warn", NEWEST_KAFKA), "WordCount", stage.cluster.bootstrap, "streams",
              WORDS, COUNTS, *(f"{name}={value}" for name, value in settings.items())],
             stdout=output, stderr=output)
-    LAUNCHED.append(process)
     try:
         yield
     finally:
