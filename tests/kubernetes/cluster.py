@@ -1,4 +1,4 @@
-"""A Kubernetes cluster of three nodes, in the namespaces of `podman.enter`.
+"""A Kubernetes cluster of three nodes, in the namespaces of `podman.isolated`.
 
 Each node is a network and a mount namespace with a kubelet, a kube-proxy and a containerd. The
 control plane, the DNS server and the tests are on the bridge between the nodes.
@@ -118,7 +118,7 @@ def issue(home, name, names=(), subject=None):
 
 
 class Cluster:
-    """`images` are in podman's storage. The end of the script ends every process."""
+    """`images` are in podman's storage. The end of `podman.isolated` ends every process."""
 
     def __init__(self, prefix, images, logs):
         self.prefix, self.logs, self.home = prefix, logs, podman.scratch() / "kubernetes"
@@ -143,8 +143,8 @@ class Cluster:
 
     def spawn(self, name, *command, **options):
         with (self.logs / f"{name}.log").open("w") as log:
-            return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                    cwd=self.home, **options)
+            return subprocess.Popen(podman.supervised(*command), stdin=subprocess.DEVNULL,
+                                    stdout=log, stderr=log, cwd=self.home, **options)
 
     def export(self, images):
         pause = Path(shutil.which("catatonit"))
@@ -222,7 +222,7 @@ class Cluster:
                 "routes": [{"dst": "0.0.0.0/0"}]}}))
         script = NODE.format(name=name, home=home, logs=self.logs, address=NODES[name], zone=ZONE,
                              pods=PODS, images=" ".join(map(str, archives)))
-        self.spawn(name, "nsenter", f"--net=/run/netns/{name}", "unshare", "--mount", "--uts",
+        self.spawn(name, "nsenter", f"--net=/run/netns/{name}", "unshare", "--mount-proc", "--uts",
                    "bash", "-ec", script)
 
     def add_volumes(self, namespace, count):

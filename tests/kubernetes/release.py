@@ -3,6 +3,7 @@
 import contextlib
 import json
 import re
+import ssl
 import subprocess
 import threading
 import time
@@ -10,7 +11,7 @@ import time
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from tests.kubernetes.cluster import DEADLINE, create, get, kubectl, until
+from tests.kubernetes.cluster import DEADLINE, create, get, issue, kubectl, until
 from tests.kubernetes.tools import CHART
 from tests.package.podman import call
 
@@ -134,7 +135,7 @@ def release(cluster, namespace, name="logs"):
     try:
         yield one
     except (AssertionError, KafkaException, subprocess.TimeoutExpired):
-        (cluster.logs / f"failed-{namespace}.log").write_text(one.describe())
+        print(one.describe())
         raise
     finally:
         one.helm("uninstall", name, "--ignore-not-found")
@@ -142,6 +143,16 @@ def release(cluster, namespace, name="logs"):
         one.kubectl("delete", "pods", "--all", "--grace-period=1")
         kubectl("delete", "namespace", namespace)
         cluster.remove_volumes()
+
+
+def certify(site, *names):
+    """Puts a new certificate for the nodes into the Secret `tls`, and returns its DER form."""
+    home = site.cluster.home
+    own = [f"DNS:*.{site.name}-nodes.{site.namespace}.svc", f"DNS:{site.service}"]
+    keystore = issue(home, "corelog", [*own, *names])
+    site.secret("tls", {"tls-combined.pem": keystore.read_text(),
+                        "ca.crt": (home / "ca.crt").read_text()})
+    return ssl.PEM_cert_to_DER_cert((home / "corelog.crt").read_text())
 
 
 class Ledger:

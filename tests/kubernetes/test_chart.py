@@ -1,13 +1,14 @@
-"""What the chart renders and refuses, and what its scripts do. Needs only Helm."""
+"""What the chart renders and refuses. Needs only Helm."""
 
 import json
 import re
 import subprocess
-import sys
 import tomllib
 
-from tests.kubernetes import mocked, tools
-from tests.package.common import run, run_tests
+import pytest
+
+from tests.kubernetes import tools
+from tests.package.common import run
 
 TLS = {"tlsSecret": "tls"}
 EVERYTHING = {
@@ -70,61 +71,49 @@ def stateful_set(values):
     return done.stdout
 
 
-def the_chart_passes_lint():
-    for values in {}, EVERYTHING, {"nodes": 1, "controllers": 1}:
-        for command in ("lint", "--strict"), ("template", "logs"):
-            done = helm(*command, values=values)
-            assert done.returncode == 0, done.stdout
+@pytest.mark.parametrize("values", [{}, EVERYTHING, {"nodes": 1, "controllers": 1}],
+                         ids=["defaults", "everything", "one-node"])
+def test_the_chart_passes_lint(values):
+    for command in ("lint", "--strict"), ("template", "logs"):
+        done = helm(*command, values=values)
+        assert done.returncode == 0, done.stdout
 
 
-def wrong_values_are_refused():
-    for values, reason in REFUSED:
-        done = helm("template", "logs", values=values)
-        assert done.returncode == 1 and reason in done.stdout, f"{values}: {done.stdout[:500]}"
+@pytest.mark.parametrize(("values", "reason"), REFUSED, ids=[reason for _, reason in REFUSED])
+def test_wrong_values_are_refused(values, reason):
+    done = helm("template", "logs", values=values)
+    assert done.returncode == 1 and reason in done.stdout, f"{values}: {done.stdout[:500]}"
 
 
-def settings_become_variables():
+def test_settings_become_variables():
     text = stateful_set({"settings": {name: value for name, value, _, _ in VARIABLES}})
     for _, _, variable, value in VARIABLES:
         assert re.findall(rf"- name: {variable}\n +value: (.*)", text) == [value], variable
 
 
-def scaling_restarts_no_pod():
+def test_scaling_restarts_no_pod():
     three, nine = (stateful_set(EVERYTHING | {"nodes": nodes}) for nodes in (3, 9))
     assert three.replace("replicas: 3\n", "replicas: 9\n") == nine
 
 
-def installs_run_both_hooks():
+def test_installs_run_both_hooks():
     text = helm("template", "logs", values={}).stdout
     assert set(re.findall(r"helm.sh/hook: (.*)", text)) == {
         f"{when}-install,{when}-upgrade,{when}-rollback" for when in ("pre", "post")}
 
 
-def a_pod_has_time_to_catch_up():
+def test_a_pod_has_time_to_catch_up():
     for values, seconds in ({}, 60), ({"minReadySeconds": 0}, 0):
         assert f"\n  minReadySeconds: {seconds}\n" in stateful_set(values)
 
 
-def the_chart_has_the_version_of_the_workspace():
+def test_the_chart_has_the_version_of_the_workspace():
     cargo = tomllib.loads((tools.ROOT / "Cargo.toml").read_text())
     found = re.findall(r"^(?:appV|v)ersion: (.*)", (tools.CHART / "Chart.yaml").read_text(), re.M)
     assert found == [cargo["workspace"]["package"]["version"]] * 2, f"Chart.yaml has {found}"
 
 
-def the_manifest_is_current():
+def test_the_manifest_is_current():
     generate = tools.MANIFEST.with_name("generate")
     text = run("env", f"HELM={tools.helm()}", generate)
     assert text == tools.MANIFEST.read_text(), f"run {generate} > {tools.MANIFEST}"
-
-
-sys.exit(run_tests([
-    the_chart_passes_lint,
-    wrong_values_are_refused,
-    settings_become_variables,
-    scaling_restarts_no_pod,
-    installs_run_both_hooks,
-    a_pod_has_time_to_catch_up,
-    *mocked.TESTS,
-    the_chart_has_the_version_of_the_workspace,
-    the_manifest_is_current,
-]))

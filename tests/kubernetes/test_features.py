@@ -9,11 +9,15 @@ import secrets
 import socket
 import ssl
 
+import pytest
 from confluent_kafka import Producer
 
 from tests.kubernetes.cluster import HOST, NODES, ZONE, create, issue, kubectl, until
-from tests.kubernetes.release import release
+from tests.kubernetes.release import certify, release
+from tests.kubernetes.tools import minio
 from tests.package.podman import call
+
+pytestmark = [pytest.mark.soak, pytest.mark.xdist_group("kubernetes")]
 
 SERVICES = {"registry": True, "rest": True, "console": True}
 ROUTES = {8081: "/subjects", 8082: "/topics", 8080: "/api/jobs"}
@@ -31,16 +35,6 @@ def request(host, port, path, context=None, login=None):
         raise AssertionError(f"{host}:{port}: {error}") from error
     finally:
         link.close()
-
-
-def certify(site, *names):
-    """Puts a new certificate for the nodes into the Secret `tls`, and returns its DER form."""
-    home = site.cluster.home
-    own = [f"DNS:*.{site.name}-nodes.{site.namespace}.svc", f"DNS:{site.service}"]
-    keystore = issue(home, "corelog", [*own, *names])
-    site.secret("tls", {"tls-combined.pem": keystore.read_text(),
-                        "ca.crt": (home / "ca.crt").read_text()})
-    return ssl.PEM_cert_to_DER_cert((home / "corelog.crt").read_text())
 
 
 def errors_of_a_write(client, topic):
@@ -61,7 +55,7 @@ def advertised(client):
     return {node: (broker.host, broker.port) for node, broker in brokers.items()}
 
 
-def sasl_guards_clients_services_and_node_ports(cluster):
+def test_sasl_guards_clients_services_and_node_ports(cluster):
     passwords = {"admin": secrets.token_hex(8), "shop": 'a "$(b), c'}
     trust = ssl.create_default_context(cafile=cluster.home / "ca.crt")
     addresses = [f"IP:{address}" for address in NODES.values()]
@@ -134,7 +128,7 @@ def add_balancers(site):
     site.cluster.hosts.write_text(hosts)
 
 
-def an_open_cluster_gets_certificates_and_load_balancers(cluster):
+def test_an_open_cluster_gets_certificates_and_load_balancers(cluster):
     with release(cluster, "certificates") as site:
         site.deploy(services=SERVICES)
         site.settle()
@@ -166,7 +160,7 @@ def an_open_cluster_gets_certificates_and_load_balancers(cluster):
         earlier.verify()
 
 
-def replicas_span_racks_and_every_node_is_scraped(cluster):
+def test_replicas_span_racks_and_every_node_is_scraped(cluster):
     # Without the Prometheus Operator, only the names of its resource are known.
     create({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
             "metadata": {"name": "servicemonitors.monitoring.coreos.com"},
@@ -200,9 +194,9 @@ def zone_of(pod):
     return node["metadata"]["labels"][ZONE]
 
 
-def records_move_to_the_object_store(cluster):
+def test_records_move_to_the_object_store(cluster):
     key, secret, endpoint = secrets.token_hex(10), secrets.token_hex(20), f"http://{HOST}:9000"
-    command = cluster.minio, "server", "--address", f"{HOST}:9000", "minio"
+    command = minio(), "server", "--address", f"{HOST}:9000", "minio"
     store = cluster.spawn("minio", *command, env={
         "HOME": str(cluster.home), "PATH": os.environ["PATH"], "MINIO_ROOT_USER": key,
         "MINIO_ROOT_PASSWORD": secret, "MINIO_UPDATE": "off", "MINIO_CALLHOME_ENABLE": "off",
@@ -226,11 +220,3 @@ def records_move_to_the_object_store(cluster):
             until(is_uploaded)
         assert list(cluster.home.glob("minio/logs/site/*/*/*.log"))
     store.kill()
-
-
-TESTS = [
-    sasl_guards_clients_services_and_node_ports,
-    an_open_cluster_gets_certificates_and_load_balancers,
-    replicas_span_racks_and_every_node_is_scraped,
-    records_move_to_the_object_store,
-]

@@ -93,7 +93,7 @@ def cluster(early, late=None, change=0):
         yield home
 
 
-def a_stopping_pod_waits_for_its_peers():
+def test_a_stopping_pod_waits_for_its_peers():
     pod = pod_of(rendered({})["logs"])
     [container] = pod["containers"]
     command = container["lifecycle"]["preStop"]["exec"]["command"]
@@ -145,7 +145,7 @@ def may_schedule(pod, node, zone, placed, zones):
     return True
 
 
-def pods_return_to_their_zones_and_controllers_are_spread():
+def test_pods_return_to_their_zones_and_controllers_are_spread():
     own = {"weight": 1, "podAffinityTerm": {"topologyKey": "own"}}
     preferred = "preferredDuringSchedulingIgnoredDuringExecution"
     for controllers, racks, layout, full in ((3, {}, "abcab", "ac"), (5, {}, "abcabcc", "a"),
@@ -178,7 +178,7 @@ def before(home, values, stateful_set):
                         KUBERNETES_SERVICE_PORT="443"))
 
 
-def an_upgrade_keeps_no_controller_from_its_volume():
+def test_an_upgrade_keeps_no_controller_from_its_volume():
     for racks, most, remedy in ("abc", 0, ""), ("aba", 0, "maxControllers=2"), ("aba", 2, ""):
         with cluster((0, status(racks=racks))) as home:
             done = before(home, {"racks": {"enabled": True, "maxControllers": most}},
@@ -186,7 +186,7 @@ def an_upgrade_keeps_no_controller_from_its_volume():
         assert done.returncode == bool(remedy) and remedy in done.stderr, done.stderr
 
 
-def no_size_pins_a_minimum_and_shrinking_needs_none():
+def test_no_size_pins_a_minimum_and_shrinking_needs_none():
     for nodes in 1, 2, 3:
         [container] = pod_of(rendered({"nodes": nodes, "controllers": 1})["logs"])["containers"]
         assert "CORELOG_MIN_INSYNC_REPLICAS" not in {one["name"] for one in container["env"]}
@@ -218,7 +218,7 @@ def project(home, pod, secret):
     (mount / "new").rename(mount / "..data")
 
 
-def the_first_hook_needs_no_secret_and_hooks_have_a_deadline():
+def test_the_first_hook_needs_no_secret_and_hooks_have_a_deadline():
     specs = rendered(TLS)
     with cluster((1, "")) as home:
         project(home, pod_of(specs["logs-before"]), None)
@@ -227,7 +227,7 @@ def the_first_hook_needs_no_secret_and_hooks_have_a_deadline():
     assert all(specs[f"logs-{hook}"]["activeDeadlineSeconds"] for hook in ("before", "after"))
 
 
-def a_node_follows_its_secret_in_either_form():
+def test_a_node_follows_its_secret_in_either_form():
     pod = pod_of(rendered(TLS | {"dnsCacheSeconds": 0})["logs"])
     [container] = pod["containers"]
     with cluster((0, "")) as home:
@@ -259,20 +259,9 @@ def a_node_follows_its_secret_in_either_form():
                 os.killpg(node.pid, signal.SIGKILL)
 
 
-def openshift_assigns_the_group():
+def test_openshift_assigns_the_group():
     openshift = ["--api-versions=security.openshift.io/v1"]
     for values, flags, group in (({}, [], 9092), ({}, openshift, None),
                                  ({"podSecurityContext": {"fsGroup": 7}}, openshift, 7)):
         for name, spec in rendered(values, *flags).items():
             assert pod_of(spec)["securityContext"].get("fsGroup") == group, name
-
-
-TESTS = [
-    a_stopping_pod_waits_for_its_peers,
-    pods_return_to_their_zones_and_controllers_are_spread,
-    an_upgrade_keeps_no_controller_from_its_volume,
-    no_size_pins_a_minimum_and_shrinking_needs_none,
-    the_first_hook_needs_no_secret_and_hooks_have_a_deadline,
-    a_node_follows_its_secret_in_either_form,
-    openshift_assigns_the_group,
-]

@@ -2,19 +2,21 @@
 
 import threading
 
+import pytest
 from confluent_kafka import Consumer, TopicPartition
 
 from tests.kubernetes.cluster import until
-from tests.kubernetes.features import certify
-from tests.kubernetes.release import release
+from tests.kubernetes.release import certify, release
 from tests.kubernetes.tools import MANIFEST
+
+pytestmark = [pytest.mark.soak, pytest.mark.xdist_group("kubernetes")]
 
 
 def replicas(site):
     return [node["replicas"] for node in until(site.status)["nodes"]]
 
 
-def brokers_join_and_leave_without_losing_a_replica(cluster):
+def test_brokers_join_and_leave_without_losing_a_replica(cluster):
     with release(cluster, "brokers") as site:
         site.deploy()
         site.settle()
@@ -51,7 +53,7 @@ def brokers_join_and_leave_without_losing_a_replica(cluster):
         assert site.uids() == first
 
 
-def no_broker_leaves_while_its_replicas_cannot_move(cluster):
+def test_no_broker_leaves_while_its_replicas_cannot_move(cluster):
     with release(cluster, "stuck") as site:
         site.deploy(nodes=4)
         site.settle(4)
@@ -79,7 +81,7 @@ def no_broker_leaves_while_its_replicas_cannot_move(cluster):
             site.settle(4)
 
 
-def voters_join_and_leave(cluster):
+def test_voters_join_and_leave(cluster):
     with release(cluster, "voters") as site:
         site.deploy(nodes=4)
         site.settle(4)
@@ -94,7 +96,7 @@ def voters_join_and_leave(cluster):
         ledger.never_lacked_replicas()
 
 
-def one_node_grows_to_three(cluster):
+def test_one_node_grows_to_three(cluster):
     with release(cluster, "one") as site:
         site.deploy(nodes=1, controllers=1)
         site.settle(1, 1)
@@ -123,7 +125,7 @@ def one_node_grows_to_three(cluster):
             site.settle(3, 1)
 
 
-def installs_over_pods_and_volumes_are_guarded(cluster):
+def test_installs_over_pods_and_volumes_are_guarded(cluster):
     with release(cluster, "installs", "corelog") as site:
         site.kubectl("apply", "--filename", MANIFEST)
         site.settle()
@@ -148,7 +150,7 @@ def installs_over_pods_and_volumes_are_guarded(cluster):
         ledger.verify()
 
 
-def scaling_by_hand_and_a_deleted_stateful_set_lose_nothing(cluster):
+def test_scaling_by_hand_and_a_deleted_stateful_set_lose_nothing(cluster):
     with release(cluster, "manual") as site:
         site.deploy(nodes=4)
         site.settle(4)
@@ -166,13 +168,3 @@ def scaling_by_hand_and_a_deleted_stateful_set_lose_nothing(cluster):
             site.settle(3)
             assert replicas(site) == [6, 6, 6] and site.uids().items() < first.items()
         ledger.never_lacked_replicas()
-
-
-TESTS = [
-    brokers_join_and_leave_without_losing_a_replica,
-    no_broker_leaves_while_its_replicas_cannot_move,
-    voters_join_and_leave,
-    one_node_grows_to_three,
-    installs_over_pods_and_volumes_are_guarded,
-    scaling_by_hand_and_a_deleted_stateful_set_lose_nothing,
-]

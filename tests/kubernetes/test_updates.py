@@ -4,12 +4,15 @@ import json
 import re
 import time
 
+import pytest
+
 from tests.kubernetes.cluster import until
 from tests.kubernetes.release import release
 from tests.kubernetes.tools import MANIFEST
-from tests.package.podman import CHECKOUT, call
+from tests.package.podman import CHECKOUT, EARLIER, call
 
-EARLIER = "0dccbc55"
+pytestmark = [pytest.mark.soak, pytest.mark.xdist_group("kubernetes")]
+
 # Several periods of the readiness probe.
 HOLD_S = 30
 
@@ -29,7 +32,7 @@ def holds(condition):
         time.sleep(2)
 
 
-def an_update_waits_for_slow_followers(cluster):
+def test_an_update_waits_for_slow_followers(cluster):
     with release(cluster, "rolling") as site:
         site.deploy("--wait", settings={"replica.fetch.max.bytes": 8192})
         site.settle()
@@ -54,7 +57,7 @@ def an_update_waits_for_slow_followers(cluster):
         assert re.search("536870912|512MiB", site.corelog("config get broker 0 log.segment.bytes"))
 
 
-def a_wrong_setting_stops_one_pod_until_the_rollback(cluster):
+def test_a_wrong_setting_stops_one_pod_until_the_rollback(cluster):
     with release(cluster, "rollback") as site:
         site.deploy()
         site.settle()
@@ -68,7 +71,7 @@ def a_wrong_setting_stops_one_pod_until_the_rollback(cluster):
         assert [site.uids()[node] == first[node] for node in range(3)] == [True, True, False]
 
 
-def a_second_update_waits_for_the_pod_that_the_first_has_stopped(cluster):
+def test_a_second_update_waits_for_the_pod_that_the_first_has_stopped(cluster):
     with release(cluster, "second") as site:
         site.deploy("--wait")
         site.settle()
@@ -82,7 +85,7 @@ def a_second_update_waits_for_the_pod_that_the_first_has_stopped(cluster):
         ledger.never_lacked_replicas()
 
 
-def failed_peers_leave_a_pod_ready_and_all_pods_restart(cluster):
+def test_failed_peers_leave_a_pod_ready_and_all_pods_restart(cluster):
     with release(cluster, "failures") as site:
         site.deploy()
         cluster_id = site.settle()["cluster_id"]
@@ -112,7 +115,7 @@ def failed_peers_leave_a_pod_ready_and_all_pods_restart(cluster):
                 ledger.progresses()
 
 
-def the_manifest_of_an_earlier_release_is_updated_and_adopted(cluster):
+def test_the_manifest_of_an_earlier_release_is_updated_and_adopted(cluster):
     earlier = call("git", "-C", CHECKOUT, "show", f"{EARLIER}:{MANIFEST.relative_to(CHECKOUT)}")
     with release(cluster, "earlier", "corelog") as site:
         earlier = earlier.replace("image: corelog", f"image: corelog:{EARLIER}")
@@ -134,12 +137,3 @@ def the_manifest_of_an_earlier_release_is_updated_and_adopted(cluster):
             site.settle(4)
         ledger.never_lacked_replicas()
         assert first < claims() and pods.items() < site.uids().items()
-
-
-TESTS = [
-    an_update_waits_for_slow_followers,
-    a_wrong_setting_stops_one_pod_until_the_rollback,
-    a_second_update_waits_for_the_pod_that_the_first_has_stopped,
-    failed_peers_leave_a_pod_ready_and_all_pods_restart,
-    the_manifest_of_an_earlier_release_is_updated_and_adopted,
-]

@@ -1,12 +1,12 @@
 """Helm and the programs of Kubernetes, from conda-forge."""
 
-import contextlib
+import functools
 import shutil
 from pathlib import Path
 
 from installer import ROOT, Installer
 
-from tests.package.common import Skipped
+from tests.clients.python.protocol import Unsupported
 
 CHART = ROOT / "packaging/helm/corelog"
 MANIFEST = ROOT / "packaging/kubernetes/corelog.yaml"
@@ -17,12 +17,13 @@ VERSIONS = {"1.34.3": "4.2.0", "1.29.4": "3.19.0"}
 
 def install(name, *pins):
     if not shutil.which("micromamba"):
-        raise Skipped(f"needs micromamba, which installs {name} from conda-forge")
+        raise Unsupported(f"needs micromamba, which installs {name} from conda-forge")
     return Installer(HOME).install(name, " ".join(pins), lambda directory: [
         "micromamba", "create", "--yes", "--quiet", "--prefix", directory,
         "--override-channels", "--channel", "conda-forge", *pins])
 
 
+@functools.cache
 def helm():
     pin = f"kubernetes-helm={next(iter(VERSIONS.values()))}"
     return Path(shutil.which("helm") or install("helm", pin) / "bin/helm")
@@ -37,9 +38,3 @@ def kubernetes(version):
 
 def minio():
     return Installer(ROOT / "tests/clients/.cache/stack").conda("minio-server") / "bin/minio"
-
-
-if __name__ == "__main__":
-    # The tests that need Helm say why they are skipped.
-    with contextlib.suppress(Skipped):
-        helm()

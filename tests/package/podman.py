@@ -1,11 +1,11 @@
 """Podman with storage, networks and cgroups of its own, and the image of the Dockerfile.
 
-    podman.enter()                                    # first: it runs the script again
-    podman.build("corelog", podman.pack(binaries))
-    podman.run("run", "--detach", "--name=n", "corelog")
+    with podman.isolated():
+        podman.build("corelog", podman.pack(binaries))
+        podman.run("run", "--detach", "--name=n", "corelog")
 
 Nothing is pulled: debootstrap makes the base image. Only builds reach the machine's network. No
-container outlives the script. Health checks have no timer, since podman takes that from systemd.
+container outlives the tests. Health checks have no timer, since podman takes that from systemd.
 """
 
 import contextlib
@@ -15,12 +15,13 @@ import os
 import re
 import resource
 import shutil
-import signal
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
+from unittest import mock
+
+from tests.clients.python.protocol import Unsupported
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "corelog")
@@ -28,7 +29,11 @@ SUITE = re.search(r"BASE_IMAGE=debian:(\w+)", (CHECKOUT / "Dockerfile").read_tex
 BASE = f"localhost/debian:{SUITE}"
 CGROUPS = Path("/sys/fs/cgroup")
 OUTER_NETWORK = Path("/run/outer-network")
-CLONE_NEWCGROUP, CLONE_NEWNET = 0x0200_0000, 0x4000_0000
+CLONE_FS, CLONE_NEWNS, CLONE_NEWCGROUP = 0x200, 0x2_0000, 0x0200_0000
+CLONE_NEWIPC, CLONE_NEWNET = 0x0800_0000, 0x4000_0000
+LIBC = ctypes.CDLL(None, use_errno=True)
+# The release from which the soak upgrades.
+EARLIER = "0dccbc55"
 DEADLINE = 600
 # Podman's defaults may exceed the machine's. A container with a `--ulimit` must repeat these.
 LIMITS = ["nofile={0}:{0}".format(resource.getrlimit(resource.RLIMIT_NOFILE)[1]), "nproc=4096:4096"]
@@ -67,7 +72,7 @@ def call(*command, input="", check=True, timeout=DEADLINE):
 
 
 def run(*arguments, **options):
-    return call("podman", *arguments, **options)
+    return call(*command_of(*arguments), **options)
 
 
 def scratch():
@@ -75,44 +80,104 @@ def scratch():
     return Path(os.environ["PODMAN_SCRATCH"])
 
 
-def enter():
-    """Returns in new namespaces, with the image BASE. Exits if no container can run here."""
-    if "PODMAN_SCRATCH" not in os.environ:
-        if os.geteuid() != 0 or call("unshare", "--mount", "--net", "--pid", "true", check=False):
-            skip("they need root and namespaces")
-        if not shutil.which("dpkg"):
-            skip("the tools are Debian's")
-        call(CHECKOUT / "tests/package/need-podman", timeout=None)
-        base_archive()
-        sys.exit(supervise())
+def init_namespace(kind):
+    return f"/proc/{os.environ['PODMAN_INIT']}/ns/{kind}"
+
+
+def supervised(*command):
+    """The command under the init process of `isolated`. It dies with the process that runs it."""
+    return ["nsenter", f"--pid={init_namespace('pid_for_children')}",
+            "setpriv", "--pdeathsig=KILL", *command]
+
+
+def beside_podman(*command):
+    """The command with podman's mounts and process ids."""
+    return ["nsenter", f"--pid={init_namespace('pid_for_children')}",
+            f"--mount={init_namespace('mnt')}", *command]
+
+
+def command_of(*arguments):
+    return beside_podman("podman", *arguments)
+
+
+@contextlib.contextmanager
+def required():
+    """With REQUIRE_CONTAINERS, a machine that cannot run containers fails the tests."""
     try:
-        isolate()
-        run("import", base_archive(), BASE)
-        run("run", "--rm", BASE, "true")
-    except (AssertionError, OSError) as error:
-        skip(str(error).strip().splitlines()[-1])
+        yield
+    except Unsupported as why:
+        assert not os.environ.get("REQUIRE_CONTAINERS"), why
+        raise
 
 
-def skip(reason):
-    if os.environ.get("REQUIRE_CONTAINERS"):
-        sys.exit(f"FAILED containers: {reason}")
-    print(f"skipped containers: {reason}\n0 passed, 0 failed, 1 skipped")
-    sys.exit()
+def need(*packages):
+    """Installs podman, the base image, and Debian's packages that are named like their command."""
+    if os.geteuid() != 0 or call("unshare", "--mount", "--net", "--pid", "true", check=False):
+        raise Unsupported("containers need root and namespaces")
+    if not shutil.which("dpkg"):
+        raise Unsupported("the tools for containers are Debian's")
+    call(CHECKOUT / "tests/package/need-podman", *packages, timeout=None)
+    base_archive()
 
 
-def supervise():
-    """Runs this script under an init process, whose end kills every container."""
-    (CHECKOUT / "target").mkdir(exist_ok=True)
-    home = Path(tempfile.mkdtemp(prefix="podman.", dir=CHECKOUT / "target"))
-    command = ["unshare", "--mount-proc", "--ipc", "--pid", "--fork", "--kill-child"]
-    command += ["catatonit", "--", *sys.orig_argv]
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    try:
-        return subprocess.call(command, env=os.environ | {"PODMAN_SCRATCH": str(home)})
-    finally:
+def earlier_binary():
+    return Path(call(CHECKOUT / "scripts/lib/build-commit", EARLIER, timeout=None).strip())
+
+
+@contextlib.contextmanager
+def isolated():
+    """Moves this thread into new namespaces, where podman has the image BASE. `need` comes first.
+
+    The threads and processes that it starts meanwhile are in there too.
+    """
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(mock.patch.dict(os.environ))
+        home = Path(tempfile.mkdtemp(prefix="podman.", dir=(CHECKOUT / "target").resolve()))
+        os.environ["PODMAN_SCRATCH"] = str(home)
+        stack.callback(call, "rm", "-rf", "--one-file-system", home)
         for _, _, parent in hierarchies():
-            remove_cgroup(parent / home.name)
-        call("rm", "-rf", "--one-file-system", home)
+            stack.callback(leave_cgroup, parent / home.name)
+        stack.enter_context(returning("mnt", "net", "ipc", "cgroup"))
+        with required():
+            try:
+                isolate()
+                stack.enter_context(init_process())
+                run("import", base_archive(), BASE)
+                run("run", "--rm", BASE, "true")
+            except (AssertionError, OSError) as error:
+                raise Unsupported(str(error).strip().splitlines()[-1]) from error
+        yield
+
+
+@contextlib.contextmanager
+def returning(*kinds):
+    """At the end, this thread returns to its present namespaces of these kinds."""
+    directory = Path.cwd()
+    with contextlib.ExitStack() as stack:
+        files = [stack.enter_context(open(f"/proc/thread-self/ns/{kind}")) for kind in kinds]
+        try:
+            yield
+        finally:
+            enter(files)
+            os.chdir(directory)
+
+
+def enter(namespaces):
+    """Moves this thread into the namespaces of these open files."""
+    unshare(CLONE_FS)
+    for file in namespaces:
+        assert LIBC.setns(file.fileno(), 0) == 0, f"{file.name}: {os.strerror(ctypes.get_errno())}"
+
+
+@contextlib.contextmanager
+def init_process():
+    """Its end kills every container. It ends with its input, so also when the tests are killed."""
+    command = ["unshare", "--mount-proc", "--pid", "--fork", "--kill-child", "catatonit", "--",
+               "sh", "-c", "echo ready && exec cat"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as init:
+        assert init.stdout.readline(), "the init process has not started"
+        os.environ["PODMAN_INIT"] = str(init.pid)
+        yield
 
 
 def hierarchies():
@@ -127,8 +192,10 @@ def hierarchies():
                 yield Path(point), ["-t", kind], Path(point + path)
 
 
-def remove_cgroup(root):
-    """Waits for the killed processes to leave."""
+def leave_cgroup(root):
+    """Removes it, once the killed processes have left too."""
+    if root.exists():
+        (root.parent / "cgroup.procs").write_text("0")
     deadline = time.monotonic() + 60
     while root.exists() and time.monotonic() < deadline:
         for directory, _, _ in os.walk(root, topdown=False):
@@ -138,7 +205,7 @@ def remove_cgroup(root):
 
 
 def unshare(flags):
-    assert ctypes.CDLL(None).unshare(flags) == 0, f"unshare({flags:#x}) has failed"
+    assert LIBC.unshare(flags) == 0, f"unshare({flags:#x}) has failed"
 
 
 def nest_cgroups():
@@ -163,6 +230,8 @@ def nest_cgroups():
 
 
 def isolate():
+    unshare(CLONE_NEWNS | CLONE_NEWIPC)
+    call("mount", "--make-rprivate", "/")
     resolver = Path("/etc/resolv.conf").resolve()
     servers = resolver.read_text()
     for path in "/run", "/dev/shm", "/var/lib/containers":
@@ -172,7 +241,7 @@ def isolate():
         resolver.write_text(servers)
     nest_cgroups()
     OUTER_NETWORK.touch()
-    call("mount", "--bind", f"/proc/{os.getpid()}/ns/net", OUTER_NETWORK)
+    call("mount", "--bind", "/proc/self/ns/net", OUTER_NETWORK)
     unshare(CLONE_NEWNET)
     call("ip", "link", "set", "lo", "up")
     for variable, text in ("CONTAINERS_CONF", ENGINE), ("CONTAINERS_STORAGE_CONF", STORAGE):
@@ -202,8 +271,8 @@ def base_archive():
 
 def build_context(tag, context, *options, **arguments):
     """Builds the Dockerfile in `context` on the machine's network, with build arguments."""
-    command = ["nsenter", f"--net={OUTER_NETWORK}", "podman", "build", "--tag", tag, *options]
-    command += ["--network=host", "--pull=never", "--format=docker", *ULIMITS]
+    command = beside_podman("nsenter", f"--net={OUTER_NETWORK}", "podman", "build", "--tag", tag)
+    command += [*options, "--network=host", "--pull=never", "--format=docker", *ULIMITS]
     command += [f"--build-arg={name}={value}" for name, value in arguments.items()]
     return call(*command, context, timeout=None)
 
