@@ -9,7 +9,7 @@ use corelog_core::id::{Offset, ShardId, TopicPartition};
 use corelog_core::io::effect::{Effects, Notice};
 use corelog_core::io::notice::remote::{RemoteNotice, Stall};
 use corelog_core::io::request::{DeletedRange, Deletion};
-use corelog_core::log::{Log, Tiers};
+use corelog_core::log::Log;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::name::TRANSACTION_STATE;
 use corelog_core::metadata::record::BrokerId;
@@ -111,8 +111,8 @@ fn diverged(notice: &Notice) -> Option<TopicPartition> {
 impl View {
     fn of(log: &Log) -> View {
         View {
-            start: Tiers(log).log_start(),
-            local: Tiers(log).local_start(),
+            start: log.log_start(),
+            local: log.local_start(),
             committed: log.high_watermark_offset().min(log.watermarks().durable().offset),
             end: log.watermarks().end(),
             version: log.version(),
@@ -363,7 +363,7 @@ fn lag((log, role): (&Log, Role), history: &History, has_backups: bool) -> Optio
     // Without uploads, the store may never reach a follower's local start.
     let is_beyond = is_set(configs, COPY_DISABLE)
         && matches!(role, Role::Follower { .. })
-        && Tiers(log).known_start().is_none();
+        && log.known_start().is_none();
     if start < local && !is_beyond && (!is_tiered || listed.start > start || listed.end < local) {
         return Some(format!("{start}..{local} is not local, and {listed:?} is listed"));
     }

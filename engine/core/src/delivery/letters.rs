@@ -13,8 +13,8 @@ use crate::id::Offset;
 use crate::io::context::Context;
 use crate::io::message::Message;
 use crate::io::share::{DeadLetters, DeadRange};
-use crate::log::{Log, Tiers, overlapping};
-use crate::partition::{Partitions, RemoteState};
+use crate::log::{Log, overlapping};
+use crate::partition::Partitions;
 use crate::producer::AbortedTransaction;
 use crate::remote::object::Index;
 
@@ -47,12 +47,12 @@ impl Delivery {
             return;
         }
         let Some(Ok(log)) = queue.slot.map(|slot| partitions.storage().log(slot)) else { return };
-        let deleted = Some(Tiers(log).log_start()).filter(|start| first < *start);
+        let deleted = Some(log.log_start()).filter(|start| first < *start);
         let run = if config.copies_record { queue.cache.find(first) } else { None };
         // Without a batch up to the readable end, compaction has removed the records.
         let is_removed =
             first < queue.readable && queue.reads.barren == Some((first, queue.readable));
-        let remote = RemoteState(partitions).reads().filter(|_| first < Tiers(log).local_start());
+        let remote = partitions.remote_reads().filter(|_| first < log.local_start());
         let (end, index) = remote.and_then(|reads| reads.index_at(log.partition(), first)).unzip();
         // Only the index tells that a remote record is committed, and a read brings it back.
         let lacks_index = remote.is_some() && index.is_none() && !queue.config.is_read_committed;
@@ -129,7 +129,7 @@ fn aborted_in(
         Some(index) => (start, index.aborted(offsets).collect()),
         None => {
             let aborted = overlapping(log.aborted_from(start), end).copied().collect();
-            (start.max(Tiers(log).local_start()), aborted)
+            (start.max(log.local_start()), aborted)
         }
     }
 }

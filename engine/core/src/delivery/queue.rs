@@ -10,8 +10,8 @@ use crate::id::{CallId, Instant, LeaderEpoch, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::CallPart;
 use crate::io::share::{ShareCall, ShareCounts};
-use crate::log::{Isolation, ReadError, Tiers};
-use crate::partition::{Partitions, recovery};
+use crate::log::{Isolation, ReadError};
+use crate::partition::Partitions;
 use crate::replica::Role;
 use crate::share::ShareKey;
 use crate::share::partition::SharePartition;
@@ -124,9 +124,7 @@ pub(super) fn lead(
     let slot = partitions.slot(partition).ok_or_else(|| partitions.why_missing(partition))?;
     partitions.storage().log(slot)?;
     match partitions.role(partition) {
-        Role::Leader { epoch } if !recovery::Holds(partitions).is_held(partition) => {
-            Ok((slot, epoch))
-        }
+        Role::Leader { epoch } if !partitions.is_held(partition) => Ok((slot, epoch)),
         _ => Err(ReadError::NotLeader),
     }
 }
@@ -202,7 +200,7 @@ impl Queue {
         let log = partitions.storage().log(slot)?;
         self.readable = log.readable(self.isolation()).offset;
         if let Some(state) = &mut self.state {
-            state.pass_deleted(Tiers(log).log_start(), &self.config);
+            state.pass_deleted(log.log_start(), &self.config);
             self.cache.start_at(state.start());
         }
         Ok(())

@@ -17,7 +17,6 @@ use crate::lanes::{Lanes, PIECE};
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 use crate::replica::Role;
-use crate::storage::RepairView;
 
 /// Milliseconds between two checks whether a new log start offset is durable.
 const START_CHECK_MS: u64 = 100;
@@ -221,7 +220,7 @@ impl Lanes {
                 Step::Fail((!is_reported).then_some(fault))
             }
             Remedy::Rebuild if !member.is_retired => {
-                RepairView(partitions.storage_mut()).fail_log(slot, cx);
+                partitions.storage_mut().fail_log(slot, cx);
                 Step::BackOff(Some(fault))
             }
             Remedy::Rebuild | Remedy::Retry => Step::BackOff(Some(fault)),

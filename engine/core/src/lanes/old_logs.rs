@@ -12,13 +12,12 @@ use crate::io::setup::ShardSetup;
 use crate::lanes::PIECE;
 use crate::lanes::inquiries::Inquiries;
 use crate::lanes::inquiry::{Inquiry, Verdict};
-use crate::log::{Offsets, Outline, Tiers};
+use crate::log::{Offsets, Outline};
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 use crate::remote::store::StoreResult;
 use crate::replica::Role;
 use crate::rewrite::is_substitute;
-use crate::storage::RepairView;
 
 /// Milliseconds between two checks whether a follower has joined the ISR, which no event announces.
 const CHECK_MS: u64 = 250;
@@ -165,11 +164,10 @@ impl OldLogs {
             return;
         };
         // A seeded log has the epochs of records that it has never seen.
-        let tiers = Tiers(log);
-        let unverified = tiers.log_start().max(progress.covered)..tiers.local_start();
-        progress.awaits_store = !unverified.is_empty() || tiers.known_start().is_none();
+        let unverified = log.log_start().max(progress.covered)..log.local_start();
+        progress.awaits_store = !unverified.is_empty() || log.known_start().is_none();
         if progress.awaits_store {
-            let is_due = tiers.known_start().is_some() && progress.retry <= cx.now.instant;
+            let is_due = log.known_start().is_some() && progress.retry <= cx.now.instant;
             if is_due && !std::mem::replace(&mut progress.is_inquiring, true) {
                 self.inquiries.start(partition, Inquiry::new(partition, unverified, None), cx);
             }
@@ -181,17 +179,13 @@ impl OldLogs {
         let segment = log.segment_of(log.high_watermark_offset()).base;
         if is_complete {
             self.remove(partition);
-            request(
-                Quarantine::Conclude(partition, Outline::rebuilt(tiers).into()),
-                partitions,
-                cx,
-            );
+            request(Quarantine::Conclude(partition, Outline::rebuilt(log).into()), partitions, cx);
         } else if std::mem::replace(&mut progress.segment, segment) != segment {
-            request(Quarantine::Trim(partition, Outline::rebuilt(tiers).into()), partitions, cx);
+            request(Quarantine::Trim(partition, Outline::rebuilt(log).into()), partitions, cx);
         }
     }
 }
 
 fn request(change: Quarantine, partitions: &mut Partitions, cx: &mut Context<'_>) {
-    RepairView(partitions.storage_mut()).clean_up(FileAction::Quarantine(change), cx);
+    partitions.storage_mut().clean_up(FileAction::Quarantine(change), cx);
 }

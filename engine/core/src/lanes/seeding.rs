@@ -7,7 +7,7 @@ use crate::io::remote::RemoteLimits;
 use crate::lanes::Lanes;
 use crate::lanes::follower::Step;
 use crate::lanes::inquiry::{Inquiry, Restart, Verdict};
-use crate::partition::{Partitions, TierView};
+use crate::partition::Partitions;
 use crate::remote::store::StoreResult;
 
 impl Lanes {
@@ -53,8 +53,7 @@ impl Lanes {
             Ok(Verdict::Seed(seed)) => {
                 let log = partitions.follower_log(partition);
                 if log.is_some_and(|log| self.member(partition).follower.accept_seed(&seed, &log)) {
-                    self.calls
-                        .insert(TierView(partitions).restart(partition, *seed, cx), partition);
+                    self.calls.insert(partitions.restart_log(partition, *seed, cx), partition);
                     return;
                 }
                 Step::BackOff(None)

@@ -4,7 +4,7 @@ use crate::id::Offset;
 use crate::io::cluster::has_corelog_controllers;
 use crate::io::context::Context;
 use crate::lanes::is_redundant;
-use crate::log::{Log, Tiers};
+use crate::log::Log;
 
 /// The prospects of a blocked repair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ impl Remedy {
         cx: &Context<'_>,
     ) -> Remedy {
         let start = log.watermarks().log_start();
-        let is_offloaded = repair == Some(Outlook::Unproven) && Tiers(log).is_tiered();
+        let is_offloaded = repair == Some(Outlook::Unproven) && log.is_tiered();
         let (is_lost, otherwise) = match log.damage().next() {
             Some(first) => (is_offloaded || first.from.max(start) < leader_start, Remedy::Repair),
             None => (log.damage_with_deleted().next().is_some(), Remedy::Retry),

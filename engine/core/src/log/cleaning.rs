@@ -180,7 +180,7 @@ impl Log {
     /// Puts a cleaned segment into the place of others, from `first` on; the manifest is to hear of
     /// it. Gives the bytes of memory that came free, and `None` if the log has changed there.
     pub fn replace(&mut self, sources: &[Source], cleaned: CleanedSegment) -> Option<usize> {
-        let freed = swap(self, sources, cleaned)?;
+        let freed = self.swap_segments(sources, cleaned)?;
         self.check_cleanable(sources.last()?.end.next_offset);
         Some(freed)
     }
@@ -220,45 +220,49 @@ impl Log {
             false => Vec::new(),
         }
     }
-}
 
-/// [`Log::replace`] without the limits of a compaction.
-pub(super) fn swap(log: &mut Log, sources: &[Source], cleaned: CleanedSegment) -> Option<usize> {
-    let (first, last) = (sources.first()?, sources.last()?);
-    let at = log.segments.binary_search_by_key(&first.segment.base, |s| s.base).ok()?;
-    let old = log.segments.get(at..at + sources.len())?;
-    let is_same = |(segment, source): (&Segment, &Source)| {
-        segment.id(log.partition) == source.segment && segment.end == Some(source.end)
-    };
-    if !old.iter().zip(sources).all(is_same) {
-        return None;
+    /// [`Log::replace`] without the limits of a compaction.
+    pub(super) fn swap_segments(
+        &mut self,
+        sources: &[Source],
+        cleaned: CleanedSegment,
+    ) -> Option<usize> {
+        let (first, last) = (sources.first()?, sources.last()?);
+        let at = self.segments.binary_search_by_key(&first.segment.base, |s| s.base).ok()?;
+        let old = self.segments.get(at..at + sources.len())?;
+        let is_same = |(segment, source): (&Segment, &Source)| {
+            segment.id(self.partition) == source.segment && segment.end == Some(source.end)
+        };
+        if !old.iter().zip(sources).all(is_same) {
+            return None;
+        }
+        let file = cleaned.segment;
+        let is_new = old.iter().all(|one| one.generation.cleaning < file.generation.cleaning);
+        self.check(is_new && file.base == first.segment.base, || {
+            format!("cleaned segment {file} is not a new generation of {}", first.segment)
+        });
+        let replaced = old.iter().map(|one| (one.id(self.partition), one.lease.clone()));
+        let replaced: Vec<_> = replaced.collect();
+        let segment = Segment {
+            base: first.segment.base,
+            generation: cleaned.segment.generation,
+            end: Some(SegmentEnd { next_offset: last.end.next_offset, bytes: cleaned.bytes }),
+            max_timestamp: cleaned.max_timestamp,
+            first_timestamp: old[0].first_timestamp,
+            appended: old.iter().map(|segment| segment.appended).max()?,
+            index: Index::in_file(cleaned.bytes).spaced(cleaned.spacing),
+            lease: FileLease::default(),
+            damage: DamagedRanges::default(),
+        };
+        self.segments.splice(at..at + sources.len(), [segment]);
+        self.layout = self.layout.next();
+        self.cleaning.replaced.get_or_insert_default().extend(replaced);
+        self.cleaning.is_told = false;
+        // Memory has them as they were.
+        let (mut freed, behind) = (0, Position::start_of(last.end.next_offset));
+        while let Some(bytes) = self.tail.evict_front(behind) {
+            freed += bytes;
+        }
+        Some(freed)
     }
-    let file = cleaned.segment;
-    let is_new = old.iter().all(|one| one.generation.cleaning < file.generation.cleaning);
-    log.check(is_new && file.base == first.segment.base, || {
-        format!("cleaned segment {file} is not a new generation of {}", first.segment)
-    });
-    let replaced = old.iter().map(|one| (one.id(log.partition), one.lease.clone()));
-    let replaced: Vec<_> = replaced.collect();
-    let segment = Segment {
-        base: first.segment.base,
-        generation: cleaned.segment.generation,
-        end: Some(SegmentEnd { next_offset: last.end.next_offset, bytes: cleaned.bytes }),
-        max_timestamp: cleaned.max_timestamp,
-        first_timestamp: old[0].first_timestamp,
-        appended: old.iter().map(|segment| segment.appended).max()?,
-        index: Index::in_file(cleaned.bytes).spaced(cleaned.spacing),
-        lease: FileLease::default(),
-        damage: DamagedRanges::default(),
-    };
-    log.segments.splice(at..at + sources.len(), [segment]);
-    log.layout = log.layout.next();
-    log.cleaning.replaced.get_or_insert_default().extend(replaced);
-    log.cleaning.is_told = false;
-    // Memory has them as they were.
-    let (mut freed, behind) = (0, Position::start_of(last.end.next_offset));
-    while let Some(bytes) = log.tail.evict_front(behind) {
-        freed += bytes;
-    }
-    Some(freed)
 }

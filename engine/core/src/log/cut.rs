@@ -7,7 +7,7 @@
 use crate::file::{SegmentGeneration, SegmentId};
 use crate::id::{Offset, Timestamp};
 use crate::log::{
-    Epochs, FileLease, Index, Log, LogImage, ManifestEntry, ReadError, Segment, Tiers, Window,
+    Epochs, FileLease, Index, Log, LogImage, ManifestEntry, ReadError, Segment, Window,
 };
 use crate::position::{Boundary, LogVersion, Position, SegmentEnd};
 use crate::producer::{Producers, Rewind};
@@ -117,8 +117,8 @@ impl CutSearch {
                     self.stage = Stage::Back(back);
                     CutStep::Look(window)
                 }
-                Ok(None) if back.needs_store(Tiers(log)) => {
-                    CutStep::Found(Box::new(log.starting_at(Tiers(log).log_start())), None)
+                Ok(None) if back.needs_store(log) => {
+                    CutStep::Found(Box::new(log.starting_at(log.log_start())), None)
                 }
                 Ok(None) => CutStep::Found(Box::new(log.ending_at(back.ending)), Some(back.rewind)),
                 Err(segment) => {
@@ -135,7 +135,7 @@ impl CutSearch {
         }
         if self.to < log.watermarks.log_start() {
             // Only the store has the producers below the local start.
-            let start = self.to.min(Tiers(log).log_start());
+            let start = self.to.min(log.log_start());
             return CutStep::Found(Box::new(log.starting_at(start)), None);
         }
         let segment = log.segment_of(self.to);
@@ -217,8 +217,8 @@ impl Back {
 
     /// Whether the truncation may reopen a transaction that began below the local start. Uploads
     /// end at the last stable offset, so the marker of such a transaction was committed.
-    fn needs_store(&self, tiers @ Tiers(log): Tiers<'_>) -> bool {
-        tiers.has_remote()
+    fn needs_store(&self, log: &Log) -> bool {
+        log.has_remote()
             && log.is_replicated()
             && self.ending.at.offset < log.high_watermark_offset()
             && self.rewind.seeks_transaction(self.from.offset)
@@ -441,7 +441,7 @@ mod tests {
     use crate::limits::DirectLimits;
     use crate::log::{
         Finish, Found, Isolation, LogConfig, ManifestUpdate, Offsets, Oversize, Piece, Plan,
-        Points, PreparedAppend, Seed, TiersMut, Want,
+        Points, PreparedAppend, Seed, Want,
     };
     use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd};
 
@@ -617,7 +617,7 @@ mod tests {
         let (epochs, producers) = (vec![(LeaderEpoch(0), Offset::ZERO)], leader.log.producers);
         let seed =
             Seed { start: Offset(1), end: Offset(3), epochs, producers, keeps_records: false };
-        let (image, _) = Tiers(&stored.log).seeded(&seed);
+        let (image, _) = stored.log.seeded(&seed);
         stored.log.resume_replicated();
         stored.log.begin_anew(image, None);
         stored
@@ -634,7 +634,7 @@ mod tests {
             assert_eq!(stored.log.last_stable().offset, Offset(stable));
         }
         assert_eq!(stored.log.aborted(Offset(3), Offset(6)), [(PRODUCER, Offset(2))]);
-        TiersMut(&mut stored.log).raise_start(Offset(2));
+        stored.log.raise_start(Offset(2));
         assert!(stored.log.has_next_start(), "only the tiered start moves");
     }
 
@@ -651,7 +651,7 @@ mod tests {
             stored.log.raise_high_watermark(Offset(if has_marker { 5 } else { 3 }));
             stored.cut(to);
             let log = &stored.log;
-            assert_eq!((Tiers(log).log_start().0, log.watermarks.end().offset.0), (1, end), "{to}");
+            assert_eq!((log.log_start().0, log.watermarks.end().offset.0), (1, end), "{to}");
             let open = log.producers.oldest_open().map(|(first, _)| first.0);
             assert_eq!(open, (end > 1).then_some(2), "{to}");
             assert_eq!(log.epochs.at(Offset(2)) == Some(LeaderEpoch(0)), end > 1, "{to}");

@@ -327,7 +327,7 @@ mod tests {
             let mut world = World::new();
             world.append_durably(20_000);
             let segment = world.log.segment_id(crate::id::Offset(base));
-            crate::log::consider_offer(&mut world.log, SpareOffer { segment, len });
+            world.log.consider_offer(SpareOffer { segment, len });
             world.append_durably(100);
             world.append(20_000);
             let wanted = world.log.wants_room(LIMITS).map(|it| (it.segment.base.0, it.full_len));

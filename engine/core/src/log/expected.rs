@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use crate::file::SegmentId;
 use crate::id::{LeaderEpoch, Offset};
-use crate::log::{Log, may_have_gaps};
+use crate::log::Log;
 use crate::position::{Point, Position};
 use crate::record::BatchHeader;
 use crate::record::batch::HEADER_LEN;
@@ -88,7 +88,7 @@ impl Expected {
             offsets: lower..upper,
             points: points.flat_map(|points| points.between(from.at, end)).copied().collect(),
             epochs: epochs[first..].iter().take_while(|one| one.1 < upper).copied().collect(),
-            is_compacted: may_have_gaps(log, segment),
+            is_compacted: log.may_have_gaps(segment),
         }
     }
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use crate::file::SegmentId;
 use crate::id::Offset;
-use crate::log::{Log, LogImage, Tiers};
+use crate::log::{Log, LogImage};
 use crate::position::{LogVersion, Position};
 
 /// Bytes of one copy, which delays the shard's barriers and manifests.
@@ -44,14 +44,14 @@ impl KeptRecords {
         if !log.is_replicated() || from >= high.max(acknowledged) {
             return VecDeque::new();
         }
-        let mut pieces = KeptRecords::all(Tiers(log), after);
+        let mut pieces = KeptRecords::all(log, after);
         pieces.iter_mut().for_each(|piece| piece.is_uncommitted = from >= high);
         pieces
     }
 
     /// The same whether or not the records are committed.
     #[must_use]
-    pub fn all(Tiers(log): Tiers<'_>, after: &LogImage) -> VecDeque<KeptRecords> {
+    pub fn all(log: &Log, after: &LogImage) -> VecDeque<KeptRecords> {
         let mut pieces = VecDeque::new();
         for (at, old) in log.segments.iter().enumerate() {
             let new = after.segments.get(at).filter(|new| new.generation == old.generation);

@@ -112,12 +112,11 @@ pub use read::{FileLease, Piece, ReadError};
 pub use replacement::{CopiedHistory, Replacement};
 pub use retention::Expired;
 pub use room::Allocation;
-pub(crate) use room::{consider_offer, lacks_file};
 pub(crate) use scan::{Scan, Scanned};
 pub use segment::{Segment, SegmentWrite};
-pub(crate) use span::{NoSpan, Span, Spans};
+pub(crate) use span::{NoSpan, Span};
 pub use tail::Growth;
-pub use tiers::{Seed, Tiers, TiersMut};
+pub use tiers::Seed;
 pub(crate) use trim::Trim;
 pub use watermarks::Watermarks;
 pub(crate) use window_check::WindowCheck;
@@ -130,7 +129,7 @@ pub struct LogImage {
     pub version: LogVersion,
     /// The first offset that can be read.
     pub log_start: Offset,
-    /// See [`Tiers::tiered_start`].
+    /// See [`Log::tiered_start`].
     pub tiered_start: Option<Offset>,
     /// Records before this offset have been cleaned.
     pub cleaned: Offset,
@@ -254,11 +253,6 @@ pub enum ManifestEntry {
     /// It cannot tell how far the partition is, which is offline: the next start must read its
     /// segments again.
     Lost,
-}
-
-/// Whether a segment's base offsets cannot be verified without its index.
-pub(crate) fn may_have_gaps(log: &Log, segment: &Segment) -> bool {
-    log.config.compaction.compacts || segment.generation.cleaning > 0
 }
 
 impl Log {
@@ -446,5 +440,10 @@ impl Log {
         let end = self.segment(position.segment)?.end?;
         let position = Position { segment: position.segment, at: end.bytes };
         Some(Boundary { offset: end.next_offset, position })
+    }
+
+    /// Whether a segment's base offsets cannot be verified without its index.
+    pub(crate) fn may_have_gaps(&self, segment: &Segment) -> bool {
+        self.config.compaction.compacts || segment.generation.cleaning > 0
     }
 }

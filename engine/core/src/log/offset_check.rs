@@ -2,7 +2,7 @@
 //! has moved within a gap: its CRC matches, and it overlaps no neighbour.
 
 use crate::id::Offset;
-use crate::log::{Cause, Damage, Expected, Log, Segment, may_have_gaps};
+use crate::log::{Cause, Damage, Expected, Log, Segment};
 use crate::position::{OffsetChecksum, Point, Position};
 use crate::record::BatchHeader;
 
@@ -37,24 +37,28 @@ pub(super) fn point_at(points: &[Point], at: u64) -> Option<Point> {
     points.binary_search_by_key(&at, |point| point.at).ok().map(|index| points[index])
 }
 
-/// The last end up to `end` for a read from `start` that splits no checksum; `None` if there is
-/// none, or the index is not in memory.
-pub(super) fn verifiable_end(log: &Log, start: Position, end: Position) -> Option<Position> {
-    if log.tail.serves(start) {
-        return Some(end);
+impl Log {
+    /// The last end up to `end` for a read from `start` that splits no checksum; `None` if there is
+    /// none, or the index is not in memory.
+    pub(super) fn verifiable_end(&self, start: Position, end: Position) -> Option<Position> {
+        if self.tail.serves(start) {
+            return Some(end);
+        }
+        let index = &self.segment(start.segment).filter(|_| !self.lacks_index(start))?.index;
+        let last = index.find(|points| points.by_position(end.at - 1)).ok().flatten();
+        let split = last.filter(|point| point.last_covered() >= end.at);
+        Some(Position { at: split.map_or(end.at, |point| point.at), ..end })
+            .filter(|end| *end > start)
     }
-    let index = &log.segment(start.segment).filter(|_| !lacks_index(log, start))?.index;
-    let last = index.find(|points| points.by_position(end.at - 1)).ok().flatten();
-    let split = last.filter(|point| point.last_covered() >= end.at);
-    Some(Position { at: split.map_or(end.at, |point| point.at), ..end }).filter(|end| *end > start)
-}
 
-/// Whether a read from `start` needs checksums that are not in memory.
-pub(super) fn lacks_index(log: &Log, start: Position) -> bool {
-    let lacks = |one: &Segment| {
-        may_have_gaps(log, one) && one.index.find(|points| points.by_position(start.at)).is_err()
-    };
-    !log.tail.serves(start) && log.segment(start.segment).is_some_and(lacks)
+    /// Whether a read from `start` needs checksums that are not in memory.
+    pub(super) fn lacks_index(&self, start: Position) -> bool {
+        let lacks = |one: &Segment| {
+            self.may_have_gaps(one)
+                && one.index.find(|points| points.by_position(start.at)).is_err()
+        };
+        !self.tail.serves(start) && self.segment(start.segment).is_some_and(lacks)
+    }
 }
 
 /// The damage among all batches from a point to the next: one batch if a single bit explains the

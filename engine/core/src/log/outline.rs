@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::Range;
 
 use crate::id::{LeaderEpoch, Offset};
-use crate::log::{Epochs, Log, Tiers};
+use crate::log::{Epochs, Log};
 
 /// The offsets, leader epochs and segments of a log. Its text is stored beside the old files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,8 +45,8 @@ impl Outline {
 
     /// The outline of a rebuilt log with both tiers, once its objects are verified.
     #[must_use]
-    pub fn rebuilt(tiers: Tiers<'_>) -> Outline {
-        Outline { start: tiers.log_start(), ..Outline::of(tiers.0) }
+    pub fn rebuilt(log: &Log) -> Outline {
+        Outline { start: log.log_start(), ..Outline::of(log) }
     }
 
     /// The outline of a log that differs from its leader's from `offset` on. No later comparison

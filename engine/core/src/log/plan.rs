@@ -7,9 +7,8 @@ use std::sync::Arc;
 
 use crate::file::SegmentId;
 use crate::id::{LeaderEpoch, Offset, ProducerId, Timestamp};
-use crate::log::offset_check::{lacks_index, verifiable_end};
 use crate::log::{
-    EpochEnd, Expected, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment, Tiers,
+    EpochEnd, Expected, Index, Isolation, Log, NotLoaded, Piece, Points, ReadError, Segment,
 };
 use crate::position::{Boundary, Layout, Position};
 use crate::record::BatchHeader;
@@ -118,7 +117,7 @@ impl Log {
     pub(super) fn divergence(&self, want: Want) -> Result<Option<EpochEnd>, ReadError> {
         let Some(last) = want.last_epoch else { return Ok(None) };
         if want.offset < self.tiered_start.unwrap_or(self.watermarks.log_start()) {
-            return Err(Tiers(self).refusal(want.offset));
+            return Err(self.refusal(want.offset));
         }
         let end = self.end_of_epoch(last).ok_or_else(|| self.out_of_range())?;
         Ok((end.epoch < last || end.end < want.offset).then_some(end))
@@ -195,12 +194,12 @@ impl Log {
     pub fn check_range(&self, offset: Offset) -> Result<(), ReadError> {
         let readable =
             offset >= self.watermarks.log_start() && offset <= self.watermarks.end().offset;
-        if readable { Ok(()) } else { Err(Tiers(self).refusal(offset)) }
+        if readable { Ok(()) } else { Err(self.refusal(offset)) }
     }
 
     /// With the offsets that can be read.
     pub(super) fn out_of_range(&self) -> ReadError {
-        let (start, end) = (Tiers(self).log_start(), self.high_watermark_offset());
+        let (start, end) = (self.log_start(), self.high_watermark_offset());
         ReadError::OutOfRange { start, end }
     }
 
@@ -222,14 +221,14 @@ impl Log {
             Some(stop) if stop == start => return self.look(start),
             stop => end = stop.unwrap_or(end),
         }
-        if seen.is_none() && lacks_index(self, start) {
+        if seen.is_none() && self.lacks_index(start) {
             return Plan::NeedIndex(self.segment_id(start.segment));
         }
         // Otherwise only the batches' headers tell where the bound is.
         if start < bound.position {
             end = end.min(bound.position);
             let cut = if end <= limit { Some(end) } else { self.known_cut(start, limit) };
-            if let Some(cut) = cut.and_then(|cut| verifiable_end(self, start, cut)) {
+            if let Some(cut) = cut.and_then(|cut| self.verifiable_end(start, cut)) {
                 return self.found(start, cut, bound.offset, want);
             }
         }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::id::{LeaderEpoch, Offset};
-use crate::log::cleaning::{CleanedSegment, Source, swap};
-use crate::log::{Aborted, Epochs, Log, Tiers};
+use crate::log::cleaning::{CleanedSegment, Source};
+use crate::log::{Aborted, Epochs, Log};
 use crate::producer::AbortedTransaction;
 
 /// The state that is derived from the batches of another replica. That replica may still have
@@ -53,7 +53,7 @@ impl Replacement {
     pub fn apply(self, log: &mut Log) -> usize {
         let (mut freed, mut until) = (0, Offset::ZERO);
         for (sources, file) in &self.files {
-            freed += swap(log, sources, *file).expect("the log has the replaced segments");
+            freed += log.swap_segments(sources, *file).expect("the log has the replaced segments");
             until = sources[sources.len() - 1].end.next_offset;
         }
         // Another replica's first batch may have deleted records.
@@ -65,7 +65,7 @@ impl Replacement {
         if let Some(history) = self.history {
             log.raise_purged(history.purged.min(until));
             log.epochs = merge_epochs(&log.epochs, &history.epochs);
-            let epochs_from = Tiers(log).epochs_from();
+            let epochs_from = log.epochs_from();
             log.epochs.trim_before(epochs_from);
             let mut aborted = Aborted::default();
             aborted.restore(history.aborted);

@@ -2,7 +2,7 @@
 //! too many (Kafka's `UnifiedLog.deleteOldSegments`).
 
 use crate::id::{AgingTime, Offset, TopicPartition};
-use crate::log::{Log, Retention, Tiers};
+use crate::log::{Log, Retention};
 
 /// Records that retention deletes from one log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,18 +25,18 @@ impl Log {
     /// Ends the mirrored transactions whose records are all deleted. A copy that has passed over
     /// deleted offsets may never get their markers.
     pub fn forget_deleted_transactions(&mut self) {
-        let log_start = Tiers(self).log_start();
+        let log_start = self.log_start();
         self.producers.forget_deleted_mirrored(log_start);
     }
 
     /// Where the log is to start for its retention, if anything is to go. An active segment that is
     /// to go with the others is closed: the log then has something to journal.
     pub fn expire(&mut self, now: impl Into<AgingTime>) -> Option<Offset> {
-        let (log_start, end) = (Tiers(self).log_start(), self.watermarks.end().offset);
+        let (log_start, end) = (self.log_start(), self.watermarks.end().offset);
         self.forget_deleted_transactions();
         // Whatever the retention, the last segment goes once all its records are deleted.
         let is_emptied = log_start == end && self.partition != TopicPartition::METADATA;
-        if Tiers(self).is_tiered() && !is_emptied {
+        if self.is_tiered() && !is_emptied {
             return None;
         }
         let now = now.into();

@@ -55,22 +55,6 @@ impl Room {
     }
 }
 
-/// Whether a log's next flush would make the file of the segment that is being committed to.
-pub(crate) fn lacks_file(log: &Log) -> bool {
-    let start = Position::start_of(log.watermarks.durable().position.segment);
-    log.watermarks.flushed() == start && !log.direct.room.reaches(start.plus(1))
-}
-
-/// Lets the next append roll, if the file suits the log's segments and no roll is near.
-pub(crate) fn consider_offer(log: &mut Log, SpareOffer { segment, len }: SpareOffer) {
-    let (end, full_len) = (log.watermarks.end().position, log.config.segment_bytes);
-    let is_worthwhile = len >= full_len / 8 && len / 2 <= full_len && end.at <= full_len / 2;
-    let is_active = log.segment_id(end.segment) == segment;
-    if is_worthwhile && is_active && log.partition != TopicPartition::METADATA {
-        log.direct.room.early = Some(segment.base);
-    }
-}
-
 impl Log {
     /// Bytes that the file of a segment has at least, or somebody has cut it.
     pub(super) fn reach(&self, segment: SegmentId) -> u64 {
@@ -141,5 +125,21 @@ impl Log {
         let charged = self.bytes_between(flushed, end.max(flushed)).max(before);
         self.direct.room = Room { end, charged, ..self.direct.room };
         charged - before
+    }
+
+    /// Whether a log's next flush would make the file of the segment that is being committed to.
+    pub(crate) fn lacks_file(&self) -> bool {
+        let start = Position::start_of(self.watermarks.durable().position.segment);
+        self.watermarks.flushed() == start && !self.direct.room.reaches(start.plus(1))
+    }
+
+    /// Lets the next append roll, if the file suits the log's segments and no roll is near.
+    pub(crate) fn consider_offer(&mut self, SpareOffer { segment, len }: SpareOffer) {
+        let (end, full_len) = (self.watermarks.end().position, self.config.segment_bytes);
+        let is_worthwhile = len >= full_len / 8 && len / 2 <= full_len && end.at <= full_len / 2;
+        let is_active = self.segment_id(end.segment) == segment;
+        if is_worthwhile && is_active && self.partition != TopicPartition::METADATA {
+            self.direct.room.early = Some(segment.base);
+        }
     }
 }

@@ -47,7 +47,7 @@ pub(crate) struct Scan {
 impl Window {
     /// Up to `len` bytes that are either all in the file or all unflushed.
     pub(super) fn unmixed(log: &Log, position: Position, len: u64) -> Window {
-        let stored = flushed_end(log, position).saturating_sub(position.at).min(len) as u32;
+        let stored = log.flushed_end(position).saturating_sub(position.at).min(len) as u32;
         let len = if stored > 0 { stored } else { len as u32 };
         Window { layout: log.layout, position, len, stored }
     }
@@ -68,10 +68,12 @@ impl Window {
     }
 }
 
-/// How far the file of the segment of `position` has been written.
-fn flushed_end(log: &Log, position: Position) -> u64 {
-    let end = log.watermarks.flushed().min(log.end_of_segment(position));
-    if end.segment == position.segment { end.at } else { 0 }
+impl Log {
+    /// How far the file of the segment of `position` has been written.
+    fn flushed_end(&self, position: Position) -> u64 {
+        let end = self.watermarks.flushed().min(self.end_of_segment(position));
+        if end.segment == position.segment { end.at } else { 0 }
+    }
 }
 
 impl Scan {
@@ -145,7 +147,7 @@ impl Scan {
                 self.begin_damage(cause, &mut found);
                 let skip =
                     MAX_SKIP.min((BLOCK as u64) << self.failures.saturating_sub(TRIES).min(32));
-                let mut next = flushed_end(log, window.position);
+                let mut next = log.flushed_end(window.position);
                 if cause == Cause::Unreadable {
                     next = next.min(window.position.block_start().at + skip);
                     self.narrow_until = next + 1;

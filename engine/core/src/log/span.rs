@@ -28,27 +28,23 @@ pub(crate) enum NoSpan {
     Damaged,
 }
 
-/// A log, as an upload reads it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Spans<'a>(pub(crate) &'a Log);
-
-impl<'a> Spans<'a> {
-    pub(crate) fn segments(self) -> &'a [Segment] {
-        &self.0.segments
+impl Log {
+    pub(crate) fn segments(&self) -> &[Segment] {
+        &self.segments
     }
 
     /// From the last known boundary before a local offset to the first after `bytes` more.
-    pub(crate) fn at(self, offset: Offset, bytes: u32) -> Result<Span, NoSpan> {
-        let (log, segment) = (self.0, self.0.segment_of(offset));
+    pub(crate) fn span_at(&self, offset: Offset, bytes: u32) -> Result<Span, NoSpan> {
+        let segment = self.segment_of(offset);
         let earlier = segment.damage.iter().rfind(|damage| damage.from <= offset);
         if earlier.is_some_and(|damage| offset < damage.until) {
             return Err(NoSpan::Damaged);
         }
         let point = segment.index.find(|points| points.by_offset(offset));
-        let point = point.map_err(|_| NoSpan::NeedsIndex(log.segment_id(segment.base)))?;
+        let point = point.map_err(|_| NoSpan::NeedsIndex(self.segment_id(segment.base)))?;
         let at = point.map_or(0, |point| point.at).max(earlier.map_or(0, |damage| damage.end));
         let start = Position { segment: segment.base, at };
-        let last = log.segment_boundary(start);
+        let last = self.segment_boundary(start);
         let ends = [
             segment.index.first_from(at + u64::from(bytes.max(1))).map(|one| (one.at, one.offset)),
             segment.damage.iter().find(|one| one.from > offset).map(|one| (one.at, one.from)),
@@ -61,8 +57,8 @@ impl<'a> Spans<'a> {
         Ok(Span {
             start,
             next,
-            pieces: log.pieces(start, Position { at: end, ..start }, next),
-            aborted: log.aborted.overlapping(offset, next).copied().collect(),
+            pieces: self.pieces(start, Position { at: end, ..start }, next),
+            aborted: self.aborted.overlapping(offset, next).copied().collect(),
             is_rewritten: segment.generation.cleaning > 0,
         })
     }

@@ -3,7 +3,7 @@
 
 use crate::file::{SegmentGeneration, SegmentId};
 use crate::id::{Offset, TopicPartition};
-use crate::log::{FileLease, Log, LogImage, Segment, Tiers};
+use crate::log::{FileLease, Log, LogImage, Segment};
 use crate::manifest::record::Record;
 
 /// A log start on its way into the manifest.
@@ -76,7 +76,7 @@ impl Log {
             self.check(tiered <= Some(told), || format!("tiered start {tiered:?} is above {told}"));
             self.watermarks.set_log_start(told);
             self.tiered_start = tiered;
-            let epochs_from = Tiers(self).epochs_from();
+            let epochs_from = self.epochs_from();
             self.epochs.trim_before(epochs_from);
             self.aborted.trim_before(told);
         }

@@ -2,7 +2,7 @@
 //! it rewrites the segment without them.
 
 use crate::id::{Offset, TopicPartition};
-use crate::log::{Log, Source, Tiers};
+use crate::log::{Log, Source};
 
 /// A segment that can be trimmed now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,13 +16,13 @@ impl Log {
     /// The base offset of the first segment, if that may have deleted records.
     pub(crate) fn untrimmed(&self) -> Option<Offset> {
         let base = self.segments[0].base;
-        let has_deleted = Tiers(self).log_start() > base.max(self.cleaning.trimmed);
+        let has_deleted = self.log_start() > base.max(self.cleaning.trimmed);
         (has_deleted && self.partition != TopicPartition::METADATA).then_some(base)
     }
 
     /// The first segment, if it has live records and meets the conditions of a compaction.
     pub(crate) fn trim(&self) -> Option<Trim> {
-        let (first, start) = (&self.segments[0], Tiers(self).log_start());
+        let (first, start) = (&self.segments[0], self.log_start());
         let source = Source { segment: first.id(self.partition), end: first.end? };
         let is_ready = first.base < self.recorded.sync.position.segment
             && source.end.next_offset > self.watermarks.log_start()

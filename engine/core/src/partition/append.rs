@@ -14,7 +14,7 @@ use crate::partition::write_throttle::CachedAck;
 use crate::partition::{Ack, PartitionNews, Partitions, Waiter, recovery};
 use crate::record::Marker;
 use crate::replica::Replica;
-use crate::storage::{Admission, Appending, LogSlot, Source, headroom};
+use crate::storage::{Admission, Appending, LogSlot, Source};
 
 /// When an append is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -193,7 +193,7 @@ impl Partitions {
         match level {
             Level::Memory => {
                 let cached = CachedAck { slot, end, waiter, bytes: append.batch.len() as u64 };
-                let (room, now) = (headroom(&self.storage), cx.now.instant);
+                let (room, now) = (self.storage.headroom(), cx.now.instant);
                 match partition.replicated_acks.back().map(|last| last.end) {
                     // It does not overtake the batch of a transaction.
                     Some(end) if !is_replicated => {

@@ -13,9 +13,7 @@ use crate::io::message::CallPart;
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::lane::LaneNotice;
 use crate::io::request::DeletedRange;
-use crate::log::{
-    CutSearch, CutStep, KeptRecords, LogImage, Outline, ReadError, Seed, Tiers, Window,
-};
+use crate::log::{CutSearch, CutStep, KeptRecords, LogImage, Outline, ReadError, Seed, Window};
 use crate::partition::unmirrored::reopens_stored;
 use crate::partition::{Interrupted, PartitionNews, Partitions, Purpose};
 use crate::producer::Rewind;
@@ -66,11 +64,10 @@ impl Partitions {
         };
         if let Some(seed) = &cut.seed {
             let Ok(log) = self.storage.log(slot) else { return };
-            let (image, keeps) = Tiers(log).seeded(seed);
-            let local = Tiers(log).local_start()..log.watermarks().end().offset;
+            let (image, keeps) = log.seeded(seed);
+            let local = log.local_start()..log.watermarks().end().offset;
             if keeps && !local.is_empty() {
-                let pieces =
-                    cut.to_keep.get_or_insert_with(|| KeptRecords::all(Tiers(log), &image));
+                let pieces = cut.to_keep.get_or_insert_with(|| KeptRecords::all(log, &image));
                 if let Some(piece) = pieces.pop_front() {
                     let id = cx.next_effect();
                     self.keeping.insert(id, slot);
@@ -97,7 +94,7 @@ impl Partitions {
                     self.keeping.insert(id, slot);
                     return cx.file(id, FileAction::Quarantine(change));
                 }
-                self.begin_anew(slot, Tiers(log).dropped(next), None, cx);
+                self.begin_anew(slot, log.dropped(next), None, cx);
             }
             DeletedRange::From(offset) => {
                 cut.search = Some(CutSearch::new(offset));
@@ -145,7 +142,7 @@ impl Partitions {
             CutStep::Look(window) => self.look(slot, window, Purpose::Cut, cx),
             CutStep::Found(image, producers) => {
                 let is_unmirrored = matches!(cut.range, DeletedRange::Unmirrored(_));
-                if is_unmirrored && reopens_stored(Tiers(log), unstored, producers.as_ref()) {
+                if is_unmirrored && reopens_stored(log, unstored, producers.as_ref()) {
                     return self.fail_cut(slot, ReadError::Immovable, cx);
                 }
                 if cut.to_keep.is_some() {
@@ -158,7 +155,7 @@ impl Partitions {
                     report(notice, cx);
                 } else {
                     let pieces = match is_unmirrored {
-                        true => KeptRecords::all(Tiers(log), &image),
+                        true => KeptRecords::all(log, &image),
                         false => KeptRecords::of(log, from, acknowledged, &image),
                     };
                     if !cut.to_keep.insert(pieces).is_empty() {
@@ -235,21 +232,16 @@ impl Partitions {
         self.start_cut(slot);
         self.deleted(done.part, result, cx);
     }
-}
 
-/// A piece of the records that a truncation removes is kept aside, or cannot be.
-pub(super) fn on_kept(
-    partitions: &mut Partitions,
-    slot: LogSlot,
-    outcome: &Outcome,
-    cx: &mut Context<'_>,
-) {
-    // The truncations of a log that is gone or offline have failed already.
-    let Ok(log) = partitions.storage.log(slot) else { return };
-    let Outcome::Failed(failure) = outcome else { return partitions.go_on_cutting(slot, cx) };
-    report(LaneNotice::NotKept(log.partition(), *failure), cx);
-    // The follower retries after this error.
-    partitions.fail_cut(slot, ReadError::OffsetNotAvailable, cx);
+    /// A piece of the records that a truncation removes is kept aside, or cannot be.
+    pub(super) fn on_kept(&mut self, slot: LogSlot, outcome: &Outcome, cx: &mut Context<'_>) {
+        // The truncations of a log that is gone or offline have failed already.
+        let Ok(log) = self.storage.log(slot) else { return };
+        let Outcome::Failed(failure) = outcome else { return self.go_on_cutting(slot, cx) };
+        report(LaneNotice::NotKept(log.partition(), *failure), cx);
+        // The follower retries after this error.
+        self.fail_cut(slot, ReadError::OffsetNotAvailable, cx);
+    }
 }
 
 fn report(notice: LaneNotice, cx: &mut Context<'_>) {

@@ -7,7 +7,7 @@ use crate::io::context::Context;
 use crate::io::message::{Answer, CallPart, Message, OwnerCall};
 use crate::io::request::{DeletedRange, Deletion};
 use crate::limits::HIGHEST_END;
-use crate::log::{ReadError, Tiers, TiersMut};
+use crate::log::ReadError;
 use crate::partition::Partitions;
 use crate::replica::Replica;
 use crate::storage::LogSlot;
@@ -71,7 +71,7 @@ impl Partitions {
         if !is_allowed {
             return Err(ReadError::NotLeader);
         }
-        let (high, start) = (log.high_watermark_offset(), Tiers(log).log_start());
+        let (high, start) = (log.high_watermark_offset(), log.log_start());
         let before = match deletion.range {
             DeletedRange::Before(before) => before.unwrap_or(high),
             DeletedRange::Damaged => unreachable!("a skip goes to the repairs"),
@@ -97,11 +97,11 @@ impl Partitions {
         if before < Offset::ZERO || before > high {
             return Err(ReadError::OutOfRange { start, end: high });
         }
-        if before < Tiers(log).local_start() && Tiers(log).known_start().is_none() {
+        if before < log.local_start() && log.known_start().is_none() {
             return Err(ReadError::OffsetNotAvailable);
         }
         if before > start {
-            TiersMut(self.storage.any_log_mut(slot)).raise_start(before);
+            self.storage.any_log_mut(slot).raise_start(before);
             self.storage.delete_before(slot, before);
         }
         let partition = self.all.entry(slot).or_default();
@@ -121,7 +121,7 @@ impl Partitions {
             Replica::Leader(leader) => {
                 leader.low_watermark(&self.replication.view(log, &self.placement, cx))
             }
-            _ => Tiers(log).log_start(),
+            _ => log.log_start(),
         };
         let done: Vec<_> = partition.deleting.extract_if(.., |one| one.start <= start).collect();
         done.into_iter().for_each(|one| self.deleted(one.part, Ok(start), cx));
@@ -148,8 +148,8 @@ impl Partitions {
     fn adopt_log_start(&mut self, slot: LogSlot, start: Offset) {
         let Ok(log) = self.storage.log(slot) else { return };
         let start = start.min(log.high_watermark_offset());
-        if start > Tiers(log).log_start() {
-            TiersMut(self.storage.any_log_mut(slot)).raise_start(start);
+        if start > log.log_start() {
+            self.storage.any_log_mut(slot).raise_start(start);
             self.storage.delete_before(slot, start);
         }
     }

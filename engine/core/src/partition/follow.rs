@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::id::{LeaderEpoch, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::Adopted;
-use crate::log::{Epochs, Log, LogConfig, Tiers};
+use crate::log::{Epochs, Log, LogConfig};
 use crate::partition::Partitions;
 
 /// The facts of a log that the follower rules need.
@@ -48,7 +48,7 @@ impl Partitions {
         let is_quiet =
             waiting.parked.is_empty() && waiting.cuts.is_empty() && self.storage.is_open(slot);
         Some(FollowerLog {
-            start: Tiers(log).reported_start(),
+            start: log.reported_start(),
             local_start: watermarks.log_start(),
             high_watermark: log.high_watermark_offset(),
             end,

@@ -9,7 +9,7 @@ use crate::io::effect::ReadFile;
 use crate::io::event::Outcome;
 use crate::log::{Expected, Log, ReadError, Window, WindowCheck};
 use crate::partition::read::Reader;
-use crate::partition::{Partitions, RemoteState, Search};
+use crate::partition::{Partitions, Search};
 use crate::position::Point;
 use crate::storage::{LogSlot, Storage};
 
@@ -145,7 +145,7 @@ impl Partitions {
                 let damage = ranges.find(|one| one.end > window.position.at);
                 let offset = damage.expect("the window begins in a damaged range").from;
                 let offset = offset.max(log.watermarks().log_start());
-                let error = RemoteState(self).damage_error(log.partition(), offset, cx);
+                let error = self.damage_error(log.partition(), offset, cx);
                 self.on_search(search, window, Err(error), cx);
             }
             Purpose::Search(search) => self.on_search(search, window, bytes, cx),

@@ -6,9 +6,9 @@ use crate::io::context::Context;
 use crate::io::job::Goal;
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::request::{FoundOffset, Lookup, LookupReader, Target};
-use crate::log::{Isolation, ReadError, Tiers};
+use crate::log::{Isolation, ReadError};
+use crate::partition::Partitions;
 use crate::partition::search::{Search, newest};
-use crate::partition::{Partitions, RemoteState};
 
 impl Partitions {
     pub(super) fn lookup_call(&mut self, call: OwnerCall, parts: &[Lookup], cx: &mut Context<'_>) {
@@ -44,11 +44,11 @@ impl Partitions {
         let is_consumer = lookup.reader == LookupReader::Consumer;
         let sees_log_end = !is_consumer && self.is_replicated(lookup.partition);
         let isolation = if sees_log_end { Isolation::LogEnd } else { lookup.isolation };
-        let (layout, tiers, searched) = (log.layout(), Tiers(log), Offset::ZERO);
-        let tier = || RemoteState(self).reads()?.tier(lookup.partition);
+        let (layout, searched) = (log.layout(), Offset::ZERO);
+        let tier = || self.remote_reads()?.tier(lookup.partition);
         let found = match lookup.target {
-            Target::Earliest => Ok(at(tiers.known_start().ok_or(ReadError::OffsetNotAvailable)?)),
-            Target::EarliestLocal => Ok(at(tiers.local_start())),
+            Target::Earliest => Ok(at(log.known_start().ok_or(ReadError::OffsetNotAvailable)?)),
+            Target::EarliestLocal => Ok(at(log.local_start())),
             Target::Latest if is_consumer && log.is_behind_epoch_start() => {
                 return Err(ReadError::OffsetNotAvailable);
             }
@@ -60,15 +60,15 @@ impl Partitions {
                 let record = Some((found.end, Timestamp::NONE));
                 FoundOffset { record, epoch: found.epoch }
             })),
-            Target::LatestTiered | Target::PendingUpload if !tiers.is_tiered() => Ok(nothing),
+            Target::LatestTiered | Target::PendingUpload if !log.is_tiered() => Ok(nothing),
             Target::LatestTiered => {
                 let last = tier().and_then(|tier| tier.objects.last());
                 Ok(last.map_or(nothing, |object| at(Offset(object.end.0 - 1))))
             }
             Target::PendingUpload => Ok(match tier() {
-                Some(tier) => at(tier.end.max(tiers.log_start())),
-                None if tiers.has_remote() => nothing,
-                None => at(tiers.log_start()),
+                Some(tier) => at(tier.end.max(log.log_start())),
+                None if log.has_remote() => nothing,
+                None => at(log.log_start()),
             }),
             Target::At(timestamp) => Err(Goal::At(timestamp)),
             Target::MaxTimestamp => Err(newest(log)),

@@ -23,7 +23,7 @@ mod look;
 mod lookup;
 mod moving;
 mod pieces;
-pub(crate) mod presence;
+mod presence;
 mod read;
 pub(crate) mod recovery;
 mod remote;
@@ -68,7 +68,6 @@ use write_throttle::WriteThrottle;
 pub(crate) use follow::FollowerLog;
 pub(crate) use roles::lost_replicas;
 pub(crate) use search::Search;
-pub(crate) use tiers::TierView;
 
 /// What waits for an index.
 #[derive(Debug)]
@@ -200,14 +199,6 @@ pub(crate) struct Partitions {
     decided: VecDeque<PartitionNews>,
 }
 
-/// The partitions, for questions about their remote reads.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct RemoteState<'a>(pub(crate) &'a Partitions);
-
-/// The partitions, as remote reads change them.
-#[derive(Debug)]
-pub(crate) struct RemoteView<'a>(pub(crate) &'a mut Partitions);
-
 impl Partitions {
     pub(crate) fn new(setup: &ShardSetup) -> Partitions {
         Partitions {
@@ -277,7 +268,7 @@ impl Partitions {
         self.fail_deletes(slot, read_error, cx);
         self.decided.push_back(PartitionNews::Role(partition));
         self.all.remove(&slot);
-        RemoteView(self).forget(partition);
+        self.forget_remote(partition);
         self.replication.held.remove(&partition);
         self.storage.remove(slot, cx);
         Some(slot)
@@ -411,7 +402,7 @@ impl Partitions {
     ) -> Option<Outcome> {
         let outcome = self.storage.on_done(id, outcome, cx)?;
         if let Some(slot) = self.keeping.remove(&id) {
-            cut::on_kept(self, slot, &outcome, cx);
+            self.on_kept(slot, &outcome, cx);
             return None;
         }
         let Some(look) = self.looks.remove(&id) else { return Some(outcome) };
@@ -429,7 +420,7 @@ impl Partitions {
     /// Time has passed: what was left goes on.
     pub(crate) fn on_tick(&mut self, cx: &mut Context<'_>) {
         self.storage.on_tick(cx);
-        RemoteView(self).on_tick(cx);
+        self.on_remote_tick(cx);
         self.go_on_searching(cx);
         self.go_on_with_pieces(cx);
         self.on_replication_tick(cx);
@@ -437,7 +428,7 @@ impl Partitions {
 
     /// Closes a turn: builds the commit, flushes what is due, wakes readers.
     pub(crate) fn end_of_turn(&mut self, cx: &mut Context<'_>) {
-        write_throttle::release(self, cx);
+        self.release_throttled(cx);
         self.storage.end_of_turn(cx);
         self.wake_readers(cx);
     }

@@ -9,7 +9,7 @@ use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::notice::observer::ObserverNotice;
 use crate::io::request::Move;
 use crate::log::{LogConfig, ReadError};
-use crate::partition::{Partition, PartitionNews, Partitions, RemoteView};
+use crate::partition::{Partition, PartitionNews, Partitions};
 use crate::placement::{Location, Placement};
 use crate::replica::Replica;
 use crate::storage::LogSlot;
@@ -67,7 +67,7 @@ impl Partitions {
     pub(crate) fn depart(&mut self, partition: TopicPartition, cx: &Context<'_>) {
         if let Some(slot) = self.slots.remove(&partition) {
             self.all.remove(&slot);
-            RemoteView(self).forget(partition);
+            self.forget_remote(partition);
             self.storage.depart(slot, cx);
         }
     }
@@ -134,7 +134,7 @@ impl Partitions {
         self.decided.extend([PartitionNews::Reset(slot), PartitionNews::Role(partition)]);
         self.slots.remove(&partition);
         self.all.remove(&slot);
-        RemoteView(self).forget(partition);
+        self.forget_remote(partition);
         self.storage.send_log(slot, to, cx)
     }
 

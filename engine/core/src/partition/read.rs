@@ -11,9 +11,9 @@ use crate::io::context::Context;
 use crate::io::message::{Answer, CallPart, Message, OwnerCall};
 use crate::io::request::{self, FetchPart, Fetched, is_urgent};
 use crate::limits::WAKES;
-use crate::log::{EpochEnd, Found, Isolation, Log, Oversize, Plan, ReadError, Tiers, Want, Window};
+use crate::log::{EpochEnd, Found, Isolation, Log, Oversize, Plan, ReadError, Want, Window};
 use crate::partition::replica_read::Admitted;
-use crate::partition::{Interrupted, Partitions, Purpose, RemoteState, RemoteView};
+use crate::partition::{Interrupted, Partitions, Purpose};
 use crate::storage::{LogSlot, Storage};
 
 /// What bounds a read call.
@@ -130,7 +130,7 @@ impl Partitions {
         };
         match planned {
             Ok((slot, plan)) => self.carry_out(slot, reader, plan, cx),
-            Err(error) => RemoteView(self).on_refused(reader, error, cx),
+            Err(error) => self.on_refused(reader, error, cx),
         }
     }
 
@@ -211,7 +211,7 @@ impl Partitions {
         let planned = plan_window(slot, reader.want, window, bytes, &self.storage);
         match planned {
             Ok(plan) => self.carry_out(slot, reader, plan, cx),
-            Err(error) => RemoteView(self).on_refused(reader, error, cx),
+            Err(error) => self.on_refused(reader, error, cx),
         };
     }
 
@@ -226,7 +226,7 @@ impl Partitions {
         let planned = index.and(self.storage.log(slot)).and_then(|log| log.plan(reader.want));
         match planned {
             Ok(plan) => self.carry_out(slot, reader, plan, cx),
-            Err(error) => RemoteView(self).on_refused(reader, error, cx),
+            Err(error) => self.on_refused(reader, error, cx),
         };
     }
 
@@ -380,32 +380,30 @@ impl Partitions {
         }
         self.wakes_due = (!self.wakes.is_empty()).then_some(cx.now.instant);
     }
-}
 
-impl RemoteView<'_> {
     /// The local log has refused a part, which the store may serve. Returns the part's bytes.
     fn on_refused(&mut self, reader: Reader, error: ReadError, cx: &mut Context<'_>) -> u64 {
-        let Some(read) = self.0.reads.get(&reader.call) else { return 0 };
+        let Some(read) = self.reads.get(&reader.call) else { return 0 };
         let partition = read.parts[reader.part as usize].partition;
         let is_follower = matches!(read.sender, request::Reader::Follower { .. });
         let is_consumer = reader.want.isolation != Isolation::LogEnd;
-        let result = match (error, self.0.slot(partition)) {
+        let result = match (error, self.slot(partition)) {
             (ReadError::Remote, Some(slot)) if is_consumer => {
-                match self.read(slot, reader.want, cx).transpose() {
+                match self.read_remote(slot, reader.want, cx).transpose() {
                     Some(result) => result,
-                    None => return self.0.carry_out(slot, reader, Plan::TooLarge, cx),
+                    None => return self.carry_out(slot, reader, Plan::TooLarge, cx),
                 }
             }
             (ReadError::Remote, _) if is_follower => Err(ReadError::MovedToRemote),
             // A repair asks the store itself.
             (ReadError::Remote, _) => Err(ReadError::Damaged),
             (ReadError::Damaged, _) if is_consumer => {
-                Err(RemoteState(self.0).damage_error(partition, reader.offset(), cx))
+                Err(self.damage_error(partition, reader.offset(), cx))
             }
             _ => Err(error),
         };
         let len = result.as_ref().map_or(0, Fetched::len);
-        self.0.read_done(reader, result, cx);
+        self.read_done(reader, result, cx);
         len
     }
 }
@@ -422,7 +420,7 @@ pub(super) fn fetched(
         high_watermark: log.high_watermark_offset(),
         last_stable: log.last_stable().offset,
         purged: log.purged_offset(),
-        log_start: Tiers(log).log_start(),
+        log_start: log.log_start(),
         diverging,
         pieces,
         aborted,

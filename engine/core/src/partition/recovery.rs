@@ -12,29 +12,26 @@ use crate::metadata::tiering::{Hold, TieringCommand};
 use crate::partition::Partitions;
 use crate::replica::Role;
 
-/// The held leaders of a shard.
-pub(crate) struct Holds<'a>(pub(crate) &'a Partitions);
-
-impl Holds<'_> {
+impl Partitions {
     /// Whether this shard's replica is a held leader.
     pub(crate) fn is_held(&self, partition: TopicPartition) -> bool {
-        self.0.replication.held.contains(&partition)
+        self.replication.held.contains(&partition)
     }
 
     /// Asks the controller to release a held leader, which then gets a new epoch. The request may
     /// be lost, so the caller repeats it.
-    pub(crate) fn release(&self, partition: TopicPartition, cx: &mut Context<'_>) {
-        let Role::Leader { epoch } = self.0.role(partition) else { return };
-        let state = self.0.placement.image().partition(partition);
+    pub(crate) fn release_leader(&self, partition: TopicPartition, cx: &mut Context<'_>) {
+        let Role::Leader { epoch } = self.role(partition) else { return };
+        let state = self.placement.image().partition(partition);
         let Some(state) = state.filter(|_| self.is_held(partition)) else { return };
-        if !self.0.replication.is_clustered() {
+        if !self.replication.is_clustered() {
             return send(TieringCommand::Release(partition, epoch), cx);
         }
         let change = IsrChange {
             partition,
             leader_epoch: epoch,
             partition_epoch: state.epochs.partition,
-            isr: vec![(self.0.placement.broker(), cx.broker_epoch)],
+            isr: vec![(self.placement.broker(), cx.broker_epoch)],
             recovery: LeaderRecovery::Recovered,
         };
         cx.send(METADATA_SHARD, Message::AlterIsr(vec![change]));
@@ -47,7 +44,7 @@ impl Holds<'_> {
         least: LeaderEpoch,
         cx: &mut Context<'_>,
     ) {
-        if let Role::Leader { epoch } = self.0.role(partition) {
+        if let Role::Leader { epoch } = self.role(partition) {
             send(TieringCommand::Hold(vec![Hold { partition, epoch, least }]), cx);
         }
     }

@@ -14,10 +14,10 @@ use crate::io::message::{Answer, CallPart, Message, OwnerCall};
 use crate::io::remote::RemoteLimits;
 use crate::io::request::Fetched;
 use crate::io::verify::Verify;
-use crate::log::{Found, Log, Oversize, ReadError, Tiers, Want};
+use crate::log::{Found, Log, Oversize, ReadError, Want};
 use crate::metadata::name::TRANSACTION_STATE;
 use crate::partition::read::fetched;
-use crate::partition::{RemoteState, RemoteView, Search};
+use crate::partition::{Partitions, Search};
 use crate::remote::manifest::Manifest;
 use crate::remote_reads::{Miss, RemoteReads, RemoteSearch, RemoteVerify, RemoteWant};
 use crate::storage::LogSlot;
@@ -89,107 +89,110 @@ impl Remote {
     }
 }
 
-impl<'a> RemoteState<'a> {
+impl Partitions {
     /// `None` without a store.
-    pub(crate) fn reads(self) -> Option<&'a RemoteReads> {
-        self.0.remote.as_ref().map(|remote| &remote.reads)
+    pub(crate) fn remote_reads(&self) -> Option<&RemoteReads> {
+        self.remote.as_ref().map(|remote| &remote.reads)
     }
 
     /// Whether the store may have batches of a log.
-    pub(crate) fn may_have(self, log: &Log) -> bool {
-        self.reads().is_some_and(|reads| {
-            Tiers(log).is_tiered()
+    pub(crate) fn store_may_have(&self, log: &Log) -> bool {
+        self.remote_reads().is_some_and(|reads| {
+            log.is_tiered()
                 || reads.limits().backup_interval_ms.is_some()
                 || reads.manifest(log.partition()).is_some()
         })
     }
 
     /// Whether the last known manifest, of either purpose, has an offset.
-    pub(crate) fn has(self, partition: TopicPartition, offset: Offset) -> bool {
-        let manifest = self.reads().and_then(|reads| reads.manifest(partition));
+    pub(crate) fn store_has(&self, partition: TopicPartition, offset: Offset) -> bool {
+        let manifest = self.remote_reads().and_then(|reads| reads.manifest(partition));
         manifest.is_some_and(|one| (one.log.start..one.log.end).contains(&offset))
     }
 
     /// The error of a client that has met a damaged offset. Clients retry the error while the store
     /// has the offset, or the leader has yet to claim its manifest, as after a start.
     pub(super) fn damage_error(
-        self,
+        &self,
         partition: TopicPartition,
         offset: Offset,
         cx: &Context<'_>,
     ) -> ReadError {
-        let log = self.0.slot(partition).and_then(|slot| self.0.storage.log(slot).ok());
+        let log = self.slot(partition).and_then(|slot| self.storage.log(slot).ok());
         let image = cx.placement.image();
-        let is_unknown = self.reads().is_some_and(|reads| reads.manifest(partition).is_none())
-            && log.is_some_and(|log| self.may_have(log))
+        let is_unknown = self
+            .remote_reads()
+            .is_some_and(|reads| reads.manifest(partition).is_none())
+            && log.is_some_and(|log| self.store_may_have(log))
             && tiered::owner(image).is_some()
             && image.topic_by_id(partition.topic).is_some_and(|it| &*it.name != TRANSACTION_STATE);
-        if is_unknown || self.has(partition, offset) {
+        if is_unknown || self.store_has(partition, offset) {
             ReadError::Offline
         } else {
             ReadError::Damaged
         }
     }
 
-    pub(crate) fn awaits(self, event: &Event) -> bool {
-        let Some(remote) = &self.0.remote else { return false };
+    pub(crate) fn awaits_remote(&self, event: &Event) -> bool {
+        let Some(remote) = &self.remote else { return false };
         matches!(event, Event::Stored(id, _) | Event::Finished(id, _)
             if remote.reads.awaits(*id) || remote.jobs.contains_key(id))
     }
 
-    pub(crate) fn add_findings(self, findings: &mut Findings, cx: &Context<'_>) {
-        let Some(reads) = self.reads() else { return };
-        let log_start = |partition| Some(self.tiers(partition).ok()?.log_start());
+    pub(crate) fn add_remote_findings(&self, findings: &mut Findings, cx: &Context<'_>) {
+        let Some(reads) = self.remote_reads() else { return };
+        let log_start = |partition| Some(self.online_log(partition).ok()?.log_start());
         reads.add_findings(log_start, findings, cx);
     }
 
-    fn tiers(self, partition: TopicPartition) -> Result<Tiers<'a>, ReadError> {
-        let slot = self.0.slot(partition).ok_or_else(|| self.0.why_missing(partition))?;
-        self.0.storage.log(slot).map(Tiers)
+    fn online_log(&self, partition: TopicPartition) -> Result<&Log, ReadError> {
+        let slot = self.slot(partition).ok_or_else(|| self.why_missing(partition))?;
+        self.storage.log(slot)
     }
-}
 
-impl RemoteView<'_> {
     /// `None` without a store.
-    pub(crate) fn reads(&mut self) -> Option<&mut RemoteReads> {
-        self.0.remote.as_mut().map(|remote| &mut remote.reads)
+    pub(crate) fn remote_reads_mut(&mut self) -> Option<&mut RemoteReads> {
+        self.remote.as_mut().map(|remote| &mut remote.reads)
     }
 
-    fn remote(&mut self) -> &mut Remote {
-        self.0.remote.as_mut().expect("only a shard with a store has remote reads")
+    fn remote_mut(&mut self) -> &mut Remote {
+        self.remote.as_mut().expect("only a shard with a store has remote reads")
     }
 
     /// Takes a manifest that was read or written.
-    pub(crate) fn set_manifest(&mut self, partition: TopicPartition, manifest: Arc<Manifest>) {
-        if self.0.slot(partition).is_some() {
-            self.remote().reads.set_manifest(partition, manifest);
+    pub(crate) fn set_remote_manifest(
+        &mut self,
+        partition: TopicPartition,
+        manifest: Arc<Manifest>,
+    ) {
+        if self.slot(partition).is_some() {
+            self.remote_mut().reads.set_manifest(partition, manifest);
         }
     }
 
-    pub(crate) fn set_limits(&mut self, limits: &RemoteLimits) {
-        self.reads().into_iter().for_each(|reads| reads.set_limits(limits));
+    pub(crate) fn set_remote_limits(&mut self, limits: &RemoteLimits) {
+        self.remote_reads_mut().into_iter().for_each(|reads| reads.set_limits(limits));
     }
 
     /// Another shard has downloaded so many bytes.
-    pub(crate) fn on_spent(&mut self, bytes: u64, cx: &Context<'_>) {
-        self.reads().into_iter().for_each(|reads| reads.on_spent(bytes, cx.now.instant));
+    pub(crate) fn on_download_spent(&mut self, bytes: u64, cx: &Context<'_>) {
+        self.remote_reads_mut().into_iter().for_each(|reads| reads.on_spent(bytes, cx.now.instant));
     }
 
-    pub(super) fn forget(&mut self, partition: TopicPartition) {
-        self.reads().into_iter().for_each(|reads| reads.forget(partition));
+    pub(super) fn forget_remote(&mut self, partition: TopicPartition) {
+        self.remote_reads_mut().into_iter().for_each(|reads| reads.forget(partition));
     }
 
     /// Reads below the local start; `None` if the first batch is too large.
-    pub(super) fn read(
+    pub(super) fn read_remote(
         &mut self,
         slot: LogSlot,
         want: Want,
         cx: &mut Context<'_>,
     ) -> Result<Option<Fetched>, ReadError> {
-        let (storage, log) = (&self.0.storage, self.0.storage.log(slot)?);
-        let reads = &mut self.0.remote.as_mut().ok_or(ReadError::Remote)?.reads;
-        let (local_start, readable) =
-            (Tiers(log).local_start(), log.readable(want.isolation).offset);
+        let (storage, log) = (&self.storage, self.storage.log(slot)?);
+        let reads = &mut self.remote.as_mut().ok_or(ReadError::Remote)?.reads;
+        let (local_start, readable) = (log.local_start(), log.readable(want.isolation).offset);
         let empty = fetched(slot, None, Found::default(), storage)?;
         if want.offset >= readable {
             return Ok(Some(empty));
@@ -204,7 +207,7 @@ impl RemoteView<'_> {
             // As in Kafka, remote records do not wait for `fetch.min.bytes`.
             Ok(Found { pieces, aborted }) => {
                 let found = Fetched { pieces, aborted, is_urgent: true, ..empty };
-                self.0.storage.count_read(slot, found.len());
+                self.storage.count_read(slot, found.len());
                 Ok(Some(found))
             }
             Err(Miss::Pending) => {
@@ -216,11 +219,11 @@ impl RemoteView<'_> {
     }
 
     /// Searches the offsets below the local start. Without a match, the local search follows.
-    pub(super) fn search(&mut self, mut search: Search, cx: &mut Context<'_>) {
-        let log = self.0.storage.log(search.slot).expect("the search has just seen its log");
+    pub(super) fn search_remote(&mut self, mut search: Search, cx: &mut Context<'_>) {
+        let log = self.storage.log(search.slot).expect("the search has just seen its log");
         let (partition, key) = (log.partition(), search.key());
-        let (Some(start), Some(remote)) = (Tiers(log).known_start(), &mut self.0.remote) else {
-            return self.0.search_done(search, Err(ReadError::Remote), cx);
+        let (Some(start), Some(remote)) = (log.known_start(), &mut self.remote) else {
+            return self.search_done(search, Err(ReadError::Remote), cx);
         };
         let (goal, from) = match search.goal {
             Goal::At(_) => (search.goal, start.max(search.searched)),
@@ -228,35 +231,37 @@ impl RemoteView<'_> {
                 (Goal::Newest(log.newest_readable_timestamp().unwrap_or(Timestamp(0))), start)
             }
         };
-        search.searched = Tiers(log).local_start();
+        search.searched = log.local_start();
         let work = Work::Search(search, start, RemoteSearch::new(goal, from..search.searched));
         if key.0.from != cx.shard && remote.tasks.range(key.0.parts()).next().is_none() {
             // An outage must not use up the credits that appends and local reads need.
             cx.send(key.0.from, Message::Download(DownloadMessage::Deferred(key.0.id)));
         }
         remote.add(key, partition, work, cx.now.instant);
-        self.poll(key, cx);
+        self.poll_remote(key, cx);
     }
 
-    pub(crate) fn on_verify(&mut self, call: OwnerCall, verify: Verify, cx: &mut Context<'_>) {
-        let Some(remote) = &mut self.0.remote else {
+    pub(crate) fn verify_remote(&mut self, call: OwnerCall, verify: Verify, cx: &mut Context<'_>) {
+        let Some(remote) = &mut self.remote else {
             let answer = Answer::Verify(Err(ReadError::Remote));
             return cx.send(call.from, Message::Answer(call.id, answer));
         };
         remote.add((call, 0), verify.partition, Work::Verify(verify), cx.now.instant);
-        self.poll((call, 0), cx);
+        self.poll_remote((call, 0), cx);
     }
 
-    fn poll(&mut self, key: CallPart, cx: &mut Context<'_>) {
-        let Some(&Task { partition, ticket, .. }) = self.remote().tasks.get(&key) else { return };
-        let required = match RemoteState(self.0).tiers(partition) {
-            Ok(tiers) => tiers.known_start().unwrap_or(tiers.local_start())..tiers.local_start(),
-            Err(error) => return self.end(key, Err(error), cx),
+    fn poll_remote(&mut self, key: CallPart, cx: &mut Context<'_>) {
+        let Some(&Task { partition, ticket, .. }) = self.remote_mut().tasks.get(&key) else {
+            return;
         };
-        let Remote { reads, tasks, pending, jobs, crowded, .. } = self.remote();
+        let required = match self.online_log(partition) {
+            Ok(log) => log.known_start().unwrap_or(log.local_start())..log.local_start(),
+            Err(error) => return self.end_remote(key, Err(error), cx),
+        };
+        let Remote { reads, tasks, pending, jobs, crowded, .. } = self.remote_mut();
         match &mut tasks.get_mut(&key).expect("it was just found").work {
             Work::Search(_, start, _) if *start != required.start => {
-                return self.end(key, Ok(None), cx);
+                return self.end_remote(key, Ok(None), cx);
             }
             Work::Search(..) if jobs.len() >= JOBS => return crowded.push_back(key),
             Work::Search(.., search) => match reads.search((partition, ticket), search, cx) {
@@ -265,14 +270,14 @@ impl RemoteView<'_> {
                     jobs.insert(id, key);
                     return cx.fx.jobs.push(RunJob { id, job: Job::Find(find) });
                 }
-                Ok(None) => return self.end(key, Ok(None), cx),
-                Err(Miss::Failed(..)) => return self.end(key, Err(ReadError::Remote), cx),
+                Ok(None) => return self.end_remote(key, Ok(None), cx),
+                Err(Miss::Failed(..)) => return self.end_remote(key, Err(ReadError::Remote), cx),
                 Err(Miss::Pending) => {}
             },
             Work::Verify(verify) => {
                 let verify = RemoteVerify { offsets: verify.from..verify.until, required };
                 if let Some(verified) = reads.verify((partition, ticket), &verify, cx) {
-                    self.remote().remove(key);
+                    self.remote_mut().remove(key);
                     let answer = Answer::Verify(Ok(verified));
                     return cx.send(key.0.from, Message::Answer(key.0.id, answer));
                 }
@@ -282,67 +287,69 @@ impl RemoteView<'_> {
     }
 
     /// Ends a search, or fails a verification.
-    fn end(
+    fn end_remote(
         &mut self,
         key: CallPart,
         result: Result<Option<(Offset, Timestamp)>, ReadError>,
         cx: &mut Context<'_>,
     ) {
-        let Some(Task { partition, work, .. }) = self.remote().remove(key) else { return };
+        let Some(Task { partition, work, .. }) = self.remote_mut().remove(key) else { return };
         let Work::Search(mut search, start, _) = work else {
             let error = result.expect_err("a verification finds no record");
             return cx.send(key.0.from, Message::Answer(key.0.id, Answer::Verify(Err(error))));
         };
-        if RemoteState(self.0).tiers(partition).is_ok_and(|tiers| tiers.log_start() != start) {
+        if self.online_log(partition).is_ok_and(|log| log.log_start() != start) {
             // Records were deleted meanwhile.
             search.searched = Offset::ZERO;
         } else if result != Ok(None) {
-            return self.0.search_done(search, result, cx);
+            return self.search_done(search, result, cx);
         }
-        self.0.searches.restart(cx.now, search);
+        self.searches.restart(cx.now, search);
     }
 
-    /// Takes an event that [`RemoteState::awaits`].
-    pub(crate) fn on_event(&mut self, event: Event, cx: &mut Context<'_>) {
+    /// Takes an event that [`Partitions::awaits_remote`].
+    pub(crate) fn on_remote_event(&mut self, event: Event, cx: &mut Context<'_>) {
         let Event::Finished(id, Finished::Found(found)) = event else {
-            self.remote().reads.on_event(event, cx);
-            return self.wake(cx);
+            self.remote_mut().reads.on_event(event, cx);
+            return self.wake_remote(cx);
         };
-        let key = self.remote().jobs.remove(&id).expect("the job is awaited");
+        let key = self.remote_mut().jobs.remove(&id).expect("the job is awaited");
         match found {
-            Match::Record(offset, timestamp) => self.end(key, Ok(Some((offset, timestamp))), cx),
-            Match::Damaged => self.end(key, Err(ReadError::Damaged), cx),
-            Match::Nothing => self.remote().crowded.push_back(key),
+            Match::Record(offset, timestamp) => {
+                self.end_remote(key, Ok(Some((offset, timestamp))), cx)
+            }
+            Match::Damaged => self.end_remote(key, Err(ReadError::Damaged), cx),
+            Match::Nothing => self.remote_mut().crowded.push_back(key),
         }
-        while self.remote().jobs.len() < JOBS
-            && let Some(key) = self.remote().crowded.pop_front()
+        while self.remote_mut().jobs.len() < JOBS
+            && let Some(key) = self.remote_mut().crowded.pop_front()
         {
-            self.poll(key, cx);
+            self.poll_remote(key, cx);
         }
     }
 
-    pub(super) fn on_tick(&mut self, cx: &mut Context<'_>) {
-        let Some(reads) = self.reads() else { return };
+    pub(super) fn on_remote_tick(&mut self, cx: &mut Context<'_>) {
+        let Some(reads) = self.remote_reads_mut() else { return };
         reads.on_tick(cx);
-        while let Some(&(at, key)) = self.remote().deadlines.first()
+        while let Some(&(at, key)) = self.remote_mut().deadlines.first()
             && at <= cx.now.instant
         {
-            let Remote { reads, tasks, .. } = self.remote();
+            let Remote { reads, tasks, .. } = self.remote_mut();
             reads.on_timeout(tasks[&key].partition, cx);
-            self.end(key, Err(ReadError::Remote), cx);
+            self.end_remote(key, Err(ReadError::Remote), cx);
         }
-        self.wake(cx);
+        self.wake_remote(cx);
     }
 
-    fn wake(&mut self, cx: &mut Context<'_>) {
-        while let Some(partition) = self.remote().reads.next_woken() {
-            self.remote().wakes += 1;
-            match self.0.slot(partition) {
-                Some(slot) => self.0.wake_consumers(slot),
-                None => self.forget(partition),
+    fn wake_remote(&mut self, cx: &mut Context<'_>) {
+        while let Some(partition) = self.remote_mut().reads.next_woken() {
+            self.remote_mut().wakes += 1;
+            match self.slot(partition) {
+                Some(slot) => self.wake_consumers(slot),
+                None => self.forget_remote(partition),
             }
-            for key in self.remote().pending.remove(&partition).unwrap_or_default() {
-                self.poll(key, cx);
+            for key in self.remote_mut().pending.remove(&partition).unwrap_or_default() {
+                self.poll_remote(key, cx);
             }
         }
     }

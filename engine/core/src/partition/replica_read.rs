@@ -5,7 +5,7 @@ use crate::id::{Instant, LeaderEpoch, ShardId};
 use crate::io::context::Context;
 use crate::io::message::Spent;
 use crate::io::request::{FetchPart, Fetched, Reader};
-use crate::log::{Found, Isolation, Oversize, Plan, ReadError, Tiers, Want};
+use crate::log::{Found, Isolation, Oversize, Plan, ReadError, Want};
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 use crate::partition::roles::Replication;
@@ -148,9 +148,8 @@ impl Partitions {
         let is_held =
             admitted.charge == Charge::OutOfSync && !replication.throttle_read(slot, want, cx);
         // Without its earlier epochs, the log cannot confirm the records below its local start.
-        let tiers = Tiers(log);
-        if fetch.offset == tiers.local_start()
-            && tiers.known_start().is_none()
+        if fetch.offset == log.local_start()
+            && log.known_start().is_none()
             && !leader.is_in_isr(fetch.id)
         {
             return Err(ReadError::OffsetNotAvailable);

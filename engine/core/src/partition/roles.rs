@@ -15,7 +15,7 @@ use crate::io::peer::{CommittedIsr, IsrChange, PeerError};
 use crate::io::request::AppendError;
 use crate::io::setup::ShardSetup;
 use crate::io::throttle::Throttle;
-use crate::log::{Log, ReadError, Tiers};
+use crate::log::{Log, ReadError};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::mirror::mirror_of;
 use crate::partition::{PartitionNews, Partitions};
@@ -125,7 +125,7 @@ impl Replication {
             now: cx.now.instant,
             lag_ms: self.settings.unwrap_or_default().lag_time_ms,
             min_isr: log.config().min_isr,
-            start: Tiers(log).log_start(),
+            start: log.log_start(),
             high: log.high_watermark_offset(),
             durable: marks.durable().offset,
             end: marks.end().offset,

@@ -12,8 +12,8 @@ use crate::io::context::Context;
 use crate::io::job::{Find, Goal, Job, Match, RunJob};
 use crate::io::message::{CallPart, OwnerCall};
 use crate::io::request::FoundOffset;
-use crate::log::{Isolation, Log, ReadError, Tiers, Window};
-use crate::partition::{Interrupted, Partitions, Purpose, RemoteView};
+use crate::log::{Isolation, Log, ReadError, Window};
+use crate::partition::{Interrupted, Partitions, Purpose};
 use crate::position::{Layout, Position};
 use crate::queue::Queue;
 use crate::record::batch::HEADER_LEN;
@@ -191,7 +191,7 @@ impl Search {
 
     /// Whether records that it has not seen are only in the remote tier.
     fn needs_remote(&self, log: &Log) -> bool {
-        self.searched.max(Tiers(log).log_start()) < Tiers(log).local_start()
+        self.searched.max(log.log_start()) < log.local_start()
     }
 
     /// Whether a position means what it did: since then the log may have been cut or
@@ -264,7 +264,7 @@ impl Partitions {
         let search = search.of(log);
         if search.needs_remote(log) {
             self.searches.ended(cx.now, search);
-            return RemoteView(self).search(search, cx);
+            return self.search_remote(search, cx);
         }
         match log.start_by_time(search.goal.timestamp(), search.goal.from(log)) {
             None => self.search_done(search, Ok(None), cx),

@@ -1,96 +1,93 @@
-//! The changes that tiered storage makes to a partition's log.
+//! The changes that tiered storage makes to a partition's log. No start passes the high watermark.
+//! A log that is being truncated or moved ignores a new start, so the caller repeats it.
 
 use crate::id::{CallId, LeaderEpoch, Now, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::OwnerCall;
 use crate::io::request::DeletedRange;
 use crate::limits::HIGHEST_END;
-use crate::log::{ReadError, Seed, TiersMut};
+use crate::log::{Log, ReadError, Seed};
 use crate::partition::Partitions;
 use crate::partition::delete::DeleteCall;
 use crate::storage::LogSlot;
 
-/// The partitions, as tiered storage changes them. No start passes the high watermark. A log that
-/// is being truncated or moved ignores a new start, so the caller repeats it.
-pub(crate) struct TierView<'a>(pub(crate) &'a mut Partitions);
-
-impl TierView<'_> {
-    /// See [`TiersMut::set_start`].
-    pub(crate) fn set_start(
+impl Partitions {
+    /// See [`Log::set_tiered_start`].
+    pub(crate) fn set_tiered_start(
         &mut self,
         slot: LogSlot,
         start: Offset,
         epochs: &[(LeaderEpoch, Offset)],
     ) {
-        self.change(slot, |mut log, high| log.set_start(start.min(high), epochs));
+        self.change_start(slot, |log, high| log.set_tiered_start(start.min(high), epochs));
     }
 
-    /// See [`TiersMut::raise_start`].
+    /// See [`Log::raise_start`].
     pub(crate) fn raise_start(&mut self, slot: LogSlot, offset: Offset) {
-        self.change(slot, |mut log, high| log.raise_start(offset.min(high)));
+        self.change_start(slot, |log, high| log.raise_start(offset.min(high)));
     }
 
-    /// See [`TiersMut::note_stored_start`].
+    /// See [`Log::note_stored_start`].
     pub(crate) fn note_stored_start(&mut self, slot: LogSlot, start: Offset) {
-        self.change(slot, |mut log, _| log.note_stored_start(start));
+        self.change_start(slot, |log, _| log.note_stored_start(start));
     }
 
-    /// See [`TiersMut::delete_local`].
+    /// See [`Log::delete_local`].
     pub(crate) fn delete_local(&mut self, slot: LogSlot, offset: Offset) {
-        self.change(slot, |mut log, high| log.delete_local(offset.min(high)));
+        self.change_start(slot, |log, high| log.delete_local(offset.min(high)));
     }
 
     /// Begins a new segment, unless the active one is empty.
     pub(crate) fn close_segment(&mut self, slot: LogSlot, now: Now) {
-        if self.is_open(slot) {
-            self.0.storage.close_segment(slot, now);
+        if self.takes_changes(slot) {
+            self.storage.close_segment(slot, now);
         }
     }
 
     /// Replaces a log by an empty one with the seed's state, in one manifest append. This shard
     /// then gets `Answer::Delete` with the new log end offset.
-    pub(crate) fn restart(
+    pub(crate) fn restart_log(
         &mut self,
         partition: TopicPartition,
         seed: Seed,
         cx: &mut Context<'_>,
     ) -> CallId {
-        let (partitions, call) = (&mut *self.0, OwnerCall { from: cx.shard, id: cx.next_call() });
-        partitions.deletes.insert(call, DeleteCall::new(1));
-        let slot = partitions.slot(partition).ok_or(ReadError::UnknownPartition).and_then(|slot| {
-            partitions.storage.log(slot)?;
+        let call = OwnerCall { from: cx.shard, id: cx.next_call() };
+        self.deletes.insert(call, DeleteCall::new(1));
+        let slot = self.slot(partition).ok_or(ReadError::UnknownPartition).and_then(|slot| {
+            self.storage.log(slot)?;
             if !(Offset::ZERO..=HIGHEST_END).contains(&seed.end) {
                 return Err(ReadError::OutOfRange { start: Offset::ZERO, end: HIGHEST_END });
             }
-            if partitions.storage.is_leaving(slot) { Err(ReadError::Moved) } else { Ok(slot) }
+            if self.storage.is_leaving(slot) { Err(ReadError::Moved) } else { Ok(slot) }
         });
         let range = DeletedRange::All(seed.end);
         match slot {
-            Ok(slot) => partitions.cut(slot, (call, 0), range, Some(Box::new(seed))),
-            Err(error) => partitions.deleted((call, 0), Err(error), cx),
+            Ok(slot) => self.cut(slot, (call, 0), range, Some(Box::new(seed))),
+            Err(error) => self.deleted((call, 0), Err(error), cx),
         }
         call.id
     }
 
     /// Whether the log takes changes now.
-    pub(crate) fn is_open(&self, slot: LogSlot) -> bool {
-        let storage = &self.0.storage;
+    pub(crate) fn takes_changes(&self, slot: LogSlot) -> bool {
+        let storage = &self.storage;
         storage.is_working()
             && storage.log(slot).is_ok()
             && storage.is_open(slot)
             && !storage.is_leaving(slot)
     }
 
-    fn change(&mut self, slot: LogSlot, change: impl FnOnce(TiersMut<'_>, Offset)) {
-        if !self.is_open(slot) {
+    fn change_start(&mut self, slot: LogSlot, change: impl FnOnce(&mut Log, Offset)) {
+        if !self.takes_changes(slot) {
             return;
         }
-        let log = self.0.storage.any_log_mut(slot);
+        let log = self.storage.any_log_mut(slot);
         let high = log.high_watermark_offset();
-        change(TiersMut(log), high);
+        change(log, high);
         if log.awaits_start() {
             // Queues the manifest record.
-            self.0.storage.delete_before(slot, Offset::ZERO);
+            self.storage.delete_before(slot, Offset::ZERO);
         }
     }
 }

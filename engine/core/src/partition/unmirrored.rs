@@ -2,7 +2,7 @@
 //! Nothing that stays may depend on the records that go.
 
 use crate::id::{Offset, TopicPartition};
-use crate::log::{ReadError, Tiers};
+use crate::log::{Log, ReadError};
 use crate::partition::Partitions;
 use crate::producer::Rewind;
 use crate::storage::LogSlot;
@@ -22,14 +22,12 @@ impl Partitions {
         if log.may_have_superseded(from) {
             return Err(ReadError::Immovable);
         }
-        if !Tiers(log).is_tiered() || from >= log.watermarks().end().offset {
+        if !log.is_tiered() || from >= log.watermarks().end().offset {
             return Ok(());
         }
         match self.all.get(&slot).and_then(|one| one.unstored_from) {
             None => Err(ReadError::OffsetNotAvailable),
-            Some(unstored) if from < unstored.max(Tiers(log).local_start()) => {
-                Err(ReadError::Immovable)
-            }
+            Some(unstored) if from < unstored.max(log.local_start()) => Err(ReadError::Immovable),
             Some(_) => Ok(()),
         }
     }
@@ -51,13 +49,13 @@ impl Partitions {
 /// Whether a truncation may reopen a transaction that began in the store, whose objects state its
 /// outcome. Without `producers`, the search has given up for that reason.
 pub(super) fn reopens_stored(
-    tiers: Tiers<'_>,
+    log: &Log,
     unstored_from: Option<Offset>,
     producers: Option<&Rewind>,
 ) -> bool {
-    tiers.is_tiered()
+    log.is_tiered()
         && producers.zip(unstored_from).is_none_or(|(rewind, unstored)| {
             rewind.has_open_before(unstored)
-                || tiers.has_remote() && rewind.seeks_transaction(tiers.local_start())
+                || log.has_remote() && rewind.seeks_transaction(log.local_start())
         })
 }

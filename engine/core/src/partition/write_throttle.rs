@@ -11,7 +11,7 @@ use crate::io::context::Context;
 use crate::log::Log;
 use crate::map::Map;
 use crate::partition::{Partitions, Waiter};
-use crate::storage::{CACHING_STEPS, LogSlot, headroom};
+use crate::storage::{CACHING_STEPS, LogSlot};
 
 /// The rate at which throttling begins: 4 GB/s.
 const BYTES_PER_NS: u64 = 4;
@@ -137,21 +137,23 @@ impl WriteThrottle {
     }
 }
 
-/// Sends the held acknowledgements whose time has come.
-pub(super) fn release(partitions: &mut Partitions, cx: &mut Context<'_>) {
-    let headroom = headroom(&partitions.storage);
-    for _ in 0..RELEASES {
-        let (Partitions { write_throttle, all, .. }, mut index) = (&mut *partitions, None);
-        let is_open = |held: &CachedAck| {
-            let Some(acks) = all.get(&held.slot).map(|one| &one.acks) else { return false };
-            let from = acks.partition_point(|ack| ack.end < held.end);
-            let mut duplicates = (from..acks.len()).take_while(|at| acks[*at].end == held.end);
-            index = duplicates.find(|at| acks[*at].waiter == held.waiter);
-            index.is_some()
-        };
-        let Some(held) = write_throttle.pop(is_open, headroom, cx.now.instant) else { return };
-        if let Some(ack) = index.and_then(|at| all.get_mut(&held.slot)?.acks.remove(at)) {
-            partitions.appended(ack.waiter, Ok(ack.answer), cx);
+impl Partitions {
+    /// Sends the held acknowledgements whose time has come.
+    pub(super) fn release_throttled(&mut self, cx: &mut Context<'_>) {
+        let headroom = self.storage.headroom();
+        for _ in 0..RELEASES {
+            let (Partitions { write_throttle, all, .. }, mut index) = (&mut *self, None);
+            let is_open = |held: &CachedAck| {
+                let Some(acks) = all.get(&held.slot).map(|one| &one.acks) else { return false };
+                let from = acks.partition_point(|ack| ack.end < held.end);
+                let mut duplicates = (from..acks.len()).take_while(|at| acks[*at].end == held.end);
+                index = duplicates.find(|at| acks[*at].waiter == held.waiter);
+                index.is_some()
+            };
+            let Some(held) = write_throttle.pop(is_open, headroom, cx.now.instant) else { return };
+            if let Some(ack) = index.and_then(|at| all.get_mut(&held.slot)?.acks.remove(at)) {
+                self.appended(ack.waiter, Ok(ack.answer), cx);
+            }
         }
     }
 }

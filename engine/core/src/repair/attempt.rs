@@ -18,11 +18,11 @@ use crate::io::event::{Event, Failure, Outcome};
 use crate::io::job::{Finished, Job, RunJob};
 use crate::io::notice::remote::Stall;
 use crate::io::notice::repair::{Obstacle, RepairNotice};
-use crate::log::{Replacement, Source, may_have_gaps};
+use crate::log::{Replacement, Source};
 use crate::remote_reads::Miss;
 use crate::repair::peers::Peers;
 use crate::rewrite::{Input, Need, Output, Recipe, Rejection, Rewrite, Rewritten};
-use crate::storage::{LogSlot, RepairView};
+use crate::storage::{LogSlot, Storage};
 
 /// A change of the disk that precedes the rewrite's next step.
 #[derive(Debug)]
@@ -84,15 +84,15 @@ impl Attempt {
         (slot, sources): (LogSlot, Vec<Source>),
         recipe: Recipe,
         (peers, has_store): (Peers, bool),
-        view: &mut RepairView<'_>,
+        storage: &mut Storage,
     ) -> Result<Attempt, Obstacle> {
-        if !view.has_room_for(sources.iter().map(|source| source.end.bytes).sum()) {
+        if !storage.has_room_for(sources.iter().map(|source| source.end.bytes).sum()) {
             return Err(Obstacle::Disk(Failure::Full));
         }
-        let log = view.0.any_log_mut(slot);
+        let log = storage.any_log_mut(slot);
         let first = log.segment_of(sources[0].segment.base);
         let needs_index = matches!(recipe, Recipe::Patch(_))
-            && may_have_gaps(log, first)
+            && log.may_have_gaps(first)
             && first.index.loaded().is_none();
         Ok(Attempt {
             slot,
@@ -124,26 +124,26 @@ impl Attempt {
     pub(super) fn on_event(
         &mut self,
         event: Event,
-        view: &mut RepairView<'_>,
+        storage: &mut Storage,
         cx: &mut Context<'_>,
     ) -> Result<Progress, Obstacle> {
         match (event, self.awaited) {
             (Event::Done(_, outcome), Awaited::Index) => {
                 if let Outcome::Read(file) = outcome
-                    && let Ok(log) = view.0.log(self.slot)
+                    && let Ok(log) = storage.log(self.slot)
                     && log.has_bytes(self.sources[0].segment, 0)
                     && let Some(Rewrite { recipe: Recipe::Patch(patch), .. }) = &mut self.rewrite
                 {
                     patch.take_index(log, &file);
                 }
-                self.advance(view, cx)
+                self.advance(storage, cx)
             }
             (Event::Done(_, Outcome::Read(bytes)), _) => Ok(self.run(Input::Own(bytes), cx)),
             (Event::Done(..), Awaited::Own) => Ok(self.run(Input::Own(Bytes::new()), cx)),
-            (Event::Done(_, Outcome::Done), _) => self.advance(view, cx),
+            (Event::Done(_, Outcome::Done), _) => self.advance(storage, cx),
             (Event::Done(_, Outcome::Failed(failure)), awaited) => {
                 if awaited == Awaited::Barrier {
-                    view.fail_directory(failure, cx);
+                    storage.fail_directory(failure, cx);
                 }
                 Err(Obstacle::Disk(failure))
             }
@@ -159,7 +159,7 @@ impl Attempt {
             }
             (Event::Finished(_, Finished::Rewritten(rewritten)), _) => {
                 self.take(*rewritten)?;
-                self.advance(view, cx)
+                self.advance(storage, cx)
             }
             (event, awaited) => unreachable!("a repair awaits {awaited:?}, and gets {event:?}"),
         }
@@ -193,12 +193,12 @@ impl Attempt {
     /// Requests the next effect, or replaces the segments.
     pub(super) fn advance(
         &mut self,
-        view: &mut RepairView<'_>,
+        storage: &mut Storage,
         cx: &mut Context<'_>,
     ) -> Result<Progress, Obstacle> {
-        let (first, log) = (self.sources[0].segment, view.0.log(self.slot));
+        let (first, log) = (self.sources[0].segment, storage.log(self.slot));
         let is_same = log.is_ok_and(|log| log.sources(first.base, self.end()) == self.sources);
-        if !is_same || !view.is_free(self.slot) {
+        if !is_same || !storage.is_free(self.slot) {
             return Err(Obstacle::Changed);
         }
         if std::mem::take(&mut self.needs_index) {
@@ -209,12 +209,12 @@ impl Attempt {
         }
         if let Some(change) = self.changes.pop_front() {
             // The copy of a less compacted log is larger than the own segments.
-            return match view.has_room_for(1) {
+            return match storage.has_room_for(1) {
                 true => Ok(self.request(change, cx)),
                 false => Err(Obstacle::Disk(Failure::Full)),
             };
         }
-        let Some(file) = self.file else { return self.replace(view).map(Progress::Replaced) };
+        let Some(file) = self.file else { return self.replace(storage).map(Progress::Replaced) };
         self.awaited = Awaited::Own;
         let rewrite = self.rewrite.as_ref().expect("no job runs");
         match rewrite.need() {
@@ -225,8 +225,8 @@ impl Attempt {
             }
             Need::Fetch(offset) => self.fetch(offset, cx),
             Need::Seal(until) => {
-                self.seal(file, until, view);
-                self.advance(view, cx)
+                self.seal(file, until, storage);
+                self.advance(storage, cx)
             }
         }
     }
@@ -266,10 +266,10 @@ impl Attempt {
     pub(super) fn on_download(
         &mut self,
         (offset, result): (Offset, Result<Bytes, Miss>),
-        view: &RepairView<'_>,
+        storage: &Storage,
         cx: &mut Context<'_>,
     ) -> Result<Progress, Obstacle> {
-        let log = view.0.log(self.slot).map_err(|_| Obstacle::Changed)?;
+        let log = storage.log(self.slot).map_err(|_| Obstacle::Changed)?;
         match result {
             Ok(batches) => {
                 self.is_unproven = !batches.is_empty();
@@ -306,7 +306,7 @@ impl Attempt {
         Progress::Awaits(id)
     }
 
-    fn seal(&mut self, file: SegmentId, until: Offset, view: &mut RepairView<'_>) {
+    fn seal(&mut self, file: SegmentId, until: Offset, storage: &mut Storage) {
         let is_last = until >= self.end();
         let rewrite = self.rewrite.as_mut().expect("no job runs");
         let (last, index, sealed) = rewrite.output.seal(file);
@@ -326,17 +326,17 @@ impl Attempt {
             }
             Recipe::Patch(patch) => patch.is_merged(),
         };
-        let log = view.0.any_log_mut(self.slot);
+        let log = storage.any_log_mut(self.slot);
         self.sealed.files.push((log.sources(file.base, until), sealed));
         self.file = (!is_last).then(|| log.next_cleaned(log.segment_id(until)));
         actions.extend(self.file.is_none().then_some(FileAction::Barrier));
         self.changes.extend(actions.into_iter().map(Change::File));
     }
 
-    fn replace(&mut self, view: &mut RepairView<'_>) -> Result<RepairNotice, Obstacle> {
+    fn replace(&mut self, storage: &mut Storage) -> Result<RepairNotice, Obstacle> {
         let (segment, end) = (self.sources[0].segment, self.end());
         let may_move =
-            self.was_decided && Replacement::may_move(view.0.any_log_mut(self.slot), end);
+            self.was_decided && Replacement::may_move(storage.any_log_mut(self.slot), end);
         let notice = match self.rewrite.take().expect("no job runs").recipe {
             Recipe::Patch(patch) if may_move || !patch.moves_batches() => match patch.dropped() {
                 [] => RepairNotice::Patched(segment, self.peers.used.clone(), self.has_used_store),
@@ -349,14 +349,14 @@ impl Attempt {
             }
             _ => return Err(Obstacle::Undecided),
         };
-        view.replace(self.slot, std::mem::take(&mut self.sealed));
+        storage.replace_segments(self.slot, std::mem::take(&mut self.sealed));
         Ok(notice)
     }
 
     /// Removes the files of a failed attempt.
-    pub(super) fn abandon(self, view: &mut RepairView<'_>, cx: &mut Context<'_>) {
+    pub(super) fn abandon(self, storage: &mut Storage, cx: &mut Context<'_>) {
         for file in self.sealed.files.iter().map(|(_, file)| file.segment).chain(self.file) {
-            view.clean_up(FileAction::RemoveSegment(file), cx);
+            storage.clean_up(FileAction::RemoveSegment(file), cx);
         }
     }
 }

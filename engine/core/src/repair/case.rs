@@ -12,7 +12,7 @@ use crate::log::{Log, Replacement};
 use crate::repair::attempt::Attempt;
 use crate::repair::peers::{Peer, Peers};
 use crate::rewrite::{LogCopy, Patch, Recipe};
-use crate::storage::{LogSlot, RepairView};
+use crate::storage::{LogSlot, Storage};
 
 /// Milliseconds of the first pause after a failed round. It doubles so many times.
 const BACKOFF_MS: u64 = 100;
@@ -113,10 +113,10 @@ impl Case {
         &mut self,
         slot: LogSlot,
         (mut peers, has_store): (Vec<Peer>, bool),
-        view: &mut RepairView<'_>,
+        storage: &mut Storage,
         cx: &Context<'_>,
     ) -> Result<Option<Attempt>, Obstacle> {
-        let log = view.0.log(slot).expect("a damaged log is online");
+        let log = storage.log(slot).expect("a damaged log is online");
         let is_damaged = |round: &Round| log.damage().any(|one| one.segment == round.segment);
         let round = self.round.take().filter(is_damaged);
         let round = round.unwrap_or_else(|| self.plan_round(log, &peers, has_store));
@@ -131,7 +131,7 @@ impl Case {
         }
         if log.recorded().position.segment < until {
             if end.position.segment < until {
-                view.0.close_segment(slot, cx.now);
+                storage.close_segment(slot, cx.now);
             }
             return Ok(None);
         }
@@ -148,7 +148,7 @@ impl Case {
             (Recipe::Patch(Patch::new(log, sources[0], holes, may_skip)), sources)
         };
         let peers = Peers::new(peers, may_skip.then(|| log.high_watermark_offset()));
-        Attempt::new((slot, sources), recipe, (peers, has_store), view).map(Some)
+        Attempt::new((slot, sources), recipe, (peers, has_store), storage).map(Some)
     }
 
     pub(super) fn on_replaced(&mut self, notice: RepairNotice) {

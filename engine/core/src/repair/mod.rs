@@ -22,12 +22,12 @@ use crate::io::event::Event;
 use crate::io::message::{Answer, METADATA_SHARD, Message, OwnerCall};
 use crate::io::notice::repair::{Obstacle, RepairNotice};
 use crate::lanes::{Outlook, is_redundant};
-use crate::log::{Damage, Log, ReadError, Tiers};
+use crate::log::{Damage, Log, ReadError};
 use crate::metadata::record::BrokerId;
 use crate::metadata::replica_defaults;
-use crate::partition::{Partitions, RemoteState, RemoteView, lost_replicas};
+use crate::partition::{Partitions, lost_replicas};
 use crate::rewrite::PIECE_BYTES;
-use crate::storage::{LogSlot, RepairView};
+use crate::storage::{LogSlot, Storage};
 use attempt::{Attempt, Progress};
 use case::{Case, Failed, Skip};
 use peers::Peer;
@@ -94,7 +94,7 @@ impl Repairs {
         cx: &mut Context<'_>,
     ) {
         if let Some(slot) = partitions.online(partition)
-            && (self.cluster.is_some() || RemoteState(partitions).reads().is_some())
+            && (self.cluster.is_some() || partitions.remote_reads().is_some())
             && partition != TopicPartition::METADATA
             && !self.cases.contains_key(&slot)
         {
@@ -149,12 +149,12 @@ impl Repairs {
         let Some((mut attempt, since, _)) = self.running.take_if(|_| at <= cx.now.instant) else {
             return;
         };
-        let (partition, mut remote) = (self.case(attempt.slot()).partition, RemoteView(partitions));
-        let reads = remote.reads().expect("only a shard with a store downloads");
+        let partition = self.case(attempt.slot()).partition;
+        let reads = partitions.remote_reads_mut().expect("only a shard with a store downloads");
         let result = reads.copy(partition, (offset, PIECE_BYTES), cx);
-        let view = &mut RepairView(partitions.storage_mut());
-        let step = attempt.on_download((offset, result), view, cx);
-        self.settle((attempt, since), step, view, cx);
+        let storage = partitions.storage_mut();
+        let step = attempt.on_download((offset, result), storage, cx);
+        self.settle((attempt, since), step, storage, cx);
     }
 
     /// Takes an event that it [`awaits`](Self::awaits).
@@ -165,9 +165,9 @@ impl Repairs {
         cx: &mut Context<'_>,
     ) {
         let (mut attempt, since, _) = self.running.take().expect("the event is awaited");
-        let view = &mut RepairView(partitions.storage_mut());
-        let step = attempt.on_event(event, view, cx);
-        self.settle((attempt, since), step, view, cx);
+        let storage = partitions.storage_mut();
+        let step = attempt.on_event(event, storage, cx);
+        self.settle((attempt, since), step, storage, cx);
     }
 
     pub(crate) fn add_findings(&self, findings: &mut Findings, cx: &Context<'_>) {
@@ -211,11 +211,10 @@ impl Repairs {
             return Some(STORAGE_POLL_MS);
         }
         let is_damaged = log.is_ok_and(|log| log.damage().next().is_some());
-        let remote = RemoteState(partitions);
-        let has_store = log.is_ok_and(|log| remote.may_have(log));
+        let has_store = log.is_ok_and(|log| partitions.store_may_have(log));
         // Without another replica, an attempt is futile until the store has a damaged offset.
         let is_stored = log.is_ok_and(|log| {
-            log.damage().any(|one| remote.has(partition, one.from.max(Tiers(log).local_start())))
+            log.damage().any(|one| partitions.store_has(partition, one.from.max(log.local_start())))
         });
         if self.report(slot, log, cx) || (log.is_ok() && !is_damaged) {
             // A follower whose truncation has failed, or a coordinator, tries again.
@@ -234,19 +233,19 @@ impl Repairs {
         if cx.is_fenced || (peers.is_empty() && !is_stored && !may_skip) {
             return Some(PEER_POLL_MS);
         }
-        let view = &mut RepairView(partitions.storage_mut());
-        if self.running.is_some() || !view.is_free(slot) {
+        let storage = partitions.storage_mut();
+        if self.running.is_some() || !storage.is_free(slot) {
             return Some(STORAGE_POLL_MS.max(self.cases.len() as u64));
         }
-        match self.case(slot).begin(slot, (peers, has_store), view, cx) {
+        match self.case(slot).begin(slot, (peers, has_store), storage, cx) {
             Ok(None) => return Some(STORAGE_POLL_MS),
             Ok(Some(mut attempt)) => {
-                let step = attempt.advance(view, cx);
-                self.settle((attempt, cx.now.instant), step, view, cx);
+                let step = attempt.advance(storage, cx);
+                self.settle((attempt, cx.now.instant), step, storage, cx);
             }
             Err(obstacle) => {
                 let failure = Failed { obstacle, took_ms: 0, is_unproven: false };
-                self.fail(slot, failure, view, cx);
+                self.fail(slot, failure, storage, cx);
             }
         }
         None
@@ -282,7 +281,7 @@ impl Repairs {
         &mut self,
         (attempt, since): (Attempt, Instant),
         step: Result<Progress, Obstacle>,
-        view: &mut RepairView<'_>,
+        storage: &mut Storage,
         cx: &mut Context<'_>,
     ) {
         let (slot, now) = (attempt.slot(), cx.now.instant);
@@ -298,8 +297,8 @@ impl Repairs {
             }
             Err(obstacle) => {
                 let (took_ms, is_unproven) = (now.ms_since(since), attempt.is_unproven());
-                attempt.abandon(view, cx);
-                self.fail(slot, Failed { obstacle, took_ms, is_unproven }, view, cx);
+                attempt.abandon(storage, cx);
+                self.fail(slot, Failed { obstacle, took_ms, is_unproven }, storage, cx);
             }
         }
     }
@@ -308,11 +307,11 @@ impl Repairs {
         &mut self,
         slot: LogSlot,
         failure: Failed,
-        view: &mut RepairView<'_>,
+        storage: &mut Storage,
         cx: &mut Context<'_>,
     ) {
         if let Obstacle::MoreDamage(offset) = failure.obstacle {
-            view.0.suspect(slot, offset);
+            storage.suspect(slot, offset);
         }
         let case = self.case(slot);
         let (partition, was_blocked) = (case.partition, case.blocked.is_some());
@@ -321,8 +320,8 @@ impl Repairs {
             if !was_blocked {
                 cx.notice(Notice::Repair(partition, RepairNotice::Blocked(obstacle.clone())));
             }
-            if view.0.log(slot).is_ok_and(|log| needs_rebuild(log, obstacle, cx)) {
-                view.fail_log(slot, cx);
+            if storage.log(slot).is_ok_and(|log| needs_rebuild(log, obstacle, cx)) {
+                storage.fail_log(slot, cx);
             } else if let Some(outlook) = outlook {
                 self.blocked.push_back((partition, outlook));
             }

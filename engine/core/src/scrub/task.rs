@@ -6,11 +6,11 @@ use crate::io::effect::ReadFile;
 use crate::io::event::Outcome;
 use crate::io::message::{CallPart, OwnerCall};
 use crate::io::verify::Verified;
-use crate::log::{Damage, ReadError, Scan, Scanned, Window, may_have_gaps};
+use crate::log::{Damage, ReadError, Scan, Scanned, Window};
 use crate::position::{Position, mix};
 use crate::record::BatchHeader;
 use crate::scrub::schedule::STEP_BYTES;
-use crate::storage::{LogSlot, Storage, awaits_index};
+use crate::storage::{LogSlot, Storage};
 
 /// Bytes of one read, at least and at most. One step verifies them.
 const READ_BYTES: (u64, u64) = (4 << 10, 512 << 10);
@@ -70,7 +70,7 @@ impl Task {
         storage: &mut Storage,
         cx: &mut Context<'_>,
     ) -> Result<Option<Verified>, ReadError> {
-        if self.read.is_some() || self.index.is_some_and(|part| awaits_index(storage, part)) {
+        if self.read.is_some() || self.index.is_some_and(|part| storage.awaits_index(part)) {
             return Ok(None);
         }
         let log = storage.log(self.slot)?;
@@ -101,7 +101,7 @@ impl Task {
                 storage.load_index(self.slot, file, part, cx);
                 return Ok(None);
             }
-            self.lacks_checksums = point.is_err() && may_have_gaps(log, segment);
+            self.lacks_checksums = point.is_err() && log.may_have_gaps(segment);
             let at = point.ok().flatten().map_or(0, |point| point.at);
             self.scan = Some(Scan::new(log, Position { segment: segment.base, at }));
         }

@@ -8,7 +8,6 @@ use crate::io::disk::Intake;
 use crate::io::event::Adopted;
 use crate::io::message::{METADATA_SHARD, Message};
 use crate::metadata::name::TRANSACTION_STATE;
-use crate::partition::RemoteView;
 use crate::shard::Shard;
 use crate::shard::apply::Change;
 
@@ -56,7 +55,7 @@ impl Shard {
         storage.set_cleaner_limits(limits.cleaner, cx.now.instant);
         storage.set_move_rate(limits.move_bytes_per_second, cx.now.instant);
         self.tierer.configure(limits.remote, cx);
-        limits.remote.iter().for_each(|remote| RemoteView(&mut self.partitions).set_limits(remote));
+        limits.remote.iter().for_each(|remote| self.partitions.set_remote_limits(remote));
         self.lanes.set_remote_limits(limits.remote);
     }
 

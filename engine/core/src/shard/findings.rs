@@ -3,17 +3,15 @@
 use crate::finding::{Finding, Findings, INTERNAL_TOPICS};
 use crate::io::context::Context;
 use crate::lifecycle::Lifecycle;
-use crate::partition::RemoteState;
 use crate::shard::Shard;
-use crate::storage::{self, tombstones};
 
 impl Shard {
     pub(super) fn findings(&self, cx: &Context<'_>) -> Findings {
         let internal = INTERNAL_TOPICS.iter().filter_map(|name| cx.placement.image().topic(name));
         let mut findings = Findings::new(internal.map(|topic| topic.id).collect());
         self.lifecycle.iter().for_each(|one| one.links().add_findings(&mut findings));
-        tombstones::add_findings(self.partitions.storage(), &cx.placement, &mut findings);
-        storage::add_findings(self.partitions.storage(), &mut findings, cx);
+        self.partitions.storage().add_tombstone_findings(&cx.placement, &mut findings);
+        self.partitions.storage().add_findings(&mut findings, cx);
         self.watch.iter().for_each(|watch| watch.findings(&mut findings));
         self.groups.add_findings(&mut findings);
         self.transactions.add_findings(&mut findings);
@@ -21,7 +19,7 @@ impl Shard {
         self.dead_letters.add_findings(&mut findings, cx);
         self.repairs.add_findings(&mut findings, cx);
         self.tierer.add_findings(&mut findings, cx);
-        RemoteState(&self.partitions).add_findings(&mut findings, cx);
+        self.partitions.add_remote_findings(&mut findings, cx);
         self.lanes.revival().add_findings(&mut findings);
         self.lanes.add_findings(&mut findings, cx.shard);
         let backups =

@@ -7,7 +7,6 @@ use crate::io::event::Event;
 use crate::io::message::{Answer, Call, Message};
 use crate::io::request::Request;
 use crate::log::Log;
-use crate::partition::RemoteState;
 use crate::shard::Shard;
 
 /// The kind of an event, and the partition, or the first of them, that it is about.
@@ -46,7 +45,7 @@ impl Shard {
         match event {
             _ if self.repairs.awaits(event) => Label::of("a step of a repair"),
             _ if self.tierer.awaits(event) => Label::of("a step of tiering"),
-            _ if RemoteState(&self.partitions).awaits(event) => Label::of("a remote read"),
+            _ if self.partitions.awaits_remote(event) => Label::of("a remote read"),
             Event::Request(_, request) => request.label(),
             Event::Message(_, message) => message.label(),
             Event::Done(id, _) | Event::Finished(id, _) => self.label_of_effect(*id),

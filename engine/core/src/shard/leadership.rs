@@ -8,7 +8,6 @@ use crate::io::message::{Answer, Call, OwnerCall};
 use crate::io::peer::{PeerFailure, PeerResponse};
 use crate::io::request::{DeletedRange, Deletion, GroupCall};
 use crate::metadata::name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
-use crate::partition::RemoteView;
 use crate::shard::Shard;
 
 impl Shard {
@@ -31,7 +30,7 @@ impl Shard {
     pub(super) fn on_call(&mut self, call: OwnerCall, asked: Call, cx: &mut Context<'_>) {
         if let Call::Verify(verify) = asked {
             return match verify.is_remote {
-                true => RemoteView(&mut self.partitions).on_verify(call, verify, cx),
+                true => self.partitions.verify_remote(call, verify, cx),
                 false => self.scrubber.on_call(call, verify, &self.partitions, cx),
             };
         }

@@ -7,7 +7,6 @@ use crate::io::context::Context;
 use crate::io::download::DownloadMessage::{Deferred, Spent};
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::metadata::{Command, Delta};
-use crate::partition::{RemoteView, presence};
 use crate::shard::{Shard, disk_reports};
 
 impl Shard {
@@ -30,9 +29,9 @@ impl Shard {
             Message::ToLender(message) => storage.on_message_to_lender(from, message, cx),
             Message::FromLender(message) => storage.on_message_from_lender(message, cx),
             Message::LeaderThrottle(spent) => self.partitions.on_throttle_spent(from, spent, cx),
-            Message::FollowerPresent(id) => presence::on_message(&mut self.partitions, id, cx),
+            Message::FollowerPresent(id) => self.partitions.on_follower_present(id, cx),
             Message::Download(Deferred(id)) => self.home.on_deferred(from, id, cx),
-            Message::Download(Spent(bytes)) => RemoteView(&mut self.partitions).on_spent(bytes, cx),
+            Message::Download(Spent(bytes)) => self.partitions.on_download_spent(bytes, cx),
             Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
             Message::Disk(intake) => self.on_intake(from, intake, cx),
             Message::Uploaded(bytes) => self.tierer.on_uploaded(bytes, cx.now.instant),

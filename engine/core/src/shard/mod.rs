@@ -47,7 +47,7 @@ use crate::io::setup::ShardSetup;
 use crate::lanes::Lanes;
 use crate::lifecycle::{Lifecycle, Watch};
 use crate::observer::Observer;
-use crate::partition::{Partitions, RemoteState, RemoteView, presence};
+use crate::partition::Partitions;
 use crate::publisher::Publisher;
 use crate::repair::Repairs;
 use crate::scrub::Scrubber;
@@ -59,7 +59,6 @@ use crate::shard::pressure::FullShards;
 use crate::shard::registration::Registering;
 use crate::shard::takeover::Takeovers;
 use crate::share::state::StateCoordinator;
-use crate::storage::room;
 use crate::tiering::Tierer;
 use crate::transaction::TransactionCoordinator;
 
@@ -186,8 +185,8 @@ impl Shard {
             event if shard.repairs.awaits(&event) => {
                 shard.repairs.on_event(event, &mut shard.partitions, cx)
             }
-            event if RemoteState(&shard.partitions).awaits(&event) => {
-                RemoteView(&mut shard.partitions).on_event(event, cx)
+            event if shard.partitions.awaits_remote(&event) => {
+                shard.partitions.on_remote_event(event, cx)
             }
             event if shard.tierer.awaits(&event) => {
                 shard.tierer.on_event(event, &mut shard.partitions, cx);
@@ -201,7 +200,7 @@ impl Shard {
             }
             Event::Request(ticket, request) => {
                 assert!(!cx.is_fenced, "a request has come before the broker is registered");
-                presence::on_request(&mut shard.partitions, &request, cx);
+                shard.partitions.note_presence(&request, cx);
                 shard.home.on_request(ticket, request, &shard.partitions, cx);
             }
             Event::Cancel(ticket) => {
@@ -222,7 +221,7 @@ impl Shard {
             Event::MemoryFree(bytes) => shard.partitions.storage_mut().on_memory_free(bytes),
             Event::Spare(offer) => {
                 if let Some(slot) = shard.partitions.slot(offer.segment.partition) {
-                    room::offer_spare(shard.partitions.storage_mut(), slot, offer);
+                    shard.partitions.storage_mut().offer_spare(slot, offer);
                 }
             }
             Event::Recycled(segment) => {

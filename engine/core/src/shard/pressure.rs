@@ -8,7 +8,7 @@ use crate::id::ShardId;
 use crate::io::context::Context;
 use crate::io::message::{Message, Pressure};
 use crate::shard::Shard;
-use crate::storage::{Storage, disk};
+use crate::storage::Storage;
 
 /// Which shards are full.
 #[derive(Debug)]
@@ -61,7 +61,7 @@ impl Shard {
     /// Free bytes that the spare files of all shards of its directory must leave to other work.
     #[must_use]
     pub fn disk_demand(&self) -> u64 {
-        disk::demand(self.partitions.storage())
+        self.partitions.storage().disk_demand()
     }
 
     /// Whether it should hear soon of free disk and memory, although nothing else happens.

@@ -9,7 +9,7 @@ use crate::io::job::{Job, RunJob};
 use crate::io::precondition::Precondition;
 use crate::io::request::{Append, AppendError, Appended, MirrorRefusal};
 use crate::journal::commit::largest_batch;
-use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend, ReadError, Tiers};
+use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend, ReadError};
 use crate::producer::{Verdict, Verification};
 use crate::record::batch::crc_matches;
 use crate::storage::coalescing::Candidate;
@@ -66,7 +66,7 @@ fn check_log_end(log: &Log, append: &Append) -> Result<(), AppendError> {
 /// Checks a batch of this cluster's producers or coordinators. Returns the response for a batch
 /// that succeeds without being written.
 fn check_local(log: &mut Log, append: &Append, now: Now) -> Result<Option<Appending>, AppendError> {
-    let (log_start, append_time) = (Tiers(log).log_start(), append.append_time);
+    let (log_start, append_time) = (log.log_start(), append.append_time);
     let answer = |base, append_time| Appended { base, append_time, log_start, throttle_ms: 0 };
     if !mirrored::admits_local(log, &append.header).map_err(AppendError::Mirror)? {
         // An earlier marker of the same transaction may not be replicated yet.
@@ -341,7 +341,7 @@ impl Storage {
             return Err(AppendError::Busy);
         }
         let log = &mut stored.log;
-        let (log_start, append_time) = (Tiers(log).log_start(), append.append_time);
+        let (log_start, append_time) = (log.log_start(), append.append_time);
         if let Offsets::Kept { after } = append.offsets {
             if !log.follows(&append.header, after) || !is_intact(append, copied) {
                 return Err(AppendError::Misplaced { end: log.watermarks().end().offset });

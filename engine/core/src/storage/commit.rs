@@ -2,7 +2,7 @@
 //! are in flight the next one gathers; at low load nothing waits for a timer.
 
 mod formatting;
-pub(super) mod headroom;
+mod headroom;
 
 use std::collections::VecDeque;
 
@@ -399,7 +399,7 @@ impl Storage {
             for (slot, boundary) in commit.logs {
                 self.commit_durable(slot, boundary);
                 if boundary.position.at == 0 {
-                    super::room::rolled(self, slot, cx);
+                    self.on_rolled(slot, cx);
                 }
                 self.skip_direct(slot, cx);
             }

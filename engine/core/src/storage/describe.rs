@@ -4,7 +4,7 @@ use crate::id::Now;
 use crate::io::event::Health;
 use crate::io::request::{Described, Reply, Surveyed};
 use crate::io::role::{ReplicaCounts, Role};
-use crate::log::{Log, ReadError, Tiers};
+use crate::log::{Log, ReadError};
 use crate::storage::{LogSlot, Storage};
 
 /// Logs of one step of a survey: half a millisecond.
@@ -28,7 +28,7 @@ impl Storage {
                 logs.push(Surveyed {
                     partition: stored.log.partition(),
                     bytes: stored.log.size(),
-                    start: Tiers(&stored.log).log_start(),
+                    start: stored.log.log_start(),
                     end: stored.log.high_watermark_offset(),
                     log_end: stored.log.watermarks().end().offset,
                     role,

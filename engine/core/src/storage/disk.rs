@@ -72,15 +72,6 @@ impl Refusals {
     }
 }
 
-/// Free bytes that spare files must leave to other work, in addition to their usual limit.
-pub(crate) fn demand(storage: &Storage) -> u64 {
-    match storage.disk.is_open() {
-        true => storage.disk.refused.largest().saturating_add(storage.arrivals.bytes_to_come()),
-        // Under a quota, writes fail however much is free.
-        false => u64::MAX,
-    }
-}
-
 impl DiskRoom {
     pub(crate) fn new(limits: &ShardLimits, shards: u16) -> DiskRoom {
         let kept_back = limits.reserved_disk_bytes(shards);
@@ -288,6 +279,15 @@ impl Storage {
     /// Bytes of the disk that are free, as far as is known.
     pub(crate) fn disk_free(&self) -> u64 {
         self.disk.free
+    }
+
+    /// Free bytes that spare files must leave to other work, in addition to their usual limit.
+    pub(crate) fn disk_demand(&self) -> u64 {
+        match self.disk.is_open() {
+            true => self.disk.refused.largest().saturating_add(self.arrivals.bytes_to_come()),
+            // Under a quota, writes fail however much is free.
+            false => u64::MAX,
+        }
     }
 }
 

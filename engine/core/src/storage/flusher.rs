@@ -20,7 +20,6 @@ use crate::limits::{
 use crate::log::{Finish, Log, SegmentWrite};
 use crate::storage::pace::Pace;
 use crate::storage::release::Releasing;
-use crate::storage::room::awaits_file;
 use crate::storage::{LogSlot, Operation, Storage, StorageNews};
 
 /// State of the flusher.
@@ -332,7 +331,7 @@ impl Storage {
     ) {
         let most =
             if self.is_urgent() { SEGMENT_WRITE_BYTES } else { self.flusher.pace.write_bytes() };
-        let waits = self.disk.is_full() || awaits_file(self, slot);
+        let waits = self.disk.is_full() || self.awaits_file(slot);
         let Some(partition) = self.logs.get_mut(&slot) else { return };
         if partition.health == Health::Offline || waits {
             return;

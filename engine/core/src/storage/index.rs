@@ -11,7 +11,7 @@ use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice, ReadFile, ReadIndex};
 use crate::io::event::{Failure, Outcome};
 use crate::io::message::{CallPart, OwnerCall};
-use crate::log::{Decoded, Lack, Log, Points, ReadError, Scan, Scanned, Window, may_have_gaps};
+use crate::log::{Decoded, Lack, Log, Points, ReadError, Scan, Scanned, Window};
 use crate::position::Position;
 use crate::storage::{LogSlot, Operation, Storage, StorageNews};
 
@@ -115,7 +115,7 @@ impl Rebuild {
     /// Goes on where what is known ends.
     fn new(segment: SegmentId, lack: Lack, known: Decoded, log: &Log) -> Rebuild {
         let mut points = known.points;
-        if may_have_gaps(log, log.segment_of(segment.base)) {
+        if log.may_have_gaps(log.segment_of(segment.base)) {
             points.note_gap();
         }
         let last = points.all().last().copied();
@@ -157,11 +157,6 @@ impl Rebuild {
         }
         Ok(())
     }
-}
-
-/// Whether a reader still waits for the index that it has asked for.
-pub(crate) fn awaits_index(storage: &Storage, reader: CallPart) -> bool {
-    storage.indexes.waits.contains_key(&reader)
 }
 
 impl Storage {
@@ -362,5 +357,10 @@ impl Storage {
             Outcome::Done => Ok(Bytes::new()),
             Outcome::Failed(failure) => Err(failure),
         }
+    }
+
+    /// Whether a reader still waits for the index that it has asked for.
+    pub(crate) fn awaits_index(&self, reader: CallPart) -> bool {
+        self.indexes.waits.contains_key(&reader)
     }
 }

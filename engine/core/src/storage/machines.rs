@@ -18,18 +18,6 @@ use crate::storage::move_in::{ArrivalAction, ArrivalView, Arrivals};
 use crate::storage::move_out::{DepartureView, Departures};
 use crate::storage::{LogSlot, Operation, Storage};
 
-pub(crate) fn add_findings(storage: &Storage, findings: &mut Findings, cx: &Context<'_>) {
-    let (placement, now) = (&cx.placement, cx.now.instant);
-    let led = |slot| {
-        let log = storage.log(slot).ok()?;
-        (placement.image().partition(log.partition())?.leader == placement.broker()).then_some(log)
-    };
-    storage.expiry.open.add_findings(led, findings);
-    storage.turnover.add_findings(led, findings);
-    storage.cleaner.add_findings(now, findings);
-    storage.erasure.add_findings(cx.shard, now, findings);
-}
-
 impl Storage {
     pub(super) fn with_cleaner(&mut self, step: impl FnOnce(&mut Cleaner, &mut CleanerView<'_>)) {
         let mut view = CleanerView {
@@ -199,5 +187,18 @@ impl Storage {
     /// Whether anything is left to do for a move, from here or to here.
     pub(crate) fn is_moving(&self) -> bool {
         !self.departures.is_empty() || !self.arrivals.is_empty() || self.deleted_files.has_logs()
+    }
+
+    pub(crate) fn add_findings(&self, findings: &mut Findings, cx: &Context<'_>) {
+        let (placement, now) = (&cx.placement, cx.now.instant);
+        let led = |slot| {
+            let log = self.log(slot).ok()?;
+            (placement.image().partition(log.partition())?.leader == placement.broker())
+                .then_some(log)
+        };
+        self.expiry.open.add_findings(led, findings);
+        self.turnover.add_findings(led, findings);
+        self.cleaner.add_findings(now, findings);
+        self.erasure.add_findings(cx.shard, now, findings);
     }
 }

@@ -34,7 +34,7 @@ mod cut;
 mod deletion;
 mod describe;
 mod direct;
-pub(crate) mod disk;
+mod disk;
 mod erasure;
 mod flusher;
 mod handover;
@@ -66,12 +66,12 @@ mod repair;
 pub(crate) mod reserve;
 mod retention;
 mod retention_report;
-pub(crate) mod room;
+mod room;
 mod route;
 mod spent_rescues;
 mod steady_time;
 mod suspects;
-pub(crate) mod tombstones;
+mod tombstones;
 mod transfers;
 mod turnover;
 
@@ -112,12 +112,7 @@ use transfers::Transfers;
 use turnover::Turnover;
 
 pub(crate) use append::{Admission, Appending, Source};
-pub(crate) use commit::headroom::headroom;
-pub(crate) use index::awaits_index;
-pub(crate) use machines::add_findings;
 pub(crate) use memory::{CACHING_STEPS, Share, caching_step};
-pub(crate) use repair::RepairView;
-pub(crate) use retention::ExpiryView;
 
 /// A log's number within its shard. Numbers of deleted ones are not used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

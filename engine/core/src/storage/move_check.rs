@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::file::SegmentId;
 use crate::io::event::Outcome;
-use crate::log::{BatchCheck, Expected, Log, may_have_gaps};
+use crate::log::{BatchCheck, Expected, Log};
 use crate::position::Position;
 
 /// The check of the file that is being copied. Files are copied one after the other.
@@ -23,7 +23,7 @@ impl MoveCheck {
     pub(super) fn prepare(&mut self, log: &Log, file: SegmentId) -> bool {
         let segment = log.segment_of(file.base);
         let is_read = self.index.as_ref().is_some_and(|(read, _)| *read == file);
-        let is_needed = !is_read && may_have_gaps(log, segment) && segment.index.stored() > 0;
+        let is_needed = !is_read && log.may_have_gaps(segment) && segment.index.stored() > 0;
         self.awaited = is_needed.then_some(file);
         is_needed
     }

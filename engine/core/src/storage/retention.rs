@@ -7,7 +7,7 @@ use std::ops::Bound;
 use crate::id::{AgingTime, Instant, Now, Offset};
 use crate::io::context::Context;
 use crate::io::event::Health;
-use crate::log::{Expired, TiersMut};
+use crate::log::Expired;
 use crate::storage::late::OpenTransactions;
 use crate::storage::retention_report::RetentionReport;
 use crate::storage::steady_time::SteadyTime;
@@ -46,20 +46,15 @@ impl Expiry {
     }
 }
 
-/// The clock and the reports of retention, for the logs that tiered storage expires.
-pub(crate) struct ExpiryView<'a>(pub(crate) &'a mut Storage);
-
-impl ExpiryView<'_> {
-    pub(crate) fn time(&mut self, now: Now) -> AgingTime {
-        self.0.expiry.time.at(now)
-    }
-
-    pub(crate) fn report(&mut self, expired: Expired, cx: &mut Context<'_>) {
-        cx.fx.notices.extend(self.0.expiry.report.add(expired, cx.now.instant));
-    }
-}
-
 impl Storage {
+    pub(crate) fn aging_time(&mut self, now: Now) -> AgingTime {
+        self.expiry.time.at(now)
+    }
+
+    pub(crate) fn report_expired(&mut self, expired: Expired, cx: &mut Context<'_>) {
+        cx.fx.notices.extend(self.expiry.report.add(expired, cx.now.instant));
+    }
+
     /// Whether it is neither offline nor about to stop.
     pub(crate) fn is_working(&self) -> bool {
         !self.is_offline() && !self.flusher.is_stopping()
@@ -84,7 +79,7 @@ impl Storage {
             && let Some(start) =
                 self.logs.get_mut(&slot).and_then(|stored| expire_log(stored, time))
         {
-            delete_expired(self, (slot, start), time, cx);
+            self.delete_expired((slot, start), time, cx);
         }
         if self.expiry.due > cx.now.instant {
             return;
@@ -127,25 +122,25 @@ impl Storage {
         if !is_over {
             self.expiry.due = cx.now.instant;
         }
-        expired.into_iter().for_each(|one| delete_expired(self, one, time, cx));
+        expired.into_iter().for_each(|one| self.delete_expired(one, time, cx));
+    }
+
+    fn delete_expired(
+        &mut self,
+        (slot, start): (LogSlot, Offset),
+        time: AgingTime,
+        cx: &mut Context<'_>,
+    ) {
+        if let Some(records) = self.logs[&slot].log.describe_expired(start, time) {
+            cx.fx.notices.extend(self.expiry.report.add(records, cx.now.instant));
+        }
+        // An active segment may have been closed.
+        self.has_more(slot, cx.now);
+        self.any_log_mut(slot).raise_start(start);
+        self.delete_before(slot, start);
     }
 }
 
 fn expire_log(stored: &mut Stored, time: AgingTime) -> Option<Offset> {
     (stored.health == Health::Online && stored.is_open()).then(|| stored.log.expire(time))?
-}
-
-fn delete_expired(
-    storage: &mut Storage,
-    (slot, start): (LogSlot, Offset),
-    time: AgingTime,
-    cx: &mut Context<'_>,
-) {
-    if let Some(records) = storage.logs[&slot].log.describe_expired(start, time) {
-        cx.fx.notices.extend(storage.expiry.report.add(records, cx.now.instant));
-    }
-    // An active segment may have been closed.
-    storage.has_more(slot, cx.now);
-    TiersMut(storage.any_log_mut(slot)).raise_start(start);
-    storage.delete_before(slot, start);
 }

@@ -5,34 +5,12 @@ use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Failure, FileName, Health, Outcome};
 use crate::journal::commit::largest_batch;
+use crate::log::Allocation;
 use crate::log::spares::SpareOffer;
-use crate::log::{Allocation, consider_offer, lacks_file};
 use crate::storage::{LogSlot, Operation, Storage};
 
 /// A sync has failed: what the kernel forgot is not known.
 const EIO: i32 = 5;
-
-/// A log's roll is durable: the next segment may have a file now, which a batch may be waiting for.
-pub(super) fn rolled(storage: &mut Storage, slot: LogSlot, cx: &mut Context<'_>) {
-    storage.make_room(slot, cx);
-    if storage.waits_for_room(slot) {
-        storage.has_more(slot, cx.now);
-    }
-}
-
-/// Whether a log's flush waits for an allocation, since it would make a file in place of a spare.
-pub(super) fn awaits_file(storage: &Storage, slot: LogSlot) -> bool {
-    storage.making_room.contains(&slot)
-        && !storage.lacking_room.contains(&slot)
-        && storage.logs.get(&slot).is_some_and(|stored| lacks_file(&stored.log))
-}
-
-/// A zeroed file is ready for a log's next segment.
-pub(crate) fn offer_spare(storage: &mut Storage, slot: LogSlot, offer: SpareOffer) {
-    if let Some(stored) = storage.logs.get_mut(&slot) {
-        consider_offer(&mut stored.log, offer);
-    }
-}
 
 impl Storage {
     /// Whether a log's next batch goes past the journal in any case, and its segment has no room
@@ -85,7 +63,7 @@ impl Storage {
         outcome: &Outcome,
         cx: &mut Context<'_>,
     ) {
-        if awaits_file(self, slot) && !self.is_offline() {
+        if self.awaits_file(slot) && !self.is_offline() {
             self.flusher.worth_flushing(slot);
         }
         self.making_room.remove(&slot);
@@ -116,6 +94,29 @@ impl Storage {
                 }
                 self.has_more(slot, cx.now);
             }
+        }
+    }
+
+    /// A log's roll is durable: the next segment may have a file now, for which a batch may wait.
+    pub(super) fn on_rolled(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+        self.make_room(slot, cx);
+        if self.waits_for_room(slot) {
+            self.has_more(slot, cx.now);
+        }
+    }
+
+    /// Whether a log's flush waits for an allocation, since it would make a file in place of a
+    /// spare.
+    pub(super) fn awaits_file(&self, slot: LogSlot) -> bool {
+        self.making_room.contains(&slot)
+            && !self.lacking_room.contains(&slot)
+            && self.logs.get(&slot).is_some_and(|stored| stored.log.lacks_file())
+    }
+
+    /// A zeroed file is ready for a log's next segment.
+    pub(crate) fn offer_spare(&mut self, slot: LogSlot, offer: SpareOffer) {
+        if let Some(stored) = self.logs.get_mut(&slot) {
+            stored.log.consider_offer(offer);
         }
     }
 }

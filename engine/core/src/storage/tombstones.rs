@@ -22,17 +22,19 @@ pub(super) fn may_purge(partition: TopicPartition, cx: &Context<'_>) -> bool {
         || !cx.is_fenced && absent_replica(partition, &cx.placement).is_none()
 }
 
-pub(crate) fn add_findings(storage: &Storage, placement: &Placement, findings: &mut Findings) {
-    let kept = storage.cleaner.keeping().iter().filter_map(|slot| {
-        let partition = storage.log(*slot).ok()?.partition();
-        Some((partition, absent_replica(partition, placement)?))
-    });
-    findings.add_all(Vec::from_iter(kept).into_iter().map(|(partition, BrokerId(absent))| {
-        let problem = format!(
-            "tombstones and transaction markers are kept beyond delete.retention.ms, because \
-             the replica on broker {absent} is out of sync"
-        );
-        let remedy = "bring that replica back, or reassign it; until then the log can grow";
-        Finding::note("tombstones_kept", problem, remedy).of(partition)
-    }));
+impl Storage {
+    pub(crate) fn add_tombstone_findings(&self, placement: &Placement, findings: &mut Findings) {
+        let kept = self.cleaner.keeping().iter().filter_map(|slot| {
+            let partition = self.log(*slot).ok()?.partition();
+            Some((partition, absent_replica(partition, placement)?))
+        });
+        findings.add_all(Vec::from_iter(kept).into_iter().map(|(partition, BrokerId(absent))| {
+            let problem = format!(
+                "tombstones and transaction markers are kept beyond delete.retention.ms, because \
+                 the replica on broker {absent} is out of sync"
+            );
+            let remedy = "bring that replica back, or reassign it; until then the log can grow";
+            Finding::note("tombstones_kept", problem, remedy).of(partition)
+        }));
+    }
 }

@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use crate::id::{Instant, Offset};
 use crate::io::notice::remote::Stall;
-use crate::partition::{RemoteView, recovery};
 use crate::remote::manifest::{Claim, Manifest, ObjectRef, PageRef, Purpose, RemoteLog};
 use crate::remote::store::{
     Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
@@ -171,7 +170,7 @@ impl Writer {
         else {
             unreachable!("only a write is written");
         };
-        RemoteView(v.partitions).set_manifest(v.partition, write.manifest.clone());
+        v.partitions.set_remote_manifest(v.partition, write.manifest.clone());
         self.next_write = v.now().plus_ms(v.limits().manifest_interval_ms);
         match self.manifest.replace(write.manifest) {
             Some(old) if !write.is_claim => Progress::Replaced(old),
@@ -241,7 +240,7 @@ fn claimed(found: &Manifest, v: &mut Visit<'_, '_>) -> Step<Manifest> {
     let claim = own_claim(v);
     if found.claim != claim && found.claim.epoch >= claim.epoch {
         if v.is_held() {
-            recovery::Holds(v.partitions).raise_epoch(v.partition, found.claim.epoch.next(), v.cx);
+            v.partitions.raise_epoch(v.partition, found.claim.epoch.next(), v.cx);
         }
         return Err(Halt::Stall(Stall::Fenced(found.claim.epoch)));
     }

@@ -91,8 +91,7 @@ impl Eviction {
         self.listing.check(&self.manifest.log, v.local_start()..self.until, v)?;
         // The local retention may have been raised meanwhile.
         if let Some(due) = due(v) {
-            let (mut log, slot) = v.log_mut();
-            log.delete_local(slot, due.min(self.until));
+            v.partitions.delete_local(v.slot, due.min(self.until));
         }
         Ok(())
     }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use crate::id::{Instant, Offset};
-use crate::log::Tiers;
 use crate::remote::manifest::{Manifest, Purpose};
 use crate::tiering::eviction::{self, Eviction};
 use crate::tiering::objects::read_manifest;
@@ -24,7 +23,7 @@ pub(super) struct Follower {
     seen: (Offset, Option<Offset>, Option<Offset>),
     unchanged_since: Instant,
     next_read: Instant,
-    /// The last [`Tiers::asked_start`], and when it was first seen.
+    /// The last `Log::asked_start`, and when it was first seen.
     asked: (Offset, Instant),
 }
 
@@ -44,7 +43,7 @@ impl Follower {
 
     fn read(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
         let (due, end) = (eviction::due(v), v.log().watermarks().end().offset);
-        if due.is_none() && Tiers(v.log()).known_start().is_some() {
+        if due.is_none() && v.log().known_start().is_some() {
             self.receiver = Receiver::default();
             return Ok(());
         }
@@ -68,20 +67,21 @@ impl Follower {
         let local = v.local_start();
         if let Some(manifest) = self.manifest.as_ref().filter(|one| one.log.end >= local) {
             self.eviction = due.and_then(|due| Eviction::new(manifest, due, v));
-            let (mut log, slot) = v.log_mut();
-            log.set_start(slot, manifest.log.start.min(local), &manifest.log.epochs);
+            v.partitions.set_tiered_start(
+                v.slot,
+                manifest.log.start.min(local),
+                &manifest.log.epochs,
+            );
         } else if let Some(manifest) = &self.manifest {
-            let (mut log, slot) = v.log_mut();
-            log.note_stored_start(slot, manifest.log.start);
+            v.partitions.note_stored_start(v.slot, manifest.log.start);
         } else if let Some(backup_end) = backup_end.filter(|_| !v.policy.uploads) {
             // The backup may never be converted. If it is, an election must not lower the start
             // with which this follower has confirmed deletions. A shorter backup cannot lower that
             // start, and may be an old version of a manifest that has earlier records.
-            let (mut log, slot) = v.log_mut();
             if backup_end >= local {
-                log.set_start(slot, local, &[]);
+                v.partitions.set_tiered_start(v.slot, local, &[]);
             } else {
-                log.note_stored_start(slot, local);
+                v.partitions.note_stored_start(v.slot, local);
             }
         }
         Ok(())
@@ -89,11 +89,11 @@ impl Follower {
 
     /// Whether a recent deletion waits for this follower, which cannot record an unknown start.
     fn is_awaited(&mut self, v: &mut Visit<'_, '_>) -> bool {
-        let (tiers, now) = (Tiers(v.log()), v.now());
-        if tiers.known_start().is_some() {
+        let (log, now) = (v.log(), v.now());
+        if log.known_start().is_some() {
             return false;
         }
-        let (asked, reported) = (tiers.asked_start(), tiers.reported_start());
+        let (asked, reported) = (log.asked_start(), log.reported_start());
         v.wake_in(URGENT_PAUSE_MS);
         if asked != self.asked.0 {
             (self.asked, self.unchanged_since) = ((asked, now), now);

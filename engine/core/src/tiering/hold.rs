@@ -6,7 +6,7 @@ use crate::io::message::{Call, Message};
 use crate::io::notice::remote::{RemoteNotice, Stall};
 use crate::io::request::Append;
 use crate::log::Seed;
-use crate::partition::{TierView, recovery};
+use crate::partition::recovery;
 use crate::record::Marker;
 use crate::remote::keys;
 use crate::remote::manifest::RemoteLog;
@@ -74,7 +74,7 @@ impl Hold {
             if self.next_call == Instant::default() {
                 v.cx.notice(Notice::Remote(v.partition, RemoteNotice::Restarted(remote.end)));
             }
-            TierView(v.partitions).restart(v.partition, seed, v.cx)
+            v.partitions.restart_log(v.partition, seed, v.cx)
         };
         (self.call, self.next_call) = (v.await_call(call), v.now().plus_ms(POLL_MS));
         Err(Halt::Wait)
@@ -84,7 +84,7 @@ impl Hold {
     pub(super) fn release(&mut self, v: &mut Visit<'_, '_>) {
         if self.next_release <= v.now() {
             self.next_release = v.now().plus_ms(RELEASE_MS);
-            recovery::Holds(v.partitions).release(v.partition, v.cx);
+            v.partitions.release_leader(v.partition, v.cx);
         }
         v.wake_at(self.next_release);
     }

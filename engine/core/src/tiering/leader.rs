@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::id::{Instant, Offset};
 use crate::io::notice::remote::Stall;
 use crate::io::remote::RemoteFacts;
-use crate::log::{Log, Tiers};
+use crate::log::Log;
 use crate::position::Boundary;
 use crate::remote::manifest::{Manifest, Purpose, RemoteLog};
 use crate::tiered;
@@ -123,7 +123,7 @@ impl Leader {
             });
         }
         troubles.attempt(Duty::Eviction, v, |v| {
-            if self.eviction.is_none() && Tiers(v.log()).tiered_start().is_some() {
+            if self.eviction.is_none() && v.log().tiered_start().is_some() {
                 self.eviction = tiered.zip(due).and_then(|(one, due)| Eviction::new(one, due, v));
             }
             Eviction::poll(&mut self.eviction, v)

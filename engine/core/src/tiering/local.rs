@@ -8,11 +8,10 @@ use crate::io::event::{Event, Outcome};
 use crate::io::message::{CallPart, OwnerCall};
 use crate::io::notice::remote::Stall;
 use crate::io::packing::is_sparse;
-use crate::log::{NoSpan, Piece, Span, Spans};
+use crate::log::{NoSpan, Piece, Span};
 use crate::position::Boundary;
 use crate::record::split;
 use crate::remote::manifest::{ObjectRef, RemoteLog};
-use crate::storage::awaits_index;
 use crate::tiering::pool::{Charge, Receiver};
 use crate::tiering::visit::{Halt, Step, Visit};
 
@@ -60,9 +59,9 @@ impl SpanReader {
 
     fn plan(&mut self, offset: Offset, bytes: u32, v: &mut Visit<'_, '_>) -> Step<Span> {
         let storage = v.partitions.storage();
-        self.index = Some(match (Spans(v.log()).at(offset, bytes), self.index.take()) {
+        self.index = Some(match (v.log().span_at(offset, bytes), self.index.take()) {
             (Ok(span), _) => return Ok(span),
-            (Err(NoSpan::NeedsIndex(_)), Some(part)) if awaits_index(storage, part) => part,
+            (Err(NoSpan::NeedsIndex(_)), Some(part)) if storage.awaits_index(part) => part,
             (Err(NoSpan::NeedsIndex(segment)), None) => {
                 let part = (OwnerCall { from: v.cx.shard, id: v.cx.next_call() }, 0);
                 v.partitions.storage_mut().load_index(v.slot, segment, part, v.cx);

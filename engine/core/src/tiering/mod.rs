@@ -38,9 +38,8 @@ use crate::io::notice::remote::{RemoteNotice, Stall};
 use crate::io::remote::{RemoteFacts, RemoteLimits};
 use crate::io::request::Reply;
 use crate::io::role::Role;
-use crate::log::{Log, Tiers};
-use crate::partition::{Partitions, TierView, recovery};
-use crate::storage::ExpiryView;
+use crate::log::Log;
+use crate::partition::Partitions;
 use crate::tiered;
 use policy::Policy;
 use pool::{Awaited, Pool};
@@ -107,10 +106,10 @@ impl Tierer {
         let (policy, role) = (Policy::of(log, cx.placement.image(), store)?, all.role(of));
         let has_duties = match role {
             Role::Leader { .. } => true,
-            Role::Follower { .. } => Tiers(log).is_tiered(),
+            Role::Follower { .. } => log.is_tiered(),
             Role::None => false,
         };
-        let (version, is_held) = (log.version(), recovery::Holds(all).is_held(of));
+        let (version, is_held) = (log.version(), all.is_held(of));
         has_duties.then_some(Tenure { slot, version, role, is_held, policy })
     }
 
@@ -158,11 +157,11 @@ impl Tierer {
         let epoch = partitions.storage().log(slot).map(Log::leader_epoch);
         let is_current = topic.is_some_and(|topic| tiered::is_tiered(topic) == policy.is_tiered)
             && !matches!(role, Role::Leader { epoch: led } if Ok(led) != epoch);
-        if cx.is_fenced || !is_current || !TierView(partitions).is_open(slot) {
+        if cx.is_fenced || !is_current || !partitions.takes_changes(slot) {
             return self.schedule(partition, cx.now.instant.plus_ms(POLL_MS));
         }
         let (time, before) =
-            (ExpiryView(partitions.storage_mut()).time(cx.now), replica.stall().cloned());
+            (partitions.storage_mut().aging_time(cx.now), replica.stall().cloned());
         let (pool, wake) = (&mut self.pool, Instant(u64::MAX));
         let mut visit =
             Visit { partition, slot, policy, time, is_round: false, wake, partitions, pool, cx };

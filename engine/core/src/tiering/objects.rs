@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use crate::id::Offset;
 use crate::io::notice::remote::Stall;
-use crate::partition::RemoteView;
 use crate::remote::keys::{self, Key};
 use crate::remote::manifest::{Located, Manifest, ObjectRef, PageRef, RemoteLog};
 use crate::remote::object::EndState;
@@ -31,7 +30,7 @@ pub(super) fn read_manifest(
         return Err(Halt::Stall(Stall::Foreign));
     }
     let manifest = Arc::new(manifest);
-    RemoteView(v.partitions).set_manifest(v.partition, manifest.clone());
+    v.partitions.set_remote_manifest(v.partition, manifest.clone());
     Ok(Some((manifest, version)))
 }
 

@@ -2,7 +2,7 @@
 
 use crate::id::{AgingTime, Offset};
 use crate::io::remote::RemoteLimits;
-use crate::log::{Log, Spans, Tiers};
+use crate::log::Log;
 use crate::metadata::Image;
 use crate::metadata::name::{TRANSACTION_STATE, is_internal};
 use crate::position::Boundary;
@@ -29,8 +29,8 @@ impl Policy {
     pub(super) fn of(log: &Log, image: &Image, store: Option<&RemoteLimits>) -> Option<Policy> {
         let (config, backup_ms) =
             (log.config().tiering, store.and_then(|it| it.backup_interval_ms));
-        let was_tiered = config.deletes_on_disable || Tiers(log).pending_start().is_some();
-        if !(Tiers(log).is_tiered() || backup_ms.is_some() || (was_tiered && store.is_some())) {
+        let was_tiered = config.deletes_on_disable || log.pending_tiered_start().is_some();
+        if !(log.is_tiered() || backup_ms.is_some() || (was_tiered && store.is_some())) {
             return None;
         }
         let name = &*image.topic_by_id(log.partition().topic)?.name;
@@ -86,7 +86,7 @@ pub(super) fn closed_due(log: &Log, time: AgingTime) -> Offset {
     let (ms, bytes) = (lag(config.copy_lag_ms, local.ms), lag(config.copy_lag_bytes, local.bytes));
     let is_immediate = !config.is_enabled || (ms.is_none() && bytes.is_none());
     let (stable, mut newer, mut due) = (stable(log), log.size(), Offset::ZERO);
-    for segment in Spans(log).segments() {
+    for segment in log.segments() {
         let Some(end) = segment.end.filter(|end| end.next_offset <= stable) else { break };
         newer -= end.bytes;
         let is_old = ms.is_some_and(|ms| segment.age(time) >= ms);
@@ -100,7 +100,7 @@ pub(super) fn closed_due(log: &Log, time: AgingTime) -> Offset {
 
 /// The greatest end of a closed segment up to `limit`.
 pub(super) fn closed_until(log: &Log, limit: Offset) -> Offset {
-    let ends = Spans(log).segments().iter().filter_map(|segment| Some(segment.end?.next_offset));
+    let ends = log.segments().iter().filter_map(|segment| Some(segment.end?.next_offset));
     ends.take_while(|end| *end <= limit).last().unwrap_or(Offset::ZERO)
 }
 

@@ -5,7 +5,7 @@ use crate::id::{Instant, Offset, TopicPartition};
 use crate::io::notice::remote::Stall;
 use crate::io::remote::RemoteFacts;
 use crate::io::role::Role;
-use crate::log::{Log, Tiers};
+use crate::log::Log;
 use crate::position::LogVersion;
 use crate::storage::LogSlot;
 use crate::tiered;
@@ -71,9 +71,8 @@ impl Replica {
         }
         v.wake_at(self.next_round);
         let local = v.local_start();
-        if v.policy.drops_history && Tiers(v.log()).pending_start().is_some_and(|at| at < local) {
-            let (mut log, slot) = v.log_mut();
-            log.raise_start(slot, local);
+        if v.policy.drops_history && v.log().pending_tiered_start().is_some_and(|at| at < local) {
+            v.partitions.raise_start(v.slot, local);
         }
         let has_owner = tiered::owner(v.cx.placement.image()).is_some();
         match &mut self.duties {
@@ -90,23 +89,22 @@ impl Replica {
     }
 
     pub(super) fn facts(&self, log: &Log, now: Instant) -> Option<RemoteFacts> {
-        let tiers = Tiers(log);
         let (manifest, position) = match &self.duties {
-            _ if !tiers.is_tiered() && !self.tenure.policy.uploads => return None,
+            _ if !log.is_tiered() && !self.tenure.policy.uploads => return None,
             Duties::Leader(leader) => (leader.manifest(), leader.position()),
             Duties::Follower(follower) => (follower.manifest(), None),
         };
         let mut facts = RemoteFacts {
-            is_tiered: tiers.is_tiered(),
-            log_start: tiers.log_start(),
-            local_start: tiers.local_start(),
+            is_tiered: log.is_tiered(),
+            log_start: log.log_start(),
+            local_start: log.local_start(),
             total_bytes: log.size(),
             ..RemoteFacts::default()
         };
         if let Some(remote) = manifest.map(|manifest| &manifest.log) {
             facts.end = Some(remote.end);
             (facts.bytes, facts.objects) = (remote.bytes, remote.object_count());
-            if tiers.has_remote() {
+            if log.has_remote() {
                 facts.total_bytes = remote.bytes + policy::bytes_from(log, remote.end, position);
             }
         }

@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 
 use crate::id::Offset;
-use crate::log::Tiers;
 use crate::remote::manifest::{Manifest, Purpose, RemoteLog};
 use crate::tiering::objects::PageReader;
 use crate::tiering::upload::{Prefix, Uploader};
@@ -11,7 +10,7 @@ use crate::tiering::visit::{Step, Visit};
 
 /// Whether the objects of a tiered log are a part of that log no more.
 pub(super) fn is_retired(manifest: &Manifest, v: &Visit<'_, '_>) -> bool {
-    let is_local = Tiers(v.log()).pending_start() >= Some(v.local_start());
+    let is_local = v.log().pending_tiered_start() >= Some(v.local_start());
     manifest.purpose == Purpose::Tiered
         && !v.policy.is_tiered
         && (v.policy.drops_history || is_local)
@@ -69,7 +68,7 @@ fn begin_tiering(manifest: &mut Manifest, v: &Visit<'_, '_>) {
 /// The start that the manifest should have.
 pub(super) fn due_start(manifest: &Manifest, v: &Visit<'_, '_>) -> Offset {
     match manifest.purpose {
-        Purpose::Tiered => Tiers(v.log()).tiered_start().unwrap_or(manifest.log.start),
+        Purpose::Tiered => v.log().tiered_start().unwrap_or(manifest.log.start),
         // The copy may lack the records that have made the pruned ones redundant.
         Purpose::Backup if v.policy.has_positions => manifest.log.start,
         Purpose::Backup => v.local_start(),

@@ -3,7 +3,6 @@
 use std::collections::VecDeque;
 
 use crate::id::{Instant, Offset, Timestamp};
-use crate::log::Spans;
 use crate::producer::RETRY_MS;
 use crate::tiering::policy;
 use crate::tiering::visit::Visit;
@@ -120,7 +119,7 @@ impl Schedule {
             self.appended.note(end, now, APPEND_SPACING_MS);
         }
         // Only the segments tell the age of a history from before this leadership.
-        let old = Spans(log).segments().iter().rev().find_map(|one| {
+        let old = log.segments().iter().rev().find_map(|one| {
             let is_old =
                 one.appended > Timestamp::NONE && v.time.elapsed_ms(one.appended) >= RETRY_MS;
             one.end.filter(|_| is_old)

@@ -2,11 +2,10 @@
 
 use crate::id::{AgingTime, Offset, Timestamp};
 use crate::io::notice::remote::Stall;
-use crate::log::{Expired, Retention, Segment, Tiers};
+use crate::log::{Expired, Retention, Segment};
 use crate::position::Boundary;
 use crate::remote::keys;
 use crate::remote::manifest::{Manifest, ObjectRef, Purpose, RemoteLog};
-use crate::storage::ExpiryView;
 use crate::tiering::objects::PageReader;
 use crate::tiering::policy;
 use crate::tiering::visit::{Halt, Step, Visit};
@@ -14,7 +13,7 @@ use crate::tiering::visit::{Halt, Step, Visit};
 /// Gives the log the higher of its own start and the manifest's. Stalls if neither tier has some
 /// later offsets.
 pub(super) fn learn(manifest: Option<&Manifest>, v: &mut Visit<'_, '_>) -> Step<()> {
-    let (known, local) = (Tiers(v.log()).pending_start(), v.local_start());
+    let (known, local) = (v.log().pending_tiered_start(), v.local_start());
     let remote = manifest.filter(|one| one.purpose == Purpose::Tiered).map(|one| &one.log);
     // Replicas delete on their own while tiering is off, and this one may have been ahead. A known
     // start below the local one means that the store had the records between.
@@ -31,8 +30,7 @@ pub(super) fn learn(manifest: Option<&Manifest>, v: &mut Visit<'_, '_>) -> Step<
     };
     let start = start.max(known.unwrap_or(start));
     if known != Some(start) || (start < local && v.log().epochs().at(start).is_none()) {
-        let (mut log, slot) = v.log_mut();
-        log.set_start(slot, start, remote.map_or(&[], |remote| &remote.epochs));
+        v.partitions.set_tiered_start(v.slot, start, remote.map_or(&[], |remote| &remote.epochs));
     }
     let covered = remote.map_or(start, |remote| remote.end.max(start));
     if covered < local { Err(Halt::Stall(Stall::Uncovered(covered..local))) } else { Ok(()) }
@@ -40,7 +38,7 @@ pub(super) fn learn(manifest: Option<&Manifest>, v: &mut Visit<'_, '_>) -> Step<
 
 /// Whether only the store can tell the log start.
 pub(super) fn is_unknown(v: &Visit<'_, '_>) -> bool {
-    Tiers(v.log()).pending_start().or(Tiers(v.log()).known_start()).is_none()
+    v.log().pending_tiered_start().or(v.log().known_start()).is_none()
 }
 
 /// The store has objects from `base` on, but has lost their manifest, which precedes every upload.
@@ -51,8 +49,7 @@ pub(super) fn recall(base: Offset, v: &mut Visit<'_, '_>) -> Step<()> {
         return Err(Halt::Stall(Stall::Object(keys::manifest(v.partition), why)));
     }
     let start = base.min(v.local_start());
-    let (mut log, slot) = v.log_mut();
-    log.set_start(slot, start, &[]);
+    v.partitions.set_tiered_start(v.slot, start, &[]);
     Ok(())
 }
 
@@ -67,10 +64,10 @@ pub(super) fn expire(
 ) -> Step<()> {
     let (log, retention) = (v.log(), v.log().config().retention_at(v.time));
     let is_limited = retention.deletes && (retention.ms.is_some() || retention.bytes.is_some());
-    if !is_limited || !Tiers(log).is_tiered() || log.awaits_start() {
+    if !is_limited || !log.is_tiered() || log.awaits_start() {
         return Ok(());
     }
-    let from = Tiers(log).log_start();
+    let from = log.log_start();
     let mut expired = Expired {
         partition: v.partition,
         from,
@@ -79,16 +76,15 @@ pub(super) fn expire(
         retention_ms: None,
         retention_bytes: None,
     };
-    let step = remote.filter(|_| Tiers(log).tiered_start().is_some()).map_or(Ok(()), |remote| {
+    let step = remote.filter(|_| log.tiered_start().is_some()).map_or(Ok(()), |remote| {
         let objects = pages.objects_from(remote, remote.start, v)?;
         expire_objects((remote, objects), position, &mut expired, v);
         Ok(())
     });
     expire_segments(&mut expired, v);
     if expired.until > from {
-        let (mut log, slot) = v.log_mut();
-        log.raise_start(slot, expired.until);
-        ExpiryView(v.partitions.storage_mut()).report(expired, v.cx);
+        v.partitions.raise_start(v.slot, expired.until);
+        v.partitions.storage_mut().report_expired(expired, v.cx);
     }
     step
 }

@@ -8,7 +8,7 @@ use crate::io::event::Event;
 use crate::io::notice::remote::Stall;
 use crate::io::remote::RemoteLimits;
 use crate::log::Log;
-use crate::partition::{Partitions, TierView, recovery};
+use crate::partition::Partitions;
 use crate::position::mix;
 use crate::remote::store::{Operation, Outage, Response, StoreError, StoreResult};
 use crate::remote::{Malformed, keys};
@@ -72,12 +72,8 @@ impl Visit<'_, '_> {
         self.partitions.storage().log(self.slot).expect("a visited log is online")
     }
 
-    pub(super) fn log_mut(&mut self) -> (TierView<'_>, LogSlot) {
-        (TierView(self.partitions), self.slot)
-    }
-
     pub(super) fn close_segment(&mut self) {
-        TierView(self.partitions).close_segment(self.slot, self.cx.now);
+        self.partitions.close_segment(self.slot, self.cx.now);
     }
 
     pub(super) fn local_start(&self) -> Offset {
@@ -93,7 +89,7 @@ impl Visit<'_, '_> {
     }
 
     pub(super) fn is_held(&self) -> bool {
-        recovery::Holds(self.partitions).is_held(self.partition)
+        self.partitions.is_held(self.partition)
     }
 
     pub(super) fn wake_at(&mut self, at: Instant) {

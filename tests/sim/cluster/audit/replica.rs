@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use corelog_core::id::{Offset, ProducerId, ShardId};
-use corelog_core::log::{Log, Tiers};
+use corelog_core::log::Log;
 use corelog_core::position::{Boundary, Layout, LogVersion};
 use corelog_core::record::BatchHeader;
 use corelog_core::replica::Role;
@@ -51,8 +51,8 @@ impl View {
         View {
             role,
             log_start: log.watermarks().log_start(),
-            start: Tiers(log).log_start(),
-            reported_start: Tiers(log).reported_start(),
+            start: log.log_start(),
+            reported_start: log.reported_start(),
             high_watermark: log.high_watermark_offset(),
             durable: log.watermarks().durable().offset,
             end: log.watermarks().end(),
@@ -72,7 +72,7 @@ impl Replica {
 
     /// Empties the copy of a log that has changed other than by appends.
     pub(super) fn on_rewritten(&mut self, log: &Log, view: View) {
-        if Tiers(log).known_start().is_none() {
+        if log.known_start().is_none() {
             self.rescanned_from = view.log_start;
         }
         for batch in self.batches.drain(..).filter(|batch| batch.base() >= view.end.offset) {
@@ -93,7 +93,7 @@ impl Replica {
         let local = self.batches.first().map_or(self.view.log_start, |first| first.base());
         let remote = whole.unwrap_or_default().iter().take_while(|batch| batch.base() < local);
         let batches = Vec::from_iter(remote.chain(&self.batches).cloned());
-        let start = Tiers(log).known_start();
+        let start = log.known_start();
         let is_whole = whole.is_some() && start.is_some();
         let start = start.unwrap_or(self.view.log_start);
         let mut last = BTreeMap::<ProducerId, (BatchHeader, Option<BatchHeader>)>::new();

@@ -10,7 +10,7 @@ use crate::journal::commit::{Incarnation, Seq};
 use crate::lifecycle::tests::controller::{Controller, DIRECTORY, INCARNATION, ME, partition};
 use crate::log::{
     CutSearch, CutStep, Log, LogConfig, LogImage, ManifestEntry, ManifestUpdate, ReadError, Seed,
-    Tiering, Tiers, TiersMut,
+    Tiering,
 };
 use crate::manifest::record::{Header, Record, decode, encode};
 use crate::metadata::record::{ConfigRecord, ConfigResource};
@@ -49,8 +49,8 @@ fn record(log: &mut Log, records: &mut Vec<Record>) {
     assert!(!log.awaits_start());
     let state =
         ManifestState::replay(decode(&encode(records)).expect("records")).expect("a manifest");
-    let (image, tiers) = (&state.partitions[&PARTITION], Tiers(log));
-    assert_eq!((image.tiered_start, image.log_start), (tiers.tiered_start(), tiers.local_start()));
+    let image = &state.partitions[&PARTITION];
+    assert_eq!((image.tiered_start, image.log_start), (log.tiered_start(), log.local_start()));
     assert_eq!(image.epochs.all(), log.epochs().all());
 }
 
@@ -69,13 +69,12 @@ fn the_local_start_is_never_taken_for_the_log_start() {
         ("raise", 15, (15, 15), deleted(15)),
     ] {
         match change {
-            "set" => TiersMut(&mut log).set_start(Offset(offset), &EPOCHS),
-            "raise" => TiersMut(&mut log).raise_start(Offset(offset)),
-            _ => TiersMut(&mut log).delete_local(Offset(offset)),
+            "set" => log.set_tiered_start(Offset(offset), &EPOCHS),
+            "raise" => log.raise_start(Offset(offset)),
+            _ => log.delete_local(Offset(offset)),
         }
         record(&mut log, &mut records);
-        let tiers = Tiers(&log);
-        assert_eq!((tiers.log_start().0, tiers.local_start().0), starts, "{change} {offset}");
+        assert_eq!((log.log_start().0, log.local_start().0), starts, "{change} {offset}");
         assert_eq!(log.check_range(Offset(5)), Err(error), "{change} {offset}");
         assert_eq!(
             log.epochs().at(Offset(5)),
@@ -91,12 +90,12 @@ fn a_restart_is_one_append_and_keeps_records_that_differ() {
         let (epochs, producers) = (EPOCHS[..epochs].to_vec(), Producers::new(1));
         let seed =
             Seed { start: Offset(3), end: Offset(end), epochs, producers, keeps_records: false };
-        let (image, keeps) = Tiers(&log).seeded(&seed);
+        let (image, keeps) = log.seeded(&seed);
         assert_eq!(keeps, differs, "{seed:?}");
         log.begin_anew(image, None);
         log.drop_empty_epochs();
         record(&mut log, &mut records);
-        assert_eq!((Tiers(&log).log_start(), Tiers(&log).local_start()), (seed.start, seed.end));
+        assert_eq!((log.log_start(), log.local_start()), (seed.start, seed.end));
     }
 }
 
@@ -133,10 +132,10 @@ fn a_start_that_dies_before_its_registration_leaves_its_holds_to_the_next() {
 fn a_log_that_is_dropped_for_its_leaders_start_knows_that_start() {
     for start in [0, 5, 20, 30].map(Offset) {
         let (mut log, mut records) = rescanned();
-        log.begin_anew(Tiers(&log).dropped(start), None);
+        log.begin_anew(log.dropped(start), None);
         log.drop_empty_epochs();
         record(&mut log, &mut records);
-        assert_eq!(Tiers(&log).known_start(), Some(start));
+        assert_eq!(log.known_start(), Some(start));
     }
 }
 
@@ -144,7 +143,7 @@ fn a_log_that_is_dropped_for_its_leaders_start_knows_that_start() {
 #[test]
 fn a_truncation_below_the_log_start_leaves_that_start_unknown() {
     let (mut log, mut records) = rescanned();
-    TiersMut(&mut log).raise_start(Offset(10));
+    log.raise_start(Offset(10));
     record(&mut log, &mut records);
     let CutStep::Found(image, _) = CutSearch::new(Offset(7)).next(&log) else {
         panic!("the truncation reads a log that it drops");

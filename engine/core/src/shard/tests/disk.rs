@@ -11,7 +11,6 @@ use crate::io::verify::Verify;
 use crate::limits::DirectLimits;
 use crate::log::LogConfig;
 use crate::log::spares::{Spare, SpareLimits, SparePool};
-use crate::storage::RepairView;
 
 /// As [`setup`] has it: the reserve, and what may be dirty.
 const KEPT_BACK: u64 = 2 << 20;
@@ -194,7 +193,7 @@ fn spares_give_way_to_work_that_lacks_room() {
     };
     // A compaction asks in the same way.
     let repair = |world: &mut World, bytes| {
-        RepairView(world.shard.partitions.storage_mut()).has_room_for(bytes);
+        world.shard.partitions.storage_mut().has_room_for(bytes);
     };
     let begin = |world: &mut World, bytes| move_in(world, MoveStep::Begin(bytes));
     let abort = |world: &mut World, bytes| {

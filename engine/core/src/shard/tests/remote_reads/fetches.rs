@@ -29,7 +29,7 @@ fn a_cold_read_takes_three_requests_and_has_its_aborted_transactions() {
             Vec::from_iter(is_aborted.then_some((ABORTED.producer, ABORTED.first)))
         );
         assert_eq!((fetched.log_start, fetched.high_watermark), (Offset::ZERO, Offset(642)));
-        assert_eq!(tiered.remote().reads().expect("a store").next_deadline(), None);
+        assert_eq!(tiered.partitions().remote_reads_mut().expect("a store").next_deadline(), None);
     }
 }
 
@@ -51,7 +51,9 @@ fn a_slow_consumer_with_local_records_gets_its_remote_ones_too() {
     // The time between two fetches, and whether another reader then fills the cache.
     for (pause_ms, has_rival) in [(15_000, false), (4_000, true)] {
         let mut tiered = Tiered::new(2, 640);
-        tiered.remote().set_limits(&RemoteLimits { read_bytes: 512 << 10, ..Tiered::limits() });
+        tiered
+            .partitions()
+            .set_remote_limits(&RemoteLimits { read_bytes: 512 << 10, ..Tiered::limits() });
         for (offset, expected) in [(0, 0..0), (0, 0..8), (8, 0..0), (8, 8..16), (16, 0..0)] {
             let fetched = tiered.fetch(tiered.request(&[(1, offset), (0, 640)], 8 * BATCH));
             assert_eq!(fetched[0].as_ref().map(offsets), Ok(expected), "{pause_ms} ms");
@@ -63,7 +65,7 @@ fn a_slow_consumer_with_local_records_gets_its_remote_ones_too() {
         }
         // A consumer that never returns holds nothing for ever.
         tiered.pass(320_000);
-        assert_eq!(tiered.remote().reads().expect("a store").next_deadline(), None);
+        assert_eq!(tiered.partitions().remote_reads_mut().expect("a store").next_deadline(), None);
     }
 }
 
@@ -74,7 +76,7 @@ fn a_failure_is_logged_although_its_consumer_is_away() {
     tiered.fetch(tiered.request(&[(0, 0), (1, 8)], 8 * BATCH));
     tiered.pass(15_000);
     assert!(matches!(tiered.world.notices[..], [Notice::Remote(_, RemoteNotice::ReadFailed(_))]));
-    assert_eq!(tiered.remote().reads().expect("a store").next_deadline(), None);
+    assert_eq!(tiered.partitions().remote_reads_mut().expect("a store").next_deadline(), None);
 }
 
 #[test]

@@ -62,7 +62,7 @@ fn indexes_in_flight_are_limited_by_their_memory() {
     let starts = Vec::from_iter((0..20).map(|index| (index, 0)));
     for (read_bytes, requests) in [(READ_BYTES, 20), (16, 4)] {
         let mut tiered = Tiered::new(20, 8);
-        tiered.remote().set_limits(&RemoteLimits { read_bytes, ..Tiered::limits() });
+        tiered.partitions().set_remote_limits(&RemoteLimits { read_bytes, ..Tiered::limits() });
         let fetch = tiered.request(&starts, 4 * BATCH);
         let ticket = tiered.world.ask(Request::Fetch(fetch));
         tiered.pass(LATENCY_MS - 20);
@@ -79,7 +79,7 @@ fn a_reader_gets_the_fetch_rate_and_gets_on_with_any_memory() {
     {
         let mut tiered = Tiered::new(1, 256);
         let limits = RemoteLimits { fetch_bytes_per_second, read_bytes, ..Tiered::limits() };
-        tiered.remote().set_limits(&limits);
+        tiered.partitions().set_remote_limits(&limits);
         let (taken, _) = consume(&mut tiered, &[(0, 0)], 256);
         assert!(trips.contains(&taken), "{taken} round trips");
     }

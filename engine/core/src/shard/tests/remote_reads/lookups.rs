@@ -55,7 +55,7 @@ fn a_search_follows_what_happens_while_it_waits() {
     let move_local_start = |one: &mut Tiered| {
         one.upload(1, 130);
         let slot = one.world.shard.partitions.slot(partition(0)).expect("a log");
-        TierView(&mut one.world.shard.partitions).delete_local(slot, Offset(129));
+        one.world.shard.partitions.delete_local(slot, Offset(129));
         one.world.settle();
     };
     let rows: [Row; 4] = [

@@ -17,7 +17,7 @@ use crate::io::event::Event;
 use crate::io::remote::{RemoteLimits, StoreRequest};
 use crate::io::request::{Append, Fetch, FetchPart, Fetched, Reply, Request};
 use crate::log::{Isolation, Piece, ReadError, Seed};
-use crate::partition::{RemoteView, TierView};
+use crate::partition::Partitions;
 use crate::producer::AbortedTransaction;
 use crate::record::batch::stamp;
 use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, split};
@@ -103,7 +103,7 @@ impl Tiered {
                 keeps_records: false,
             };
             tiered.world.act(|shard, cx| {
-                TierView(&mut shard.partitions).restart(partition(index), seed, cx);
+                shard.partitions.restart_log(partition(index), seed, cx);
             });
         }
         tiered.world.settle();
@@ -152,16 +152,16 @@ impl Tiered {
         let manifest = Manifest { owner, claim, writes: 1, purpose, log, previous: None };
         for one in all() {
             self.store.objects.insert(keys::manifest(one), manifest.encode(one));
-            self.remote().set_manifest(one, manifest.clone().into());
+            self.partitions().set_remote_manifest(one, manifest.clone().into());
         }
     }
 
-    fn remote(&mut self) -> RemoteView<'_> {
-        RemoteView(&mut self.world.shard.partitions)
+    fn partitions(&mut self) -> &mut Partitions {
+        &mut self.world.shard.partitions
     }
 
     fn forget_manifest(&mut self) {
-        self.remote().reads().expect("a store").forget(partition(0));
+        self.partitions().remote_reads_mut().expect("a store").forget(partition(0));
     }
 
     fn flip(&mut self, key: &str, at: u32) {
@@ -172,7 +172,7 @@ impl Tiered {
 
     fn raise_start(&mut self, offset: i64) {
         let slot = self.world.shard.partitions.slot(partition(0)).expect("a log");
-        TierView(&mut self.world.shard.partitions).raise_start(slot, Offset(offset));
+        self.world.shard.partitions.raise_start(slot, Offset(offset));
         self.world.settle();
     }
 

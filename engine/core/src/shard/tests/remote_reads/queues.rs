@@ -49,10 +49,10 @@ fn letters_after(tiered: &mut Tiered, request: ShareRequest) -> Vec<DeadLetters>
             }
             for StoreRequest { id, operation } in mem::take(&mut cx.fx.remote) {
                 let event = Event::Stored(id, store.perform(&operation));
-                RemoteView(&mut shard.partitions).on_event(event, cx);
+                shard.partitions.on_remote_event(event, cx);
             }
             for RunJob { id, job } in mem::take(&mut cx.fx.jobs) {
-                RemoteView(&mut shard.partitions).on_event(Event::Finished(id, job.run()), cx);
+                shard.partitions.on_remote_event(Event::Finished(id, job.run()), cx);
             }
             shard.partitions.wake_readers(cx);
             shard.delivery.end_of_turn(&shard.partitions, cx);

@@ -38,7 +38,7 @@ fn a_single_node_repairs_from_the_store_and_skips_only_what_that_lacks() {
         fault(&mut tiered);
         if skips {
             let limits = RemoteLimits { backup_interval_ms: Some(1), ..Tiered::limits() };
-            tiered.remote().set_limits(&limits);
+            tiered.partitions().set_remote_limits(&limits);
         }
         assert_eq!(tiered.verify(Offset::ZERO, false).damage.len(), 1, "{name}");
         if skips {

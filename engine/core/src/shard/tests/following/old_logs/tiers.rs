@@ -6,7 +6,6 @@ use crate::io::event::Event;
 use crate::io::notice::repair::RepairNotice;
 use crate::io::remote::RemoteLimits;
 use crate::metadata::record::ConfigResource;
-use crate::partition::RemoteView;
 use crate::remote::keys;
 use crate::remote::manifest::{Claim, Manifest, Name, Purpose, RemoteLog};
 use crate::remote::memory::MemoryStore;
@@ -108,7 +107,7 @@ fn a_redundant_follower_is_rebuilt_if_its_truncation_needs_what_the_store_cannot
         let partition = pair.own[0];
         let manifest = Manifest::decode(partition, &store.objects[&keys::manifest(partition)]);
         let manifest = manifest.expect("a manifest").into();
-        RemoteView(&mut pair.world.shard.partitions).set_manifest(partition, manifest);
+        pair.world.shard.partitions.set_remote_manifest(partition, manifest);
         if must_truncate {
             pair.theirs(0).elect(Offset(5));
         }

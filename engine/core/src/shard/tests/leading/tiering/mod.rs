@@ -13,7 +13,7 @@ use super::*;
 use crate::id::{ProducerEpoch, ProducerId};
 use crate::io::remote::{RemoteFacts, RemoteLimits, StoreRequest};
 use crate::io::request::{Delete, DeletedRange, Deletion};
-use crate::log::{Log, Tiers};
+use crate::log::Log;
 use crate::metadata::record::LeaderRecovery;
 use crate::producer::Decision;
 use crate::record::{Marker, Sequence, TransactionEnd, split};
@@ -216,7 +216,7 @@ impl Node {
 
     /// The log start and the local start.
     fn starts(&self) -> (i64, i64) {
-        (Tiers(self.log()).log_start().0, Tiers(self.log()).local_start().0)
+        (self.log().log_start().0, self.log().local_start().0)
     }
 
     fn manifest_of(&self, partition: TopicPartition) -> Manifest {

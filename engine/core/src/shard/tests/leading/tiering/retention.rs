@@ -161,7 +161,7 @@ fn a_follower_that_confirms_its_own_start_beside_a_backup_keeps_that_start_as_th
         node.own(leader.store.clone());
         node.run(10_000);
         let log = node.cluster.world.shard.partitions.follower_log(own()).expect("a log");
-        let starts = (log.start.0, Tiers(node.log()).known_start());
+        let starts = (log.start.0, node.log().known_start());
         assert_eq!(starts, (reported, known.map(Offset)), "{row:?}");
 
         // The leader converts the backup, and fails before the store learns of any deletion.
@@ -201,6 +201,6 @@ fn a_follower_that_starts_beyond_the_store_confirms_a_deletion_that_the_store_ha
         node.store = store;
         node.run(2_000);
         let log = node.cluster.world.shard.partitions.follower_log(own()).expect("a log");
-        assert_eq!((log.start.0, Tiers(node.log()).known_start()), (reported, None));
+        assert_eq!((log.start.0, node.log().known_start()), (reported, None));
     }
 }
