@@ -37,7 +37,7 @@ pub trait Field: Sized {
 
     /// Generates a value that this version can carry.
     #[cfg(feature = "populate")]
-    fn populate<S: crate::populate::Source>(seed: &mut S, version: Version) -> Self;
+    fn populate<S: crate::source::Source>(seed: &mut S, version: Version) -> Self;
 }
 
 /// A value that can be null.
@@ -64,7 +64,7 @@ impl<T: Nullable> Field for Option<T> {
     }
 
     #[cfg(feature = "populate")]
-    fn populate<S: crate::populate::Source>(seed: &mut S, version: Version) -> Self {
+    fn populate<S: crate::source::Source>(seed: &mut S, version: Version) -> Self {
         (!seed.is_absent()).then(|| T::populate(seed, version))
     }
 }
@@ -85,7 +85,7 @@ macro_rules! big_endian {
             }
 
             #[cfg(feature = "populate")]
-            fn populate<S: crate::populate::Source>(seed: &mut S, _: Version) -> Self {
+            fn populate<S: crate::source::Source>(seed: &mut S, _: Version) -> Self {
                 <$number>::from_be_bytes(seed.array())
             }
         }
@@ -109,7 +109,7 @@ impl Field for f64 {
 
     /// Never NaN, which is not equal to itself.
     #[cfg(feature = "populate")]
-    fn populate<S: crate::populate::Source>(seed: &mut S, _: Version) -> Self {
+    fn populate<S: crate::source::Source>(seed: &mut S, _: Version) -> Self {
         f64::from(i32::from_be_bytes(seed.array())) / 2.0
     }
 }
@@ -129,7 +129,7 @@ impl Field for bool {
     }
 
     #[cfg(feature = "populate")]
-    fn populate<S: crate::populate::Source>(seed: &mut S, _: Version) -> Self {
+    fn populate<S: crate::source::Source>(seed: &mut S, _: Version) -> Self {
         seed.flag()
     }
 }
@@ -148,7 +148,7 @@ impl Field for Uuid {
     }
 
     #[cfg(feature = "populate")]
-    fn populate<S: crate::populate::Source>(seed: &mut S, _: Version) -> Self {
+    fn populate<S: crate::source::Source>(seed: &mut S, _: Version) -> Self {
         Uuid(seed.array())
     }
 }
@@ -168,7 +168,7 @@ impl Field for ErrorCode {
     }
 
     #[cfg(feature = "populate")]
-    fn populate<S: crate::populate::Source>(seed: &mut S, _: Version) -> Self {
+    fn populate<S: crate::source::Source>(seed: &mut S, _: Version) -> Self {
         ErrorCode::ALL[seed.index(ErrorCode::ALL.len())]
     }
 }
@@ -194,7 +194,7 @@ impl Field for Str {
     never_null!();
 
     #[cfg(feature = "populate")]
-    fn populate<S: crate::populate::Source>(seed: &mut S, _: Version) -> Self {
+    fn populate<S: crate::source::Source>(seed: &mut S, _: Version) -> Self {
         seed.text().into()
     }
 }
@@ -225,7 +225,7 @@ impl Field for Bytes {
     never_null!();
 
     #[cfg(feature = "populate")]
-    fn populate<S: crate::populate::Source>(seed: &mut S, _: Version) -> Self {
+    fn populate<S: crate::source::Source>(seed: &mut S, _: Version) -> Self {
         seed.bytes().into()
     }
 }
@@ -251,7 +251,7 @@ impl Field for Records {
     never_null!();
 
     #[cfg(feature = "populate")]
-    fn populate<S: crate::populate::Source>(seed: &mut S, version: Version) -> Self {
+    fn populate<S: crate::source::Source>(seed: &mut S, version: Version) -> Self {
         Records::Bytes(Bytes::populate(seed, version))
     }
 }
@@ -281,7 +281,7 @@ impl<T: Field> Field for Vec<T> {
     never_null!();
 
     #[cfg(feature = "populate")]
-    fn populate<S: crate::populate::Source>(seed: &mut S, version: Version) -> Self {
+    fn populate<S: crate::source::Source>(seed: &mut S, version: Version) -> Self {
         seed.array_of(|seed| T::populate(seed, version))
     }
 }

@@ -50,3 +50,5 @@ mod codec;
 
 #[cfg(feature = "populate")]
 pub mod populate;
+#[cfg(feature = "populate")]
+mod source;

@@ -146,7 +146,7 @@ macro_rules! messages {
                 $(throttle_setter!($field);)*
 
                 #[cfg(feature = "populate")]
-                fn populate<S: $crate::populate::Source>(seed: &mut S, version: Version) -> Self {
+                fn populate<S: $crate::source::Source>(seed: &mut S, version: Version) -> Self {
                     $name {
                         $($field: when!(version $(, $versions)? =>
                             populate_field!(seed, version $($(, $null)?)?),

@@ -8,29 +8,13 @@ use corelog_core::record::{BatchHeader, Codec, Sequence, recompress};
 
 use super::expansion::{Expanded, Turn, expand};
 use super::limits::CONVERTED_MAX;
+use super::malformed::Malformed;
 
 /// The bits of the attributes, in all formats.
 pub(super) const CODEC_BITS: u8 = 0x07;
 pub(super) const LOG_APPEND_BIT: u8 = 0x08;
 
 pub(super) const CRC_AT: usize = ATTRIBUTES_AT - size_of::<u32>();
-
-/// A batch that cannot be copied.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Malformed {
-    /// Where the batch is.
-    pub offset: i64,
-    /// What is wrong.
-    pub why: String,
-    /// Whether the batch may be sound, and a node with more memory could take it.
-    pub lacks_memory: bool,
-}
-
-impl Malformed {
-    pub(crate) fn at(offset: i64, why: impl ToString) -> Malformed {
-        Malformed { offset, why: why.to_string(), lacks_memory: false }
-    }
-}
 
 /// A whole batch with a valid header and CRC.
 #[derive(Clone)]

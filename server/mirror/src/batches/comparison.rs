@@ -7,7 +7,8 @@ use corelog_core::id::LeaderEpoch;
 use corelog_core::record::batch::HEADER_LEN;
 use corelog_core::record::{BatchHeader, Record};
 
-use super::batch::{Batch, Malformed};
+use super::batch::Batch;
+use super::malformed::Malformed;
 use super::reader::{Reader, is_foreign_control};
 
 /// The result of [`compare`].

@@ -8,8 +8,8 @@ use corelog_core::record::batch::HEADER_LEN;
 use corelog_core::record::compress::{Decoder, DecompressError};
 use corelog_core::record::{BatchHeader, Codec, Records, RecordsError};
 
-use super::batch::Malformed;
 use super::limits::limits;
+use super::malformed::Malformed;
 
 const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 const XERIAL_HEADER_LEN: usize = 16;

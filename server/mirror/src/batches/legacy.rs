@@ -15,9 +15,10 @@ use corelog_core::record::batch::Attributes;
 use corelog_core::record::{BatchHeader, Codec};
 use twox_hash::XxHash32;
 
-use super::batch::{Batch, CODEC_BITS, Encoder, LOG_APPEND_BIT, Malformed, plain_header};
+use super::batch::{Batch, CODEC_BITS, Encoder, LOG_APPEND_BIT, plain_header};
 use super::expansion::{Turn, inflate};
 use super::limits::CONVERTED_MAX;
+use super::malformed::Malformed;
 
 /// Uncompressed messages are joined up to a producer's default `batch.size`.
 const JOINED_BYTES: usize = 16 << 10;

@@ -4,9 +4,10 @@ use bytes::{Buf, Bytes};
 use corelog_core::record::batch::{FRAME_LEN, MAGIC, crc_matches};
 use corelog_core::record::{BatchHeader, FrameError, Marker};
 
-use super::batch::{Batch, Malformed};
+use super::batch::Batch;
 use super::expansion::expand;
 use super::legacy;
+use super::malformed::Malformed;
 
 /// All formats have their magic here.
 const MAGIC_AT: usize = 16;

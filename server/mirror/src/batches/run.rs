@@ -7,8 +7,9 @@ use corelog_core::id::{ProducerId, Timestamp};
 use corelog_core::record::BatchHeader;
 use crc32c::{crc32c, crc32c_combine};
 
-use super::batch::{Batch, CRC_AT, Malformed, plain_header};
+use super::batch::{Batch, CRC_AT, plain_header};
 use super::legacy::starts_below;
+use super::malformed::Malformed;
 use super::reader::{Reader, is_foreign_control};
 
 /// The widest gap: 50 days of a million records a second in one partition, or 2,049 fillers.

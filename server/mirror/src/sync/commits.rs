@@ -21,6 +21,7 @@ use corelog_wire::uuid::Uuid;
 
 use super::coordinator::{Coordinator, Kind, Wanted};
 use super::plan::offsets::{Key, Position};
+use super::problems::quoted;
 use crate::report::Problem;
 
 /// Partitions in one request.
@@ -127,4 +128,18 @@ fn of_queue(group: &Str, commits: &[Commit<'_>]) -> AlterShareGroupOffsetsReques
 
 fn is_same_topic(one: &Commit<'_>, next: &Commit<'_>) -> bool {
     one.key.0 == next.key.0
+}
+
+pub(super) fn has_members(code: ErrorCode) -> bool {
+    matches!(code, ErrorCode::GroupSubscribedToTopic | ErrorCode::NonEmptyGroup)
+}
+
+pub(super) fn uncommitted(at: Coordinator<'_>, group: &str, code: ErrorCode) -> Problem {
+    let problem = at.peer.refused(code, None, &format!("set offsets of group {}", quoted(group)));
+    let remedy = match code {
+        ErrorCode::GroupIdNotFound => "the local group is of another type: `corelog group delete`",
+        ErrorCode::OffsetMetadataTooLarge => "raise offset.metadata.max.bytes in this cluster",
+        _ => return problem,
+    };
+    Problem::fault("group_refused", problem.problem, remedy)
 }

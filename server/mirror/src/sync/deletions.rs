@@ -2,9 +2,9 @@
 
 use corelog_wire::text::Str;
 
-use super::commits;
+use super::commits::{self, has_members, uncommitted};
 use super::coordinator::{Coordinator, Kind, Offsets};
-use super::groups::{has_members, limits, uncommitted};
+use super::copiers::limits;
 use super::marks::Marks;
 use super::peer::lock;
 use super::plan::offsets::{Key, Obstacle};

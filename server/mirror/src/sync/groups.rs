@@ -9,24 +9,23 @@ use std::time::Instant;
 
 use corelog_client::nonblocking::Broker;
 use corelog_wire::error_code::ErrorCode;
-use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use corelog_wire::messages::list_groups::ListedGroup;
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 use tokio::sync::OnceCell;
 
-use super::commits::{self, Commit};
+use super::commits::{self, Commit, has_members, uncommitted};
 use super::configs::BATCH;
 use super::context::Context;
 use super::coordinator::{Coordinator, Kind, Offsets, Wanted};
+use super::copiers::limits;
 use super::marks::Marks;
 use super::peer::{concurrently, lock};
 use super::plan::baselines::Baselines;
 use super::plan::holds::{Bounds, Holds, Reading, held};
 use super::plan::offsets::{Key, Limits, Obstacle, Position, follow};
-use super::problems::quoted;
 use super::{bounds, deletions, members, queues, unlisted};
-use crate::report::{Answer, Problem, Query};
+use crate::report::Problem;
 
 /// The source's offsets, by group.
 type Originals<'a> = BTreeMap<Str, Offsets<'a>>;
@@ -376,44 +375,4 @@ impl<'a> Groups<'a> {
         }
         Ok(())
     }
-}
-
-pub(super) fn has_members(code: ErrorCode) -> bool {
-    matches!(code, ErrorCode::GroupSubscribedToTopic | ErrorCode::NonEmptyGroup)
-}
-
-pub(super) fn uncommitted(at: Coordinator<'_>, group: &str, code: ErrorCode) -> Problem {
-    let problem = at.peer.refused(code, None, &format!("set offsets of group {}", quoted(group)));
-    let remedy = match code {
-        ErrorCode::GroupIdNotFound => "the local group is of another type: `corelog group delete`",
-        ErrorCode::OffsetMetadataTooLarge => "raise offset.metadata.max.bytes in this cluster",
-        _ => return problem,
-    };
-    Problem::fault("group_refused", problem.problem, remedy)
-}
-
-/// Only the copiers know whether their partitions still continue the source's.
-pub(super) async fn limits(context: &Context<'_>) -> Limits {
-    let query = Query::Status(Some(context.work.mirror.name.clone()));
-    let mirrors = Some(serde_json::to_vec(&query).expect("a query is JSON").into());
-    let request =
-        DescribeLogDirsRequest { topics: Some(Vec::new()), mirrors, ..Default::default() };
-    let mut each = Vec::new();
-    for broker in &context.local_cluster.brokers {
-        each.push(context.local.call(Some(broker), &request));
-    }
-    let mut limits = Limits::default();
-    for response in concurrently(each).await {
-        let Some(response) = context.tolerate("copiers", response) else { continue };
-        let json = response.mirrors.unwrap_or_default();
-        let Ok(Answer::Status(reports)) = serde_json::from_slice(&json) else {
-            let why = "a broker has refused the query, so offsets wait";
-            context.report("copiers", context.local.failure("report all copies", why));
-            continue;
-        };
-        for (name, topic) in reports.into_values().flat_map(|report| report.topics) {
-            limits.learn(name, &topic.led);
-        }
-    }
-    limits
 }

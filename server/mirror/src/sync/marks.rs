@@ -8,10 +8,9 @@ use corelog_core::mirror::GROUP;
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
-use super::commits::{self, Commit};
+use super::commits::{self, Commit, uncommitted};
 use super::context::Context;
 use super::coordinator::{Coordinator, Kind, Offsets, Wanted};
-use super::groups::uncommitted;
 use super::peer::{concurrently, lock};
 use super::plan::baselines::Baselines;
 use super::plan::offsets::Key;

@@ -14,6 +14,7 @@ mod peer;
 mod acls;
 mod bounds;
 mod context;
+mod copiers;
 mod defaults;
 mod deletions;
 mod groups;

@@ -14,7 +14,7 @@ use super::plan::holds::Holds;
 use super::plan::offsets::Obstacle;
 use super::problems::{FAILED, Problems, quoted};
 use super::topics::Topics;
-use super::{acls, configs, groups};
+use super::{acls, configs, copiers, groups};
 use crate::assignment::Assignment;
 use crate::report::Problem;
 
@@ -110,7 +110,7 @@ async fn survey<'a>(
     }
     if !orphans.is_empty() {
         // Once the copiers have stopped a topic, they report the cause.
-        let limits = Box::pin(groups::limits(&context)).await;
+        let limits = Box::pin(copiers::limits(&context)).await;
         for (name, problem) in orphans {
             let is_stopped = (0..work.topics[name].partitions.cast_signed())
                 .all(|index| limits.get((name, index)) == Err(Obstacle::Stopped));
