@@ -4,7 +4,7 @@ use corelog_core::id::{ShardId, Ticket};
 use corelog_core::io::event::Event;
 use corelog_core::io::request::Request;
 use corelog_core::metadata::Command;
-use corelog_core::metadata::tiering::{Hold, TieringCommand};
+use corelog_core::metadata::tiering::{LeaderHold, TieringCommand};
 
 use super::{Cluster, Path};
 
@@ -19,7 +19,7 @@ impl Cluster {
         let holds = self.audit.ledgers.iter().filter_map(|(partition, ledger)| {
             let (partition, epoch) = (*partition, ledger.state.leader_epoch);
             let is_due = !ledger.is_clean() && tiering.needs_reclaim(partition, epoch);
-            is_due.then_some(Hold { partition, epoch, least: epoch.next() })
+            is_due.then_some(LeaderHold { partition, epoch, least: epoch.next() })
         });
         let holds = Vec::from_iter(holds);
         if !holds.is_empty() {

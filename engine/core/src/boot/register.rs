@@ -10,7 +10,7 @@ use crate::io::message::METADATA_SHARD;
 use crate::journal::commit::largest_batch;
 use crate::metadata::command::RECORD_BYTES;
 use crate::metadata::registration::{RegisterBroker, Registration};
-use crate::metadata::tiering::{Hold, TieringCommand};
+use crate::metadata::tiering::{LeaderHold, TieringCommand};
 use crate::metadata::{Command, Record};
 use crate::tiered;
 
@@ -60,7 +60,7 @@ impl Recovered {
 
     /// The tiered partitions whose logs may have lost durable records. A crash alone loses none,
     /// and only durable records are uploaded.
-    fn holds(&self) -> Vec<Hold> {
+    fn holds(&self) -> Vec<LeaderHold> {
         let registered = self.image.broker(self.shards[usize::from(METADATA_SHARD.0)].broker);
         let has_registered =
             registered.is_some_and(|one| Some(one.incarnation) == self.report.last_incarnation);
@@ -78,7 +78,7 @@ impl Recovered {
         doubtful.extend(self.report.offline.iter().map(|(partition, _)| *partition));
         let hold = |partition: TopicPartition| {
             let epoch = self.image.partition(partition)?.epochs.leader;
-            let hold = Hold { partition, epoch, least: epoch };
+            let hold = LeaderHold { partition, epoch, least: epoch };
             tiered::has_remote_log(&self.image, partition.topic).then_some(hold)
         };
         doubtful.into_iter().filter_map(hold).collect()

@@ -32,7 +32,7 @@ const NOTICE_INTERVAL_MS: u64 = 60_000;
 
 /// A response that waits for the metadata.
 #[derive(Debug)]
-struct Held {
+struct WaitingResponse {
     response: Bytes,
     deadline: Instant,
     /// The high watermark after the response; `None` until the controller has told it.
@@ -47,7 +47,7 @@ pub(super) struct Forwarding {
     waiting: Queue<OwnerCall, (OwnerCall, Instant, Envelope)>,
     /// The call whose request is in flight, unless that is the fetch.
     sent: Option<OwnerCall>,
-    held: Queue<OwnerCall, Held>,
+    held: Queue<OwnerCall, WaitingResponse>,
     /// The held response for which the high watermark is to be fetched.
     probed: Option<OwnerCall>,
     next_notice: Instant,
@@ -85,8 +85,9 @@ impl Forwarding {
 
     pub(super) fn advance(&mut self, observer: &Observer, cx: &mut Context<'_>) {
         let (now, applied) = (cx.now.instant, observer.metadata_offset().plus(1));
-        let is_over =
-            |held: &Held| held.deadline <= now || held.committed.is_some_and(|end| end <= applied);
+        let is_over = |held: &WaitingResponse| {
+            held.deadline <= now || held.committed.is_some_and(|end| end <= applied)
+        };
         while self.held.first().is_some_and(is_over)
             && let Some((call, held)) = self.held.pop()
         {
@@ -128,7 +129,7 @@ impl Forwarding {
             Err(failure) => answer(call, Err(failure), cx),
             Ok(response) => {
                 let deadline = cx.now.instant.plus_ms(HOLD_MS);
-                self.held.push(call, Held { response, deadline, committed: None });
+                self.held.push(call, WaitingResponse { response, deadline, committed: None });
                 self.probed = Some(call);
             }
         }

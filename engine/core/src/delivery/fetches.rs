@@ -105,7 +105,7 @@ impl Delivery {
         let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
         let fetch = self.fetches.get_mut(&waiter.0).expect("a waiter has a fetch");
         let (since, until) = (cx.now.instant, queue.lock_end(cx.now.instant));
-        let is_held = queue.validations.hold_on(fetch.serial).is_some();
+        let is_held = queue.validations.wait_of(fetch.serial).is_some();
         let Some(state) = queue.state.as_mut().filter(|state| state.has_stored_start() && !is_held)
         else {
             return Supply::Coming;

@@ -5,7 +5,7 @@
 //! - `tenure`: the load, the end of a leadership, handovers
 //! - `fetches`: parked fetches, served in order of arrival; `reads`: their batches
 //! - `acknowledgements`: one write for all of a turn, and one in flight
-//! - `validation`: whether the stored state is still the loaded one; `holds`: who waits for that
+//! - `validation`: whether the stored state is still the loaded one; `waits`: who waits for that
 //! - `letters`: records that are due for a dead-letter topic; `discards`: those that get none
 //!
 //! An event only changes state and marks a share-partition as ready. `advance` then does whatever
@@ -17,12 +17,12 @@ mod acknowledgements;
 mod cache;
 mod discards;
 mod fetches;
-mod holds;
 mod letters;
 mod queue;
 mod reads;
 mod tenure;
 mod validation;
+mod waits;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

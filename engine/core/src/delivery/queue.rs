@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::delivery::cache::Cache;
 use crate::delivery::discards::Unreported;
-use crate::delivery::holds::Validations;
+use crate::delivery::waits::Validations;
 use crate::id::{CallId, Instant, LeaderEpoch, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::CallPart;
@@ -228,7 +228,7 @@ impl Queue {
     fn held_since(&self) -> Option<Instant> {
         let (last, _) = self.waiters.last_key_value()?;
         match self.state.as_ref().is_some_and(SharePartition::has_stored_start) {
-            true => self.validations.hold_on(*last).map(|hold| hold.since),
+            true => self.validations.wait_of(*last).map(|hold| hold.since),
             false => Some(self.created),
         }
     }
@@ -246,7 +246,7 @@ impl Queue {
         };
         (!is_examined
             || !self.reads.downloads.is_empty()
-            || self.validations.hold_on(serial).is_some())
+            || self.validations.wait_of(serial).is_some())
             && state.next_offset(&self.config).is_some_and(|next| next < self.readable)
     }
 

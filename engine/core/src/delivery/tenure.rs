@@ -3,8 +3,8 @@
 //! The load fences the writes of earlier leaders. A handover has no new epoch and so no fence: it
 //! waits until no write is in flight, and the state goes ahead of the log, with its locks.
 
-use crate::delivery::holds::Validations;
 use crate::delivery::queue::{Queue, QueueId, lead};
+use crate::delivery::waits::Validations;
 use crate::delivery::{Delivery, Pending};
 use crate::id::{LeaderEpoch, Offset, ShardId, Timestamp, TopicPartition};
 use crate::io::context::Context;

@@ -7,14 +7,14 @@ const TRUST_MS: u64 = 50;
 
 /// Fetches from a number on wait for a validation, and have done so since a time.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Hold {
+pub(super) struct Wait {
     from: u64,
     pub(super) since: Instant,
 }
 
-impl Hold {
-    fn join(self, other: Hold) -> Hold {
-        Hold { from: self.from.min(other.from), since: self.since.min(other.since) }
+impl Wait {
+    fn join(self, other: Wait) -> Wait {
+        Wait { from: self.from.min(other.from), since: self.since.min(other.since) }
     }
 }
 
@@ -22,9 +22,9 @@ impl Hold {
 #[derive(Debug, Default)]
 pub(super) struct Validations {
     /// Who waits for the next one.
-    next: Option<Hold>,
+    next: Option<Wait>,
     /// Who waits for the one in flight.
-    sent: Option<Hold>,
+    sent: Option<Wait>,
     /// When a load, a write or a validation has last succeeded.
     pub(super) confirmed: Option<Instant>,
 }
@@ -35,7 +35,7 @@ impl Validations {
 
     /// Asks for a validation that starts from now on, ahead of the fetches from a number on.
     pub(super) fn request(&mut self, from: u64, since: Instant) {
-        self.next = self.next.into_iter().chain([Hold { from, since }]).reduce(Hold::join);
+        self.next = self.next.into_iter().chain([Wait { from, since }]).reduce(Wait::join);
     }
 
     pub(super) fn is_requested(&self) -> bool {
@@ -49,7 +49,7 @@ impl Validations {
     /// A validation starts, for all who have asked.
     pub(super) fn begin(&mut self, now: Instant) {
         assert!(self.sent.is_none(), "two validations are in flight");
-        self.sent = self.next.take().or(Some(Hold { from: Validations::NO_FETCH, since: now }));
+        self.sent = self.next.take().or(Some(Wait { from: Validations::NO_FETCH, since: now }));
     }
 
     /// The validation in flight has found the state that was expected.
@@ -70,7 +70,7 @@ impl Validations {
     }
 
     /// The hold on the fetch with this number, if there is one.
-    pub(super) fn hold_on(&self, serial: u64) -> Option<Hold> {
+    pub(super) fn wait_of(&self, serial: u64) -> Option<Wait> {
         self.sent.into_iter().chain(self.next).find(|hold| hold.from <= serial)
     }
 }

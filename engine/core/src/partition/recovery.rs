@@ -8,7 +8,7 @@ use crate::io::peer::IsrChange;
 use crate::io::request::{Acks, Append};
 use crate::metadata::Command;
 use crate::metadata::record::LeaderRecovery;
-use crate::metadata::tiering::{Hold, TieringCommand};
+use crate::metadata::tiering::{LeaderHold, TieringCommand};
 use crate::partition::Partitions;
 use crate::replica::Role;
 
@@ -45,7 +45,7 @@ impl Partitions {
         cx: &mut Context<'_>,
     ) {
         if let Role::Leader { epoch } = self.role(partition) {
-            send(TieringCommand::Hold(vec![Hold { partition, epoch, least }]), cx);
+            send(TieringCommand::Hold(vec![LeaderHold { partition, epoch, least }]), cx);
         }
     }
 }

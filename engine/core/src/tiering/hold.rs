@@ -24,7 +24,7 @@ const MARKERS: usize = 500;
 const RELEASE_MS: u64 = 500;
 
 #[derive(Debug, Default)]
-pub(super) struct Hold {
+pub(super) struct HeldLeader {
     receiver: Receiver,
     state: Option<EndState>,
     listing: Listing,
@@ -34,7 +34,7 @@ pub(super) struct Hold {
     next_release: Instant,
 }
 
-impl Hold {
+impl HeldLeader {
     /// `Ok` once the log durably has all that the store knows. After a restart the log has a new
     /// version, with which all duties begin again.
     pub(super) fn catch_up(

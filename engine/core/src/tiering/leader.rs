@@ -12,7 +12,7 @@ use crate::tiered;
 use crate::tiering::backlog::Backlog;
 use crate::tiering::claim::{Progress, Writer};
 use crate::tiering::eviction::{self, Eviction};
-use crate::tiering::hold::Hold;
+use crate::tiering::hold::HeldLeader;
 use crate::tiering::local::{SpanReader, Verdict};
 use crate::tiering::objects::PageReader;
 use crate::tiering::schedule::Schedule;
@@ -30,7 +30,7 @@ pub(super) struct Leader {
     verdict: Option<Verdict>,
     /// The store contradicts this leader, which then deletes nothing.
     is_disputed: bool,
-    hold: Hold,
+    hold: HeldLeader,
     schedule: Schedule,
     backlog: Backlog,
     uploader: Option<Box<Uploader>>,

@@ -46,7 +46,7 @@ use positions::{Positions, Selection};
 pub(super) use printer::Print;
 use printer::{Printer, Renderer, Style, TextStyle};
 use reader::{Extent, PARTITION_MAX_BYTES, Reader};
-use transactions::{Held, Reach};
+use transactions::{HiddenOffsets, Reach};
 use worker::{Worker, WorkerArguments};
 
 /// Partitions that a warning names.
@@ -248,17 +248,17 @@ fn await_transactions(
     arguments: &ConsumeArguments,
     cluster: &mut Cluster,
     topic: &Topic,
-) -> Result<Held, Failure> {
+) -> Result<HiddenOffsets, Failure> {
     let ConsumeArguments { isolation_level, follow, cursors, .. } = *arguments;
     if isolation_level == Isolation::ReadUncommitted || (follow && arguments.page().is_none()) {
-        return Ok(Held::new());
+        return Ok(HiddenOffsets::new());
     }
     let is_view = follow || cursors;
     let patience = if is_view { VIEW_TRANSACTION_WAIT } else { TRANSACTION_WAIT };
     let held = transactions::await_ends(cluster, topic, &arguments.selection(), patience)?;
     if is_view && !held.is_empty() {
         progress::warn(transactions::left_out(&held));
-        return Ok(Held::new());
+        return Ok(HiddenOffsets::new());
     }
     Ok(held)
 }

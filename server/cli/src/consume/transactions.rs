@@ -19,7 +19,7 @@ use crate::progress;
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// By partition, the selected offsets of which an open transaction hides some.
-pub(super) type Held = BTreeMap<i32, Range<i64>>;
+pub(super) type HiddenOffsets = BTreeMap<i32, Range<i64>>;
 
 /// How far a read has got, by partition.
 #[derive(Debug, Default)]
@@ -33,7 +33,7 @@ pub(super) struct Reach {
 
 impl Reach {
     /// What the read could not see. A transaction may have ended between the wait and the read.
-    pub(super) fn hidden(&self, mut held: Held) -> Held {
+    pub(super) fn hidden(&self, mut held: HiddenOffsets) -> HiddenOffsets {
         held.retain(|partition, offsets| {
             offsets.start = offsets.start.max(self.ends.get(partition).copied().unwrap_or(0));
             offsets.start < offsets.end
@@ -46,10 +46,10 @@ impl Reach {
         &self,
         cluster: &mut Cluster,
         topic: &Topic,
-        hidden: Held,
-    ) -> Result<Held, Failure> {
+        hidden: HiddenOffsets,
+    ) -> Result<HiddenOffsets, Failure> {
         cluster.set_isolation(Isolation::ReadUncommitted);
-        let mut older = Held::new();
+        let mut older = HiddenOffsets::new();
         for (partition, offsets) in hidden {
             let Some(&reached) = self.passed.get(&partition) else { continue };
             let mut first = FirstTimestamp(None);
@@ -84,7 +84,7 @@ pub(super) fn await_ends(
     topic: &Topic,
     selection: &Selection,
     patience: Duration,
-) -> Result<Held, Failure> {
+) -> Result<HiddenOffsets, Failure> {
     // In this order, so that only records that are there now count.
     cluster.set_isolation(Isolation::ReadUncommitted);
     let mut spans =
@@ -106,14 +106,14 @@ pub(super) fn await_ends(
 }
 
 /// In words: what a read lacks in these partitions.
-pub(super) fn left_out(held: &Held) -> String {
+pub(super) fn left_out(held: &HiddenOffsets) -> String {
     let partitions = Vec::from_iter(held.keys().copied());
     let (count, named) = (counted(held.len(), "partition"), named(&partitions));
     format!("left out the records from an open transaction on, in {count}: {named}")
 }
 
 /// The failure of a read that lacks those records.
-pub(super) fn cut_short(held: &Held) -> Failure {
+pub(super) fn cut_short(held: &HiddenOffsets) -> Failure {
     Failure::Declined(format!(
         "the output is incomplete: {}. Try again when the transaction has ended; `corelog \
          transaction list` and `corelog transaction find-hanging` show it. --isolation-level \
@@ -130,7 +130,11 @@ mod tests {
     fn a_transaction_that_ends_before_the_read_hides_nothing() {
         for (end, expected) in [(1, Some(2..9)), (6, Some(6..9)), (9, None), (10, None)] {
             let reach = Reach { ends: BTreeMap::from([(0, end)]), ..Reach::default() };
-            assert_eq!(reach.hidden(Held::from([(0, 2..9)])).remove(&0), expected, "{end}");
+            assert_eq!(
+                reach.hidden(HiddenOffsets::from([(0, 2..9)])).remove(&0),
+                expected,
+                "{end}"
+            );
         }
     }
 }

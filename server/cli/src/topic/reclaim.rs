@@ -6,7 +6,7 @@ use std::{fmt, thread};
 
 use clap::Args;
 use corelog_core::id::{LeaderEpoch, PartitionIndex, TopicId, TopicPartition};
-use corelog_core::metadata::tiering::{Hold, STALE_EPOCH, TieringCommand};
+use corelog_core::metadata::tiering::{LeaderHold, STALE_EPOCH, TieringCommand};
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use serde::Serialize;
 
@@ -97,7 +97,7 @@ fn hold(cluster: &mut Cluster, topic: &Topic, epochs: &[(i32, i32)]) -> Result<(
     let holds = epochs.iter().map(|&(index, epoch)| {
         let index = PartitionIndex(index.cast_unsigned());
         let partition = TopicPartition { topic: TopicId(topic.id.0), index };
-        Hold { partition, epoch: LeaderEpoch(epoch), least: LeaderEpoch(0) }
+        LeaderHold { partition, epoch: LeaderEpoch(epoch), least: LeaderEpoch(0) }
     });
     let tiering = Some(TieringCommand::Hold(holds.collect()).encode());
     let request =

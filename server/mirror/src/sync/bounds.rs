@@ -11,7 +11,7 @@ use corelog_wire::messages::list_offsets::{
 
 use super::context::Context;
 use super::peer::{Peer, concurrently};
-use super::plan::holds::{Bounds, Holds, Reading};
+use super::plan::readings::{Bounds, Reading, Readings};
 use super::plan::topics::broker;
 use crate::report::Problem;
 
@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// Has a reading wait for the copies, and releases the readings that they have passed.
 pub(super) async fn hold(
     context: &Context<'_>,
-    holds: &mut Holds,
+    readings: &mut Readings,
     (reading, at): (Reading, Instant),
 ) -> Result<(), Problem> {
     let (work, selection) = (context.work, context.work.mirror.selection().ok());
@@ -35,11 +35,11 @@ pub(super) async fn hold(
             !work.sealed.contains_key(name) && selection.as_ref().is_some_and(|it| it.has(name))
         }
     };
-    holds.hold(reading, at, list(context.source, is_copied, LATEST, READ_UNCOMMITTED).await?);
+    readings.hold(reading, at, list(context.source, is_copied, LATEST, READ_UNCOMMITTED).await?);
     for look in 1..=LOOKS {
         let is_mirrored = |name: &str| context.followed.contains(name);
         let copied = list(context.local, is_mirrored, LATEST, READ_COMMITTED).await?;
-        if holds.release(copied) || look == LOOKS {
+        if readings.release(copied) || look == LOOKS {
             break;
         }
         tokio::time::sleep(PAUSE).await;

@@ -22,8 +22,8 @@ use super::copiers::limits;
 use super::marks::Marks;
 use super::peer::{concurrently, lock};
 use super::plan::baselines::Baselines;
-use super::plan::holds::{Bounds, Holds, Reading, held};
 use super::plan::offsets::{Key, Limits, Obstacle, Position, follow};
+use super::plan::readings::{Bounds, Reading, Readings, held};
 use super::{bounds, deletions, members, queues, unlisted};
 use crate::report::Problem;
 
@@ -39,7 +39,7 @@ struct Groups<'a> {
     local_topics: Wanted<'a>,
     baselines: &'a Mutex<Baselines>,
     renews: bool,
-    holds: Holds,
+    readings: Readings,
     /// Asked for at the first offset that differs.
     limits: OnceCell<Limits>,
     /// Asked for at the first offset that is not released.
@@ -60,7 +60,7 @@ pub(super) struct Synced {
 pub(super) async fn sync(
     context: &Context<'_>,
     baselines: &Mutex<Baselines>,
-    holds: &mut Holds,
+    readings: &mut Readings,
     renews: bool,
 ) -> Synced {
     lock(baselines).next_round();
@@ -82,7 +82,7 @@ pub(super) async fn sync(
         local_topics,
         baselines,
         renews,
-        holds: std::mem::take(holds),
+        readings: std::mem::take(readings),
         limits: OnceCell::new(),
         starts: OnceCell::new(),
         has_held: AtomicBool::new(false),
@@ -90,8 +90,8 @@ pub(super) async fn sync(
     let began = Instant::now();
     let all = Box::pin(groups.read_all()).await;
     let (reading, count) = reading(context, &all);
-    if groups.holds.read(&reading, began) && !context.promotes() {
-        let held = Box::pin(bounds::hold(context, &mut groups.holds, (reading, began))).await;
+    if groups.readings.read(&reading, began) && !context.promotes() {
+        let held = Box::pin(bounds::hold(context, &mut groups.readings, (reading, began))).await;
         context.tolerate("groups", held);
     }
     let mut each = Vec::new();
@@ -99,14 +99,14 @@ pub(super) async fn sync(
         each.push(groups.write_all(batches));
     }
     concurrently(each).await;
-    *holds = groups.holds;
+    *readings = groups.readings;
     let has_held = groups.has_held.into_inner();
     if let Some(note) =
-        holds.note(|topic| context.work.topics.contains_key(topic)).filter(|_| has_held)
+        readings.note(|topic| context.work.topics.contains_key(topic)).filter(|_| has_held)
     {
         context.report("groups", note);
     }
-    Synced { count, held_since: holds.since().filter(|_| has_held) }
+    Synced { count, held_since: readings.since().filter(|_| has_held) }
 }
 
 /// The offsets of all batches, and the number of groups that have any.
@@ -306,7 +306,7 @@ impl<'a> Groups<'a> {
         source: &Position,
         local: Option<&Position>,
     ) -> Option<Position> {
-        let released = self.holds.released(group, self.context.place(key));
+        let released = self.readings.released(group, self.context.place(key));
         if [released, local].contains(&Some(source)) || self.context.promoted.contains(key.0) {
             return Some(source.clone());
         }

@@ -10,8 +10,8 @@ use super::context::{Context, DEFAULT_REPLICAS, OFFSETS_RETENTION};
 use super::defaults::BrokerDefaults;
 use super::peer::{Peer, lock};
 use super::plan::baselines::Baselines;
-use super::plan::holds::Holds;
 use super::plan::offsets::Obstacle;
+use super::plan::readings::Readings;
 use super::problems::{FAILED, Problems, quoted};
 use super::topics::Topics;
 use super::{acls, configs, copiers, groups};
@@ -38,7 +38,7 @@ pub(super) struct Outcome {
 pub(super) struct Rounds {
     source: Option<Peer>,
     topics: Topics,
-    holds: Holds,
+    readings: Readings,
     defaults: BrokerDefaults,
     renewed_at: Option<Instant>,
 }
@@ -59,7 +59,7 @@ impl Rounds {
         let renews = self.renewed_at.is_none_or(|at| at.elapsed() >= renewal.min(RENEWAL_MAX));
         let (has_new_topics, groups, acls) = tokio::join!(
             Box::pin(self.topics.sync(&context)),
-            Box::pin(groups::sync(&context, baselines, &mut self.holds, renews)),
+            Box::pin(groups::sync(&context, baselines, &mut self.readings, renews)),
             Box::pin(acls::sync(&context)),
         );
         if renews {

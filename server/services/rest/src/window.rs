@@ -22,14 +22,14 @@ pub(crate) struct Window {
     share: Arc<Mutex<Reservation>>,
 }
 
-struct Held {
+struct ChargedBytes {
     bytes: Vec<u8>,
     _room: OwnedSemaphorePermit,
     _share: Arc<Mutex<Reservation>>,
     _excess: Reservation,
 }
 
-impl AsRef<[u8]> for Held {
+impl AsRef<[u8]> for ChargedBytes {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
@@ -49,7 +49,12 @@ impl Window {
         let _room = room.expect("a window is never closed");
         self.share.lock().await.grow_to(self.size - self.room.available_permits()).await?;
         let _excess = reserve(cost.saturating_sub(self.size)).await?;
-        Ok(Bytes::from_owner(Held { bytes, _room, _share: Arc::clone(&self.share), _excess }))
+        Ok(Bytes::from_owner(ChargedBytes {
+            bytes,
+            _room,
+            _share: Arc::clone(&self.share),
+            _excess,
+        }))
     }
 }
 

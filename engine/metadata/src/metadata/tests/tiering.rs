@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::id::{LeaderEpoch, PartitionIndex, ProducerId, TopicId, TopicPartition};
 use crate::metadata::command::{AlterConfigs, Alteration, Configured, Mode, TopicRef};
 use crate::metadata::record::{Broker, BrokerId, DirectoryId};
-use crate::metadata::tiering::{Hold, RestoredTopic, TieringCommand};
+use crate::metadata::tiering::{LeaderHold, RestoredTopic, TieringCommand};
 use crate::metadata::{Command, Controller, Image, Outcome, Record};
 use crate::tiered::{self, ENABLE, OWNER, RESTORING};
 
@@ -45,7 +45,7 @@ fn command(image: &Image, word: &str) -> Command {
         "config" => TieringCommand::Restore(vec![tiered::config_record(value, Some("1"))]),
         "hold" => {
             let [epoch, least] = [0, 1].map(|at| LeaderEpoch(number(at)));
-            TieringCommand::Hold(vec![Hold { partition: FIRST, epoch, least }; 2])
+            TieringCommand::Hold(vec![LeaderHold { partition: FIRST, epoch, least }; 2])
         }
         "release" => TieringCommand::Release(FIRST, LeaderEpoch(number(0))),
         "start" => return Command::ElectLeaders(vec![(FIRST, LeaderEpoch(number(0)))]),

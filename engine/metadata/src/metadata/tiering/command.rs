@@ -17,7 +17,7 @@ pub enum TieringCommand {
     /// Sets or removes reserved cluster configs. The owner can be set only once.
     SetConfigs(Vec<(String, Option<String>)>),
     /// Holds leaders, each in a new epoch.
-    Hold(Vec<Hold>),
+    Hold(Vec<LeaderHold>),
     /// Releases the held leader of this epoch. In a cluster, AlterPartition does that.
     Release(TopicPartition, LeaderEpoch),
     /// Starts a restore on a cluster without topics of users.
@@ -35,7 +35,7 @@ pub enum TieringCommand {
 
 /// A leader that must compare its log with the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Hold {
+pub struct LeaderHold {
     /// The partition.
     pub partition: TopicPartition,
     /// Its leader epoch. Nothing changes in any other.
@@ -114,7 +114,11 @@ impl TieringCommand {
                 Ok((one.string()?.to_owned(), one.nullable_string()?.map(str::to_owned)))
             })?),
             [1] => TieringCommand::Hold(reader.list(|one| {
-                Ok(Hold { partition: partition(one)?, epoch: epoch(one)?, least: epoch(one)? })
+                Ok(LeaderHold {
+                    partition: partition(one)?,
+                    epoch: epoch(one)?,
+                    least: epoch(one)?,
+                })
             })?),
             [2] => TieringCommand::Release(partition(reader)?, epoch(reader)?),
             [3] => TieringCommand::BeginRestore {

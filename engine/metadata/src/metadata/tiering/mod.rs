@@ -11,13 +11,13 @@ use crate::metadata::image::{Image, tiered};
 use crate::metadata::placer::Placer;
 use crate::metadata::record::{MAX_STRING, Record};
 
-pub use command::{Hold, RestoredTopic, TieringCommand};
+pub use command::{LeaderHold, RestoredTopic, TieringCommand};
 pub use restore::is_restorable;
 
 /// The highest epoch that a command may ask for, which leaves room for later elections.
 const MAX_EPOCH: i32 = 2_000_000_000;
 
-/// The refusal of an operator's [`Hold`] whose epoch is over.
+/// The refusal of an operator's [`LeaderHold`] whose epoch is over.
 pub const STALE_EPOCH: &str = "a leader has changed meanwhile; run the command again";
 
 /// The records of a command, or none and the reason with its remedy.
@@ -73,11 +73,12 @@ fn set_configs(image: &Image, configs: &[(String, Option<String>)]) -> Result<Ve
     Ok(records)
 }
 
-fn hold(image: &Image, all: &[Hold]) -> Result<Vec<Record>, String> {
+fn hold(image: &Image, all: &[LeaderHold]) -> Result<Vec<Record>, String> {
     all.iter().try_for_each(|one| check_epoch(one.least))?;
     // An operator could not tell later elections from the hold and the release.
-    let is_stale =
-        |one: &Hold| image.partition(one.partition).is_some_and(|it| it.epochs.leader != one.epoch);
+    let is_stale = |one: &LeaderHold| {
+        image.partition(one.partition).is_some_and(|it| it.epochs.leader != one.epoch)
+    };
     if all.iter().all(|one| one.least == LeaderEpoch(0)) && all.iter().any(is_stale) {
         return Err(STALE_EPOCH.to_owned());
     }

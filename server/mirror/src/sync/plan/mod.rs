@@ -3,8 +3,8 @@
 pub(super) mod acls;
 pub(super) mod baselines;
 pub(super) mod configs;
-pub(super) mod holds;
 pub(super) mod offsets;
+pub(super) mod readings;
 pub(super) mod topics;
 
 #[cfg(test)]

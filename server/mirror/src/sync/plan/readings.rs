@@ -19,7 +19,7 @@ pub(crate) type Reading = BTreeMap<String, BTreeMap<Place, Position>>;
 pub(crate) type Bounds = BTreeMap<(String, i32), Option<i64>>;
 
 #[derive(Debug, Default)]
-pub(crate) struct Holds {
+pub(crate) struct Readings {
     released: Reading,
     released_at: Option<Instant>,
     /// The oldest reading, which a copy that always lags passes in the end, and the newest.
@@ -47,7 +47,7 @@ impl Waiting {
     }
 }
 
-impl Holds {
+impl Readings {
     /// Takes a reading that began `at`. Returns whether it has offsets that have to wait.
     pub(crate) fn read(&mut self, reading: &Reading, at: Instant) -> bool {
         // After a rewind the group writes its output again.
@@ -181,17 +181,17 @@ mod tests {
             [(8, 10, 10, 8), (2, 10, 10, 2), (5, 20, 10, 2)],
             [(8, 10, 0, -1), (2, 10, 0, -1), (5, 20, 10, 2)],
         ] {
-            let (mut holds, now) = (Holds::default(), Instant::now());
+            let (mut readings, now) = (Readings::default(), Instant::now());
             for (offset, end, copied, expected) in rounds {
                 let reading = Reading::from([("g".to_owned(), [(AT, at(offset))].into())]);
-                if holds.read(&reading, now) {
-                    holds.hold(reading, now, output(end));
-                    holds.release(output(copied));
+                if readings.read(&reading, now) {
+                    readings.hold(reading, now, output(end));
+                    readings.release(output(copied));
                 }
-                let released = holds.released("g", AT).map_or(-1, |it| it.offset);
+                let released = readings.released("g", AT).map_or(-1, |it| it.offset);
                 assert_eq!(released, expected, "{rounds:?}");
                 let is_named =
-                    holds.note(|_| true).is_some_and(|it| it.problem.contains("0 of `out`"));
+                    readings.note(|_| true).is_some_and(|it| it.problem.contains("0 of `out`"));
                 assert_eq!(is_named, released != offset, "{rounds:?}");
             }
         }
@@ -200,10 +200,10 @@ mod tests {
     #[test]
     fn a_topic_that_is_not_copied_differs_from_a_copy_without_a_leader() {
         for (is_mirrored, copied, why) in [(false, -2, "not copied"), (true, -1, "no leader")] {
-            let mut holds = Holds::default();
-            holds.hold(Reading::new(), Instant::now(), output(1));
-            holds.release(output(copied));
-            let note = holds.note(|_| is_mirrored).expect("the reading waits");
+            let mut readings = Readings::default();
+            readings.hold(Reading::new(), Instant::now(), output(1));
+            readings.release(output(copied));
+            let note = readings.note(|_| is_mirrored).expect("the reading waits");
             assert!(note.problem.contains(why), "{note:?}");
         }
     }
