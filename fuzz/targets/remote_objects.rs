@@ -5,7 +5,7 @@
 
 use corelog_core::id::{LeaderEpoch, Offset, Timestamp, TopicId, TopicPartition};
 use corelog_core::remote::cluster::{ClusterObject, TopicObject};
-use corelog_core::remote::manifest::{Manifest, Name, ObjectRef, PageRef};
+use corelog_core::remote::manifest::{Name, ObjectRef, PageRef, RemoteManifest};
 use corelog_core::remote::object::{EndState, Index};
 use corelog_core::remote::{keys, page};
 
@@ -16,7 +16,7 @@ fn check(body: &[u8]) {
         [body, &crc32c::crc32c(&[binding, body].concat()).to_le_bytes()[..]].concat()
     };
     let partition = TopicPartition::default();
-    if let Ok(mut manifest) = Manifest::decode(partition, &seal(&[0; 20])) {
+    if let Ok(mut manifest) = RemoteManifest::decode(partition, &seal(&[0; 20])) {
         assert_eq!(manifest.encode(partition), seal(&[0; 20]));
         let log = &mut manifest.log;
         assert_eq!(log.locate(log.start).is_some(), log.start < log.end);

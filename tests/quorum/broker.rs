@@ -8,10 +8,10 @@ use corelog_core::metadata::registration::{
     Endpoint, RegisterBroker, Registration, cluster_features,
 };
 use corelog_core::metadata::{Command, Controller, Image, batch, snapshot};
+use corelog_core::quorum::foundation::Foundation;
 use corelog_core::quorum::request::{
     BrokerRegistration, ControllerError, Leader, Request, Response,
 };
-use corelog_core::quorum::seed::Seed;
 use corelog_core::quorum::settings::CORELOG_VERSION;
 use corelog_core::record::batch::split;
 
@@ -39,8 +39,8 @@ fn directory(host: Host) -> DirectoryId {
     DirectoryId([host as u8; 16])
 }
 
-/// The seed of a single node with one topic, which then is the first broker.
-pub(crate) fn single_node() -> Seed {
+/// The foundation of a single node with one topic, which then is the first broker.
+pub(crate) fn single_node() -> Foundation {
     let (mut image, directory) = (Image::default(), directory(ADMIN_HOST + 1));
     let register = Command::RegisterBroker(Box::new(RegisterBroker {
         registration: Registration::default(),
@@ -56,7 +56,7 @@ pub(crate) fn single_node() -> Seed {
         records.iter().for_each(|record| image.replay(record).expect("it follows the image"));
     }
     let end = SnapshotId { end: Offset(image.version().cast_signed()), epoch: LeaderEpoch(57) };
-    Seed::of_single_node(image, end, Timestamp(1))
+    Foundation::of_single_node(image, end, Timestamp(1))
 }
 
 impl World {

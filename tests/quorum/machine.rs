@@ -8,8 +8,8 @@ use corelog_core::id::Timestamp;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::forming::QuorumId;
+use corelog_core::quorum::foundation::Foundation;
 use corelog_core::quorum::io::{Effect, Event};
-use corelog_core::quorum::seed::Seed;
 use corelog_core::quorum::voters::VoterId;
 use corelog_quorum::error::QuorumError;
 use corelog_quorum::inspect::{self, Kind, Shown};
@@ -64,7 +64,7 @@ pub(crate) struct Machine {
     pub(crate) meta: Option<(Arc<str>, DirectoryId)>,
     /// Whether it is formatted before its next start, and whether it has a single node's data.
     pub(crate) needs_format: bool,
-    pub(crate) has_seed: bool,
+    pub(crate) has_foundation: bool,
     /// Its quorum is recovered before its next start, if it is still this one.
     pub(crate) recovers: Option<QuorumId>,
     pub(crate) process: Option<ProcessId>,
@@ -90,7 +90,7 @@ impl Machine {
             directory: None,
             meta: None,
             needs_format: plan.start != Start::Unformatted,
-            has_seed: plan.grown == Some(host),
+            has_foundation: plan.grown == Some(host),
             recovers: None,
             process: None,
             node: None,
@@ -325,10 +325,10 @@ async fn create(host: Host, process: ProcessId, is_format: bool) -> Result<(), Q
         w.directories.push(Directory::default());
         let (mut options, directory) = (w.options(host), DirectoryId(w.rng.id()));
         let mut format =
-            Format { directory, founding: Founding::Together, features: vec![], seed: None };
+            Format { directory, founding: Founding::Together, features: vec![], foundation: None };
         if is_format {
             (options.cluster_id, format.founding) = (Some(CLUSTER_ID.into()), w.founding(host));
-            format.seed = w.machine(host).has_seed.then(single_node);
+            format.foundation = w.machine(host).has_foundation.then(single_node);
         }
         (SimDisk { process, directory: w.directories.len() - 1 }, options, format)
     });
@@ -340,7 +340,7 @@ async fn create(host: Host, process: ProcessId, is_format: bool) -> Result<(), Q
         let machine = w.machine(host);
         (machine.directory, machine.is_damaged) = (Some((disk.directory, id)), false);
         if is_format {
-            (machine.needs_format, machine.has_seed) = (false, false);
+            (machine.needs_format, machine.has_foundation) = (false, false);
             machine.meta = Some((CLUSTER_ID.into(), id.directory));
         }
     });
@@ -374,9 +374,9 @@ async fn boot(host: Host, process: ProcessId) -> Result<Node<Simulated>, QuorumE
     let (options, recovers) = world(|w| (w.options(host), w.machine(host).recovers));
     if recovers.is_some() && recovers == contents.summary().quorum {
         let Replayed { image, epoch, .. } = store::replay(&contents)?;
-        let seed = Seed::of_survivor(&image, epoch, wall());
+        let foundation = Foundation::of_survivor(&image, epoch, wall());
         let quorum = QuorumId(world(|w| w.rng.id()));
-        store::recover::<Runtime>(disk, contents, &options, seed, quorum).await?;
+        store::recover::<Runtime>(disk, contents, &options, foundation, quorum).await?;
         (disk, contents) = open(host, process).await?;
     }
     let summary = contents.summary();

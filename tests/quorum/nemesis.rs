@@ -349,7 +349,7 @@ impl World {
     }
 }
 
-/// Wipes a disk soon after the founder has seeded the quorum, and before its first commit.
+/// Wipes a disk soon after the founder has formed the quorum, and before its first commit.
 async fn wipe_while_forming(host: Host) {
     let sync_us = world(|w| w.weather.sync_us);
     while world(|w| !w.is_healed && w.stored(1).is_none_or(|stored| stored.quorum.is_none())) {

@@ -65,7 +65,7 @@ impl World {
         self.start_after(host, down_us);
     }
 
-    /// Whether a node is in a quorum that is not the cluster's, or whose seed nobody has.
+    /// Whether a node is in a quorum that is not the cluster's, or whose foundation nobody has.
     fn is_stray(&mut self, host: Host) -> bool {
         let Some(own) = self.stored(host).filter(|_| self.machines[&host].recovers.is_none())
         else {
@@ -73,13 +73,13 @@ impl World {
         };
         let all = Vec::from_iter(self.plan.hosts().flat_map(|host| self.stored(host)));
         let quorum = self.audit.quorum.or(own.quorum);
-        let Some(seeded) = all.iter().find(|it| it.quorum == quorum && it.snapshot.is_some())
+        let Some(founded) = all.iter().find(|it| it.quorum == quorum && it.snapshot.is_some())
         else {
             return own.quorum.is_some() && self.audit.quorum.is_none();
         };
         let known = self.machines[&host].node.as_ref().and_then(|node| node.client().cluster_id());
         own.quorum.is_some_and(|own| Some(own) != quorum)
-            || known.is_some() && known != seeded.cluster_id
+            || known.is_some() && known != founded.cluster_id
     }
 
     /// Whether a node has no way to find the quorum. Its settings have no voter's current address,

@@ -18,9 +18,9 @@ use corelog_core::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
 use corelog_core::metadata::registration::{Endpoint, cluster_features};
 use corelog_core::metadata::{Command, Image, snapshot};
 use corelog_core::quorum::QuorumController;
+use corelog_core::quorum::foundation::{Foundation, QuorumSnapshot};
 use corelog_core::quorum::io::{ConnectionId, Effect, Event};
 use corelog_core::quorum::request::{BrokerRegistration, Leader, Request};
-use corelog_core::quorum::seed::{QuorumSnapshot, Seed};
 use corelog_core::quorum::settings::ControllerSettings;
 use corelog_core::quorum::voters::{Voter, VoterId, VoterSet};
 use corelog_core::record::BatchHeader;
@@ -136,10 +136,11 @@ impl Driver {
         let address = Address { host: "controller".into(), port: 9093 };
         let own = Voter { id, endpoints: vec![("CONTROLLER".into(), address)] };
         let voters = VoterSet::from([own.clone()]);
-        let Seed { metadata, .. } =
-            Seed::new_cluster(&settings, &[], Timestamp(0)).expect("a seed");
+        let Foundation { metadata, .. } =
+            Foundation::new_cluster(&settings, &[], Timestamp(0)).expect("a foundation");
         let (id, image) = (metadata.id, metadata.image.clone());
-        let file = QuorumSnapshot { metadata, voters: voters.clone() }.encode().expect("a seed");
+        let file =
+            QuorumSnapshot { metadata, voters: voters.clone() }.encode().expect("a foundation");
         let controller = QuorumController::new(own, [1; 16], settings);
         let (now, calls, cost, snapshot) = Default::default();
         let mut driver = Driver { controller, now, calls, cost, snapshot };

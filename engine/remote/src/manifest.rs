@@ -13,7 +13,7 @@ pub use self::log::Located;
 
 /// The objects of one partition, and who may add to them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Manifest {
+pub struct RemoteManifest {
     /// The cluster's `remote.log.storage.owner`.
     pub owner: String,
     /// The leader that may write.

@@ -12,7 +12,9 @@ use proptest::prelude::{prop_assert_eq, proptest};
 
 use crate::cluster::{ClusterObject, Revision, SnapshotRef, TopicObject};
 use crate::keys::{self, Key};
-use crate::manifest::{Claim, Located, Manifest, Name, ObjectRef, PageRef, Purpose, RemoteLog};
+use crate::manifest::{
+    Claim, Located, Name, ObjectRef, PageRef, Purpose, RemoteLog, RemoteManifest,
+};
 use crate::object::{self, Builder, Built, EndState, Index, Interval, Outcome, Settings};
 use crate::{Malformed, page};
 
@@ -76,7 +78,7 @@ fn version_1_of_a_partition_is_stable() {
         pages: vec![first_page()],
         objects: vec![entry(20)],
     };
-    let manifest = Manifest {
+    let manifest = RemoteManifest {
         owner: "me".into(),
         claim: Claim { epoch: EPOCH, incarnation: [4; 16] },
         writes: 5,
@@ -85,7 +87,7 @@ fn version_1_of_a_partition_is_stable() {
         previous: Some((RemoteLog::starting_at(Offset(1)), Timestamp(6))),
     };
     assert_eq!(manifest.encode(PARTITION), golden("manifest"));
-    assert_eq!(Manifest::decode(PARTITION, &golden("manifest")), Ok(manifest));
+    assert_eq!(RemoteManifest::decode(PARTITION, &golden("manifest")), Ok(manifest));
     assert_eq!(page::encode(&first_page(), &[entry(10)]), golden("page"));
     let index = Index::decode(&entry(10), &golden("index")).unwrap();
     let interval = Interval {
@@ -139,7 +141,7 @@ fn damaged_misplaced_and_newer_objects_are_refused() {
     type Decode = fn(&[u8]) -> Option<Malformed>;
     let formats: [(&str, Vec<u8>, Decode); 6] = [
         ("manifest", [&TOPIC.0[..], &[1, 0, 0, 0][..]].concat(), |b| {
-            Manifest::decode(PARTITION, b).err()
+            RemoteManifest::decode(PARTITION, b).err()
         }),
         ("page", name(10).binding(), |b| page::decode(&first_page(), b).err()),
         ("index", name(10).binding(), |b| Index::decode(&entry(10), b).err()),

@@ -115,7 +115,7 @@ fn format_quorum(
     let voter = random_id();
     let id = given.unwrap_or(voter);
     options.data_directory = Some(DirectoryId(id));
-    let format = Format { directory: DirectoryId(voter), founding, features, seed: None };
+    let format = Format { directory: DirectoryId(voter), founding, features, foundation: None };
     host::format(&path, &options, format)?;
     home.plan_format(settings, Some(id));
     Ok(true)

@@ -9,7 +9,7 @@ use corelog_config::controller::QUORUM_DIRECTORY;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::DirectoryId;
-use corelog_core::quorum::seed::Seed;
+use corelog_core::quorum::foundation::Foundation;
 use corelog_core::tiered;
 use corelog_drive::{Formatted, Growth, RunError, Settings};
 use corelog_quorum::host::{self, Format};
@@ -78,14 +78,15 @@ pub(crate) fn found(
     let founder = growth.begin().map_err(of_run)?;
     check_store(config, &founder.image)?;
     let topics = founder.image.topics().filter(|topic| !topic.is_internal()).count();
-    let seed = Seed::of_single_node(founder.image.clone(), founder.end, controller::now());
+    let foundation =
+        Foundation::of_single_node(founder.image.clone(), founder.end, controller::now());
     let (founding, voters) = match options.voters.is_empty() {
         true => (Founding::Alone, vec![options.node.0]),
         false => (Founding::Together, options.voters.iter().map(|(id, _)| id.0).collect()),
     };
     let (path, directory) = (single.path.join(QUORUM_DIRECTORY), DirectoryId(single.id));
     remove(&path).map_err(of_run)?;
-    let format = Format { directory, founding, features: Vec::new(), seed: Some(seed) };
+    let format = Format { directory, founding, features: Vec::new(), foundation: Some(foundation) };
     host::format(&path, &options, format).map_err(Refusal::from)?;
     growth.commit().map_err(of_run)?;
     let (directory, cluster_id) = (single.path.clone(), single.cluster_id.clone());

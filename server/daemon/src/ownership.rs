@@ -68,7 +68,7 @@ fn check_no_migration(settings: &Settings) -> Result<(), Refusal> {
     }
 }
 
-/// A single node's changes would be missing from a quorum that was seeded before them.
+/// A single node's changes would be missing from a quorum that was founded before them.
 fn check_no_quorum(settings: &Settings) -> Result<(), Refusal> {
     let mut paths = settings.data_dirs.iter().map(|path| path.join(QUORUM_DIRECTORY));
     let Some(path) = paths.find(|path| host::is_formatted(path)) else {

@@ -7,7 +7,7 @@ use corelog_core::id::LeaderEpoch;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
-use corelog_core::quorum::seed::fence_lost_nodes;
+use corelog_core::quorum::foundation::fence_lost_nodes;
 use corelog_quorum::Options;
 use corelog_quorum::host::{QuorumError, Survivor};
 

@@ -133,7 +133,7 @@ variants!(Reply: 0 => Refused(a), 1 => Status(a), 2 => Voted(a, b, c), 3 => Acce
     4 => Conflict, 5 => HigherVote(a));
 
 fields!(NodeStatus: voter, data_directory, cluster_id, stage);
-variants!(Stage: 0 => Unformed { voters, has_seed }, 1 => Joining, 2 => Lost, 3 => Member(a));
+variants!(Stage: 0 => Unformed { voters, has_foundation }, 1 => Joining, 2 => Lost, 3 => Member(a));
 fields!(Member: quorum, voters, epoch, leader, last_entry, can_campaign, is_campaigning);
 
 /// Reads Kafka's request header, and returns the correlation id and the version.
@@ -245,7 +245,7 @@ impl Rpc {
             Rpc::Vote(..) | Rpc::PreVote(..) | Rpc::Transfer(..) => Ok(()),
             Rpc::Heartbeat(_, append) if !append.entries.is_empty() => Err("it has entries"),
             Rpc::Append(_, append) | Rpc::Heartbeat(_, append) => {
-                // Index 0 is the seed, so every entry has one before it.
+                // Index 0 is the foundation, so every entry has one before it.
                 let mut last = append.previous;
                 for Entry { log_id, .. } in &append.entries {
                     let follows = |last: LogId| last.index + 1 == log_id.index && last < *log_id;

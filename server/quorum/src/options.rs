@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
-use corelog_core::quorum::seed::Seed;
+use corelog_core::quorum::foundation::Foundation;
 use corelog_core::quorum::settings::ControllerSettings;
 
 /// The settings of one controller node.
@@ -64,5 +64,5 @@ pub struct Format {
     /// Levels of features in a new cluster, where they differ from the defaults.
     pub features: Vec<(String, i16)>,
     /// The metadata of a single node that grows. This node then founds the quorum.
-    pub seed: Option<Seed>,
+    pub foundation: Option<Foundation>,
 }

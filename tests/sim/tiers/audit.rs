@@ -16,7 +16,7 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::position::{Boundary, Layout, LogVersion, Position};
 use corelog_core::remote::cluster::ClusterObject;
 use corelog_core::remote::keys::{self, Key};
-use corelog_core::remote::manifest::Manifest;
+use corelog_core::remote::manifest::RemoteManifest;
 use corelog_core::remote::memory::MemoryStore;
 use corelog_core::remote::store::Operation;
 use corelog_core::replica::Role;
@@ -283,7 +283,7 @@ impl Audit {
     pub(super) fn conflict(&self, key: &str, bytes: &[u8]) -> Option<TierPath> {
         let Key::Manifest(partition) = keys::parse(key)? else { return None };
         let claimed = self.histories.get(&partition)?.listing.as_ref()?.manifest.claim.epoch;
-        let is_deposed = Manifest::decode(partition, bytes).ok()?.claim.epoch < claimed;
+        let is_deposed = RemoteManifest::decode(partition, bytes).ok()?.claim.epoch < claimed;
         Some(if is_deposed { TierPath::Fenced } else { TierPath::Conflict })
     }
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use corelog_core::id::{Offset, TopicPartition};
-use corelog_core::remote::manifest::{Manifest, Name, ObjectRef, Purpose, RemoteLog};
+use corelog_core::remote::manifest::{Name, ObjectRef, Purpose, RemoteLog, RemoteManifest};
 use corelog_core::remote::memory::MemoryStore;
 use corelog_core::remote::{keys, page};
 
@@ -17,7 +17,7 @@ pub(super) type Parsed = BTreeMap<String, Vec<Rc<Batch>>>;
 /// A manifest with its contents.
 #[derive(Debug)]
 pub(super) struct Listing {
-    pub(super) manifest: Manifest,
+    pub(super) manifest: RemoteManifest,
     /// Those that end after the manifest's start.
     pub(super) batches: Vec<Rc<Batch>>,
     /// The objects and pages that must exist, including those of a replaced backup.
@@ -62,7 +62,7 @@ impl Listing {
         store: &MemoryStore,
         parsed: &mut Parsed,
     ) -> Result<Listing, String> {
-        let manifest = Manifest::decode(partition, get(store, &keys::manifest(partition))?);
+        let manifest = RemoteManifest::decode(partition, get(store, &keys::manifest(partition))?);
         let manifest = manifest.map_err(|why| format!("T3: the manifest is {why:?}"))?;
         let (mut used, mut batches) = (BTreeSet::from([keys::manifest(partition)]), Vec::new());
         if let Some((previous, _)) = &manifest.previous {

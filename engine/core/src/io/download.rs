@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::id::{CallId, TopicPartition};
-use crate::remote::manifest::{Manifest, ObjectRef, PageRef};
+use crate::remote::manifest::{ObjectRef, PageRef, RemoteManifest};
 use crate::remote::object::{self, Index};
 use crate::remote::store::Operation;
 use crate::remote::{Malformed, keys, page};
@@ -30,7 +30,7 @@ pub enum Download {
 #[derive(Clone, Debug)]
 pub enum Downloaded {
     /// `None` if the store has no manifest.
-    Manifest(Option<Arc<Manifest>>),
+    Manifest(Option<Arc<RemoteManifest>>),
     /// The objects of a page.
     Page(Arc<[ObjectRef]>),
     /// An index.
@@ -94,7 +94,7 @@ impl Download {
     ) -> Result<Downloaded, Malformed> {
         Ok(match self {
             Download::Manifest => {
-                Downloaded::Manifest(Some(Manifest::decode(partition, &bytes)?.into()))
+                Downloaded::Manifest(Some(RemoteManifest::decode(partition, &bytes)?.into()))
             }
             Download::Page(page) => Downloaded::Page(page::decode(page, &bytes)?.into()),
             Download::Index(object) => Downloaded::Index(Index::decode(object, &bytes)?.into()),

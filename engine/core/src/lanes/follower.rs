@@ -11,7 +11,7 @@ use crate::io::peer::{LogBound, PeerError, ReplicaFetchPart, ReplicaFetched};
 use crate::io::request::{Append, AppendError, Appended, DeletedRange};
 use crate::lanes::batches::{Batches, Stop};
 use crate::limits::HIGHEST_END;
-use crate::log::{EpochEnd, Offsets, ReadError, Seed};
+use crate::log::{EpochEnd, Offsets, ReadError, RestartState};
 use crate::partition::FollowerLog;
 
 /// The follower of one partition.
@@ -29,8 +29,8 @@ pub(super) struct Follower {
     leader_start: Offset,
     /// The leader's purged offset in the last response that was taken in.
     leader_purged: Offset,
-    /// Whether the truncation in flight is a restart with a seed.
-    is_seeding: bool,
+    /// Whether the truncation in flight is a restart from the store.
+    is_restarting: bool,
 }
 
 /// The offsets of the leader's log.
@@ -48,7 +48,8 @@ impl LeaderLog {
 
 #[derive(Debug)]
 enum State {
-    /// No response counts: the follower waits for a request, a backoff, a seed or new metadata.
+    /// No response counts: the follower waits for a request, a backoff, a restart state or new
+    /// metadata.
     Idle,
     /// The leader has been asked for the records at this offset.
     Fetching(Offset),
@@ -85,8 +86,8 @@ pub(super) enum Step {
     Truncate(DeletedRange),
     /// Ask the leader for an end of its log.
     List(LogBound),
-    /// Ask the store for a seed at or after this local start of the leader.
-    Seed(Offset),
+    /// Ask the store for a restart state at or after this local start of the leader.
+    SeekRestart(Offset),
     /// Fetch after a backoff. A fault is worth a notice.
     BackOff(Option<FollowerFault>),
     /// Stop until the partition's metadata change.
@@ -103,7 +104,7 @@ impl Follower {
             leader: None,
             leader_start: Offset::ZERO,
             leader_purged: Offset::ZERO,
-            is_seeding: false,
+            is_restarting: false,
         }
     }
 
@@ -326,7 +327,7 @@ impl Follower {
             (Some(Ok(start)), LogBound::Start) if start > log.end && start < HIGHEST_END => {
                 self.truncate(DeletedRange::All(start), None, log)
             }
-            (Some(Ok(start)), LogBound::LocalStart) if start > log.end => Step::Seed(start),
+            (Some(Ok(start)), LogBound::LocalStart) if start > log.end => Step::SeekRestart(start),
             (Some(Ok(_)), LogBound::HighWatermark | LogBound::At(_) | LogBound::EpochEnd(_)) => {
                 unreachable!("a follower does not ask")
             }
@@ -336,16 +337,22 @@ impl Follower {
         }
     }
 
-    /// Whether the log is to restart with this seed, which is then answered like a truncation.
+    /// Whether the log is to restart with this state, which is then answered like a truncation.
     /// The leader cannot confirm the records of a later epoch.
-    pub(super) fn accept_seed(&mut self, seed: &Seed, log: &FollowerLog<'_>) -> bool {
-        let is_later =
-            seed.epochs.iter().any(|(epoch, start)| *epoch > self.epoch && *start < seed.end);
-        let accepts = !is_later && log.is_durable && log.end < seed.end;
+    pub(super) fn accept_restart(
+        &mut self,
+        restart_state: &RestartState,
+        log: &FollowerLog<'_>,
+    ) -> bool {
+        let is_later = restart_state
+            .epochs
+            .iter()
+            .any(|(epoch, start)| *epoch > self.epoch && *start < restart_state.end);
+        let accepts = !is_later && log.is_durable && log.end < restart_state.end;
         if accepts {
-            self.is_seeding = true;
+            self.is_restarting = true;
             self.leader = None;
-            self.truncate(DeletedRange::All(seed.end), None, log);
+            self.truncate(DeletedRange::All(restart_state.end), None, log);
         }
         accepts
     }
@@ -356,7 +363,7 @@ impl Follower {
         result: Result<Offset, ReadError>,
     ) -> (Step, Option<FollowerEvent>) {
         self.calls -= 1;
-        let is_seeded = mem::take(&mut self.is_seeding);
+        let is_restarted = mem::take(&mut self.is_restarting);
         let State::Truncating(mut truncation) = mem::replace(&mut self.state, State::Idle) else {
             unreachable!("a follower that does not truncate is answered {result:?}")
         };
@@ -384,8 +391,8 @@ impl Follower {
                     _ if to < from && !was_empty => Some(FollowerEvent::Rebuilding { from }),
                     _ => (to > from).then_some(FollowerEvent::Restarted { from, at: to }),
                 };
-                // A leader that differs from the store rejects every seed.
-                (if is_seeded { Step::BackOff(None) } else { Step::Fetch }, event)
+                // A leader that differs from the store rejects every restart state.
+                (if is_restarted { Step::BackOff(None) } else { Step::Fetch }, event)
             }
         }
     }

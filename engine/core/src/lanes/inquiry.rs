@@ -7,8 +7,8 @@ use std::ops::Range;
 use crate::id::{Offset, TopicPartition};
 use crate::io::notice::remote::Stall;
 use crate::limits::RECOVERED_PRODUCERS;
-use crate::log::Seed;
-use crate::remote::manifest::{Located, Manifest, ObjectRef, PageRef, Purpose, RemoteLog};
+use crate::log::RestartState;
+use crate::remote::manifest::{Located, ObjectRef, PageRef, Purpose, RemoteLog, RemoteManifest};
 use crate::remote::object::EndState;
 use crate::remote::store::{Operation, Response, StoreError, StoreResult};
 use crate::remote::{keys, page};
@@ -30,7 +30,7 @@ pub(super) struct Restart {
 pub(super) enum Verdict {
     /// The store lists all objects below this offset, with their lengths.
     Covered(Offset),
-    Seed(Box<Seed>),
+    Restart(Box<RestartState>),
 }
 
 #[derive(Debug)]
@@ -91,8 +91,8 @@ impl Inquiry {
         })?;
         match (&self.stage, response) {
             (Stage::Manifest, Response::Object(bytes, _)) => {
-                let manifest =
-                    Manifest::decode(self.partition, &bytes).map_err(|why| self.unusable(why))?;
+                let manifest = RemoteManifest::decode(self.partition, &bytes)
+                    .map_err(|why| self.unusable(why))?;
                 if manifest.purpose != Purpose::Tiered {
                     return Err(self.unusable("it lists a backup, not a tiered log"));
                 }
@@ -110,7 +110,7 @@ impl Inquiry {
             (Stage::State(object), Response::Object(bytes, _)) => {
                 let state = EndState::decode(object, &bytes);
                 let producers = state.and_then(|state| state.producers(RECOVERED_PRODUCERS));
-                return Ok(Some(Verdict::Seed(Box::new(Seed {
+                return Ok(Some(Verdict::Restart(Box::new(RestartState {
                     start: self.log.start,
                     end: object.end,
                     epochs: self.log.epochs.clone(),
@@ -219,7 +219,7 @@ mod tests {
         }
         let (claim, purpose) = (Claim { epoch, incarnation: [1; 16] }, Purpose::Tiered);
         let manifest =
-            Manifest { owner: "a".into(), claim, writes: 1, purpose, log, previous: None };
+            RemoteManifest { owner: "a".into(), claim, writes: 1, purpose, log, previous: None };
         store.objects.insert(keys::manifest(PARTITION), manifest.encode(PARTITION));
         store
     }
@@ -252,7 +252,9 @@ mod tests {
         ] {
             let restart = Restart { local_start: Offset(local_start), is_last };
             let found = match ask(missing, 15, Some(restart)) {
-                Ok(Verdict::Seed(seed)) => Some((seed.end.0, seed.keeps_records)),
+                Ok(Verdict::Restart(restart_state)) => {
+                    Some((restart_state.end.0, restart_state.keeps_records))
+                }
                 _ => None,
             };
             assert_eq!(found, expected, "{missing:?} {restart:?}");

@@ -133,7 +133,7 @@ impl Lanes {
         cx: &mut Context<'_>,
     ) {
         self.leave_place(partition);
-        self.seeds.cancel(partition);
+        self.restarts.cancel(partition);
         // The follower forgets the offsets that the earlier leader's sessions have told it.
         let earlier = mem::replace(&mut self.member(partition).leader, leader);
         for class in CLASSES {
@@ -262,8 +262,8 @@ impl Lanes {
                 self.call(partition, Call::Delete(vec![Deletion { partition, range }]), cx);
                 Place::Nowhere
             }
-            Step::Seed(local_start) => {
-                self.seek_seed(partition, local_start, partitions, cx);
+            Step::SeekRestart(local_start) => {
+                self.seek_restart(partition, local_start, partitions, cx);
                 Place::Nowhere
             }
             Step::List(_) => {
@@ -428,7 +428,7 @@ impl Lanes {
         let was_failed = mem::replace(&mut self.member(partition).is_failed, is_failed);
         self.facts.failed = self.facts.failed + u64::from(is_failed) - u64::from(was_failed);
         if was_failed && !is_failed {
-            self.seeds.cancel(partition);
+            self.restarts.cancel(partition);
         }
         was_failed
     }

@@ -6,7 +6,7 @@
 //! - `lane`, `roster`, `session`: the state of one lane
 //! - `requests`, `responses`: its traffic, in bounded pieces
 //! - `revival`: offline replicas that are fetched again; `old_logs`: the files that they had
-//! - `seeding`, `inquiries`, `inquiry`: followers that restart from the object store
+//! - `restarts`, `inquiries`, `inquiry`: followers that restart from the object store
 //! - `notices`: for the operator; `overdue`: the leaders that do not respond
 
 mod batches;
@@ -20,9 +20,9 @@ mod old_logs;
 mod overdue;
 mod requests;
 mod responses;
+mod restarts;
 mod revival;
 mod roster;
-mod seeding;
 mod session;
 #[cfg(test)]
 mod tests;
@@ -84,8 +84,8 @@ pub(crate) struct Lanes {
     throttle: Throttle,
     revival: Revival,
     old_logs: OldLogs,
-    /// The followers that ask the store for a seed.
-    seeds: Inquiries,
+    /// The followers that ask the store for a restart state.
+    restarts: Inquiries,
     remote: Option<RemoteLimits>,
     notices: Notices,
     facts: FollowerFacts,
@@ -120,7 +120,7 @@ impl Lanes {
             ),
             revival: Revival::new(setup),
             old_logs: OldLogs::new(setup),
-            seeds: Inquiries::default(),
+            restarts: Inquiries::default(),
             remote: setup.limits.remote,
             notices: Notices::default(),
             facts: FollowerFacts::default(),
@@ -203,7 +203,7 @@ impl Lanes {
 
     /// Names the leaders that grant no fetch session, and the replicas that wait for the store.
     pub(crate) fn add_findings(&self, findings: &mut Findings, shard: ShardId) {
-        self.seeds.add_findings("the follower cannot restart from the store", findings);
+        self.restarts.add_findings("the follower cannot restart from the store", findings);
         self.old_logs.inquiries().add_findings("the replica keeps its old log", findings);
         let refused = self.lanes.iter().filter(|(_, lane)| {
             lane.sessionless >= SESSIONLESS_RESPONSES && !lane.roster.is_empty()

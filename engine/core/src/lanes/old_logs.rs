@@ -163,7 +163,7 @@ impl OldLogs {
             progress.has_caught_up = false;
             return;
         };
-        // A seeded log has the epochs of records that it has never seen.
+        // A log that has restarted from the store has the epochs of records that it has never seen.
         let unverified = log.log_start().max(progress.covered)..log.local_start();
         progress.awaits_store = !unverified.is_empty() || log.known_start().is_none();
         if progress.awaits_store {

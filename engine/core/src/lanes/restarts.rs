@@ -16,10 +16,10 @@ impl Lanes {
     }
 
     pub(crate) fn awaits_store(&self, id: EffectId) -> bool {
-        self.seeds.awaits(id) || self.old_logs.inquiries().awaits(id)
+        self.restarts.awaits(id) || self.old_logs.inquiries().awaits(id)
     }
 
-    pub(super) fn seek_seed(
+    pub(super) fn seek_restart(
         &mut self,
         partition: TopicPartition,
         local_start: Offset,
@@ -29,7 +29,11 @@ impl Lanes {
         let log = partitions.follower_log(partition).expect("the follower has a log");
         let is_last = self.remote.is_some_and(|limits| limits.follows_from_last_tiered);
         let restart = Some(Restart { local_start, is_last });
-        self.seeds.start(partition, Inquiry::new(partition, log.local_start..log.end, restart), cx);
+        self.restarts.start(
+            partition,
+            Inquiry::new(partition, log.local_start..log.end, restart),
+            cx,
+        );
     }
 
     pub(crate) fn on_stored(
@@ -42,24 +46,27 @@ impl Lanes {
         if self.is_stopped {
             return;
         }
-        if !self.seeds.awaits(id) {
+        if !self.restarts.awaits(id) {
             let retry_ms = self
                 .remote
                 .map_or(self.settings.fetch_backoff_ms, |limits| limits.task_interval_ms);
             return self.old_logs.on_stored(id, result, retry_ms, cx);
         }
-        let Some((partition, verdict)) = self.seeds.on_stored(id, result, cx) else { return };
+        let Some((partition, verdict)) = self.restarts.on_stored(id, result, cx) else { return };
         let step = match verdict {
-            Ok(Verdict::Seed(seed)) => {
+            Ok(Verdict::Restart(restart_state)) => {
                 let log = partitions.follower_log(partition);
-                if log.is_some_and(|log| self.member(partition).follower.accept_seed(&seed, &log)) {
-                    self.calls.insert(partitions.restart_log(partition, *seed, cx), partition);
+                if log.is_some_and(|log| {
+                    self.member(partition).follower.accept_restart(&restart_state, &log)
+                }) {
+                    self.calls
+                        .insert(partitions.restart_log(partition, *restart_state, cx), partition);
                     return;
                 }
                 Step::BackOff(None)
             }
-            Ok(Verdict::Covered(_)) => unreachable!("the follower has asked for a seed"),
-            Err(stall) => Step::BackOff(Some(FollowerFault::Unseeded(Box::new(stall)))),
+            Ok(Verdict::Covered(_)) => unreachable!("the follower has asked for a restart state"),
+            Err(stall) => Step::BackOff(Some(FollowerFault::NoRestartState(Box::new(stall)))),
         };
         self.perform(partition, step, partitions, cx);
     }

@@ -7,7 +7,7 @@ use crate::id::{LeaderEpoch, Offset, Timestamp, TopicPartition};
 use crate::io::notice::lane::{FollowerEvent, FollowerFault};
 use crate::io::peer::{LogBound, PeerError, ReplicaFetched};
 use crate::io::request::{AppendError, Appended, DeletedRange};
-use crate::log::{EpochEnd, Epochs, Offsets, ReadError, Seed};
+use crate::log::{EpochEnd, Epochs, Offsets, ReadError, RestartState};
 use crate::partition::FollowerLog;
 use crate::producer::Producers;
 use crate::record::{BatchBuilder, Codec, FrameError, NewRecord};
@@ -311,29 +311,32 @@ fn an_offset_out_of_range_is_resolved_by_the_leaders_offsets() {
 }
 
 #[test]
-fn a_follower_below_the_local_start_takes_no_seed_of_a_later_epoch() {
+fn a_follower_below_the_local_start_takes_no_state_of_a_later_epoch() {
     let epochs = epochs(&[(1, 0)]);
     let log = log(&epochs, 0, 10);
     for (epoch, is_accepted) in [(5, true), (6, false)] {
         let mut follower = fetching(&log);
         follower.list(LogBound::LocalStart);
         let step = follower.on_listed((EPOCH, LogBound::LocalStart), Some(Ok(Offset(20))), &log);
-        assert_eq!(step, Step::Seed(Offset(20)));
-        let seed = Seed {
+        assert_eq!(step, Step::SeekRestart(Offset(20)));
+        let restart_state = RestartState {
             start: Offset::ZERO,
             end: Offset(25),
             epochs: vec![(LeaderEpoch(epoch), Offset::ZERO)],
             producers: Producers::new(1),
             keeps_records: false,
         };
-        assert_eq!(follower.accept_seed(&seed, &log), is_accepted);
+        assert_eq!(follower.accept_restart(&restart_state, &log), is_accepted);
         if is_accepted {
-            let event = FollowerEvent::Restarted { from: log.end, at: seed.end };
-            assert_eq!(follower.on_truncated(Ok(seed.end)), (Step::BackOff(None), Some(event)));
+            let event = FollowerEvent::Restarted { from: log.end, at: restart_state.end };
+            assert_eq!(
+                follower.on_truncated(Ok(restart_state.end)),
+                (Step::BackOff(None), Some(event))
+            );
         }
     }
-    let seeded = FollowerLog { local_start: log.end, ..log };
-    assert!(!seeded.misses_purged(Offset(30), true), "it would restart for ever");
+    let restarted = FollowerLog { local_start: log.end, ..log };
+    assert!(!restarted.misses_purged(Offset(30), true), "it would restart for ever");
 }
 
 #[test]

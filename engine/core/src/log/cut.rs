@@ -441,7 +441,7 @@ mod tests {
     use crate::limits::DirectLimits;
     use crate::log::{
         Finish, Found, Isolation, LogConfig, ManifestUpdate, Offsets, Oversize, Piece, Plan,
-        Points, PreparedAppend, Seed, Want,
+        Points, PreparedAppend, RestartState, Want,
     };
     use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd};
 
@@ -610,22 +610,27 @@ mod tests {
     }
 
     /// A replica that has restarted at offset 3, within a transaction that began at offset 2.
-    fn seeded() -> Stored {
+    fn restarted() -> Stored {
         let (mut leader, mut stored) = (Stored::new(), Stored::new());
         leader.append(2, &[1; 100]);
         leader.push_transactional(0);
         let (epochs, producers) = (vec![(LeaderEpoch(0), Offset::ZERO)], leader.log.producers);
-        let seed =
-            Seed { start: Offset(1), end: Offset(3), epochs, producers, keeps_records: false };
-        let (image, _) = stored.log.seeded(&seed);
+        let restart_state = RestartState {
+            start: Offset(1),
+            end: Offset(3),
+            epochs,
+            producers,
+            keeps_records: false,
+        };
+        let (image, _) = stored.log.restarted(&restart_state);
         stored.log.resume_replicated();
         stored.log.begin_anew(image, None);
         stored
     }
 
     #[test]
-    fn a_seeded_log_ends_a_transaction_that_began_in_the_store() {
-        let mut stored = seeded();
+    fn a_restarted_log_ends_a_transaction_that_began_in_the_store() {
+        let mut stored = restarted();
         stored.push_transactional(1);
         stored.push_marker(TransactionEnd::Aborted);
         stored.append(1, &[1; 100]);
@@ -642,7 +647,7 @@ mod tests {
     fn a_truncation_that_needs_the_store_restarts_at_the_log_start() {
         // Whether a committed marker is at offset 4, the truncation, and the log end after it.
         for (has_marker, to, end) in [(false, 4, 4), (false, 3, 3), (false, 2, 1), (true, 4, 1)] {
-            let mut stored = seeded();
+            let mut stored = restarted();
             stored.push_transactional(1);
             if has_marker {
                 stored.push_marker(TransactionEnd::Aborted);

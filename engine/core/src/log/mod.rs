@@ -116,7 +116,7 @@ pub(crate) use scan::{Scan, Scanned};
 pub use segment::{Segment, SegmentWrite};
 pub(crate) use span::{NoSpan, Span};
 pub use tail::Growth;
-pub use tiers::Seed;
+pub use tiers::RestartState;
 pub(crate) use trim::Trim;
 pub use watermarks::Watermarks;
 pub(crate) use window_check::WindowCheck;

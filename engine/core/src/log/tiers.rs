@@ -8,7 +8,7 @@ use crate::producer::Producers;
 
 /// The state with which a log restarts at the end of an object.
 #[derive(Clone, Debug)]
-pub struct Seed {
+pub struct RestartState {
     /// The log start offset.
     pub start: Offset,
     /// The object's end: the new local start and log end offset.
@@ -104,18 +104,20 @@ impl Log {
 
     /// The log after a restart, and whether its present records must be kept aside.
     #[must_use]
-    pub fn seeded(&self, seed: &Seed) -> (LogImage, bool) {
-        let start = seed.start.max(self.log_start()).min(seed.end);
+    pub fn restarted(&self, restart_state: &RestartState) -> (LogImage, bool) {
+        let start = restart_state.start.max(self.log_start()).min(restart_state.end);
         let mut epochs = Epochs::default();
-        epochs.prepend(&seed.epochs, seed.end);
+        epochs.prepend(&restart_state.epochs, restart_state.end);
         epochs.trim_before(start);
-        epochs.end_at(seed.end);
+        epochs.end_at(restart_state.end);
         let end = self.watermarks.end().offset;
         let last = Offset(end.0 - 1);
-        let differs = end > seed.end || end > start && epochs.at(last) != self.epochs.at(last);
-        let (tiered_start, producers) = (Some(start), seed.producers.clone());
-        let image = LogImage { tiered_start, epochs, producers, ..self.starting_at(seed.end) };
-        (image, differs || seed.keeps_records)
+        let differs =
+            end > restart_state.end || end > start && epochs.at(last) != self.epochs.at(last);
+        let (tiered_start, producers) = (Some(start), restart_state.producers.clone());
+        let image =
+            LogImage { tiered_start, epochs, producers, ..self.starting_at(restart_state.end) };
+        (image, differs || restart_state.keeps_records)
     }
 
     /// Takes the log start offset and the earlier epochs from the store. A known start only rises.

@@ -13,7 +13,9 @@ use crate::io::message::CallPart;
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::lane::LaneNotice;
 use crate::io::request::DeletedRange;
-use crate::log::{CutSearch, CutStep, KeptRecords, LogImage, Outline, ReadError, Seed, Window};
+use crate::log::{
+    CutSearch, CutStep, KeptRecords, LogImage, Outline, ReadError, RestartState, Window,
+};
 use crate::partition::unmirrored::reopens_stored;
 use crate::partition::{Interrupted, PartitionNews, Partitions, Purpose};
 use crate::producer::Rewind;
@@ -25,7 +27,7 @@ pub(super) struct Cut {
     pub(super) part: CallPart,
     range: DeletedRange,
     /// The state with which a tiered log restarts.
-    seed: Option<Box<Seed>>,
+    restart_state: Option<Box<RestartState>>,
     /// Once the log is settled.
     search: Option<CutSearch>,
     /// The acknowledged records that are yet to be kept aside; `None` until they are known.
@@ -39,10 +41,10 @@ impl Partitions {
         slot: LogSlot,
         part: CallPart,
         range: DeletedRange,
-        seed: Option<Box<Seed>>,
+        restart_state: Option<Box<RestartState>>,
     ) {
         let partition = self.all.entry(slot).or_default();
-        partition.cuts.push_back(Cut { part, range, seed, search: None, to_keep: None });
+        partition.cuts.push_back(Cut { part, range, restart_state, search: None, to_keep: None });
         if partition.cuts.len() == 1 {
             self.start_cut(slot);
         }
@@ -62,9 +64,9 @@ impl Partitions {
         let Some(cut) = self.all.get_mut(&slot).and_then(|one| one.cuts.front_mut()) else {
             return;
         };
-        if let Some(seed) = &cut.seed {
+        if let Some(restart_state) = &cut.restart_state {
             let Ok(log) = self.storage.log(slot) else { return };
-            let (image, keeps) = log.seeded(seed);
+            let (image, keeps) = log.restarted(restart_state);
             let local = log.local_start()..log.watermarks().end().offset;
             if keeps && !local.is_empty() {
                 let pieces = cut.to_keep.get_or_insert_with(|| KeptRecords::all(log, &image));

@@ -18,7 +18,7 @@ use crate::log::{Found, Log, Oversize, ReadError, Want};
 use crate::metadata::name::TRANSACTION_STATE;
 use crate::partition::read::fetched;
 use crate::partition::{Partitions, Search};
-use crate::remote::manifest::Manifest;
+use crate::remote::manifest::RemoteManifest;
 use crate::remote_reads::{Miss, RemoteReads, RemoteSearch, RemoteVerify, RemoteWant};
 use crate::storage::LogSlot;
 use crate::tiered;
@@ -163,7 +163,7 @@ impl Partitions {
     pub(crate) fn set_remote_manifest(
         &mut self,
         partition: TopicPartition,
-        manifest: Arc<Manifest>,
+        manifest: Arc<RemoteManifest>,
     ) {
         if self.slot(partition).is_some() {
             self.remote_mut().reads.set_manifest(partition, manifest);

@@ -6,7 +6,7 @@ use crate::io::context::Context;
 use crate::io::message::OwnerCall;
 use crate::io::request::DeletedRange;
 use crate::limits::HIGHEST_END;
-use crate::log::{Log, ReadError, Seed};
+use crate::log::{Log, ReadError, RestartState};
 use crate::partition::Partitions;
 use crate::partition::delete::DeleteCall;
 use crate::storage::LogSlot;
@@ -44,26 +44,26 @@ impl Partitions {
         }
     }
 
-    /// Replaces a log by an empty one with the seed's state, in one manifest append. This shard
+    /// Replaces a log by an empty one with this state, in one manifest append. This shard
     /// then gets `Answer::Delete` with the new log end offset.
     pub(crate) fn restart_log(
         &mut self,
         partition: TopicPartition,
-        seed: Seed,
+        restart_state: RestartState,
         cx: &mut Context<'_>,
     ) -> CallId {
         let call = OwnerCall { from: cx.shard, id: cx.next_call() };
         self.deletes.insert(call, DeleteCall::new(1));
         let slot = self.slot(partition).ok_or(ReadError::UnknownPartition).and_then(|slot| {
             self.storage.log(slot)?;
-            if !(Offset::ZERO..=HIGHEST_END).contains(&seed.end) {
+            if !(Offset::ZERO..=HIGHEST_END).contains(&restart_state.end) {
                 return Err(ReadError::OutOfRange { start: Offset::ZERO, end: HIGHEST_END });
             }
             if self.storage.is_leaving(slot) { Err(ReadError::Moved) } else { Ok(slot) }
         });
-        let range = DeletedRange::All(seed.end);
+        let range = DeletedRange::All(restart_state.end);
         match slot {
-            Ok(slot) => self.cut(slot, (call, 0), range, Some(Box::new(seed))),
+            Ok(slot) => self.cut(slot, (call, 0), range, Some(Box::new(restart_state))),
             Err(error) => self.deleted((call, 0), Err(error), cx),
         }
         call.id

@@ -78,14 +78,14 @@ pub fn fence_lost_nodes(image: &Image, lost: &[BrokerId], settings: &ControllerS
 
 /// The metadata with which a quorum begins.
 #[derive(Debug)]
-pub struct Seed {
+pub struct Foundation {
     /// Its first snapshot.
     pub metadata: Snapshot,
     /// The quorum's leaders have epochs above this one, which is at least the snapshot's.
     pub epoch: LeaderEpoch,
 }
 
-impl Seed {
+impl Foundation {
     /// The metadata of a new cluster, whose features have their default levels except for these.
     ///
     /// # Errors
@@ -95,7 +95,7 @@ impl Seed {
         settings: &ControllerSettings,
         features: &[(String, i16)],
         now: Timestamp,
-    ) -> Result<Seed, String> {
+    ) -> Result<Foundation, String> {
         let mut levels = Vec::from(DEFAULT_LEVELS);
         if features.iter().any(|(name, level)| name == METADATA_VERSION && *level <= KAFKA_4_3) {
             levels.iter_mut().filter(|(name, _)| *name == SHARE_VERSION).for_each(|it| it.1 = 1);
@@ -115,26 +115,27 @@ impl Seed {
         for record in levels.chain(min_isr).chain(settings.bootstrap.iter().cloned()) {
             image.replay(&record).map_err(|error| error.to_string())?;
         }
-        Ok(Seed::new(image, LeaderEpoch(1), now))
+        Ok(Foundation::new(image, LeaderEpoch(1), now))
     }
 
     /// The metadata of a single node whose log ends at `end`. Its own copy of the log continues,
-    /// so the seed changes nothing: the first active controller writes the records that it lacks.
+    /// so the foundation changes nothing: the first active controller writes the records that it
+    /// lacks.
     ///
     /// # Panics
     ///
     /// The image does not end at `end`.
     #[must_use]
-    pub fn of_single_node(image: Image, end: SnapshotId, now: Timestamp) -> Seed {
+    pub fn of_single_node(image: Image, end: SnapshotId, now: Timestamp) -> Foundation {
         assert_eq!(image.version().cast_signed(), end.end.0, "the image ends with the log");
-        Seed::new(image, end.epoch, now)
+        Foundation::new(image, end.epoch, now)
     }
 
     /// The metadata of a survivor, whose highest epoch is `epoch`, after a majority is lost.
     /// Brokers may have applied later records, so offsets, epochs and producer ids all leap ahead.
     /// Its ISRs may be outdated, so the leaders of tiered partitions are held.
     #[must_use]
-    pub fn of_survivor(image: &Image, epoch: LeaderEpoch, now: Timestamp) -> Seed {
+    pub fn of_survivor(image: &Image, epoch: LeaderEpoch, now: Timestamp) -> Foundation {
         let leap = |epoch: i32| epoch.saturating_add(EPOCH_LEAP);
         let partitions = image.records().filter_map(|record| {
             let Record::Partition(mut state) = record else { return None };
@@ -155,13 +156,13 @@ impl Seed {
             leaped.replay(&record).expect("the partitions exist, and producer ids rise");
         }
         let version = leaped.version() + OFFSET_LEAP.unsigned_abs();
-        Seed::new(leaped.moved_to(version), LeaderEpoch(leap(epoch.0)), now)
+        Foundation::new(leaped.moved_to(version), LeaderEpoch(leap(epoch.0)), now)
     }
 
-    pub(super) fn new(image: Image, epoch: LeaderEpoch, timestamp: Timestamp) -> Seed {
+    pub(super) fn new(image: Image, epoch: LeaderEpoch, timestamp: Timestamp) -> Foundation {
         let id = SnapshotId { end: Offset(image.version().cast_signed()), epoch };
         let metadata = Snapshot { id, image: Arc::new(image), timestamp };
-        Seed { metadata, epoch: epoch.max(LeaderEpoch(1)) }
+        Foundation { metadata, epoch: epoch.max(LeaderEpoch(1)) }
     }
 }
 

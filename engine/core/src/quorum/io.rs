@@ -9,9 +9,9 @@ use crate::id::{CallId, LeaderEpoch};
 use crate::metadata::Image;
 use crate::metadata::image::Address;
 use crate::metadata::record::BrokerId;
+use crate::quorum::foundation::QuorumSnapshot;
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::request::{Leader, Refused, ReplicaProgress, Request, Response, VoterChange};
-use crate::quorum::seed::QuorumSnapshot;
 use crate::quorum::voters::{VoterId, VoterSet};
 
 /// A connection to a controller listener. Ids are not reused within a run.

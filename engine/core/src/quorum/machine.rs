@@ -33,10 +33,10 @@ use bytes::Bytes;
 
 use crate::id::{CallId, Instant, LeaderEpoch, Now};
 use crate::metadata::{Image, batch};
+use crate::quorum::foundation::QuorumSnapshot;
 use crate::quorum::io::{ConnectionId, Effect, Event};
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::request::{ControllerStatus, Leader, Request, Response};
-use crate::quorum::seed::QuorumSnapshot;
 use crate::quorum::settings::ControllerSettings;
 use crate::quorum::voters::Voter;
 use leadership::Leadership;

@@ -10,8 +10,8 @@
 //! - [`partitions`]: leaders, ISRs and reassignments
 //! - [`admin`]: topics and their placement, configs, quotas and features
 //! - `records`: the records about brokers and controllers; `control`: those about the quorum
-//! - [`seed`]: the snapshot with which a quorum begins
-//! - [`migration`]: the seed from the logs of another kind of controllers
+//! - [`foundation`]: the snapshot with which a quorum begins
+//! - [`migration`]: the foundation from the logs of another kind of controllers
 //! - [`machine`]: activation, sessions, commits and the log for observers
 
 pub mod admin;
@@ -19,6 +19,7 @@ mod control;
 pub mod draft;
 mod fitness;
 pub mod forming;
+pub mod foundation;
 pub mod io;
 pub mod machine;
 pub mod migration;
@@ -26,7 +27,6 @@ pub mod notice;
 pub mod partitions;
 mod records;
 pub mod request;
-pub mod seed;
 pub mod settings;
 pub mod voters;
 

@@ -34,7 +34,7 @@ use crate::io::notice::remote::Stall;
 use crate::io::remote::RemoteLimits;
 use crate::io::verify::Verified;
 use crate::log::{Found, Isolation, Oversize, Want};
-use crate::remote::manifest::{Manifest, Purpose, RemoteLog};
+use crate::remote::manifest::{Purpose, RemoteLog, RemoteManifest};
 use crate::remote::object::Index;
 use crate::remote::store::Outage;
 use cache::{Cache, Item};
@@ -55,7 +55,7 @@ pub(crate) type Asker = (TopicPartition, u64);
 /// The remote reads of a shard.
 #[derive(Debug)]
 pub(crate) struct RemoteReads {
-    manifests: BTreeMap<TopicPartition, Arc<Manifest>>,
+    manifests: BTreeMap<TopicPartition, Arc<RemoteManifest>>,
     cache: Cache,
     slices: Slices,
     streams: Streams,
@@ -85,7 +85,7 @@ impl RemoteReads {
         self.cache.rate.on_spent(bytes, now);
     }
 
-    pub(crate) fn manifest(&self, partition: TopicPartition) -> Option<&Manifest> {
+    pub(crate) fn manifest(&self, partition: TopicPartition) -> Option<&RemoteManifest> {
         self.manifests.get(&partition).map(|manifest| &**manifest)
     }
 
@@ -95,9 +95,14 @@ impl RemoteReads {
     }
 
     /// Keeps the newer manifest. One that replaces a lost manifest has fewer writes.
-    pub(crate) fn set_manifest(&mut self, partition: TopicPartition, manifest: Arc<Manifest>) {
-        let is_newer =
-            |known: &Manifest| known.writes <= manifest.writes || known.log.end < manifest.log.end;
+    pub(crate) fn set_manifest(
+        &mut self,
+        partition: TopicPartition,
+        manifest: Arc<RemoteManifest>,
+    ) {
+        let is_newer = |known: &RemoteManifest| {
+            known.writes <= manifest.writes || known.log.end < manifest.log.end
+        };
         if self.manifest(partition).is_none_or(is_newer) {
             self.manifests.insert(partition, manifest);
         }

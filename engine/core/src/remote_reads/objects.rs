@@ -11,7 +11,7 @@ use crate::io::context::Context;
 use crate::io::download::{Download, Downloaded};
 use crate::io::notice::remote::Stall;
 use crate::record::BatchHeader;
-use crate::remote::manifest::{Located, Manifest, ObjectRef, PageRef, Purpose, RemoteLog};
+use crate::remote::manifest::{Located, ObjectRef, PageRef, Purpose, RemoteLog, RemoteManifest};
 use crate::remote::object::Index;
 use crate::remote::page;
 use crate::remote_reads::cache::{Cache, Item};
@@ -64,7 +64,7 @@ pub(super) struct Objects<'a, 'b> {
     pub(super) partition: TopicPartition,
     /// The reader's place in the queue; `None` for read-ahead.
     pub(super) ticket: Option<u64>,
-    pub(super) manifest: Option<&'a Manifest>,
+    pub(super) manifest: Option<&'a RemoteManifest>,
     pub(super) cache: &'a mut Cache,
     pub(super) slices: &'a Slices,
     pub(super) cx: &'a mut Context<'b>,

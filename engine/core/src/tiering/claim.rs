@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::id::{Instant, Offset};
 use crate::io::notice::remote::Stall;
-use crate::remote::manifest::{Claim, Manifest, ObjectRef, PageRef, Purpose, RemoteLog};
+use crate::remote::manifest::{Claim, ObjectRef, PageRef, Purpose, RemoteLog, RemoteManifest};
 use crate::remote::store::{
     Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
 };
@@ -40,7 +40,7 @@ enum State {
 struct Write {
     /// Uploaded before the manifest.
     pages: Vec<(PageRef, Vec<ObjectRef>)>,
-    manifest: Arc<Manifest>,
+    manifest: Arc<RemoteManifest>,
     mode: PutMode,
     is_claim: bool,
 }
@@ -54,7 +54,7 @@ pub(super) enum Progress {
         is_new: bool,
     },
     /// A change has replaced this manifest.
-    Replaced(Arc<Manifest>),
+    Replaced(Arc<RemoteManifest>),
     Unchanged,
 }
 
@@ -63,7 +63,7 @@ pub(super) struct Writer {
     state: State,
     receiver: Receiver,
     /// The last one that this leader has written.
-    manifest: Option<Arc<Manifest>>,
+    manifest: Option<Arc<RemoteManifest>>,
     next_write: Instant,
     /// Whether the last listing has found no objects.
     is_folder_empty: bool,
@@ -72,7 +72,7 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn manifest(&self) -> Option<&Arc<Manifest>> {
+    pub(super) fn manifest(&self) -> Option<&Arc<RemoteManifest>> {
         self.manifest.as_ref()
     }
 
@@ -179,7 +179,7 @@ impl Writer {
     }
 
     /// Begins a write, which the next polls complete.
-    pub(super) fn write(&mut self, manifest: Manifest, v: &mut Visit<'_, '_>) {
+    pub(super) fn write(&mut self, manifest: RemoteManifest, v: &mut Visit<'_, '_>) {
         let State::Claimed(version) = std::mem::take(&mut self.state) else {
             unreachable!("only a claimed manifest is changed");
         };
@@ -190,7 +190,7 @@ impl Writer {
 
 impl Write {
     fn new(
-        mut manifest: Manifest,
+        mut manifest: RemoteManifest,
         over: Option<Version>,
         is_claim: bool,
         v: &mut Visit<'_, '_>,
@@ -236,7 +236,7 @@ fn own_claim(v: &Visit<'_, '_>) -> Claim {
     Claim { epoch: v.log().leader_epoch(), incarnation: v.limits().incarnation }
 }
 
-fn claimed(found: &Manifest, v: &mut Visit<'_, '_>) -> Step<Manifest> {
+fn claimed(found: &RemoteManifest, v: &mut Visit<'_, '_>) -> Step<RemoteManifest> {
     let claim = own_claim(v);
     if found.claim != claim && found.claim.epoch >= claim.epoch {
         if v.is_held() {
@@ -247,12 +247,12 @@ fn claimed(found: &Manifest, v: &mut Visit<'_, '_>) -> Step<Manifest> {
     // The lost cluster may have turned tiering on without converting its backup.
     let is_restored = found.claim.incarnation == [0; 16] && v.is_held();
     let purpose = if is_restored { Purpose::Tiered } else { found.purpose };
-    Ok(Manifest { claim, purpose, ..found.clone() })
+    Ok(RemoteManifest { claim, purpose, ..found.clone() })
 }
 
-fn first(v: &Visit<'_, '_>) -> Manifest {
+fn first(v: &Visit<'_, '_>) -> RemoteManifest {
     let tiered_since = v.log().watermarks().end().offset;
-    Manifest {
+    RemoteManifest {
         owner: tiered::owner(v.cx.placement.image()).expect("the store has an owner").to_owned(),
         claim: own_claim(v),
         // Above the count of a lost manifest, which readers may still have.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::id::Offset;
 use crate::io::notice::remote::Stall;
 use crate::remote::keys;
-use crate::remote::manifest::{Manifest, ObjectRef, RemoteLog};
+use crate::remote::manifest::{ObjectRef, RemoteLog, RemoteManifest};
 use crate::remote::store::{Operation, Response};
 use crate::tiering::local::{SpanReader, Verdict};
 use crate::tiering::objects::PageReader;
@@ -30,7 +30,7 @@ pub(super) fn due(v: &mut Visit<'_, '_>) -> Option<Offset> {
 /// The proof that the store has some segments: their objects exist, and the last equals the log.
 #[derive(Debug)]
 pub(super) struct Eviction {
-    manifest: Arc<Manifest>,
+    manifest: Arc<RemoteManifest>,
     until: Offset,
     is_compared: bool,
     reader: SpanReader,
@@ -51,7 +51,7 @@ pub(super) struct Listing {
 impl Eviction {
     /// `None` if the manifest covers no segment up to `due`.
     pub(super) fn new(
-        manifest: &Arc<Manifest>,
+        manifest: &Arc<RemoteManifest>,
         due: Offset,
         v: &Visit<'_, '_>,
     ) -> Option<Box<Self>> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::id::{Instant, Offset};
-use crate::remote::manifest::{Manifest, Purpose};
+use crate::remote::manifest::{Purpose, RemoteManifest};
 use crate::tiering::eviction::{self, Eviction};
 use crate::tiering::objects::read_manifest;
 use crate::tiering::pool::Receiver;
@@ -15,7 +15,7 @@ const URGENT_MS: u64 = 30_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Follower {
-    manifest: Option<Arc<Manifest>>,
+    manifest: Option<Arc<RemoteManifest>>,
     is_reading: bool,
     receiver: Receiver,
     eviction: Option<Box<Eviction>>,
@@ -28,7 +28,7 @@ pub(super) struct Follower {
 }
 
 impl Follower {
-    pub(super) fn manifest(&self) -> Option<&Arc<Manifest>> {
+    pub(super) fn manifest(&self) -> Option<&Arc<RemoteManifest>> {
         self.manifest.as_ref()
     }
 

@@ -5,7 +5,7 @@ use crate::io::effect::Notice;
 use crate::io::message::{Call, Message};
 use crate::io::notice::remote::{RemoteNotice, Stall};
 use crate::io::request::Append;
-use crate::log::Seed;
+use crate::log::RestartState;
 use crate::partition::recovery;
 use crate::record::Marker;
 use crate::remote::keys;
@@ -70,11 +70,11 @@ impl HeldLeader {
             call
         } else {
             let keeps_records = keeps_records(&mut self.listing, remote, verdict, v)?;
-            let seed = seed(state, remote, keeps_records, v)?;
+            let restart_state = restart_state(state, remote, keeps_records, v)?;
             if self.next_call == Instant::default() {
                 v.cx.notice(Notice::Remote(v.partition, RemoteNotice::Restarted(remote.end)));
             }
-            v.partitions.restart_log(v.partition, seed, v.cx)
+            v.partitions.restart_log(v.partition, restart_state, v.cx)
         };
         (self.call, self.next_call) = (v.await_call(call), v.now().plus_ms(POLL_MS));
         Err(Halt::Wait)
@@ -108,18 +108,18 @@ fn keeps_records(
     }
 }
 
-fn seed(
+fn restart_state(
     state: &EndState,
     remote: &RemoteLog,
     keeps_records: bool,
     v: &Visit<'_, '_>,
-) -> Step<Seed> {
+) -> Step<RestartState> {
     let producers = state.producers(v.log().config().producers.most).map_err(|why| {
         let last = remote.objects.last().expect("an empty state is well-formed");
         malformed(&keys::object(v.partition, last.name), why)
     })?;
     let (start, end, epochs) = (remote.start, remote.end, remote.epochs.clone());
-    Ok(Seed { start, end, epochs, producers, keeps_records })
+    Ok(RestartState { start, end, epochs, producers, keeps_records })
 }
 
 /// For the transactions that are open in the log, and whose outcome the last object has.

@@ -7,7 +7,7 @@ use crate::io::notice::remote::Stall;
 use crate::io::remote::RemoteFacts;
 use crate::log::Log;
 use crate::position::Boundary;
-use crate::remote::manifest::{Manifest, Purpose, RemoteLog};
+use crate::remote::manifest::{Purpose, RemoteLog, RemoteManifest};
 use crate::tiered;
 use crate::tiering::backlog::Backlog;
 use crate::tiering::claim::{Progress, Writer};
@@ -44,7 +44,7 @@ pub(super) struct Leader {
 }
 
 impl Leader {
-    pub(super) fn manifest(&self) -> Option<&Arc<Manifest>> {
+    pub(super) fn manifest(&self) -> Option<&Arc<RemoteManifest>> {
         self.writer.manifest()
     }
 
@@ -270,7 +270,7 @@ impl Leader {
     }
 
     /// Writes a manifest whose log does not continue the present one.
-    fn swap(&mut self, manifest: Manifest, v: &mut Visit<'_, '_>) -> Step<()> {
+    fn swap(&mut self, manifest: RemoteManifest, v: &mut Visit<'_, '_>) -> Step<()> {
         v.wait_until(self.writer.next_write())?;
         if manifest.log.objects.is_empty() {
             self.uploader = None;
@@ -281,7 +281,7 @@ impl Leader {
     }
 
     /// Replaces a backup. The old copy stays in place until the new one is complete.
-    fn replace(&mut self, manifest: &Manifest, v: &mut Visit<'_, '_>) -> Step<()> {
+    fn replace(&mut self, manifest: &RemoteManifest, v: &mut Visit<'_, '_>) -> Step<()> {
         if !self.agrees() {
             self.saved = Offset::ZERO;
         }
@@ -306,7 +306,7 @@ impl Leader {
         self.swap(revision::replaced(manifest, copy, v), v)
     }
 
-    fn extend(&mut self, manifest: &Manifest, v: &mut Visit<'_, '_>) -> Step<()> {
+    fn extend(&mut self, manifest: &RemoteManifest, v: &mut Visit<'_, '_>) -> Step<()> {
         let (remote, is_backup) = (&manifest.log, manifest.purpose == Purpose::Backup);
         // Objects that have all expired cannot be compared, and may be of another history.
         let is_expired =

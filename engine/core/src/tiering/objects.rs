@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::id::Offset;
 use crate::io::notice::remote::Stall;
 use crate::remote::keys::{self, Key};
-use crate::remote::manifest::{Located, Manifest, ObjectRef, PageRef, RemoteLog};
+use crate::remote::manifest::{Located, ObjectRef, PageRef, RemoteLog, RemoteManifest};
 use crate::remote::object::EndState;
 use crate::remote::page;
 use crate::remote::store::{Operation, Response, StoreError, Version};
@@ -17,7 +17,7 @@ use crate::tiering::visit::{Halt, Step, Visit, failure, malformed};
 pub(super) fn read_manifest(
     receiver: &mut Receiver,
     v: &mut Visit<'_, '_>,
-) -> Step<Option<(Arc<Manifest>, Version)>> {
+) -> Step<Option<(Arc<RemoteManifest>, Version)>> {
     let key = keys::manifest(v.partition);
     let get = || Operation::get(key.clone(), None);
     let (bytes, version) = match v.request(receiver, get)? {
@@ -25,7 +25,8 @@ pub(super) fn read_manifest(
         Err(StoreError::NotFound) => return Ok(None),
         other => return Err(failure(&key, other)),
     };
-    let manifest = Manifest::decode(v.partition, &bytes).map_err(|why| malformed(&key, why))?;
+    let manifest =
+        RemoteManifest::decode(v.partition, &bytes).map_err(|why| malformed(&key, why))?;
     if tiered::owner(v.cx.placement.image()) != Some(manifest.owner.as_str()) {
         return Err(Halt::Stall(Stall::Foreign));
     }

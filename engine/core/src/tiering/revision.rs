@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 
 use crate::id::Offset;
-use crate::remote::manifest::{Manifest, Purpose, RemoteLog};
+use crate::remote::manifest::{Purpose, RemoteLog, RemoteManifest};
 use crate::tiering::objects::PageReader;
 use crate::tiering::upload::{Prefix, Uploader};
 use crate::tiering::visit::{Step, Visit};
 
 /// Whether the objects of a tiered log are a part of that log no more.
-pub(super) fn is_retired(manifest: &Manifest, v: &Visit<'_, '_>) -> bool {
+pub(super) fn is_retired(manifest: &RemoteManifest, v: &Visit<'_, '_>) -> bool {
     let is_local = v.log().pending_tiered_start() >= Some(v.local_start());
     manifest.purpose == Purpose::Tiered
         && !v.policy.is_tiered
@@ -33,7 +33,7 @@ pub(super) fn is_outdated(copy: &RemoteLog, is_extended: bool, v: &Visit<'_, '_>
 }
 
 /// Makes `copy` the manifest's log, and keeps the replaced one.
-pub(super) fn replaced(old: &Manifest, copy: RemoteLog, v: &Visit<'_, '_>) -> Manifest {
+pub(super) fn replaced(old: &RemoteManifest, copy: RemoteLog, v: &Visit<'_, '_>) -> RemoteManifest {
     // The copy of a wiped replica must not push out the copy from before the loss.
     let is_worse = old.previous.as_ref().is_some_and(|(previous, _)| previous.end > old.log.end);
     let previous = match is_worse || old.log.objects.is_empty() {
@@ -41,7 +41,7 @@ pub(super) fn replaced(old: &Manifest, copy: RemoteLog, v: &Visit<'_, '_>) -> Ma
         false => Some((old.log.clone(), v.time.wall)),
     };
     let log = RemoteLog { dropped_until: old.log.dropped_until, ..copy };
-    let mut next = Manifest { log, previous, ..old.clone() };
+    let mut next = RemoteManifest { log, previous, ..old.clone() };
     if v.policy.is_tiered {
         begin_tiering(&mut next, v);
     }
@@ -50,23 +50,23 @@ pub(super) fn replaced(old: &Manifest, copy: RemoteLog, v: &Visit<'_, '_>) -> Ma
 
 /// Ends tiering. Objects that agree with the log stay if they are needed as its backup. Others may
 /// be those of another log, and stay as long as a replaced backup.
-pub(super) fn retired(old: &Manifest, agrees: bool, v: &Visit<'_, '_>) -> Manifest {
+pub(super) fn retired(old: &RemoteManifest, agrees: bool, v: &Visit<'_, '_>) -> RemoteManifest {
     let mut log = match agrees && v.policy.uploads {
         true => old.log.clone(),
         false => RemoteLog::starting_at(v.local_start()),
     };
     log.dropped_until = old.log.end.max(old.log.dropped_until);
     let previous = (!agrees).then(|| (old.log.clone(), v.time.wall));
-    Manifest { purpose: Purpose::Backup, log, previous, ..old.clone() }
+    RemoteManifest { purpose: Purpose::Backup, log, previous, ..old.clone() }
 }
 
-fn begin_tiering(manifest: &mut Manifest, v: &Visit<'_, '_>) {
+fn begin_tiering(manifest: &mut RemoteManifest, v: &Visit<'_, '_>) {
     manifest.purpose = Purpose::Tiered;
     manifest.log.tiered_since = v.log().watermarks().end().offset;
 }
 
 /// The start that the manifest should have.
-pub(super) fn due_start(manifest: &Manifest, v: &Visit<'_, '_>) -> Offset {
+pub(super) fn due_start(manifest: &RemoteManifest, v: &Visit<'_, '_>) -> Offset {
     match manifest.purpose {
         Purpose::Tiered => v.log().tiered_start().unwrap_or(manifest.log.start),
         // The copy may lack the records that have made the pruned ones redundant.
@@ -77,11 +77,11 @@ pub(super) fn due_start(manifest: &Manifest, v: &Visit<'_, '_>) -> Offset {
 
 /// The changes of a manifest that agrees with the log; `None` if there are none.
 pub(super) fn continued(
-    old: &Manifest,
+    old: &RemoteManifest,
     uploads: Option<(&Uploader, Prefix)>,
     pages: &mut PageReader,
     v: &mut Visit<'_, '_>,
-) -> Step<Option<Manifest>> {
+) -> Step<Option<RemoteManifest>> {
     let mut next = Cow::Borrowed(old);
     if let Some((uploader, prefix)) = uploads {
         uploader.append_to(&mut next.to_mut().log, prefix);

@@ -5,19 +5,19 @@ use crate::io::notice::remote::Stall;
 use crate::log::{Expired, Retention, Segment};
 use crate::position::Boundary;
 use crate::remote::keys;
-use crate::remote::manifest::{Manifest, ObjectRef, Purpose, RemoteLog};
+use crate::remote::manifest::{ObjectRef, Purpose, RemoteLog, RemoteManifest};
 use crate::tiering::objects::PageReader;
 use crate::tiering::policy;
 use crate::tiering::visit::{Halt, Step, Visit};
 
 /// Gives the log the higher of its own start and the manifest's. Stalls if neither tier has some
 /// later offsets.
-pub(super) fn learn(manifest: Option<&Manifest>, v: &mut Visit<'_, '_>) -> Step<()> {
+pub(super) fn learn(manifest: Option<&RemoteManifest>, v: &mut Visit<'_, '_>) -> Step<()> {
     let (known, local) = (v.log().pending_tiered_start(), v.local_start());
     let remote = manifest.filter(|one| one.purpose == Purpose::Tiered).map(|one| &one.log);
     // Replicas delete on their own while tiering is off, and this one may have been ahead. A known
     // start below the local one means that the store had the records between.
-    let was_ahead = manifest.is_some_and(|Manifest { log, .. }| {
+    let was_ahead = manifest.is_some_and(|RemoteManifest { log, .. }| {
         local <= log.dropped_until || (known.is_none() && local <= log.tiered_since)
     });
     let start = match remote {

@@ -11,7 +11,7 @@ use std::ops::Range;
 
 use crate::id::{Instant, Offset};
 use crate::remote::keys::{self, Key};
-use crate::remote::manifest::{Manifest, Name, PageRef, Purpose, RemoteLog};
+use crate::remote::manifest::{Name, PageRef, Purpose, RemoteLog, RemoteManifest};
 use crate::remote::store::Operation;
 use crate::tiering::objects::PageReader;
 use crate::tiering::pool::Receiver;
@@ -89,7 +89,7 @@ impl Sweeper {
     /// `Ok` only once nothing is left, so that a failure in every pass backs off and is reported.
     pub(super) fn poll(
         &mut self,
-        manifest: &Manifest,
+        manifest: &RemoteManifest,
         is_pending: impl Fn(Name) -> bool,
         v: &mut Visit<'_, '_>,
     ) -> Step<()> {
@@ -153,7 +153,7 @@ impl Sweeper {
 }
 
 impl Suspects {
-    fn of(found: Vec<Key<'_>>, manifest: &Manifest) -> Suspects {
+    fn of(found: Vec<Key<'_>>, manifest: &RemoteManifest) -> Suspects {
         let mut suspects = Suspects::default();
         for key in found {
             match key {

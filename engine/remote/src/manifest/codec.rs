@@ -4,12 +4,12 @@ use bytes::{BufMut, Bytes, BytesMut};
 use corelog_base::id::{LeaderEpoch, Offset, Timestamp, TopicPartition};
 use corelog_base::little_endian::{Fields, put_list, put_string};
 
-use super::{Claim, Manifest, Name, ObjectRef, PageRef, Purpose, RemoteLog};
+use super::{Claim, Name, ObjectRef, PageRef, Purpose, RemoteLog, RemoteManifest};
 use crate::frame::{Format, Malformed, flag, text};
 
 const FORMAT: Format = Format(b"CLRM", "remote manifests");
 
-impl Manifest {
+impl RemoteManifest {
     /// The object, which decodes only for the same partition.
     ///
     /// # Panics
@@ -32,9 +32,9 @@ impl Manifest {
     }
 
     /// Reads and verifies the object.
-    pub fn decode(partition: TopicPartition, bytes: &[u8]) -> Result<Manifest, Malformed> {
+    pub fn decode(partition: TopicPartition, bytes: &[u8]) -> Result<RemoteManifest, Malformed> {
         FORMAT.decode(&binding(partition), bytes, |f| {
-            Some(Manifest {
+            Some(RemoteManifest {
                 owner: text(f)?,
                 claim: Claim { epoch: LeaderEpoch(f.i32()?), incarnation: f.array()? },
                 writes: u64::try_from(f.i64()?).ok()?,

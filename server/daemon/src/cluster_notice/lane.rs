@@ -194,7 +194,7 @@ fn explain(fault: &FollowerFault) -> (String, &'static str) {
             format!("its log refuses a batch: {error:?}"),
             "see the earlier messages of this broker",
         ),
-        FollowerFault::Unseeded(stall) => (
+        FollowerFault::NoRestartState(stall) => (
             format!("its next records are only in the object store, and {stall}"),
             "see `corelog cluster status` for the remedy",
         ),

@@ -7,7 +7,7 @@ use corelog_config::parse_voter;
 use corelog_core::metadata::image::{Address, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::admin::controller_features;
-use corelog_core::quorum::seed::Seed;
+use corelog_core::quorum::foundation::Foundation;
 use corelog_quorum::{Founding, Options};
 
 use super::release;
@@ -78,7 +78,7 @@ impl VoterFlags {
             }
             *level = raised(name, *level).unwrap_or(*level);
         }
-        match Seed::new_cluster(&options.controller, &levels, controller::now()) {
+        match Foundation::new_cluster(&options.controller, &levels, controller::now()) {
             Ok(_) => Ok(levels),
             Err(why) => Err(Refusal::new(why, "correct --feature")),
         }

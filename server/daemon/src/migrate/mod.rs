@@ -156,11 +156,11 @@ impl Migration {
     /// A directory cannot be written.
     pub fn commit(&self) -> Result<(), Vec<Refusal>> {
         let is_founder = self.target.node == self.founder;
-        let seed = is_founder.then(|| self.election().seed(controller::now()));
+        let foundation = is_founder.then(|| self.election().foundation(controller::now()));
         let (target, stamp, cluster_id) = (&self.target, self.stamp(), self.cluster_id());
         owner::run_as_owner(&target.directory, || target.begin(&stamp))??;
         self.sources[0].fence(self.founder)?;
-        owner::run_as_owner(&target.directory, || target.write(cluster_id, seed))?
+        owner::run_as_owner(&target.directory, || target.write(cluster_id, foundation))?
     }
 }
 

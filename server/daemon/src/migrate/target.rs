@@ -14,7 +14,7 @@ use corelog_core::file::SnapshotId;
 use corelog_core::id::TopicId;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
-use corelog_core::quorum::seed::{QuorumSnapshot, Seed};
+use corelog_core::quorum::foundation::{Foundation, QuorumSnapshot};
 use corelog_core::quorum::voters::{Voter, VoterId};
 use corelog_drive::random_id;
 use corelog_quorum::host::{self, Format};
@@ -188,20 +188,26 @@ impl Target {
     }
 
     /// Does nothing to a complete directory: its controller may have run.
-    pub(super) fn write(&self, cluster_id: &str, seed: Option<Seed>) -> Result<(), Vec<Refusal>> {
+    pub(super) fn write(
+        &self,
+        cluster_id: &str,
+        foundation: Option<Foundation>,
+    ) -> Result<(), Vec<Refusal>> {
         match (&self.config, self.directory.join(META).exists()) {
             (Some(_), true) => Ok(()),
-            (Some(config), false) => self.write_corelog(config, cluster_id, seed),
-            (None, true) => Ok(seed.map_or(Ok(()), |seed| self.check_seeded(&seed))?),
-            (None, false) => Ok(self.write_apache(cluster_id, seed)?),
+            (Some(config), false) => self.write_corelog(config, cluster_id, foundation),
+            (None, true) => {
+                Ok(foundation.map_or(Ok(()), |foundation| self.check_founded(&foundation))?)
+            }
+            (None, false) => Ok(self.write_apache(cluster_id, foundation)?),
         }
     }
 
     /// `kafka-storage.sh` formats the directory of an interrupted run too, without the metadata.
-    fn check_seeded(&self, seed: &Seed) -> Result<(), Refusal> {
+    fn check_founded(&self, foundation: &Foundation) -> Result<(), Refusal> {
         let entries = fs::read_dir(self.directory.join(APACHE_LOG)).into_iter().flatten().flatten();
         let mut snapshots = entries.filter_map(|it| SnapshotId::parse(it.file_name().to_str()?));
-        match snapshots.any(|id| id.end >= seed.metadata.id.end) {
+        match snapshots.any(|id| id.end >= foundation.metadata.id.end) {
             true => Ok(()),
             false => Err(Refusal::new(
                 format!("{} is formatted, but lacks the metadata", self.directory.display()),
@@ -214,15 +220,15 @@ impl Target {
         &self,
         config: &Config,
         cluster_id: &str,
-        seed: Option<Seed>,
+        foundation: Option<Foundation>,
     ) -> Result<(), Vec<Refusal>> {
         let (path, id) = (self.directory.join(QUORUM_DIRECTORY), random_id());
         if !host::is_formatted(&path) {
             let options = controller::options(config, None);
             let options = Options { cluster_id: Some(cluster_id.into()), ..options };
-            let founding = if seed.is_some() { Founding::Alone } else { Founding::Never };
+            let founding = if foundation.is_some() { Founding::Alone } else { Founding::Never };
             let format =
-                Format { directory: DirectoryId(id), founding, features: Vec::new(), seed };
+                Format { directory: DirectoryId(id), founding, features: Vec::new(), foundation };
             host::format(&path, &options, format).map_err(Refusal::from)?;
         }
         let mut settings = run_settings::for_storage(config);
@@ -231,9 +237,13 @@ impl Target {
         formatted.map(|all| waivers::store_none(&all)).map_err(|error| remedy::of_run(&error, true))
     }
 
-    fn write_apache(&self, cluster_id: &str, seed: Option<Seed>) -> Result<(), Refusal> {
+    fn write_apache(
+        &self,
+        cluster_id: &str,
+        foundation: Option<Foundation>,
+    ) -> Result<(), Refusal> {
         let (node, directory) = (self.node, random_id());
-        if let Some(Seed { metadata, .. }) = seed {
+        if let Some(Foundation { metadata, .. }) = foundation {
             let id = VoterId { node: BrokerId(node), directory: DirectoryId(directory) };
             let voters = Arc::from([Voter { id, endpoints: self.endpoints.clone() }]);
             let log = self.directory.join(APACHE_LOG);

@@ -27,9 +27,9 @@ use corelog_core::metadata::Image;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::forming::QuorumId;
+use corelog_core::quorum::foundation::Foundation;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{Refused, Request, Response};
-use corelog_core::quorum::seed::Seed;
 use corelog_core::quorum::voters::{Voter, VoterId, VoterSet};
 use corelog_security::protocol::SecurityProtocol;
 use directory::{Directory, sibling};
@@ -80,7 +80,7 @@ pub fn format(path: &Path, options: &Options, format: Format) -> Result<(), Quor
         let fault = format!("{} exists already", path.display());
         return Err(QuorumError::new(fault, "format an empty directory"));
     }
-    Seed::new_cluster(&options.controller, &format.features, system::wall())
+    Foundation::new_cluster(&options.controller, &format.features, system::wall())
         .map_err(|why| QuorumError::new(why, "correct the features"))?;
     let (path, options) = (path.to_owned(), options.clone());
     let create = async move { Directory::create(&path, &options, format, false, None).await };
@@ -169,11 +169,12 @@ impl Survivor {
     /// # Errors
     /// The directory cannot be written.
     pub fn recover(self, options: &Options, now: Timestamp) -> Result<(), QuorumError> {
-        let (seed, options) = (Seed::of_survivor(&self.image, self.epoch, now), options.clone());
+        let (foundation, options) =
+            (Foundation::of_survivor(&self.image, self.epoch, now), options.clone());
         let (disk, contents) = (Arc::new(self.directory), self.contents);
         let quorum = QuorumId(random_id(random::random));
         Worker::quorum()?.run(async move {
-            store::recover::<Tokio>(disk, contents, &options, seed, quorum).await
+            store::recover::<Tokio>(disk, contents, &options, foundation, quorum).await
         })
     }
 }
@@ -211,7 +212,7 @@ async fn open(path: &Path, options: &Options) -> Result<(Directory, Contents), Q
     }
     let directory = DirectoryId(random_id(random::random));
     let format =
-        Format { directory, founding: Founding::Together, features: Vec::new(), seed: None };
+        Format { directory, founding: Founding::Together, features: Vec::new(), foundation: None };
     let set_aside = damaged.as_ref().map(|(set_aside, _)| set_aside.as_path());
     let directory = Directory::create(path, options, format, is_lost, set_aside).await?;
     let contents = store::load(&directory).await.map_err(|error| unusable(path, error))?;

@@ -270,22 +270,25 @@ fn a_damaged_voter_is_set_aside_and_replaced_and_a_survivor_recovers_alone() {
 }
 
 #[test]
-fn a_formatted_seed_founds_the_quorum_and_a_directory_has_one_owner() {
+fn a_formatted_foundation_founds_the_quorum_and_a_directory_has_one_owner() {
     let mut cluster = Cluster::new("seed", 2);
     let options = Options { cluster_id: Some("cluster".into()), ..cluster.options(1) };
     let features = [("group.version".to_owned(), 0)];
-    let seed = Seed::new_cluster(&options.controller, &features, system::wall()).unwrap();
-    let (path, expected) = (cluster.path(1), seed.metadata.image.features().clone());
+    let foundation =
+        Foundation::new_cluster(&options.controller, &features, system::wall()).unwrap();
+    let (path, expected) = (cluster.path(1), foundation.metadata.image.features().clone());
     let unknown = Format { features: vec![("unknown".to_owned(), 1)], ..empty_format(1) };
     assert!(format(&path, &options, unknown).is_err() && !is_formatted(&path));
-    format(&path, &options, Format { seed: Some(seed), ..empty_format(1) }).unwrap();
+    format(&path, &options, Format { foundation: Some(foundation), ..empty_format(1) }).unwrap();
     assert!(is_formatted(&path) && format(&path, &options, empty_format(1)).is_err());
     assert!(Survivor::read(&path).unwrap_err().fault.contains("never"));
     assert!(cluster.try_start(1, cluster.options(0)).unwrap_err().fault.contains("node 1"));
     (0..2).for_each(|node| cluster.start(node));
     assert!(cluster.try_start(1, options).unwrap_err().fault.contains("in use"));
     assert_eq!(cluster.active(), 1);
-    eventually("the seed", || (*cluster.status(0).image.features() == expected).then_some(()));
+    eventually("the foundation", || {
+        (*cluster.status(0).image.features() == expected).then_some(())
+    });
     assert_eq!(cluster.nodes[0].as_ref().unwrap().handle().cluster_id(), Some("cluster".into()));
 }
 

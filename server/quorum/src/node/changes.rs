@@ -131,7 +131,7 @@ async fn identify<P: Platform>(shared: &Shared<P>, asked: &Voter) -> Result<Vote
         let message = format!("Node {node} at {address} belongs to another cluster.");
         return Err(refused(PeerError::InconsistentClusterId, message));
     }
-    if matches!(status.stage, Stage::Unformed { has_seed: true, .. }) {
+    if matches!(status.stage, Stage::Unformed { has_foundation: true, .. }) {
         return invalid(format!(
             "Node {node} has the data of a single node, which cannot join an existing quorum."
         ));

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use corelog_core::id::TopicId;
 use corelog_core::metadata::snapshot::{self, Snapshot as MetadataSnapshot};
 use corelog_core::quorum::forming::QuorumId;
-use corelog_core::quorum::seed::Seed;
+use corelog_core::quorum::foundation::Foundation;
 use corelog_core::quorum::voters::Voter;
 use openraft::SnapshotPolicy;
 
@@ -135,28 +135,32 @@ pub(super) async fn mark_lost<P: Platform>(shared: &Shared<P>) -> Result<(), Quo
     shared.store.save_standing(standing).await.map_err(QuorumError::io)
 }
 
-/// Builds the first snapshot, from a single node's seed or else for a new cluster.
-async fn seed<P: Platform>(shared: &Shared<P>, voters: Vec<Voter>) -> Result<Snapshot, String> {
+/// Builds the first snapshot, from a single node's foundation or else for a new cluster.
+async fn foundation<P: Platform>(
+    shared: &Shared<P>,
+    voters: Vec<Voter>,
+) -> Result<Snapshot, String> {
     let (identity, now) = (&shared.store.identity, shared.platform.wall());
     let features: Vec<_> =
         identity.features.iter().map(|(name, n)| (name.to_string(), *n)).collect();
     let (stored, settings) =
-        (identity.seed.zip(shared.store.seed()), shared.options.controller.clone());
+        (identity.foundation.zip(shared.store.foundation()), shared.options.controller.clone());
     let job = move || {
-        let seed = match stored {
-            None => Seed::new_cluster(&settings, &features, now)?,
-            Some((seed, file)) => {
-                let image = Arc::new(snapshot::decode(Some(seed.id), &file)?);
-                let metadata = MetadataSnapshot { id: seed.id, image, timestamp: seed.timestamp };
-                Seed { metadata, epoch: seed.epoch }
+        let foundation = match stored {
+            None => Foundation::new_cluster(&settings, &features, now)?,
+            Some((foundation, file)) => {
+                let image = Arc::new(snapshot::decode(Some(foundation.id), &file)?);
+                let metadata =
+                    MetadataSnapshot { id: foundation.id, image, timestamp: foundation.timestamp };
+                Foundation { metadata, epoch: foundation.epoch }
             }
         };
-        first_snapshot(seed, voters.into())
+        first_snapshot(foundation, voters.into())
     };
     shared.platform.offload(job).await
 }
 
-/// Durably seeds a new quorum, unless the node has joined one by now. The inner error is a full
+/// Durably founds a new quorum, unless the node has joined one by now. The inner error is a full
 /// disk.
 pub(super) async fn found<P: Platform>(
     shared: &Arc<Shared<P>>,
@@ -171,7 +175,7 @@ pub(super) async fn found<P: Platform>(
     let cluster_id = cluster_id.unwrap_or_else(|| TopicId(random()).to_string().into());
     let nodes: Vec<String> = voters.iter().map(|voter| voter.id.node.0.to_string()).collect();
     let failed = |why| QuorumError::bug(format!("cannot write the quorum's first snapshot: {why}"));
-    let snapshot = seed(shared, voters).await.map_err(failed)?;
+    let snapshot = foundation(shared, voters).await.map_err(failed)?;
     let quorum = QuorumId::founded_by(shared.own.id, random());
     match shared.store.found(cluster_id.clone(), quorum, snapshot).await {
         Err(error) if error.kind() == io::ErrorKind::StorageFull => return Ok(Err(error)),

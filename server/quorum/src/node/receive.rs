@@ -105,7 +105,7 @@ pub(super) fn check<P: Platform>(shared: &Shared<P>, envelope: &Envelope) -> Res
     if let Some(own) = shared.client.cluster_id().filter(|own| *own != envelope.cluster_id) {
         return Err(format!("it belongs to cluster {own:?}"));
     }
-    if shared.store.seed().is_some() {
+    if shared.store.foundation().is_some() {
         return Err("it has the metadata of a single node, which joining would drop".to_owned());
     }
     match shared.store.standing().quorum.filter(|own| *own != envelope.quorum) {

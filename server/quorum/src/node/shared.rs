@@ -394,7 +394,9 @@ impl<P: Platform> Shared<P> {
             Founding::Never => Vec::new(),
         };
         match voters.iter().any(|(id, _)| *id == self.own.id.node) {
-            true => Stage::Unformed { voters, has_seed: self.store.identity.seed.is_some() },
+            true => {
+                Stage::Unformed { voters, has_foundation: self.store.identity.foundation.is_some() }
+            }
             false => Stage::Joining,
         }
     }

@@ -17,7 +17,7 @@ use crate::options::Options;
 use crate::platform::Platform;
 use crate::types::NodeId;
 
-/// The time between two attempts to seed a quorum on a full disk.
+/// The time between two attempts to found a quorum on a full disk.
 const FULL_DISK_MS: u64 = 5_000;
 
 /// The time between two looks of a leader at the configured controllers.

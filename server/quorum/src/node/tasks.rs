@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use corelog_core::metadata::image::Address;
+use corelog_core::quorum::foundation::QuorumSnapshot;
 use corelog_core::quorum::io::Reachability;
-use corelog_core::quorum::seed::QuorumSnapshot;
 
 use super::shared::Shared;
 use crate::error::QuorumError;

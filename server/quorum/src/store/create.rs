@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use corelog_core::quorum::seed::Seed;
+use corelog_core::quorum::foundation::Foundation;
 use corelog_core::quorum::voters::VoterId;
 use futures_util::future::join_all;
 
 use super::files::{
-    IDENTITY, Identity, MAX_CLUSTER_ID_BYTES, SEED, STATE, SeedFile, Standing, State, segment_name,
+    FOUNDATION, FoundationFile, IDENTITY, Identity, MAX_CLUSTER_ID_BYTES, STATE, Standing, State,
+    segment_name,
 };
 use crate::error::QuorumError;
 use crate::options::{Format, Options};
@@ -21,7 +22,7 @@ pub const SEGMENT_SECTORS: u64 = 2048;
 /// `is_lost` says that it replaces a directory that was missing or damaged.
 ///
 /// # Errors
-/// The cluster id or the seed is invalid, or the disk cannot be written.
+/// The cluster id or the foundation is invalid, or the disk cannot be written.
 pub async fn create(
     disk: &dyn Disk,
     options: &Options,
@@ -30,14 +31,15 @@ pub async fn create(
     segment_sectors: u64,
 ) -> Result<(), QuorumError> {
     check_cluster_id(options.cluster_id.as_deref())?;
-    let (seed, seed_file) = format.seed.as_ref().map(encode_seed).transpose()?.unzip();
+    let (foundation, foundation_file) =
+        format.foundation.as_ref().map(encode_foundation).transpose()?.unzip();
     let features = format.features.iter().map(|(name, level)| (Arc::from(&**name), *level));
     let identity = Identity {
         id: VoterId { node: options.node, directory: format.directory },
         segment_sectors,
         founding: format.founding,
         features: features.collect(),
-        seed,
+        foundation,
     };
     let standing = Standing { cluster_id: options.cluster_id.clone(), quorum: None, is_lost };
     let state = State { standing, segments: 1, ..State::default() };
@@ -46,7 +48,7 @@ pub async fn create(
         disk.create(STATE, state.file(identity.sealer())),
         disk.create(&segment_name(0), identity.sealer().blank(0..segment_sectors)),
     ];
-    writes.extend(seed_file.map(|file| disk.create(SEED, file)));
+    writes.extend(foundation_file.map(|file| disk.create(FOUNDATION, file)));
     join_all(writes).await.into_iter().try_for_each(|written| written.map_err(QuorumError::io))
 }
 
@@ -60,10 +62,13 @@ pub(crate) fn check_cluster_id(id: Option<&str>) -> Result<(), QuorumError> {
     }
 }
 
-fn encode_seed(seed: &Seed) -> Result<(SeedFile, Bytes), QuorumError> {
-    let file = seed.metadata.encode();
+fn encode_foundation(foundation: &Foundation) -> Result<(FoundationFile, Bytes), QuorumError> {
+    let file = foundation.metadata.encode();
     let file =
         file.map_err(|why| QuorumError::bug(format!("cannot encode the metadata: {why}")))?;
-    let (id, timestamp) = (seed.metadata.id, seed.metadata.timestamp);
-    Ok((SeedFile { id, timestamp, epoch: seed.epoch, checksum: crc32c::crc32c(&file) }, file))
+    let (id, timestamp) = (foundation.metadata.id, foundation.metadata.timestamp);
+    Ok((
+        FoundationFile { id, timestamp, epoch: foundation.epoch, checksum: crc32c::crc32c(&file) },
+        file,
+    ))
 }

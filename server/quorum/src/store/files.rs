@@ -27,7 +27,7 @@ use crate::types::{Entry, LogId, SnapshotMeta, Vote};
 
 pub(super) const IDENTITY: &str = "identity";
 pub(super) const STATE: &str = "state";
-pub(super) const SEED: &str = "seed";
+pub(super) const FOUNDATION: &str = "seed";
 pub(super) const SUFFIXES: [&str; 3] = [".segment", ".checkpoint", ".mark"];
 
 pub(super) const MAGIC: [u8; 4] = *b"CLQI";
@@ -49,20 +49,20 @@ pub(crate) struct Identity {
     pub(super) segment_sectors: u64,
     pub(crate) founding: Founding,
     pub(crate) features: Vec<(Arc<str>, i16)>,
-    pub(crate) seed: Option<SeedFile>,
+    pub(crate) foundation: Option<FoundationFile>,
 }
-fields!(Identity: id, segment_sectors, founding, features, seed);
+fields!(Identity: id, segment_sectors, founding, features, foundation);
 variants!(Founding: 0 => Together, 1 => Listed(a), 2 => Alone, 3 => Never);
 
-/// The fields of a seed that its file lacks, and the file's CRC-32C.
+/// The fields of a foundation that its file lacks, and the file's CRC-32C.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SeedFile {
+pub(crate) struct FoundationFile {
     pub(crate) id: SnapshotId,
     pub(crate) timestamp: Timestamp,
     pub(crate) epoch: LeaderEpoch,
     pub(super) checksum: u32,
 }
-fields!(SeedFile: id, timestamp, epoch, checksum);
+fields!(FoundationFile: id, timestamp, epoch, checksum);
 
 /// A node's relation to its cluster.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::{Bytes, BytesMut};
 use corelog_core::quorum::forming::QuorumId;
-use corelog_core::quorum::seed::{QuorumSnapshot, Seed};
+use corelog_core::quorum::foundation::{Foundation, QuorumSnapshot};
 use corelog_core::quorum::voters::VoterSet;
 use futures_util::future::join;
 use openraft::{AsyncRuntime, EntryPayload};
@@ -46,7 +46,7 @@ struct Memory {
     snapshot: Option<Snapshot>,
     /// A snapshot whose files are durable, and which the state does not name.
     staged: Option<MarkId>,
-    seed: Option<Bytes>,
+    foundation: Option<Bytes>,
 }
 
 impl Memory {
@@ -61,14 +61,16 @@ fn mark_id(snapshot: &Snapshot) -> MarkId {
     MarkId { snapshot: snapshot.snapshot.id, index: last.index }
 }
 
-/// The first snapshot of a quorum: the seed at index 0, in a term below that of every leader.
-pub(crate) fn first_snapshot(seed: Seed, voters: VoterSet) -> Result<Snapshot, String> {
+/// The first snapshot of a quorum: the foundation at index 0, in a term below that of every leader.
+pub(crate) fn first_snapshot(foundation: Foundation, voters: VoterSet) -> Result<Snapshot, String> {
     let nodes = voters.iter().map(|voter| (NodeId(voter.id), voter.endpoints.clone()));
     let membership = Membership::from(nodes.collect::<BTreeMap<_, _>>());
-    let last_log_id = Some(LogId::new_term_index(term_of(seed.epoch), 0));
+    let last_log_id = Some(LogId::new_term_index(term_of(foundation.epoch), 0));
     let last_membership = StoredMembership::new(last_log_id, membership);
-    let (id, bytes) =
-        (seed.metadata.id, QuorumSnapshot { metadata: seed.metadata, voters }.encode()?);
+    let (id, bytes) = (
+        foundation.metadata.id,
+        QuorumSnapshot { metadata: foundation.metadata, voters }.encode()?,
+    );
     let snapshot = SnapshotFile { id, bytes, image: None };
     Ok(Snapshot { meta: SnapshotMeta { last_log_id, last_membership }, snapshot })
 }
@@ -79,7 +81,7 @@ impl Store {
         disk: Arc<dyn Disk>,
         contents: Contents,
     ) -> io::Result<(Arc<Store>, Boxed<io::Result<()>>)> {
-        let Contents { identity, mut state, log, snapshot, seed, leftovers } = contents;
+        let Contents { identity, mut state, log, snapshot, foundation, leftovers } = contents;
         let space = Arc::new(Space::new(disk.clone(), &identity, state.segments, log.end));
         if log.written_end > log.end.max(state.torn_end) {
             // If this process is killed, the next one may read blank sectors that are not durable.
@@ -105,7 +107,7 @@ impl Store {
         let entries = log.entries.into_iter().map(|(_, entry)| entry).collect();
         let (standing, vote, purged) = (state.standing.clone(), state.vote, state.purged);
         let memory =
-            Memory { standing, vote, purged, entries, snapshot, staged: None, seed }.into();
+            Memory { standing, vote, purged, entries, snapshot, staged: None, foundation }.into();
         let (sender, queue) = mpsc::unbounded_channel();
         let writer = Writer { space: space.clone(), queue, state, end: log.end, positions };
         let (growth, maintained) = (sender.clone(), space.clone());
@@ -156,9 +158,9 @@ impl Store {
         first.chain(logged).any(|it| it.voter_ids().any(|id| id.0 == self.identity.id))
     }
 
-    /// The file of a single node's seed, until there is a quorum.
-    pub(crate) fn seed(&self) -> Option<Bytes> {
-        lock(&self.memory).seed.clone()
+    /// The file of a single node's foundation, until there is a quorum.
+    pub(crate) fn foundation(&self) -> Option<Bytes> {
+        lock(&self.memory).foundation.clone()
     }
 
     /// The entries in a range, as far as they fit in so many bytes, but at least one.
@@ -275,7 +277,7 @@ impl Store {
         self.change(move |state| state.standing = saved);
         self.flush().await?;
         let mut memory = lock(&self.memory);
-        memory.seed.take_if(|_| standing.quorum.is_some());
+        memory.foundation.take_if(|_| standing.quorum.is_some());
         memory.standing = standing;
         Ok(())
     }
@@ -376,7 +378,8 @@ impl Store {
         self.mark(snapshot, change).await?;
         let mut memory = lock(&self.memory);
         memory.entries.clear();
-        (memory.standing, memory.vote, memory.purged, memory.seed) = (standing, vote, purged, None);
+        (memory.standing, memory.vote, memory.purged, memory.foundation) =
+            (standing, vote, purged, None);
         Ok(())
     }
 }

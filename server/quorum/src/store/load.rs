@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use corelog_core::quorum::voters::VoterId;
 
 use super::files::{
-    IDENTITY, Identity, MAGIC, Mark, MarkId, Record, SEED, STATE, SUFFIXES, State, VERSION,
+    FOUNDATION, IDENTITY, Identity, MAGIC, Mark, MarkId, Record, STATE, SUFFIXES, State, VERSION,
     segment_name,
 };
 use super::sector::{SECTOR, Sector};
@@ -38,7 +38,7 @@ pub struct Contents {
     pub(super) state: State,
     pub(super) log: Log,
     pub(super) snapshot: Option<Snapshot>,
-    pub(super) seed: Option<Bytes>,
+    pub(super) foundation: Option<Bytes>,
     /// Files that the state does not name any more, or not yet.
     pub(super) leftovers: Vec<String>,
 }
@@ -216,11 +216,12 @@ pub async fn load(disk: &dyn Disk) -> Result<Contents, LoadError> {
         Some(id) => Some(reader.snapshot(id).await?),
         None => None,
     };
-    let seed = match identity.seed.filter(|_| state.standing.quorum.is_none()) {
-        Some(seed) => Some(reader.read_checked(SEED, seed.checksum).await?),
+    let foundation = match identity.foundation.filter(|_| state.standing.quorum.is_none()) {
+        Some(foundation) => Some(reader.read_checked(FOUNDATION, foundation.checksum).await?),
         None => None,
     };
     let mut leftovers = reader.unread;
-    leftovers.retain(|name| name == SEED || SUFFIXES.iter().any(|suffix| name.ends_with(suffix)));
-    Ok(Contents { identity, state, log, snapshot, seed, leftovers })
+    leftovers
+        .retain(|name| name == FOUNDATION || SUFFIXES.iter().any(|suffix| name.ends_with(suffix)));
+    Ok(Contents { identity, state, log, snapshot, foundation, leftovers })
 }

@@ -6,8 +6,8 @@ use corelog_core::id::{LeaderEpoch, Now, Timestamp};
 use corelog_core::metadata::{Image, snapshot};
 use corelog_core::quorum::QuorumController;
 use corelog_core::quorum::forming::QuorumId;
+use corelog_core::quorum::foundation::Foundation;
 use corelog_core::quorum::io::{Effect, Event};
-use corelog_core::quorum::seed::Seed;
 use corelog_core::quorum::settings::ControllerSettings;
 use corelog_core::quorum::voters::{Voter, VoterSet};
 use corelog_core::record::BatchHeader;
@@ -94,14 +94,14 @@ pub async fn recover<R: AsyncRuntime>(
     disk: Arc<dyn Disk>,
     contents: Contents,
     options: &Options,
-    seed: Seed,
+    foundation: Foundation,
     quorum: QuorumId,
 ) -> Result<(), QuorumError> {
     contents.check_owner(options)?;
     let own = Voter { id: contents.id(), endpoints: options.endpoints.clone() };
     let cluster_id = contents.state.standing.cluster_id.clone().or(options.cluster_id.clone());
     let cluster_id = cluster_id.expect("a node with metadata has a cluster id");
-    let snapshot = first_snapshot(seed, Arc::from([own]))
+    let snapshot = first_snapshot(foundation, Arc::from([own]))
         .map_err(|why| QuorumError::bug(format!("cannot encode the metadata: {why}")))?;
     let (store, writer) = Store::open::<R>(disk, contents).await.map_err(QuorumError::io)?;
     let found = async {

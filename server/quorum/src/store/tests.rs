@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use corelog_core::file::SnapshotId;
 use corelog_core::id::{LeaderEpoch, Offset, Timestamp};
 use corelog_core::quorum::forming::QuorumId;
-use corelog_core::quorum::seed::Seed;
+use corelog_core::quorum::foundation::Foundation;
 use corelog_sim_runtime::SimRuntime;
 use futures_util::FutureExt;
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -208,7 +208,7 @@ fn a_commit_is_one_write_of_a_segment_and_later_appends_share_one() {
 }
 
 /// The files after all steps, the last of which is an acknowledged commit; and those of a node with
-/// a single node's seed.
+/// a single node's foundation.
 fn directories() -> [Files; 2] {
     run(async {
         let (disk, store) = created().await;
@@ -218,10 +218,12 @@ fn directories() -> [Files; 2] {
         let mut files = disk.state().files.clone();
         let leftovers = loaded(files.clone()).unwrap().leftovers;
         files.retain(|name, _| !leftovers.contains(name));
-        let seed = Seed::new_cluster(&options(1).controller, &[], Timestamp(1)).ok();
-        let seeded = MemoryDisk::default();
-        create(&seeded, &options(1), Format { seed, ..empty_format(1) }, false, 1).await.unwrap();
-        [files, seeded.state().files.clone()]
+        let foundation = Foundation::new_cluster(&options(1).controller, &[], Timestamp(1)).ok();
+        let founded = MemoryDisk::default();
+        create(&founded, &options(1), Format { foundation, ..empty_format(1) }, false, 1)
+            .await
+            .unwrap();
+        [files, founded.state().files.clone()]
     })
 }
 

@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 use openraft::AsyncRuntime;
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::files::{SEED, STATE, State, segment_name};
+use super::files::{FOUNDATION, STATE, State, segment_name};
 use super::sector::sectors_for;
 use super::space::{RETRY, Space, is_full};
 
@@ -129,7 +129,7 @@ impl Writer {
         if let Some(replaced) = old.snapshot.filter(|old| Some(*old) != self.state.snapshot) {
             space.discard(replaced.names());
         }
-        space.discard(is_new_quorum.then(|| SEED.to_owned()));
+        space.discard(is_new_quorum.then(|| FOUNDATION.to_owned()));
         Ok(())
     }
 }

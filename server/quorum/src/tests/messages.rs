@@ -76,7 +76,7 @@ fn replies() -> Vec<Reply> {
         can_campaign: true,
         is_campaigning: false,
     };
-    let unformed = Stage::Unformed { voters: options(1).voters, has_seed: true };
+    let unformed = Stage::Unformed { voters: options(1).voters, has_foundation: true };
     let statuses = [unformed, Stage::Joining, Stage::Lost, Stage::Member(member)].map(|stage| {
         let (data_directory, cluster_id) = (Some(voter(9).id.directory), Some("cluster".into()));
         Reply::Status(NodeStatus { voter: voter(1), data_directory, cluster_id, stage })

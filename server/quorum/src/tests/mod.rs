@@ -55,7 +55,7 @@ pub(crate) fn options(node: i32) -> Options {
 
 pub(crate) fn empty_format(directory: u8) -> Format {
     let directory = DirectoryId([directory; 16]);
-    Format { directory, founding: Founding::Together, features: Vec::new(), seed: None }
+    Format { directory, founding: Founding::Together, features: Vec::new(), foundation: None }
 }
 
 /// A request that commits one record, which the image then shows.

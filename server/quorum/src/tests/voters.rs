@@ -4,10 +4,10 @@ use corelog_core::id::Timestamp;
 use corelog_core::io::peer::PeerError;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::DirectoryId;
+use corelog_core::quorum::foundation::Foundation;
 use corelog_core::quorum::request::{
     ControllerError, QuorumDescription, Request, Response, VoterChange,
 };
-use corelog_core::quorum::seed::Seed;
 
 use super::cluster::{Cluster, simulate, sleep};
 use super::{address, empty_format, options, voter};
@@ -65,13 +65,13 @@ fn a_wiped_voter_waits_and_redirects_until_it_is_replaced() {
 }
 
 #[test]
-fn a_node_with_a_single_nodes_seed_is_not_added_and_keeps_it() {
+fn a_node_with_a_single_nodes_foundation_is_not_added_and_keeps_it() {
     simulate(async |cluster| {
         let (leader, _) = cluster.formed().await;
         let mut options = options(4);
         options.voters.push((options.node, address(4)));
-        let seed = Seed::new_cluster(&options.controller, &[], Timestamp(1)).ok();
-        let format = Format { seed, ..empty_format(200) };
+        let foundation = Foundation::new_cluster(&options.controller, &[], Timestamp(1)).ok();
+        let format = Format { foundation, ..empty_format(200) };
         create(&cluster.disk(4), &options, format, false, 16).await.unwrap();
         let before = cluster.disk(4).state().files["seed"].clone();
         cluster.start_with(options).await;

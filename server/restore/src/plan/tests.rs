@@ -18,7 +18,7 @@ use corelog_core::record::{
     BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split,
 };
 use corelog_core::remote::cluster::{ClusterObject, Revision, TopicObject};
-use corelog_core::remote::manifest::{Claim, Manifest, Name, ObjectRef, Purpose, RemoteLog};
+use corelog_core::remote::manifest::{Claim, Name, ObjectRef, Purpose, RemoteLog, RemoteManifest};
 use corelog_core::remote::object::Outcome;
 use corelog_core::share::ShareKey;
 use corelog_core::share::state::record::{self as share, Progress};
@@ -62,7 +62,7 @@ fn planned(name: &str, configs: &str, purpose: Purpose) -> Planned {
     let saved = TopicObject { name, partitions: 2, replicas: 3, configs, ..Default::default() };
     let claim = Claim { epoch: LeaderEpoch(5), incarnation: [1; 16] };
     let (owner, log) = (String::new(), RemoteLog::starting_at(Offset(10)));
-    let manifest = Manifest { owner, claim, writes: 1, purpose, log, previous: None };
+    let manifest = RemoteManifest { owner, claim, writes: 1, purpose, log, previous: None };
     let to = Destination { brokers: 2, internal_replicas: 3, generation: 2 };
     Planned::new((ID, saved), vec![Some(manifest), None], to)
 }

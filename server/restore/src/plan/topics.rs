@@ -9,7 +9,7 @@ use corelog_core::metadata::image::PINNED_CORES;
 use corelog_core::metadata::name::is_internal;
 use corelog_core::mirror::{NAME, RESTORE};
 use corelog_core::remote::cluster::{Revision, TopicObject};
-use corelog_core::remote::manifest::{Manifest, RemoteLog};
+use corelog_core::remote::manifest::{RemoteLog, RemoteManifest};
 use corelog_core::tiered::{self, ENABLE};
 
 use super::{SCHEMAS, some};
@@ -114,7 +114,7 @@ impl Planned {
     /// `manifests` has an entry for each partition.
     pub(crate) fn new(
         (id, saved): (TopicId, TopicObject),
-        manifests: Vec<Option<Manifest>>,
+        manifests: Vec<Option<RemoteManifest>>,
         to: Destination,
     ) -> Planned {
         let is_tiered = tiered::is_true(saved.configs.get(ENABLE));

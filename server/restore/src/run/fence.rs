@@ -4,7 +4,7 @@ use bytes::Bytes;
 use corelog_core::id::{LeaderEpoch, TopicPartition};
 use corelog_core::remote::cluster::ClusterObject;
 use corelog_core::remote::keys;
-use corelog_core::remote::manifest::{Claim, Manifest, Purpose, RemoteLog};
+use corelog_core::remote::manifest::{Claim, Purpose, RemoteLog, RemoteManifest};
 
 use super::bucket::Bucket;
 use super::context::{Context, all};
@@ -40,14 +40,14 @@ async fn take_manifest(source: Source<'_>, owner: &str) -> Result<()> {
     let purpose = if topic.is_tiered { Purpose::Tiered } else { Purpose::Backup };
     let change = |bytes: Option<Bytes>| {
         let key = keys::manifest(partition);
-        let mut manifest = match bytes.map(|bytes| Manifest::decode(partition, &bytes)) {
+        let mut manifest = match bytes.map(|bytes| RemoteManifest::decode(partition, &bytes)) {
             Some(Ok(manifest)) if manifest.owner == owner => return Ok(None),
             Some(Ok(manifest)) => manifest,
             _ if log.end.0 > 0 => return Err(Error::Transient(format!("{key} cannot be read"))),
             _ => {
                 let claim = Claim { epoch: LeaderEpoch(0), incarnation: [0; 16] };
                 let (owner, log) = Default::default();
-                Manifest { owner, claim, writes: 0, purpose, log, previous: None }
+                RemoteManifest { owner, claim, writes: 0, purpose, log, previous: None }
             }
         };
         (manifest.owner, manifest.purpose) = (owner.to_owned(), purpose);
@@ -64,9 +64,9 @@ pub(super) async fn shorten(
     (partition, log): (TopicPartition, RemoteLog),
 ) -> Result<()> {
     let change = |bytes: Option<Bytes>| {
-        let found = bytes.and_then(|bytes| Manifest::decode(partition, &bytes).ok());
+        let found = bytes.and_then(|bytes| RemoteManifest::decode(partition, &bytes).ok());
         Ok(found.filter(|one| one.owner == owner && one.log != log).map(|one| {
-            Manifest { writes: one.writes + 1, log: log.clone(), ..one }.encode(partition)
+            RemoteManifest { writes: one.writes + 1, log: log.clone(), ..one }.encode(partition)
         }))
     };
     Bucket(cx).update(&keys::manifest(partition), change).await

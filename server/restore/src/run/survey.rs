@@ -7,7 +7,7 @@ use corelog_core::record::BatchHeader;
 use corelog_core::remote::Malformed;
 use corelog_core::remote::cluster::{ClusterObject, Revision, SnapshotRef, TopicObject};
 use corelog_core::remote::keys::{self, Key};
-use corelog_core::remote::manifest::{Manifest, RemoteLog};
+use corelog_core::remote::manifest::{RemoteLog, RemoteManifest};
 use corelog_core::remote::store::Operation;
 use corelog_core::tiered;
 
@@ -182,18 +182,22 @@ pub(super) async fn topics(
     Ok(planned.collect())
 }
 
-async fn manifest(cx: &Context, name: &str, partition: TopicPartition) -> Result<Option<Manifest>> {
+async fn manifest(
+    cx: &Context,
+    name: &str,
+    partition: TopicPartition,
+) -> Result<Option<RemoteManifest>> {
     let (bucket, key) = (Bucket(cx), keys::manifest(partition));
     let found = bucket.get(&key).await?;
     cx.advance(1);
-    match found.map(|bytes| Manifest::decode(partition, &bytes?)) {
+    match found.map(|bytes| RemoteManifest::decode(partition, &bytes?)) {
         Some(Ok(manifest)) => Ok(Some(manifest)),
         // A leader writes the manifest before any object.
         None if bucket.list(&keys::folder(partition)).await?.is_empty() => Ok(None),
         _ => {
             let loss = format!("all records of {name}-{}", partition.index.0);
             let get = Operation::get(key, None);
-            bucket.read(get, &loss, |bytes| Manifest::decode(partition, &bytes)).await
+            bucket.read(get, &loss, |bytes| RemoteManifest::decode(partition, &bytes)).await
         }
     }
 }

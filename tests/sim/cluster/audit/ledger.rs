@@ -398,8 +398,8 @@ impl Ledger {
     /// its disk.
     pub(super) fn check_candidates(&self) -> Step<()> {
         let Partition { isr, eligible, leader, recovery, .. } = &self.state;
-        // A held leader has served nothing, and no follower has fetched its seed. Any candidate is
-        // held in turn, and takes that seed from the store.
+        // A held leader has served nothing, and no follower has fetched its restart state. Any
+        // candidate is held in turn, and takes that state from the store.
         let is_held = self.topic.may_tier() && *recovery != LeaderRecovery::Recovered;
         if is_held && !self.is_clean() && self.committed.is_empty() {
             return Ok(());
@@ -454,7 +454,7 @@ impl Ledger {
         }
         let replicas = || self.state.replicas.iter().map(|id| (id, &self.replicas[id]));
         let start = replicas().map(|(_, replica)| replica.view.log_start).max().unwrap_or_default();
-        // The history of a leader that was seeded from the store begins at its seed.
+        // The history of a leader that has restarted from the store begins at that restart.
         let first = self.committed.first().map_or(self.end, |batch| batch.base());
         let start =
             if self.topic.may_tier() && !self.is_clean() { start.max(first) } else { start };

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use corelog_core::id::{CallId, Offset, Timestamp};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::QuorumController;
+use corelog_core::quorum::foundation::{Foundation, QuorumSnapshot};
 use corelog_core::quorum::io::Event;
 use corelog_core::quorum::request::{ReplicaProgress, Request, VoterChange};
-use corelog_core::quorum::seed::{QuorumSnapshot, Seed};
 
 use super::{Due, Output, Process, Quorum, Stored};
 use crate::sim::cluster::Path;
@@ -181,7 +181,7 @@ impl Quorum {
         self.ask(env, Request::ChangeVoters(change, 500));
     }
 
-    /// All nodes restart from a seed whose offsets and epochs have leaped.
+    /// All nodes restart from a foundation whose offsets and epochs have leaped.
     fn recover(&mut self, env: &mut Env) {
         let Some(leader) = self.leader.filter(|leader| self.is_running(*leader)) else { return };
         let image = self.process(leader).machine.image().clone();
@@ -192,10 +192,12 @@ impl Quorum {
             self.crash(env, node, true);
             self.soon(env, 300_000, Due::Start(node));
         }
-        let Seed { metadata, epoch } = Seed::of_survivor(&image, self.epoch, Timestamp(WALL));
+        let Foundation { metadata, epoch } =
+            Foundation::of_survivor(&image, self.epoch, Timestamp(WALL));
         let (id, voters) = (metadata.id, self.voters.clone());
-        let bytes = QuorumSnapshot { metadata, voters: voters.clone() }.encode().expect("a seed");
-        self.history.seed(id, &bytes).expect("the seed is readable");
+        let bytes =
+            QuorumSnapshot { metadata, voters: voters.clone() }.encode().expect("a foundation");
+        self.history.begin_with(id, &bytes).expect("the foundation is readable");
         (self.epoch, self.committed, self.uncommitted) = (epoch, Vec::new(), Vec::new());
         let stored = Stored { entries: 0, id, bytes, voters };
         self.nodes.iter_mut().for_each(|node| node.stored = stored.clone());

@@ -40,7 +40,7 @@ impl History {
     }
 
     fn last(&self) -> &Batch {
-        self.batches.last().expect("a quorum begins with a seed")
+        self.batches.last().expect("a quorum begins with a foundation")
     }
 
     pub(super) fn state(&self) -> &State {
@@ -60,7 +60,7 @@ impl History {
     }
 
     /// Begins again with a snapshot.
-    pub(super) fn seed(&mut self, id: SnapshotId, file: &Bytes) -> Result<(), String> {
+    pub(super) fn begin_with(&mut self, id: SnapshotId, file: &Bytes) -> Result<(), String> {
         let mut state = Rc::new(State::default());
         for batch in split(file) {
             let (header, bytes) = batch.map_err(|error| error.to_string())?;

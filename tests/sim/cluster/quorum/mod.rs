@@ -17,11 +17,11 @@ use corelog_core::id::{self, Instant, LeaderEpoch, Now, Timestamp};
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::QuorumController;
+use corelog_core::quorum::foundation::{Foundation, QuorumSnapshot};
 use corelog_core::quorum::io::{Effect, Event, Reachability};
 use corelog_core::quorum::notice::{BrokerNotice, ControllerNotice, PartitionNotice};
 use corelog_core::quorum::partitions::ELR_VERSION;
 use corelog_core::quorum::request::Leader;
-use corelog_core::quorum::seed::{QuorumSnapshot, Seed};
 use corelog_core::quorum::settings::ControllerSettings;
 use corelog_core::quorum::voters::{Voter, VoterId, VoterSet};
 
@@ -178,12 +178,13 @@ impl Quorum {
                 endpoints: vec![(plan.settings.controller_listener.clone(), address(*host))],
             }));
         let features = [(ELR_VERSION.to_owned(), plan.controller.has_elr.into())];
-        let seed = Seed::new_cluster(&settings.machine, &features, Timestamp(WALL));
-        let Seed { metadata, epoch } = seed.expect("the features are supported");
+        let foundation = Foundation::new_cluster(&settings.machine, &features, Timestamp(WALL));
+        let Foundation { metadata, epoch } = foundation.expect("the features are supported");
         let id = metadata.id;
-        let bytes = QuorumSnapshot { metadata, voters: voters.clone() }.encode().expect("a seed");
+        let bytes =
+            QuorumSnapshot { metadata, voters: voters.clone() }.encode().expect("a foundation");
         let mut history = History::new(plan.topics.clone());
-        history.seed(id, &bytes).expect("the seed is readable");
+        history.begin_with(id, &bytes).expect("the foundation is readable");
         let stored = Stored { entries: 0, id, bytes, voters: voters.clone() };
         let nodes = voters.iter().zip(hosts).map(|(voter, host)| Node {
             voter: voter.clone(),

@@ -9,8 +9,8 @@ use crate::io::setup::ShardSetup;
 use crate::journal::commit::{Incarnation, Seq};
 use crate::lifecycle::tests::controller::{Controller, DIRECTORY, INCARNATION, ME, partition};
 use crate::log::{
-    CutSearch, CutStep, Log, LogConfig, LogImage, ManifestEntry, ManifestUpdate, ReadError, Seed,
-    Tiering,
+    CutSearch, CutStep, Log, LogConfig, LogImage, ManifestEntry, ManifestUpdate, ReadError,
+    RestartState, Tiering,
 };
 use crate::manifest::record::{Header, Record, decode, encode};
 use crate::metadata::record::{ConfigRecord, ConfigResource};
@@ -88,14 +88,19 @@ fn a_restart_is_one_append_and_keeps_records_that_differ() {
     for (end, epochs, differs) in [(30, 2, false), (30, 1, true), (15, 2, true)] {
         let (mut log, mut records) = rescanned();
         let (epochs, producers) = (EPOCHS[..epochs].to_vec(), Producers::new(1));
-        let seed =
-            Seed { start: Offset(3), end: Offset(end), epochs, producers, keeps_records: false };
-        let (image, keeps) = log.seeded(&seed);
-        assert_eq!(keeps, differs, "{seed:?}");
+        let restart_state = RestartState {
+            start: Offset(3),
+            end: Offset(end),
+            epochs,
+            producers,
+            keeps_records: false,
+        };
+        let (image, keeps) = log.restarted(&restart_state);
+        assert_eq!(keeps, differs, "{restart_state:?}");
         log.begin_anew(image, None);
         log.drop_empty_epochs();
         record(&mut log, &mut records);
-        assert_eq!((log.log_start(), log.local_start()), (seed.start, seed.end));
+        assert_eq!((log.log_start(), log.local_start()), (restart_state.start, restart_state.end));
     }
 }
 

@@ -105,5 +105,5 @@ pub enum FollowerFault {
     /// The log cannot be truncated.
     Untruncated(ReadError),
     /// The log ends below the leader's local start, and cannot restart from the store.
-    Unseeded(Box<Stall>),
+    NoRestartState(Box<Stall>),
 }

@@ -2,10 +2,10 @@
 //! status until it has one: to form a new quorum, to find an existing one, and to start an election
 //! as soon as a majority is reachable.
 //!
-//! Only forming and the [`RestartCheck`] bear on safety. A quorum is seeded when every listed voter
-//! has none, and each node joins at most one, so at most one gets a majority of them. A campaign is
-//! only a pre-vote. Empty nodes may also stand in the place of a cluster's controllers, so no
-//! quorum is seeded while that cluster's nodes call.
+//! Only forming and the [`RestartCheck`] bear on safety. A quorum is founded when every listed
+//! voter has none, and each node joins at most one, so at most one gets a majority of them. A
+//! campaign is only a pre-vote. Empty nodes may also stand in the place of a cluster's controllers,
+//! so no quorum is founded while that cluster's nodes call.
 
 mod fork;
 mod notice;
@@ -45,7 +45,7 @@ pub const LASTING_OUTAGE_MS: u64 = 30_000;
 /// The most callers that are asked in return.
 const MAX_CALLERS: usize = 8;
 
-/// The time after a call of an existing cluster for which no quorum is seeded. It is longer than
+/// The time after a call of an existing cluster for which no quorum is founded. It is longer than
 /// the pauses of any caller.
 const CALLED_MS: u64 = 5_000;
 
@@ -124,9 +124,9 @@ impl Forming {
 
     /// A node of an existing cluster has taken the node `own` for one of its controllers.
     pub fn called_by(&mut self, now: Instant, caller: Caller, own: &NodeStatus) {
-        // The seed is the history that such a broker has.
-        let has_seed = matches!(own.stage, Stage::Unformed { has_seed: true, .. });
-        if !(has_seed && matches!(caller, Caller::Broker(_))) {
+        // The foundation is the history that such a broker has.
+        let has_foundation = matches!(own.stage, Stage::Unformed { has_foundation: true, .. });
+        if !(has_foundation && matches!(caller, Caller::Broker(_))) {
             // The log names one caller, not each in turn.
             self.called = Some((self.recent_caller(now).unwrap_or(caller), now));
         }

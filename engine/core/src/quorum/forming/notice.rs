@@ -24,7 +24,7 @@ pub enum Caller {
 pub enum FormingNotice {
     /// A listed voter does not respond, for this reason.
     WaitingForVoter(Asked, String),
-    /// All agree, and this node is to seed the quorum.
+    /// All agree, and this node is to found the quorum.
     WaitingForFounder(BrokerId),
     /// The address of a listed voter is that of this other node.
     WrongNode(Asked, BrokerId),
@@ -35,13 +35,13 @@ pub enum FormingNotice {
     /// A node is in another quorum of this cluster.
     OtherQuorum(Asked),
     /// This node has the metadata of a single node, and another one has a quorum without them.
-    UnusedSeed(Asked),
+    UnusedFoundation(Asked),
     /// A listed voter only joins existing quorums.
     OnlyJoins(Asked),
     /// A listed voter has lost its quorum directory.
     VoterLost(Asked),
     /// These nodes each have the metadata of a single node.
-    SeveralSeeds(Vec<BrokerId>),
+    SeveralFoundations(Vec<BrokerId>),
     /// This node would form a new cluster, but a node of an existing one calls it.
     Called(Caller),
     /// This node only joins an existing quorum, and none of these addresses has one.
@@ -74,8 +74,14 @@ impl FormingNotice {
             | NoMetadata
             | LastingOutage
             | NoMajority(..) => Severity::Warning,
-            WrongNode(..) | OtherVoters(..) | OtherCluster(..) | OtherQuorum(_) | OnlyJoins(_)
-            | UnusedSeed(_) | SeveralSeeds(_) | Called(_) => Severity::Error,
+            WrongNode(..)
+            | OtherVoters(..)
+            | OtherCluster(..)
+            | OtherQuorum(_)
+            | OnlyJoins(_)
+            | UnusedFoundation(_)
+            | SeveralFoundations(_)
+            | Called(_) => Severity::Error,
         }
     }
 
@@ -208,7 +214,7 @@ impl FormingNotice {
                  other, delete its quorum directory, and start it again",
                 node(asked)
             ),
-            UnusedSeed(asked) => format!(
+            UnusedFoundation(asked) => format!(
                 "{NOT_FORMED}: this node has the data of a single node, but {} already has a \
                  quorum with this cluster id, and the two cannot be merged. To keep that quorum's \
                  topics, start this node with empty data directories. To keep this node's instead, \
@@ -225,7 +231,7 @@ impl FormingNotice {
                  before. Start the other voters",
                 node(asked)
             ),
-            SeveralSeeds(nodes) => format!(
+            SeveralFoundations(nodes) => format!(
                 "{NOT_FORMED}: the nodes {} each have the data of a single node, and clusters \
                  cannot be merged. Start all but one of them with empty data directories",
                 ids(nodes)

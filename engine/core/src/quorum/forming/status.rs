@@ -46,7 +46,7 @@ pub enum Stage {
         /// The nodes.
         voters: Vec<(BrokerId, Address)>,
         /// Whether it has the metadata of a single node.
-        has_seed: bool,
+        has_foundation: bool,
     },
     /// It waits to be added to an existing quorum.
     Joining,

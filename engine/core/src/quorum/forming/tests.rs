@@ -25,15 +25,18 @@ fn staged(node: i32, stage: Stage) -> NodeStatus {
     NodeStatus { voter: voter(node), data_directory: None, cluster_id: None, stage }
 }
 
-fn listing(node: i32, voters: &[i32], has_seed: bool) -> NodeStatus {
-    staged(node, Stage::Unformed { voters: voters.iter().copied().map(asked).collect(), has_seed })
+fn listing(node: i32, voters: &[i32], has_foundation: bool) -> NodeStatus {
+    staged(
+        node,
+        Stage::Unformed { voters: voters.iter().copied().map(asked).collect(), has_foundation },
+    )
 }
 
 fn fresh(node: i32) -> NodeStatus {
     listing(node, &[1, 2, 3], false)
 }
 
-fn seeded(node: i32) -> NodeStatus {
+fn with_foundation(node: i32) -> NodeStatus {
     listing(node, &[1, 2, 3], true)
 }
 
@@ -87,12 +90,16 @@ fn a_quorum_forms_only_when_every_listed_voter_agrees() {
     let rows = [
         (fresh(1), vec![fresh(2), fresh(3)], found(None)),
         (fresh(1), vec![fresh(2), of("a", fresh(3))], found(Some("a"))),
-        (seeded(3), vec![fresh(1), fresh(2)], found(None)),
+        (with_foundation(3), vec![fresh(1), fresh(2)], found(None)),
         (listing(1, &[1], false), vec![], Ok(Action::Found(None, vec![voter(1)]))),
         (fresh(2), vec![fresh(1), fresh(3)], Err(WaitingForFounder(BrokerId(1)))),
-        (fresh(1), vec![fresh(2), seeded(3)], Err(WaitingForFounder(BrokerId(3)))),
+        (fresh(1), vec![fresh(2), with_foundation(3)], Err(WaitingForFounder(BrokerId(3)))),
         (fresh(1), vec![fresh(2)], Err(WaitingForVoter(asked(3), "refused".into()))),
-        (seeded(1), vec![fresh(2), seeded(3)], Err(SeveralSeeds(ids(&[1, 3])))),
+        (
+            with_foundation(1),
+            vec![fresh(2), with_foundation(3)],
+            Err(SeveralFoundations(ids(&[1, 3]))),
+        ),
         (of("a", fresh(1)), vec![fresh(2), of("b", fresh(3))], Err(clusters.clone())),
         (fresh(1), vec![of("a", fresh(2)), of("b", fresh(3))], Err(clusters.clone())),
         (of("a", fresh(1)), vec![fresh(2), of("b", idle(3))], Err(clusters.clone())),
@@ -159,17 +166,17 @@ fn a_node_that_finds_a_quorum_forms_no_other() {
 }
 
 #[test]
-fn a_node_with_a_seed_stays_out_of_another_quorum_of_its_cluster() {
+fn a_node_with_a_foundation_stays_out_of_another_quorum_of_its_cluster() {
     let other = member(3, |m| (m.leader, m.voters) = (Some(voter(3)), vec![voter(3)]));
-    let notices = vec![FormingNotice::UnusedSeed(asked(3))];
-    let verdict = decide(&of("a", seeded(1)), &[fresh(2), other]);
+    let notices = vec![FormingNotice::UnusedFoundation(asked(3))];
+    let verdict = decide(&of("a", with_foundation(1)), &[fresh(2), other]);
     assert_eq!(verdict, Verdict { notices, ..Verdict::default() });
 }
 
 #[test]
 fn remedies_cover_a_restored_single_node_and_the_loss_of_every_voter() {
     let rows = [
-        (FormingNotice::UnusedSeed(asked(3)), "start this node with empty data directories"),
+        (FormingNotice::UnusedFoundation(asked(3)), "start this node with empty data directories"),
         (FormingNotice::Lost, "run it on a stopped node that is also a broker"),
     ];
     for (notice, remedy) in rows {
@@ -286,10 +293,10 @@ fn a_recovery_is_advised_only_after_a_majority_has_been_missing_for_long() {
 }
 
 #[test]
-fn no_quorum_is_seeded_while_an_existing_cluster_calls() {
+fn no_quorum_is_founded_while_an_existing_cluster_calls() {
     let (controller, broker) = (Caller::Controller(BrokerId(7)), Caller::Broker(BrokerId(7)));
     let (alone, grown) = (|| listing(1, &[1], false), || listing(1, &[1], true));
-    // The node, who calls it in its first 2 s, and the time at which it seeds a quorum.
+    // The node, who calls it in its first 2 s, and the time at which it founds a quorum.
     let rows = [
         (alone(), None, 1_300),
         (alone(), Some(controller), 7_000),
@@ -301,7 +308,7 @@ fn no_quorum_is_seeded_while_an_existing_cluster_calls() {
     ];
     for (row, (own, caller, expected)) in rows.into_iter().enumerate() {
         let (mut forming, mut notices) = (Forming::new(Instant(0), Vec::new(), 1_300), Vec::new());
-        let seeded = (0..10_000).step_by(100).find(|ms| {
+        let founded = (0..10_000).step_by(100).find(|ms| {
             let now = Instant(0).plus_ms(*ms);
             if let Some(caller) = caller.filter(|_| *ms <= 2_000) {
                 forming.called_by(now, caller, &own);
@@ -311,7 +318,7 @@ fn no_quorum_is_seeded_while_an_existing_cluster_calls() {
             notices.extend(verdict.notices);
             verdict.action.is_some()
         });
-        assert_eq!(seeded, Some(expected), "row {row}");
+        assert_eq!(founded, Some(expected), "row {row}");
         let named = caller.filter(|_| expected == 7_000).map(FormingNotice::Called);
         assert_eq!(notices, Vec::from_iter(named), "row {row}");
     }

@@ -41,7 +41,7 @@ pub enum Vacancy {
 /// An action of a controller without a leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Seeds a quorum of these voters, with this cluster id or else a random one.
+    /// Founds a quorum of these voters, with this cluster id or else a random one.
     Found(Option<Arc<str>>, Vec<Voter>),
     /// Records durably that the cluster has a quorum, so that this node never forms another.
     MarkLost,
@@ -62,9 +62,9 @@ pub(super) fn verdict(own: &NodeStatus, addresses: &[Address], responses: &Respo
     let members = Vec::from_iter(members.map(|(at, it)| (it.voter.id.node, (*at).clone())));
     match &own.stage {
         Stage::Member(member) => as_member(own, member, &peers, &mut verdict),
-        // Joining would drop the seed, and with it the node's topics.
-        Stage::Unformed { has_seed: true, .. } if !members.is_empty() => {
-            verdict.notices.extend(members.into_iter().map(FormingNotice::UnusedSeed));
+        // Joining would drop the foundation, and with it the node's topics.
+        Stage::Unformed { has_foundation: true, .. } if !members.is_empty() => {
+            verdict.notices.extend(members.into_iter().map(FormingNotice::UnusedFoundation));
         }
         _ if !members.is_empty() => as_outsider(own, &peers, &mut verdict),
         Stage::Lost => verdict.notices.push(FormingNotice::Lost),
@@ -262,15 +262,15 @@ fn found(
         }
     }
     let all = peers.iter().map(|peer| peer.1).chain([own]);
-    let seeded =
-        all.filter(|status| matches!(status.stage, Stage::Unformed { has_seed: true, .. }));
-    let mut seeds: Vec<BrokerId> = seeded.map(|status| status.voter.id.node).collect();
-    seeds.sort();
-    if seeds.len() > 1 {
-        notices.push(FormingNotice::SeveralSeeds(seeds));
+    let founders =
+        all.filter(|status| matches!(status.stage, Stage::Unformed { has_foundation: true, .. }));
+    let mut foundations: Vec<BrokerId> = founders.map(|status| status.voter.id.node).collect();
+    foundations.sort();
+    if foundations.len() > 1 {
+        notices.push(FormingNotice::SeveralFoundations(foundations));
         return None;
     }
-    let founder = seeds.first().copied().unwrap_or_else(|| sorted_ids(listed)[0]);
+    let founder = foundations.first().copied().unwrap_or_else(|| sorted_ids(listed)[0]);
     if founder != own.voter.id.node {
         notices.push(FormingNotice::WaitingForFounder(founder));
         return None;

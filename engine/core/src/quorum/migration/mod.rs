@@ -12,9 +12,9 @@ pub use apache_log::ApacheLog;
 use crate::id::{LeaderEpoch, Timestamp};
 use crate::metadata::Image;
 use crate::metadata::record::BrokerId;
+use crate::quorum::foundation::Foundation;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::records;
-use crate::quorum::seed::Seed;
 use crate::quorum::voters::{ANY_DIRECTORY, Voter, VoterId};
 use crate::tiered;
 
@@ -84,7 +84,7 @@ impl<'a> Election<'a> {
     ///
     /// The logs are not those of a majority.
     #[must_use]
-    pub fn seed(&self, now: Timestamp) -> Seed {
+    pub fn foundation(&self, now: Timestamp) -> Foundation {
         assert!(self.has_majority(), "the voters {:?} are no majority", self.present);
         let mut image = self.winner.image.committed().clone().without_controllers();
         // Kafka's snapshots omit a disabled feature, and a leader enables this one if it is absent.
@@ -96,6 +96,6 @@ impl<'a> Election<'a> {
             image.replay(&tiered::config_record(name, None)).expect("a config can be removed");
         }
         let image = image.moved_to(self.winner.image.version() + OFFSET_LEAP);
-        Seed::new(image, LeaderEpoch(self.epoch.0.saturating_add(EPOCH_LEAP)), now)
+        Foundation::new(image, LeaderEpoch(self.epoch.0.saturating_add(EPOCH_LEAP)), now)
     }
 }

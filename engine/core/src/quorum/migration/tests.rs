@@ -1,4 +1,4 @@
-//! The choice of a log, its seed, and the replay of damaged segments.
+//! The choice of a log, its foundation, and the replay of damaged segments.
 
 use super::*;
 use crate::id::Offset;
@@ -6,7 +6,7 @@ use crate::metadata::Record;
 use crate::metadata::image::Address;
 use crate::metadata::record::DirectoryId;
 use crate::quorum::control;
-use crate::quorum::seed::QuorumSnapshot;
+use crate::quorum::foundation::QuorumSnapshot;
 use crate::record::{BatchBuilder, Codec, NewRecord};
 
 const NOW: Timestamp = Timestamp(1);
@@ -57,27 +57,30 @@ fn the_most_advanced_log_wins_and_needs_a_majority_of_its_voters() {
 }
 
 #[test]
-fn the_seed_is_beyond_every_log_and_has_no_controller_and_no_open_transaction() {
+fn the_foundation_is_beyond_every_log_and_has_no_controller_and_no_open_transaction() {
     let voters = [voter(1, 1), voter(2, 2)];
     let mut logs = [log(&voters[0], &voters, (3, 9)), log(&voters[1], &voters, (3, 8))];
     logs[1].epoch = LeaderEpoch(70);
     let features = logs[0].image.features().clone();
     logs[0].image.replay(&Record::of_type("begin_transaction", Vec::new())).unwrap();
     logs[0].image.replay(&records::feature_level("group.version", 1)).unwrap();
-    let seed = Election::among(logs.iter()).seed(NOW);
-    let image = &seed.metadata.image;
-    assert_eq!((image.version(), seed.epoch.0), (11 + OFFSET_LEAP, 70 + EPOCH_LEAP));
+    let foundation = Election::among(logs.iter()).foundation(NOW);
+    let image = &foundation.metadata.image;
+    assert_eq!((image.version(), foundation.epoch.0), (11 + OFFSET_LEAP, 70 + EPOCH_LEAP));
     assert_eq!((image.features(), image.controllers().count()), (&features, 0));
     assert!(image.knows_feature(ELR_VERSION) && !image.is_in_transaction());
-    seed.metadata.encode().unwrap();
+    foundation.metadata.encode().unwrap();
 }
 
 #[test]
 fn a_segment_may_end_in_a_torn_write_and_have_no_other_damage() {
     let voters = [voter(1, 1), voter(2, 2), voter(3, 3)];
-    let seed = Election::among([log(&voters[0], &voters[..1], (3, 9))].iter()).seed(NOW);
-    let (id, end, epoch) = (seed.metadata.id, seed.metadata.image.version(), seed.epoch.0);
-    let file = QuorumSnapshot { metadata: seed.metadata, voters: voters[..1].into() }.encode();
+    let foundation =
+        Election::among([log(&voters[0], &voters[..1], (3, 9))].iter()).foundation(NOW);
+    let (id, end, epoch) =
+        (foundation.metadata.id, foundation.metadata.image.version(), foundation.epoch.0);
+    let file =
+        QuorumSnapshot { metadata: foundation.metadata, voters: voters[..1].into() }.encode();
     let (two, three) =
         (voters_batch(end, epoch, &voters[..2]), voters_batch(end + 1, epoch, &voters));
     let flipped = |at: usize| {
@@ -111,7 +114,7 @@ fn the_bootstrap_snapshot_gives_its_voters_and_no_metadata() {
     let mut image = Image::default();
     image.replay(&records::feature_level("share.version", 2)).unwrap();
     let voters = [voter(1, 1)];
-    let metadata = Seed::new(image, LeaderEpoch(0), NOW).metadata;
+    let metadata = Foundation::new(image, LeaderEpoch(0), NOW).metadata;
     let id = crate::file::SnapshotId { end: Offset(0), ..metadata.id };
     let ours = QuorumSnapshot { metadata, voters: voters[..].into() }.encode().unwrap();
     // Kafka's footer, which does not name an offset, replaces the last batch.

@@ -31,9 +31,10 @@ fn a_new_cluster_has_the_default_features_or_those_asked_for() {
         ((CORELOG_VERSION, 1), None),
     ];
     for ((name, level), expected) in rows {
-        let seed = Seed::new_cluster(&settings(), &[(name.to_owned(), level)], Timestamp(1));
-        let levels = seed.ok().map(|seed| {
-            let mut rig = Rig::seeded(seed, settings());
+        let foundation =
+            Foundation::new_cluster(&settings(), &[(name.to_owned(), level)], Timestamp(1));
+        let levels = foundation.ok().map(|foundation| {
+            let mut rig = Rig::founded(foundation, settings());
             rig.lead();
             rig.commit();
             let features = rig.image().features();
@@ -82,7 +83,8 @@ fn a_single_node_continues_its_log_and_leads_again_without_an_unclean_election()
     for incarnation in [1, 2] {
         let mut copy = single_node();
         let id = SnapshotId { end: Offset(copy.version().cast_signed()), epoch: LeaderEpoch(57) };
-        let mut rig = Rig::seeded(Seed::of_single_node(copy.clone(), id, Timestamp(1)), settings());
+        let mut rig =
+            Rig::founded(Foundation::of_single_node(copy.clone(), id, Timestamp(1)), settings());
         rig.lead();
         rig.commit();
         assert_eq!((rig.fenced(), rig.partition()), (vec![1], (-1, vec![], vec![1])));
@@ -124,9 +126,9 @@ fn a_broker_that_is_ahead_of_a_survivor_installs_its_snapshot() {
     let added = PartitionRecord { index: PartitionIndex(1), ..first.expect("a partition") };
     applied.replay(&Record::Partition(added)).expect("the topic grows");
 
-    let seed = Seed::of_survivor(&survivor, epoch, Timestamp(1));
-    let (id, bytes) = (seed.metadata.id, seed.metadata.encode().expect("a snapshot"));
-    let mut rig = Rig::seeded(seed, settings());
+    let foundation = Foundation::of_survivor(&survivor, epoch, Timestamp(1));
+    let (id, bytes) = (foundation.metadata.id, foundation.metadata.encode().expect("a snapshot"));
+    let mut rig = Rig::founded(foundation, settings());
     rig.lead();
     rig.commit();
     let fetched = rig.fetch(rig.fetch_at(lost.end(), lost.epoch));

@@ -28,9 +28,9 @@ fn rejoin(rig: &mut Rig, id: i32) {
 
 #[test]
 fn a_leader_is_active_once_its_first_decision_is_committed_and_requests_wait_for_that() {
-    let seed = Seed::new_cluster(&settings(), &[], Timestamp(1)).expect("a seed");
-    let start = seed.metadata.id;
-    let mut rig = Rig::seeded(seed, settings());
+    let foundation = Foundation::new_cluster(&settings(), &[], Timestamp(1)).expect("a foundation");
+    let start = foundation.metadata.id;
+    let mut rig = Rig::founded(foundation, settings());
     assert_eq!(error(rig.call(Request::Image)), Some(NOT_CONTROLLER));
     rig.lead();
     let (header, first) = batch::first(&rig.proposed[0]).expect("a batch");

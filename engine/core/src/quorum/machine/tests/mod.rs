@@ -3,12 +3,12 @@
 mod brokers;
 mod comparisons;
 mod fitness;
+mod foundations;
 mod leading;
 mod observers;
 mod power_loss;
 mod probes;
 mod replica_defaults;
-mod seeds;
 mod tiering;
 mod voters;
 
@@ -32,11 +32,11 @@ use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::registration::{Endpoint, cluster_features};
 use crate::metadata::{Command, Image, snapshot};
+use crate::quorum::foundation::{Foundation, QuorumSnapshot};
 use crate::quorum::io::{ConnectionId, Effect, Event};
 use crate::quorum::request::{
     BrokerRegistration, ControllerError, ControllerStatus, Leader, Refused, Request, Response,
 };
-use crate::quorum::seed::{QuorumSnapshot, Seed};
 use crate::quorum::settings::{CORELOG_VERSION, ControllerSettings};
 use crate::quorum::voters::{Voter, VoterId, VoterSet};
 
@@ -139,19 +139,20 @@ fn error(result: Result<Response, Refused>) -> Option<ControllerError> {
 }
 
 impl Rig {
-    /// A follower that has the seed.
-    fn seeded(seed: Seed, settings: ControllerSettings) -> Rig {
+    /// A follower that has the foundation.
+    fn founded(foundation: Foundation, settings: ControllerSettings) -> Rig {
         let mut rig = Rig {
             controller: QuorumController::new(voter(1), [7; 16], settings),
             ms: 1_000,
-            epoch: seed.epoch,
+            epoch: foundation.epoch,
             proposed: VecDeque::new(),
             responses: BTreeMap::new(),
             calls: 0,
             effects: Vec::new(),
         };
-        let (id, voters) = (seed.metadata.id, voter_set(&[1, 2, 3]));
-        let bytes = QuorumSnapshot { metadata: seed.metadata, voters: voters.clone() }.encode();
+        let (id, voters) = (foundation.metadata.id, voter_set(&[1, 2, 3]));
+        let bytes =
+            QuorumSnapshot { metadata: foundation.metadata, voters: voters.clone() }.encode();
         rig.install(id, bytes.expect("a snapshot"));
         rig.step(Event::Voters(voters));
         rig
@@ -159,8 +160,9 @@ impl Rig {
 
     /// The active controller of a new cluster.
     fn active(settings: ControllerSettings) -> Rig {
-        let seed = Seed::new_cluster(&settings, &[], Timestamp(1)).expect("a seed");
-        let mut rig = Rig::seeded(seed, settings);
+        let foundation =
+            Foundation::new_cluster(&settings, &[], Timestamp(1)).expect("a foundation");
+        let mut rig = Rig::founded(foundation, settings);
         rig.lead();
         rig.commit();
         rig

@@ -57,18 +57,19 @@ impl Rig {
 
 #[test]
 fn a_fetch_is_checked_against_the_log() {
-    // The seed ends at 7 in epoch 1. Epoch 2 has batches up to 10 and 11, epoch 4 one up to 14.
+    // The foundation ends at 7 in epoch 1. Epoch 2 has batches up to 10 and 11, epoch 4 one up to
+    // 14.
     let mut rig = Rig::active(settings());
     rig.fail_over();
-    let seed = SnapshotId { end: Offset(7), epoch: LeaderEpoch(1) };
+    let foundation = SnapshotId { end: Offset(7), epoch: LeaderEpoch(1) };
     let diverging =
         |epoch, end| Found::Diverging(EpochEnd { epoch: LeaderEpoch(epoch), end: Offset(end) });
     // The request's epoch, offset, last epoch and bytes.
     let rows = [
-        ((4, 0, 0, 1 << 20), Found::Snapshot(seed)),
-        ((4, 6, 1, 1 << 20), Found::Snapshot(seed)),
-        ((4, 7, 2, 1 << 20), Found::Snapshot(seed)),
-        ((4, 9, 0, 1 << 20), Found::Snapshot(seed)),
+        ((4, 0, 0, 1 << 20), Found::Snapshot(foundation)),
+        ((4, 6, 1, 1 << 20), Found::Snapshot(foundation)),
+        ((4, 7, 2, 1 << 20), Found::Snapshot(foundation)),
+        ((4, 9, 0, 1 << 20), Found::Snapshot(foundation)),
         ((4, 7, 1, 1 << 20), Found::Batches(3)),
         ((4, 7, 1, 1), Found::Batches(1)),
         ((4, 11, 2, 1 << 20), Found::Batches(1)),

@@ -81,9 +81,9 @@ fn replicas_that_are_being_added_do_not_raise_the_default_minimum() {
 #[test]
 fn a_controllers_file_gives_a_cluster_its_first_minimum() {
     for value in [None, Some(1), Some(3)] {
-        let seed = Seed::new_cluster(&unset(), &[], Timestamp(1)).unwrap();
+        let foundation = Foundation::new_cluster(&unset(), &[], Timestamp(1)).unwrap();
         let mut rig =
-            Rig::seeded(seed, ControllerSettings { min_insync_replicas: value, ..unset() });
+            Rig::founded(foundation, ControllerSettings { min_insync_replicas: value, ..unset() });
         rig.lead();
         rig.commit();
         let stored = rig.image().broker_configs(None).get(MIN_ISR).cloned();

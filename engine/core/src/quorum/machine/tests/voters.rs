@@ -194,8 +194,9 @@ fn a_higher_feature_level_needs_a_report_from_every_voter() {
         ("group.version", 1, [None; 3], None),
         ("group.version", 0, [None; 3], None),
     ] {
-        let seed = Seed::new_cluster(&settings(), &[("share.version".to_owned(), 0)], Timestamp(1));
-        let mut rig = Rig::seeded(seed.expect("a seed"), settings());
+        let foundation =
+            Foundation::new_cluster(&settings(), &[("share.version".to_owned(), 0)], Timestamp(1));
+        let mut rig = Rig::founded(foundation.expect("a foundation"), settings());
         rig.lead();
         rig.commit();
         let own = rig.status().id.node.0;
@@ -226,7 +227,8 @@ fn a_controller_other_than_the_active_one_can_be_unregistered_at_level_33() {
         let mut image = Image::default();
         image.replay(&records::feature_level("metadata.version", level)).unwrap();
         image.replay(&records::register_controller(&voter(4), &[0], [4; 16])).unwrap();
-        let mut rig = Rig::seeded(Seed::new(image, LeaderEpoch(1), Timestamp(1)), settings());
+        let mut rig =
+            Rig::founded(Foundation::new(image, LeaderEpoch(1), Timestamp(1)), settings());
         rig.lead();
         rig.commit();
         assert_eq!(error(rig.call(Request::UnregisterController(BrokerId(node)))), expected);

@@ -3,11 +3,11 @@
 use super::*;
 use crate::id::Timestamp;
 use crate::io::log_end::LogEnd;
+use crate::quorum::foundation::Foundation;
 use crate::quorum::partitions::Departure::{Clean, Unclean};
 use crate::quorum::partitions::{
     Comparison, elect_by_logs, elect_for_leaderless, elect_uncleanly, remove_broker,
 };
-use crate::quorum::seed::Seed;
 
 fn is_held(cluster: &Cluster) -> bool {
     assert!(value(&cluster.show(0), "leader").is_some(), "{}", cluster.show(0));
@@ -75,8 +75,8 @@ fn only_a_tiered_partition_that_is_being_restored_risks_nothing_in_an_unclean_el
 fn a_recovered_quorum_holds_its_tiered_leaders() {
     for (words, expected) in [("tiered", true), ("", false)] {
         let mut cluster = Cluster::new(words, &["123 isr=123 leader=1"]);
-        let seed = Seed::of_survivor(&cluster.image, LeaderEpoch(1), Timestamp(0));
-        cluster.image = Image::clone(&seed.metadata.image);
+        let foundation = Foundation::of_survivor(&cluster.image, LeaderEpoch(1), Timestamp(0));
+        cluster.image = Image::clone(&foundation.metadata.image);
         assert_eq!(has(&cluster.show(0), "recovering"), expected);
     }
 }

@@ -16,12 +16,12 @@ use crate::id::{Instant, LeaderEpoch, Offset, ProducerId, Ticket, Timestamp};
 use crate::io::event::Event;
 use crate::io::remote::{RemoteLimits, StoreRequest};
 use crate::io::request::{Append, Fetch, FetchPart, Fetched, Reply, Request};
-use crate::log::{Isolation, Piece, ReadError, Seed};
+use crate::log::{Isolation, Piece, ReadError, RestartState};
 use crate::partition::Partitions;
 use crate::producer::AbortedTransaction;
 use crate::record::batch::stamp;
 use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord, split};
-use crate::remote::manifest::{Claim, Manifest, Name, Purpose, RemoteLog};
+use crate::remote::manifest::{Claim, Name, Purpose, RemoteLog, RemoteManifest};
 use crate::remote::memory::MemoryStore;
 use crate::remote::object::{Builder, EndState, Settings};
 use crate::remote::store::{Outage, Response, StoreError};
@@ -95,7 +95,7 @@ impl Tiered {
         let mut tiered = Tiered::empty(partitions);
         tiered.upload(partitions, end);
         for index in 0..partitions {
-            let seed = Seed {
+            let restart_state = RestartState {
                 start: Offset::ZERO,
                 end: Offset(end),
                 epochs: vec![(LeaderEpoch(0), Offset::ZERO)],
@@ -103,7 +103,7 @@ impl Tiered {
                 keeps_records: false,
             };
             tiered.world.act(|shard, cx| {
-                shard.partitions.restart_log(partition(index), seed, cx);
+                shard.partitions.restart_log(partition(index), restart_state, cx);
             });
         }
         tiered.world.settle();
@@ -149,7 +149,7 @@ impl Tiered {
         }
         let claim = Claim { epoch: LeaderEpoch(0), incarnation: [1; 16] };
         let (owner, purpose) = ("owner".to_owned(), Purpose::Tiered);
-        let manifest = Manifest { owner, claim, writes: 1, purpose, log, previous: None };
+        let manifest = RemoteManifest { owner, claim, writes: 1, purpose, log, previous: None };
         for one in all() {
             self.store.objects.insert(keys::manifest(one), manifest.encode(one));
             self.partitions().set_remote_manifest(one, manifest.clone().into());

@@ -1,4 +1,4 @@
-//! A rebuilt replica of a tiered partition has never seen the records below its seed.
+//! A rebuilt replica of a tiered partition has never seen the records below its restart state.
 
 use crate::id::{LeaderEpoch, Offset, Timestamp};
 use crate::io::effect::Quarantine::{Conclude, Replica};
@@ -7,7 +7,7 @@ use crate::io::notice::repair::RepairNotice;
 use crate::io::remote::RemoteLimits;
 use crate::metadata::record::ConfigResource;
 use crate::remote::keys;
-use crate::remote::manifest::{Claim, Manifest, Name, Purpose, RemoteLog};
+use crate::remote::manifest::{Claim, Name, Purpose, RemoteLog, RemoteManifest};
 use crate::remote::memory::MemoryStore;
 use crate::remote::object::{Builder, EndState, Settings};
 use crate::shard::tests::following::Pair;
@@ -36,7 +36,7 @@ impl Pair {
         self.theirs(0).local_start = log.end;
         let (claim, purpose) = (Claim { epoch, incarnation: [1; 16] }, Purpose::Tiered);
         let manifest =
-            Manifest { owner: "us".into(), claim, writes: 1, purpose, log, previous: None };
+            RemoteManifest { owner: "us".into(), claim, writes: 1, purpose, log, previous: None };
         store.objects.insert(keys::manifest(partition), manifest.encode(partition));
         (store, all)
     }
@@ -58,7 +58,7 @@ impl Pair {
 
 #[test]
 fn an_old_log_stays_while_a_covering_object_is_missing() {
-    // The fourth object has the seed.
+    // The fourth object has the restart state.
     for missing in 0..3 {
         let mut pair = Pair::offline(4);
         pair.configure(ConfigResource::Topic, tiered::ENABLE, Some("true"));
@@ -105,7 +105,8 @@ fn a_redundant_follower_is_rebuilt_if_its_truncation_needs_what_the_store_cannot
         pair.theirs(0).local_start = Offset::ZERO;
         pair.theirs(0).damaged.extend(0..6);
         let partition = pair.own[0];
-        let manifest = Manifest::decode(partition, &store.objects[&keys::manifest(partition)]);
+        let manifest =
+            RemoteManifest::decode(partition, &store.objects[&keys::manifest(partition)]);
         let manifest = manifest.expect("a manifest").into();
         pair.world.shard.partitions.set_remote_manifest(partition, manifest);
         if must_truncate {

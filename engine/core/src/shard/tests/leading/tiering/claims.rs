@@ -21,7 +21,7 @@ pub(super) fn is_released(node: &mut Node) -> bool {
 
 #[test]
 fn a_fenced_leader_changes_and_deletes_nothing() {
-    let rows: [fn(&mut Manifest); 3] = [
+    let rows: [fn(&mut RemoteManifest); 3] = [
         |manifest| manifest.owner = "them".into(),
         |manifest| manifest.claim.epoch = LeaderEpoch(1),
         |manifest| manifest.claim.incarnation = [2; 16],

@@ -6,7 +6,7 @@ use crate::io::verify::Verify;
 
 #[test]
 fn an_earlier_manifest_deletes_nothing_and_is_a_fault_until_the_last_returns() {
-    let rows: [fn(&mut Manifest); 3] = [
+    let rows: [fn(&mut RemoteManifest); 3] = [
         |_| {},
         |manifest| manifest.log.tiered_since = Offset(13),
         |manifest| manifest.purpose = Purpose::Backup,

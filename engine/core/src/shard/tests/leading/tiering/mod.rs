@@ -17,7 +17,7 @@ use crate::log::Log;
 use crate::metadata::record::LeaderRecovery;
 use crate::producer::Decision;
 use crate::record::{Marker, Sequence, TransactionEnd, split};
-use crate::remote::manifest::{Manifest, ObjectRef, Purpose, RemoteLog};
+use crate::remote::manifest::{ObjectRef, Purpose, RemoteLog, RemoteManifest};
 use crate::remote::memory::MemoryStore;
 use crate::remote::store::{Operation, Outage, StoreError};
 use crate::remote::{keys, object, page};
@@ -219,16 +219,16 @@ impl Node {
         (self.log().log_start().0, self.log().local_start().0)
     }
 
-    fn manifest_of(&self, partition: TopicPartition) -> Manifest {
+    fn manifest_of(&self, partition: TopicPartition) -> RemoteManifest {
         let bytes = &self.store.objects[&keys::manifest(partition)];
-        Manifest::decode(partition, bytes).expect("a manifest")
+        RemoteManifest::decode(partition, bytes).expect("a manifest")
     }
 
-    fn manifest(&self) -> Manifest {
+    fn manifest(&self) -> RemoteManifest {
         self.manifest_of(own())
     }
 
-    fn edit_manifest(&mut self, edit: impl FnOnce(&mut Manifest)) {
+    fn edit_manifest(&mut self, edit: impl FnOnce(&mut RemoteManifest)) {
         let mut manifest = self.manifest();
         edit(&mut manifest);
         self.store.objects.insert(keys::manifest(own()), manifest.encode(own()));
@@ -256,7 +256,7 @@ impl Node {
     }
 
     fn orphans(&self) -> usize {
-        let Manifest { log, previous, .. } = self.manifest();
+        let RemoteManifest { log, previous, .. } = self.manifest();
         let logs = previous.iter().map(|(log, _)| log).chain([&log]);
         let listed: usize = logs.map(|log| self.objects(log).len() + log.pages.len()).sum();
         self.store.objects.len() - listed - 1

@@ -315,9 +315,9 @@ fn an_object_has_the_producers_that_may_retry_whatever_their_timestamps() {
         let last = *node.manifest().log.objects.last().expect("an object");
         let bytes = &node.store.objects[&keys::object(own(), last.name)];
         let (_, state) = object::verify(&last, bytes).expect("a sound object");
-        let seeded = state.producers(1).expect("a state");
+        let producers = state.producers(1).expect("a state");
         let found = batches.map(|retry| {
-            matches!(seeded.check(&retry, Decision::default()), Verdict::Duplicate(_))
+            matches!(producers.check(&retry, Decision::default()), Verdict::Duplicate(_))
         });
         assert_eq!((last.end.0, found), (3, [is_known; 2]), "{silent_ms}");
     }
